@@ -25,8 +25,6 @@ export interface BackupParts {
   readonly archive: Archive;
   readonly transfer: Transfer;
   warn(text: string): void;
-  /** A restore calls it before its first change, with all backups that it needs to go on. */
-  keepOnly?(ids: readonly string[]): Promise<void>;
 }
 
 /** What a continuous run hands from one backup to the next. */

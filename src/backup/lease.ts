@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { delay } from '../env/abortable.ts';
 import type { Timer } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
@@ -148,14 +149,13 @@ function leasesAt(nowMs: number, files: Iterable<StoredObject>): Leases {
 
 export const isPrune = ({ kind }: Claim): boolean => kind === 'prune';
 
-/**
- * Keeps all backups from being removed during the work. A restore calls `keepOnly` before its first
- * change. Those backups then stay until a run of the same `holder` succeeds, or for a day.
- */
+/** Lets all other backups go. These stay until a run for the same target succeeds, or for a day. */
+export type KeepOnly = (ids: readonly string[], target: string) => Promise<void>;
+
+/** Keeps all backups from being removed during the work. */
 export async function whileReading<T>(
   parts: LeaseParts,
-  work: (keepOnly: (ids: readonly string[]) => Promise<void>) => Promise<T>,
-  holder?: string,
+  work: (keepOnly: KeepOnly) => Promise<T>,
 ): Promise<T> {
   // A mistyped source must not get a folder.
   await parts.archive.someIds();
@@ -172,7 +172,8 @@ export async function whileReading<T>(
   let kept: Lease[] = [];
   try {
     await all.waitFor('a prune', isPrune);
-    const result = await work(async (ids) => {
+    const result = await work(async (ids, target) => {
+      const holder = hash('sha256', target).slice(0, 16);
       kept = ids.map((backup) => new Lease(parts, { kind: 'restore', holder, backup }));
       for (const lease of kept) await lease.take();
       await all.release();

@@ -1,6 +1,7 @@
 import { argumentError } from '../client/errors.ts';
 import { isInternalTopic } from '../metadata/image.ts';
-import type { BackupParts } from './create.ts';
+import { type BackupParts, leaseParts } from './create.ts';
+import { whileReading } from './lease.ts';
 import type { Manifest } from './manifest.ts';
 import { carryOut } from './restore/carry-out.ts';
 import type { RestoreOptions } from './restore/options.ts';
@@ -26,14 +27,20 @@ export async function restoreBackup(
 ): Promise<Restored> {
   if (options.as !== undefined && isInternalTopic(options.as))
     throw argumentError(`--as ${options.as}: names that begin with __ belong to the brokers`);
-  const facts = await survey(parts, options);
-  const decision = planRestore(facts);
-  const { plan } = decision;
-  checkRights(facts, decision);
-  await validate(parts.cluster, plan);
-  await onPlan?.(plan);
-  for (const text of plan.warnings) parts.warn(text);
-  if (!options.isDryRun) await carryOut(parts, facts, decision);
-  const topics = options.isDryRun ? [] : plan.topics.map(({ name }) => name);
-  return { manifest: facts.selection.manifest, plan, topics };
+  return await whileReading(leaseParts(parts), async (keepOnly) => {
+    const facts = await survey(parts, options);
+    const decision = planRestore(facts);
+    const { plan } = decision;
+    checkRights(facts, decision);
+    await validate(parts.cluster, plan);
+    await onPlan?.(plan);
+    for (const text of plan.warnings) parts.warn(text);
+    const { manifest, around } = facts.selection;
+    if (options.isDryRun) return { manifest, plan, topics: [] };
+    const ids = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
+    const { clusterId } = (await parts.cluster.snapshot()).image.cluster!;
+    await keepOnly([...new Set(ids)], [clusterId, options.as ?? options.topic].join());
+    await carryOut(parts, facts, decision);
+    return { manifest, plan, topics: plan.topics.map(({ name }) => name) };
+  });
 }

@@ -44,13 +44,14 @@ test.for([-DAY_MS, DAY_MS])(
 );
 
 test('an interrupted restore keeps its backup until it has succeeded', async () => {
-  const { parts, pass, prune, ids } = await destination();
-  const restore = (work: () => Promise<void>) =>
-    whileReading(parts, (keepOnly) => keepOnly([ids[0]!]).then(work), 'same');
-  await expect(restore(() => Promise.reject(new Error('cut off')))).rejects.toThrow('cut off');
+  const { store, pass, prune, ids, restore } = await destination();
+  const wanted = { topic: 't', as: 'u', backup: ids[0] };
+  store.failAt(1);
+  await expect(restore(wanted)).rejects.toThrow('the store has failed');
+  store.heal();
   await pass(200_000);
   expect((await prune()).kept).toEqual([ids[0], ids[2]]);
-  await restore(async () => {});
+  await restore(wanted);
   expect((await prune()).kept).toEqual([ids[2]]);
 });
 
@@ -67,9 +68,9 @@ test('a read-only source is read without a lease', async () => {
   const { parts, store, archive, ids, warnings } = await destination();
   store.before = (action, name) =>
     action === 'put' && Promise.reject(new FileError('EROFS', name, 'write'));
-  expect(await whileReading(parts, (keepOnly) => keepOnly(ids).then(() => archive.ids()))).toEqual(
-    ids,
-  );
+  expect(
+    await whileReading(parts, (keepOnly) => keepOnly(ids, 't').then(() => archive.ids())),
+  ).toEqual(ids);
   expect(warnings).toEqual([expect.stringMatching(/without a lease.*read-only/)]);
 });
 

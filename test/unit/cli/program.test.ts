@@ -68,6 +68,7 @@ test('the commands are those of the documentation', () => {
       'backup verify',
       'backup prune',
       'backup restore',
+      'backup keygen',
     ],
     ...['user', 'user create', 'user password', 'user list', 'user delete', 'user whoami'],
     ...['acl', 'acl grant', 'acl revoke', 'acl list', 'acl explain'],

@@ -6,6 +6,7 @@ import { delay } from '../env/abortable.ts';
 import { backoffMs } from '../env/backoff.ts';
 import { emptyImage, type MetadataImage, replayAll } from '../metadata/image.ts';
 import { decodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
+import { NEWEST_LEVEL } from '../model/features.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import type { Method } from '../rpc/method.ts';
 import { RpcCode, RpcError } from '../rpc/transport.ts';
@@ -117,9 +118,9 @@ export class Cluster {
   }
 
   async #dump(): Promise<Snapshot> {
-    const answer = await this.callAny(backupMethods.dumpMetadata, {}).catch((error) =>
-      this.#explain(error),
-    );
+    const answer = await this.callAny(backupMethods.dumpMetadata, {
+      maxLevel: NEWEST_LEVEL,
+    }).catch((error) => this.#explain(error));
     const { brokers, records, position, accessMode, topicDefaults } = answer;
     this.channels.learn(brokers);
     const image = replayAll(emptyImage, records.map(decodeMetadataRecord), position - 1);

@@ -160,12 +160,22 @@ test('a backup of a node of release ef47f196 is loose, and that release backs up
     );
   expect(await backUp()).toMatchObject({ code: 0, stderr: '' });
   await cluster.ask(1, 'cluster', 'upgrade');
-  // Its backup would lack the metadata of the new level.
-  expect(await backUp()).toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining('a newer version'),
-  });
+  await cluster.ask(1, 'topic', 'create', 'deleted');
+  await cluster.ask(1, 'topic', 'delete', 'deleted');
+  expect(await backUp()).toMatchObject({ code: 0, stderr: '' });
   expect(await command(['backup', 'verify', `${folder}/by-released`])).toMatchObject({ code: 0 });
+  await using fresh = ClusterProcesses.alone(...OPTIONS);
+  await fresh.start(1);
+  const restore = [
+    'backup',
+    'restore',
+    `${folder}/by-released`,
+    '--brokers',
+    fresh.node(1).address,
+  ];
+  expect(await finished(varveWith({}, restore, released))).toMatchObject({ code: 0 });
+  await using client = await fresh.connect();
+  await checkEveryFeature(client);
 });
 
 test('the client of release ef47f196 uses every feature of a new node', async () => {

@@ -1,12 +1,12 @@
 import { checkBackupLevel } from '../../controller/topics/restore.ts';
-import { imageRecords, listedBrokers } from '../../metadata/image.ts';
-import { encodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
+import { listedBrokers } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { LIFE_CYCLE_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
+import { dumpMetadata } from '../backup/dump-metadata.ts';
 import { restoreBatches, restoreJobs } from '../backup/fill-partitions.ts';
 import { findEnd, readBatches } from '../backup/read-partitions.ts';
 import { erasureOfBatches } from '../keys/erasure.ts';
@@ -24,7 +24,7 @@ const toRestore = (): Need[] => [onCluster('Alter')];
 export const backupUseCases: UseCaseTable<BackupUseCases> = {
   dumpMetadata: {
     needs: toBackUp,
-    async run({ metadata, controller, caller: { signal }, access, topicDefaults }) {
+    async run({ metadata, controller, caller: { signal }, access, topicDefaults }, { maxLevel }) {
       checkBackupLevel(metadata.image);
       await metadata.reached(await controller.currentPosition(signal), signal);
       const { image } = metadata;
@@ -34,7 +34,7 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
         brokers: listedBrokers(image).map(({ nodeId, host, port, rack }) => ({
           ...{ nodeId, host, port, rack },
         })),
-        records: Array.from(imageRecords(image), encodeMetadataRecord),
+        records: dumpMetadata(image, maxLevel),
         position: image.position,
         accessMode: access.mode,
         topicDefaults: {

@@ -5,6 +5,7 @@
 import type { Broker, TopicOrigin } from "./admin.ts";
 
 export interface DumpMetadataRequest {
+  readonly maxLevel: number;
 }
 
 export interface DumpMetadataResponse {

@@ -1,0 +1,29 @@
+import { imageRecords, type MetadataImage } from '../../metadata/image.ts';
+import { encodeMetadataRecord, levelOf } from '../../metadata/metadata-record-codec.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { BACKUP_LEVEL } from '../../model/features.ts';
+
+/** The records of a snapshot that a command can read. Its backups must not stop at an upgrade. */
+export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array[] {
+  const records = [...imageRecords(image)];
+  return (maxLevel > BACKUP_LEVEL ? records : records.flatMap(atBackupLevel)).map(
+    encodeMetadataRecord,
+  );
+}
+
+function atBackupLevel(record: MetadataRecord): MetadataRecord | [] {
+  switch (record.type) {
+    case 'feature-level':
+      return { ...record, level: Math.min(record.level, BACKUP_LEVEL) };
+    case 'queue': {
+      const { holds: _, ...queue } = record;
+      return queue;
+    }
+    case 'rename-topic':
+      return record.deletion
+        ? { ...record, deletion: { ...record.deletion, deletedBy: undefined } }
+        : record;
+    default:
+      return levelOf(record) > BACKUP_LEVEL ? [] : record;
+  }
+}

@@ -1,4 +1,3 @@
-import { measureCopies } from '../client/admin/copy-progress.ts';
 import { isMoving, type ListedPartition, listPartitions } from '../client/admin/partitions.ts';
 import type { Admin } from '../client/main.ts';
 import { delay } from '../env/abortable.ts';
@@ -6,6 +5,7 @@ import { isHiddenName } from '../model/hidden-name.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import { counted } from '../model/quantities.ts';
+import { measureCopies } from '../operations/copy-progress.ts';
 import type { CommandContext } from './command-context.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 import { formatCount } from './progress.ts';

@@ -1,9 +1,9 @@
 import { endOfHoldText, type RevokeOptions } from '../client/admin/access-admin.ts';
-import type { Harm } from '../client/admin/harm.ts';
-import type { Asking } from '../client/admin/harm-survey.ts';
 import type { Admin } from '../client/main.ts';
 import { delay } from '../env/abortable.ts';
 import { printable } from '../model/printable.ts';
+import type { Harm } from '../operations/harm.ts';
+import type { Asking } from '../operations/harm-survey.ts';
 import type { CommandContext } from './command-context.ts';
 
 const PAUSE_MS = 5_000;

@@ -5,13 +5,13 @@ import type {
   UserDescription,
 } from '../client/admin/access-admin.ts';
 import type { ConfigEntry, DeletedTopicListing, QuorumDescription } from '../client/admin/admin.ts';
-import type { Progress } from '../client/admin/copy-progress.ts';
 import type { GroupDescription, GroupListing } from '../client/admin/group-admin.ts';
-import type { BrokerState } from '../client/admin/observed.ts';
 import type { QueueDescription } from '../client/admin/queue-admin.ts';
 import type { OldestTransaction, TransactionSurvey } from '../client/admin/transaction-survey.ts';
 import type { Ailment } from '../metadata/partition-health.ts';
 import type { Acl, Operation, Resource } from '../model/acl.ts';
+import type { Progress } from '../operations/copy-progress.ts';
+import type { BrokerState } from '../operations/observed.ts';
 import type { ClusterEvent, PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 
 /**

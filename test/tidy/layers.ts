@@ -31,6 +31,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['access', pureModuleIn(4)],
   ['login', moduleIn(4)],
   ['controller', moduleIn(5)],
+  ['operations', moduleIn(5)],
   ['group', pureModuleIn(5)],
   ['queue', pureModuleIn(5)],
   ['schedule', pureModuleIn(5)],

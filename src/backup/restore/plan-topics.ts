@@ -1,8 +1,8 @@
-import { harmsOfSettings, promisesOf } from '../../client/admin/harm.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
+import { harmsOfSettings, promisesOf } from '../../operations/harm.ts';
 import { bytesOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';
 import { chunksWithin } from './history.ts';

@@ -1,5 +1,5 @@
-import { moveHarms } from '../../client/admin/harm-survey.ts';
 import { type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
+import { moveHarms } from '../../operations/harm-survey.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';

@@ -1,6 +1,6 @@
-import { observer, STALE, stateOf } from '../../client/admin/observed.ts';
 import { listPartitions } from '../../client/admin/partitions.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
+import { observer, STALE, stateOf } from '../../operations/observed.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';

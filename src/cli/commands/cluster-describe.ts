@@ -1,5 +1,5 @@
-import { stateOf } from '../../client/admin/observed.ts';
 import { listPartitions } from '../../client/admin/partitions.ts';
+import { stateOf } from '../../operations/observed.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';

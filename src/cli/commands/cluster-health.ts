@@ -1,14 +1,5 @@
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { describesAll } from '../../client/admin/describes-all.ts';
-import {
-  copiesOf,
-  observer,
-  STALE,
-  silenceText,
-  silentIdsOf,
-  versionsText,
-  withFewCopies,
-} from '../../client/admin/observed.ts';
 import { replacedHistories } from '../../client/admin/replaced-histories.ts';
 import {
   type OldestTransaction,
@@ -24,6 +15,15 @@ import { unfinishedUpgrade } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import { printable } from '../../model/printable.ts';
+import {
+  copiesOf,
+  observer,
+  STALE,
+  silenceText,
+  silentIdsOf,
+  versionsText,
+  withFewCopies,
+} from '../../operations/observed.ts';
 import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';

@@ -1,13 +1,13 @@
 import { describesAll } from '../../client/admin/describes-all.ts';
 import { isMoving, type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
+import type { Admin, RebalancePlan } from '../../client/main.ts';
+import { counted, sizeText } from '../../model/quantities.ts';
 import {
   copiedBytesOf,
   loadCells,
   MOVE_RATE_KEY,
   moveRows,
-} from '../../client/admin/rebalance-text.ts';
-import type { Admin, RebalancePlan } from '../../client/main.ts';
-import { counted, sizeText } from '../../model/quantities.ts';
+} from '../../operations/rebalance-text.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { withClient } from '../connection.ts';

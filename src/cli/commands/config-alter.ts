@@ -1,4 +1,4 @@
-import { brokerSettingHarms } from '../../client/admin/harm-survey.ts';
+import { brokerSettingHarms } from '../../operations/harm-survey.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import type { KeyValues } from '../option-values.ts';

@@ -1,6 +1,6 @@
-import { type CopyingReplica, measureCopies } from '../../client/admin/copy-progress.ts';
 import { isMoving } from '../../client/admin/partitions.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { type CopyingReplica, measureCopies } from '../../operations/copy-progress.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';

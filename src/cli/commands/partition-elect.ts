@@ -1,4 +1,4 @@
-import { UNCLEAN_ELECTION } from '../../client/admin/harm.ts';
+import { UNCLEAN_ELECTION } from '../../operations/harm.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { successes, throwIfAnyFailed } from '../outcomes.ts';

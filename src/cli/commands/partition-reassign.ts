@@ -1,5 +1,5 @@
-import { moveHarms } from '../../client/admin/harm-survey.ts';
 import type { TopicPartition } from '../../model/ids.ts';
+import { moveHarms } from '../../operations/harm-survey.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

@@ -1,4 +1,4 @@
-import { queueDeletionHarms } from '../../client/admin/harm-survey.ts';
+import { queueDeletionHarms } from '../../operations/harm-survey.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';

@@ -1,4 +1,4 @@
-import { moveHarms, topicSettingHarms } from '../../client/admin/harm-survey.ts';
+import { moveHarms, topicSettingHarms } from '../../operations/harm-survey.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

@@ -1,8 +1,8 @@
-import { deletionHarms } from '../../client/admin/harm-survey.ts';
 import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../metadata/queues.ts';
 import { printable } from '../../model/printable.ts';
 import { utcText } from '../../model/quantities.ts';
+import { deletionHarms } from '../../operations/harm-survey.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

@@ -1,6 +1,6 @@
-import { harmsOfUndeleting } from '../../client/admin/harm.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/main.ts';
+import { harmsOfUndeleting } from '../../operations/harm.ts';
 import type { CommandContext } from '../command-context.ts';
 import { type ConnectionOptions, withClient } from '../connection.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';

@@ -1,6 +1,6 @@
 import type { ObjectEntries } from 'valibot';
 import type { Outcome } from '../../client/admin/admin-calls.ts';
-import type { Harm } from '../../client/admin/harm.ts';
+import type { Harm } from '../../operations/harm.ts';
 import type { Preview } from '../api.ts';
 import { type Fields, parse } from '../inputs.ts';
 import type { Session } from '../login/session.ts';

@@ -1,8 +1,8 @@
 import * as v from 'valibot';
 import type { Admin, ReassignmentRequest } from '../../client/admin/admin.ts';
-import { brokerSettingHarms, moveHarms } from '../../client/admin/harm-survey.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
+import { brokerSettingHarms, moveHarms } from '../../operations/harm-survey.ts';
 import type { ClusterChange } from '../api.ts';
 import { list, nodeId, partition, text, topic } from '../inputs.ts';
 import type { Session } from '../login/session.ts';

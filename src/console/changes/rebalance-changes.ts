@@ -1,12 +1,12 @@
 import * as v from 'valibot';
 import { describesAll } from '../../client/admin/describes-all.ts';
+import { counted, sizeText } from '../../model/quantities.ts';
 import {
   copiedBytesOf,
   loadCells,
   MOVE_RATE_KEY,
   moveRows,
-} from '../../client/admin/rebalance-text.ts';
-import { counted, sizeText } from '../../model/quantities.ts';
+} from '../../operations/rebalance-text.ts';
 import type { RebalanceChange } from '../api.ts';
 import { text } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';

@@ -1,16 +1,16 @@
 import * as v from 'valibot';
 import type { Admin, DeletedTopicListing, Dependants } from '../../client/admin/admin.ts';
-import { harmsOfUndeleting } from '../../client/admin/harm.ts';
+import { measureLogs } from '../../client/admin/measure-logs.ts';
+import { partitionName } from '../../model/ids.ts';
+import { counted, sizeText } from '../../model/quantities.ts';
+import { harmsOfUndeleting } from '../../operations/harm.ts';
 import {
   deletionHarms,
   isNeverKept,
   protectedOf,
   topicSettingHarms,
   whyNoneIsKept,
-} from '../../client/admin/harm-survey.ts';
-import { measureLogs } from '../../client/admin/measure-logs.ts';
-import { partitionName } from '../../model/ids.ts';
-import { counted, sizeText } from '../../model/quantities.ts';
+} from '../../operations/harm-survey.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
 import { isDenial, Refusal } from '../refusal.ts';

@@ -2,7 +2,6 @@ import type { Admin } from '../../client/admin/admin.ts';
 import type { CallOptions } from '../../client/admin/admin-calls.ts';
 import { orNothing } from '../../client/admin/briefly.ts';
 import type { ClusterSurvey } from '../../client/admin/cluster-survey.ts';
-import type { Asking } from '../../client/admin/harm-survey.ts';
 import {
   surveyTransactions,
   type TransactionSurvey,
@@ -11,6 +10,7 @@ import type { Client } from '../../client/client.ts';
 import type { ClientEnv } from '../../client/client-env.ts';
 import { delay } from '../../env/abortable.ts';
 import { RecentMap } from '../../model/recent-map.ts';
+import type { Asking } from '../../operations/harm-survey.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { Confirmations } from '../changes/confirmations.ts';
 import { Monitor } from '../views/monitor.ts';

@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
-import type { Progress } from '../../client/admin/copy-progress.ts';
 import { counted } from '../../model/quantities.ts';
+import type { Progress } from '../../operations/copy-progress.ts';
 import type { MovesView, PartitionState } from '../api.ts';
 import { ActionButton } from './actions.tsx';
 import { partitionColumns, partitionMenu, topicColumn } from './columns.tsx';

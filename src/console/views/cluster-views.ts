@@ -1,8 +1,6 @@
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import type { ClusterSurvey, SurveyedBroker } from '../../client/admin/cluster-survey.ts';
-import { measureCopies, sumOfProgress } from '../../client/admin/copy-progress.ts';
 import { describesAll } from '../../client/admin/describes-all.ts';
-import { silenceText, stateOf, withFewCopies } from '../../client/admin/observed.ts';
 import { isMoving, listPartitions } from '../../client/admin/partitions.ts';
 import { replacedHistories } from '../../client/admin/replaced-histories.ts';
 import { errorText } from '../../client/error-text.ts';
@@ -10,6 +8,8 @@ import { VarveError } from '../../client/errors.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
+import { measureCopies, sumOfProgress } from '../../operations/copy-progress.ts';
+import { silenceText, stateOf, withFewCopies } from '../../operations/observed.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import type { DescribeBrokerResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import type {

@@ -1,7 +1,7 @@
 import type { TopicDescription } from '../../client/admin/admin-calls.ts';
 import type { ClusterSurvey } from '../../client/admin/cluster-survey.ts';
-import { observer } from '../../client/admin/observed.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
+import { observer } from '../../operations/observed.ts';
 import type { PartitionState } from '../api.ts';
 
 export type ObservedState = PartitionState & {

@@ -1,12 +1,12 @@
 import type { Admin } from '../../client/admin/admin.ts';
 import type { TopicDescription } from '../../client/admin/admin-calls.ts';
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
-import { promisesOf } from '../../client/admin/harm.ts';
 import { measureLogs } from '../../client/admin/measure-logs.ts';
 import { oldestOf } from '../../client/admin/transaction-survey.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { partitionName } from '../../model/ids.ts';
+import { promisesOf } from '../../operations/harm.ts';
 import type {
   GroupView,
   Output,

@@ -1,6 +1,6 @@
-import { partitionName } from '../../model/ids.ts';
-import { sizeText } from '../../model/quantities.ts';
-import type { BrokerLoad, RebalancePlan } from './rebalance-plan.ts';
+import type { BrokerLoad, RebalancePlan } from '../client/admin/rebalance-plan.ts';
+import { partitionName } from '../model/ids.ts';
+import { sizeText } from '../model/quantities.ts';
 
 /** The setting of brokers that limits the copies of moves. */
 export const MOVE_RATE_KEY = 'reassignment.throttled.rate';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { harmsOfMode, harmsOfMoves, harmsOfSettings } from '../../../../src/client/admin/harm.ts';
+import { harmsOfMode, harmsOfMoves, harmsOfSettings } from '../../../src/operations/harm.ts';
 
 const MIB = 1024 ** 2;
 const log = { records: 1_000, bytes: 4 * MIB, expired: 250 };

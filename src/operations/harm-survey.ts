@@ -1,14 +1,15 @@
-import { logSettings } from '../../log/log-config.ts';
-import { topicLogDefaultSettings, topicLogSettings } from '../../log/topic-config.ts';
-import { COORDINATOR_TOPICS, usersFirst } from '../../metadata/image.ts';
-import { UNDELETE_LEVEL } from '../../model/features.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { errorText } from '../error-text.ts';
-import { VarveError } from '../errors.ts';
-import type { Admin, ConfigEntry } from './admin.ts';
-import type { TopicDescription } from './admin-calls.ts';
-import { BRIEFLY, orNothing } from './briefly.ts';
-import { describesAll } from './describes-all.ts';
+import type { Admin, ConfigEntry } from '../client/admin/admin.ts';
+import type { TopicDescription } from '../client/admin/admin-calls.ts';
+import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
+import { describesAll } from '../client/admin/describes-all.ts';
+import { measureLogs } from '../client/admin/measure-logs.ts';
+import { errorText } from '../client/error-text.ts';
+import { VarveError } from '../client/errors.ts';
+import { logSettings } from '../log/log-config.ts';
+import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
+import { COORDINATOR_TOPICS, usersFirst } from '../metadata/image.ts';
+import { UNDELETE_LEVEL } from '../model/features.ts';
+import { partitionName, type TopicPartition } from '../model/ids.ts';
 import {
   type Harm,
   harmsOfDeletingQueue,
@@ -23,7 +24,6 @@ import {
   WATCHED_KEYS,
   weakeningOf,
 } from './harm.ts';
-import { measureLogs } from './measure-logs.ts';
 
 // Asks the cluster for the facts that `harm.ts` needs. A failure becomes a warning: it must not
 // stop a change in an incident.

@@ -1,9 +1,9 @@
-import { partitionName } from '../../model/ids.ts';
-import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
-import type { Admin } from './admin.ts';
-import type { CallOptions } from './admin-calls.ts';
-import { measureLogs } from './measure-logs.ts';
-import type { ListedPartition } from './partitions.ts';
+import type { Admin } from '../client/admin/admin.ts';
+import type { CallOptions } from '../client/admin/admin-calls.ts';
+import { measureLogs } from '../client/admin/measure-logs.ts';
+import type { ListedPartition } from '../client/admin/partitions.ts';
+import { partitionName } from '../model/ids.ts';
+import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 
 /** What replicas have of their partitions, and what they need. */
 export interface Progress {

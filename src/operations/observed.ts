@@ -1,6 +1,6 @@
-import { nameList } from '../../model/name-list.ts';
-import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
-import type { ClusterSurvey, SurveyedBroker } from './cluster-survey.ts';
+import type { ClusterSurvey, SurveyedBroker } from '../client/admin/cluster-survey.ts';
+import { nameList } from '../model/name-list.ts';
+import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 
 // What the command line and the console make of a survey. Pure.
 

@@ -1,9 +1,9 @@
-import { readSetting, type Setting } from '../../config/setting.ts';
-import { topicLogSettings as settings } from '../../log/topic-config.ts';
-import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
-import { counted, sizeText, spanText } from '../../model/quantities.ts';
-import type { QueueDescription } from './queue-admin.ts';
+import type { QueueDescription } from '../client/admin/queue-admin.ts';
+import { readSetting, type Setting } from '../config/setting.ts';
+import { topicLogSettings as settings } from '../log/topic-config.ts';
+import { partitionName, type TopicPartition } from '../model/ids.ts';
+import { nameList } from '../model/name-list.ts';
+import { counted, sizeText, spanText } from '../model/quantities.ts';
 
 // What a change will delete or weaken, in the words of both the command line and the console. Pure.
 

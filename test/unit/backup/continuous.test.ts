@@ -217,3 +217,20 @@ test.for([/^nothing/, /^data\/packs/, /^backups\/2/])(
     await expectWhole(world);
   },
 );
+
+test('a run that overtakes a --full at its very end builds on it all the same', async () => {
+  const world = await running();
+  const { store, env } = world;
+  await world.rounds(2);
+  const old = store.dataFiles;
+  store.before = (action, name) => {
+    if (action !== 'put' || !/^backups\/\d/.test(name)) return;
+    store.heal();
+    return delay(EVERY_MS + 5_000, env.timers);
+  };
+  await world.backUp({ full: true });
+  await world.rounds(1);
+  await world.stop();
+  await world.prune();
+  expect(store.dataFiles.filter((name) => old.includes(name))).toEqual([]);
+});

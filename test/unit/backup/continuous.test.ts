@@ -222,15 +222,13 @@ test('a run that overtakes a --full at its very end builds on it all the same', 
   const world = await running();
   const { store, env } = world;
   await world.rounds(2);
-  const old = store.dataFiles;
   store.before = (action, name) => {
     if (action !== 'put' || !/^backups\/\d/.test(name)) return;
     store.heal();
     return delay(EVERY_MS + 5_000, env.timers);
   };
-  await world.backUp({ full: true });
+  const { generation } = await world.backUp({ full: true });
   await world.rounds(1);
   await world.stop();
-  await world.prune();
-  expect(store.dataFiles.filter((name) => old.includes(name))).toEqual([]);
+  expect([generation, world.made.at(-1)!.generation]).toEqual([1, 1]);
 });

@@ -117,12 +117,18 @@ export function varveErrorOf(
   return new VarveError(error.name, message, { ...options, retriable: error.retriable });
 }
 
-/** The error for an ended stream. Status OK is one, too, as the caller was not finished. */
+/**
+ * The error for an ended stream. Its owner opens a new stream if and only if that is retriable.
+ * Status OK is one, too, as the caller was not finished. After an unexpected failure the broker
+ * itself may be at fault, and all that streams carry can be repeated.
+ */
 export function errorOfStatus(status: RpcStatus, subject: string): VarveError {
   const error = errorOfRpcStatus(status);
   const { cause } = status;
-  if (error !== Errors.NONE) return varveErrorOf(error, `${subject}: ${status.message}`, { cause });
-  return varveErrorOf(Errors.NETWORK_EXCEPTION, `${subject}: the broker ended it`);
+  if (error === Errors.NONE)
+    return varveErrorOf(Errors.NETWORK_EXCEPTION, `${subject}: the broker ended it`);
+  const retriable = error.retriable || error === Errors.UNKNOWN_SERVER_ERROR;
+  return new VarveError(error.name, `${subject}: ${status.message}`, { cause, retriable });
 }
 
 /** Turns an error of a call into a `VarveError`. The reason of an abort stays as it is. */

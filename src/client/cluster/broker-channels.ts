@@ -1,13 +1,13 @@
-import { delay, orAbort } from '../../env/abortable.ts';
+import { orAbort } from '../../env/abortable.ts';
 import type { ErrorName } from '../../model/errors.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import { call, type Method } from '../../rpc/method.ts';
 import { type Channel, RpcCode, RpcError, type TlsOptions } from '../../rpc/transport.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError, closedError, errorOfCall, VarveError } from '../errors.ts';
+import { Retry } from '../retry.ts';
 import type { LoginTransport } from './client-login.ts';
 
 export interface BrokerChannelsSettings {
@@ -101,14 +101,13 @@ export class BrokerChannels {
     options: BrokerCallOptions,
   ): Promise<Response> {
     const { signal } = options;
-    const deadlineMs = this.#env.clock.monotonicMs() + options.timeoutMs;
     const maxWaitMs = Math.min(STRANGER_MAX_WAIT_MS, options.timeoutMs / 2);
     let strangersFromMs: number | undefined;
     const strangers = new Set<string>();
     let refusal: RpcError | undefined;
-    for (let attempt = 0; ; attempt++) {
+    for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       if (this.#closed) throw closedError('client');
-      const leftMs = deadlineMs - this.#env.clock.monotonicMs();
+      const { leftMs, attempt } = retry;
       const { channel, address } = this.#candidate(options, attempt);
       try {
         const timeoutMs = Math.max(1, Math.min(leftMs, options.attemptTimeoutMs ?? leftMs));
@@ -129,9 +128,8 @@ export class BrokerChannels {
         signal?.throwIfAborted();
         if (this.#closed) throw closedError('client');
         this.#failures++;
-        const waitMs =
-          this.#failures % this.#candidates.length === 0 ? retryMs(attempt, this.#env.random) : 0;
-        const isLate = this.#env.clock.monotonicMs() + waitMs >= deadlineMs;
+        // The call pauses only when each broker has had its turn.
+        if (this.#failures % this.#candidates.length !== 0) retry.pauseMs = 0;
         const subject = `${nameOf(method)} at ${address}`;
         if (!isRetriable(error) || errorOfRpcStatus(error.status).name === options.final)
           throw errorOfCall(error, subject);
@@ -139,8 +137,7 @@ export class BrokerChannels {
         if (error.status.errorCode !== undefined) refusal = error;
         // The last attempt may have had too little time to learn the reason.
         const reason = refusal && refusal !== error ? `, repeated after "${refusal.message}"` : '';
-        if (isLate) throw errorOfCall(error, subject + reason);
-        await delay(waitMs, this.#env.timers, signal);
+        if (retry.isLast) throw errorOfCall(error, subject + reason);
       }
     }
   }

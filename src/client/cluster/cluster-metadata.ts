@@ -1,10 +1,10 @@
-import { delay, orAbort } from '../../env/abortable.ts';
+import { orAbort } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { TopicDescription } from '../../rpc/generated/varve/v1/admin.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { closedError, errorOfMessage, VarveError } from '../errors.ts';
+import { Retry, UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 
 /** The leader of a partition, as far as this client knows; -1 if there is none. */
@@ -40,8 +40,6 @@ export interface ClusterMetadataSettings {
   readonly maxAgeMs: number;
 }
 
-/** How long an unknown topic or partition is no error yet: it may just have been created. */
-export const UNKNOWN_TOPIC_MAX_WAIT_MS: number = 3000;
 /**
  * If this many responses in a row, over this long, are older than the cache, the cache is wrong: it
  * came from a copy of the cluster, or the cluster was restored from a backup.
@@ -127,12 +125,11 @@ export class ClusterMetadata {
    */
   async load(name: string, options: LoadOptions): Promise<TopicMetadata> {
     const { signal, partition = 0 } = options;
-    const startMs = this.#env.clock.monotonicMs();
-    for (let attempt = 0; ; attempt++) {
+    for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       signal?.throwIfAborted();
       if (this.#closed) throw closedError('client');
       await orAbort(this.refresh(name), signal);
-      const waitedMs = this.#env.clock.monotonicMs() - startMs;
+      const { waitedMs } = retry;
       const isLate = waitedMs >= options.timeoutMs;
       const error = this.#errors.get(name);
       const known = error === undefined ? this.#topics.get(name) : undefined;
@@ -142,7 +139,6 @@ export class ClusterMetadata {
       }
       if (error !== undefined && isHopeless(error, waitedMs)) throw error;
       if (isLate) throw error ?? notLearned(name, options.timeoutMs);
-      await delay(retryMs(attempt, this.#env.random), this.#env.timers, signal);
     }
   }
 

@@ -1,11 +1,10 @@
-import { delay } from '../../env/abortable.ts';
 import { adminMethods, groupMethods, transactionMethods } from '../../rpc/api/services.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Method } from '../../rpc/method.ts';
 import { RpcCode, RpcError } from '../../rpc/transport.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { VarveError } from '../errors.ts';
+import { Retry } from '../retry.ts';
 import type { BrokerCallOptions, BrokerChannels } from './broker-channels.ts';
 
 /** The broker that is in charge of something, such as a group. */
@@ -174,17 +173,11 @@ export class CoordinatorCalls {
     passes: (error: VarveError) => boolean,
     { timeoutMs = this.#timeoutMs, signal }: WaitLimits,
   ): Promise<T> {
-    const { clock, timers, random } = this.#env;
-    const deadlineMs = clock.monotonicMs() + timeoutMs;
-    for (let attempt = 0; ; attempt++) {
+    for (const retry = new Retry(this.#env, { timeoutMs, signal }); ; await retry.pause()) {
       try {
-        const leftMs = Math.max(1, deadlineMs - clock.monotonicMs());
-        return await make({ timeoutMs: leftMs, signal }, attempt);
+        return await make({ timeoutMs: retry.leftMs, signal }, retry.attempt);
       } catch (error) {
-        const waitMs = retryMs(attempt, random);
-        const isLate = clock.monotonicMs() + waitMs >= deadlineMs;
-        if (!VarveError.is(error) || !passes(error) || isLate) throw error;
-        await delay(waitMs, timers, signal);
+        if (!VarveError.is(error) || !passes(error) || retry.isLast) throw error;
       }
     }
   }

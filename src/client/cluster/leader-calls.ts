@@ -1,9 +1,8 @@
-import { delay } from '../../env/abortable.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { Method } from '../../rpc/method.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { VarveError } from '../errors.ts';
+import { Retry } from '../retry.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 import type { ClusterMetadata } from './cluster-metadata.ts';
 
@@ -90,19 +89,14 @@ export class LeaderCalls {
     { timeoutMs, signal, asksAround }: LeaderCallOptions,
     someAreEnough: boolean,
   ): Promise<(Answer | VarveError)[]> {
-    const { clock, timers, random } = this.#env;
-    const startMs = clock.monotonicMs();
-    const deadlineMs = startMs + timeoutMs;
     const answers: (Answer | VarveError)[] = [];
     let left = items.map((_, at) => at);
-    for (let attempt = 0; ; attempt++) {
-      const options = { timeoutMs: Math.max(1, deadlineMs - clock.monotonicMs()), signal };
+    for (const retry = new Retry(this.#env, { timeoutMs, signal }); ; await retry.pause()) {
+      const options = { timeoutMs: retry.leftMs, signal };
       const asked = left.map((at) => items[at]!);
       const found = await this.#round(method, asked, requestOf, options);
-      const waitMs = retryMs(attempt, random);
-      const nowMs = clock.monotonicMs();
-      const isOver = nowMs + waitMs >= deadlineMs;
-      const waited = { waitedMs: nowMs - startMs, isLate: isOver && !someAreEnough };
+      const { waitedMs, isLast: isOver } = retry;
+      const waited = { waitedMs, isLate: isOver && !someAreEnough };
       const again: number[] = [];
       for (const [i, at] of left.entries()) {
         const answer = found[i]!;
@@ -117,9 +111,8 @@ export class LeaderCalls {
         }
       }
       if (again.length === 0 || isOver) return answers;
-      if (asksAround) this.#metadata.skipBrokers(attempt);
+      if (asksAround) this.#metadata.skipBrokers(retry.attempt);
       for (const at of again) void this.#metadata.refresh(items[at]!.topic);
-      await delay(waitMs, timers, signal);
       left = again;
     }
   }

@@ -1,4 +1,4 @@
-import { delay, orAbort } from '../../env/abortable.ts';
+import { orAbort } from '../../env/abortable.ts';
 import { Errors } from '../../model/errors.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { rpcStatusOfError } from '../../rpc/error-message.ts';
@@ -11,8 +11,8 @@ import {
   type RpcStatus,
   type StreamEvents,
 } from '../../rpc/transport.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
+import { Retry } from '../retry.ts';
 import { type Token, type TokenSource, tokenFailure } from './token-source.ts';
 
 const PROBE: CallOptions = { timeoutMs: 5_000 };
@@ -106,18 +106,17 @@ export class TokenChannel implements Channel {
    * opened again.
    */
   async #prolong(): Promise<void> {
-    const { timers, random } = this.#env;
     const { signal } = this.#closing;
     const token = this.#tokens.current;
     const isNeeded = (): boolean =>
       this.#streamCount > 0 && token === this.#tokens.current && !signal.aborted;
-    for (let attempt = 0; isNeeded(); attempt++) {
+    for (const retry = new Retry(this.#env, { signal }); isNeeded(); ) {
       try {
         await call(this.#inner, adminMethods.getCapabilities, {}, PROBE);
         return;
       } catch (error) {
         if (error instanceof RpcError && error.status.code === OPEN_AGAIN.code) return;
-        await delay(retryMs(attempt, random), timers, signal).catch(() => {});
+        await retry.pause().catch(() => {});
       }
     }
   }

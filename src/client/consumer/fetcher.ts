@@ -3,7 +3,6 @@ import { assert } from '../../model/assert.ts';
 import { Errors } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { FetchedPartition, FetchPosition } from '../../rpc/api/log-messages.ts';
-import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -390,13 +389,11 @@ export class Fetcher {
     // Ignores a stream that the fetcher has closed itself.
     if (this.#closed || this.#connections.get(nodeId) !== connection) return;
     const nowMs = this.#env.clock.monotonicMs();
-    const error = errorOfRpcStatus(status);
-    this.#parts.logger.info({ nodeId, code: error.name, reason: status.message }, 'stream lost');
+    const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
+    this.#parts.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
     if (connection.hasSpoken) this.#reconnects.reached(nodeId);
     this.#connections.delete(nodeId);
     this.#reconnects.postpone(nodeId, nowMs);
-    const isPassing =
-      error.retriable || error === Errors.UNKNOWN_SERVER_ERROR || error === Errors.NONE;
     for (const reader of this.#readers.all) {
       if (reader.link?.connection !== connection) continue;
       reader.link = undefined;
@@ -404,8 +401,8 @@ export class Fetcher {
         reader.leaveReplica();
         continue;
       }
-      if (isPassing) void this.#parts.metadata.refresh(reader.topic);
-      else this.fail(reader, errorOfStatus(status, this.#parts.channels.streamName(nodeId)));
+      if (error.retriable) void this.#parts.metadata.refresh(reader.topic);
+      else this.fail(reader, error);
     }
     this.wake();
   }

@@ -79,13 +79,6 @@ const expelling: readonly ProtocolError[] = [
   Errors.STALE_MEMBER_EPOCH,
 ];
 
-/** Also retriable: a static member's previous instance stays until its session expires. */
-const passing: readonly ProtocolError[] = [
-  Errors.UNRELEASED_INSTANCE_ID,
-  Errors.UNKNOWN_SERVER_ERROR,
-  Errors.NONE,
-];
-
 /** The membership of a consumer in a group, over as many streams as it takes. */
 export class GroupSession implements TypedStreamEvents<JoinResponse> {
   readonly #settings: GroupSessionSettings;
@@ -215,9 +208,11 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     // A consumer that was not a member yet need not join again only to leave.
     if (this.#memberId === '') this.#rejectAll(closedError('consumer'));
     if (error === Errors.UNRELEASED_INSTANCE_ID) this.#warnOfTwin();
+    const failure = errorOfStatus(status, `group ${group}`);
     if (expelling.includes(error)) this.expel(status.message);
-    else if (error.retriable || passing.includes(error)) void this.#connect();
-    else this.#failed(errorOfStatus(status, `group ${group}`));
+    // A static member's previous instance stays until its session expires.
+    else if (failure.retriable || error === Errors.UNRELEASED_INSTANCE_ID) void this.#connect();
+    else this.#failed(failure);
   }
 
   #warnOfTwin(): void {

@@ -1,12 +1,12 @@
 import { partitionName } from '../../model/ids.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { type ClusterMetadata, UNKNOWN_TOPIC_MAX_WAIT_MS } from '../cluster/cluster-metadata.ts';
+import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { FenceWatch } from '../cluster/fence-watch.ts';
 import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { mayHaveStored } from '../producer/produce-reactions.ts';
+import { Retry } from '../retry.ts';
 import {
   type KeyAnswer,
   type KeyCall,
@@ -59,10 +59,8 @@ export class KeyRouter {
     call: KeyCall<Item>,
     deadline: Deadline,
   ): Promise<Answer> {
-    const { clock, random } = this.#env;
     const { item } = call;
-    let goneSinceMs: number | undefined;
-    for (let attempt = 0; ; attempt++) {
+    for (let retry: Retry | undefined; ; ) {
       deadline.check();
       const stream = this.#streamFor(kind, item);
       const outcome =
@@ -71,15 +69,14 @@ export class KeyRouter {
         deadline.obstacle = undefined;
         return outcome as Answer;
       }
-      // A broker that lags may not know a new topic yet, so its word is not final at once.
-      goneSinceMs = isGone(outcome) ? (goneSinceMs ?? clock.monotonicMs()) : undefined;
-      const goneMs = goneSinceMs === undefined ? 0 : clock.monotonicMs() - goneSinceMs;
-      if (isGone(outcome) ? goneMs >= UNKNOWN_TOPIC_MAX_WAIT_MS : !outcome.retriable) throw outcome;
+      retry ??= new Retry(this.#env);
+      if (retry.staysUnknown(isGone(outcome)) || !(outcome.retriable || isGone(outcome)))
+        throw outcome;
       deadline.obstacle = outcome;
       const asked = stream instanceof KeyStream ? stream.nodeId : undefined;
-      if (asked === undefined) this.#metadata.skipBrokers(attempt);
+      if (asked === undefined) this.#metadata.skipBrokers(retry.attempt);
       const refreshed = this.#metadata.refresh(item.topic, asked);
-      await this.#backOff(retryMs(attempt, random), refreshed, item, asked, deadline);
+      await this.#backOff(retry.next(), refreshed, item, asked, deadline);
     }
   }
 

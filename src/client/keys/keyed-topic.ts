@@ -1,10 +1,10 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../admin/admin-calls.ts';
-import { retryMs } from '../backoff.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { topicName } from '../options.ts';
+import { Retry } from '../retry.ts';
 import type { Serialization } from '../serializer.ts';
 import type { KeyClient } from './key-client.ts';
 import { type Key, KeyCodec, type KeyedOptions } from './key-codec.ts';
@@ -69,7 +69,7 @@ export class KeyedTopic {
   }
 
   async open(deadline: Deadline): Promise<OpenTopic> {
-    for (let attempt = 0; this.#opened === undefined; attempt++) {
+    for (const retry = new Retry(this.client.parts.env); this.#opened === undefined; ) {
       deadline.check();
       this.#opening ??= this.#describe().finally(() => {
         this.#opening = undefined;
@@ -82,7 +82,7 @@ export class KeyedTopic {
         deadline.check();
         if (!isTransient(error)) throw error;
         deadline.obstacle = error;
-        await deadline.pause(retryMs(attempt, this.client.parts.env.random));
+        await deadline.pause(retry.next());
       }
     }
     deadline.obstacle = undefined;

@@ -4,11 +4,11 @@ import {
   type ClusterMetadata,
   partitionKey,
   type TopicMetadata,
-  UNKNOWN_TOPIC_MAX_WAIT_MS,
 } from '../cluster/cluster-metadata.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { partitionIndex } from '../options.ts';
+import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
 import type { Partitioner } from './partitioner.ts';
 import type { ProducerBatch, RecordMetadata } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';

@@ -1,5 +1,5 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
-import { delay, nextTurn } from '../../env/abortable.ts';
+import { nextTurn } from '../../env/abortable.ts';
 import { randomId } from '../../env/random-id.ts';
 import {
   MAX_SCHEDULED_BYTES,
@@ -10,13 +10,13 @@ import {
 } from '../../rpc/api/schedule-service.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata, TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, errorOfMessage, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { partitionIndex } from '../options.ts';
+import { Retry } from '../retry.ts';
 import { MAX_WAITING, noPartition } from './admission.ts';
 import type { Partitioner } from './partitioner.ts';
 import type { Scheduled } from './scheduled-record.ts';
@@ -161,7 +161,7 @@ export class ScheduleSender {
    * stores only one.
    */
   async #request(line: Line, given: readonly Call[]): Promise<void> {
-    const { clock, timers, random } = this.#env;
+    const { clock } = this.#env;
     const { signal } = this.#closing;
     const { topic } = line;
     let calls = given;
@@ -172,7 +172,7 @@ export class ScheduleSender {
       isUnsure = true;
     };
     let obstacle: VarveError | undefined;
-    for (let attempt = 0; ; attempt++) {
+    for (const retry = new Retry(this.#env, { signal }); ; ) {
       const nowMs = clock.monotonicMs();
       calls = failing(calls, (call) =>
         signal.aborted || call.deadlineMs <= nowMs
@@ -222,7 +222,7 @@ export class ScheduleSender {
             return isUnsure ? unsure(topic, call, error) : error;
           });
       }
-      if (calls.length > 0) await delay(retryMs(attempt, random), timers, signal).catch(() => {});
+      if (calls.length > 0) await retry.pause().catch(() => {});
     }
     if (isSent) line.serial++;
   }

@@ -1,7 +1,6 @@
 import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { ProducedPartition } from '../../rpc/api/log-messages.ts';
-import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { RpcStatus } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
@@ -319,23 +318,19 @@ export class Sender {
 
   #lost(nodeId: number, unanswered: readonly ProduceEntry[], status: RpcStatus): void {
     const nowMs = this.#env.clock.monotonicMs();
-    const told = errorOfRpcStatus(status);
+    const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
     this.#connections.delete(nodeId);
     // The backoff applies to the node. A partition that gets another leader continues at once.
     this.#reconnects.postpone(nodeId, nowMs);
     if (this.#closed) return;
-    this.#parts.logger.info({ nodeId, code: told.name, reason: status.message }, 'stream lost');
-    const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
-    // The broker itself may be at fault, and a retry does no harm.
-    const isPassing =
-      told.retriable || told.name === 'UNKNOWN_SERVER_ERROR' || told.name === 'NONE';
+    this.#parts.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
     for (const { queue, batch } of unanswered) {
       void this.#parts.metadata.refresh(queue.topic, nodeId);
-      const reaction = isPassing ? 'refresh' : 'fail';
+      const reaction = error.retriable ? 'refresh' : 'fail';
       queue.refused(batch, { error, reaction, mayBeStored: true, retryAtMs: nowMs });
     }
     // No request was in flight, so the broker refuses the stream itself, permanently.
-    if (!isPassing && unanswered.length === 0) this.#failAllTo(nodeId, error);
+    if (!error.retriable && unanswered.length === 0) this.#failAllTo(nodeId, error);
     if (unanswered.length === 0) void this.#refreshTopicsOf(nodeId);
     this.wake();
   }

@@ -5,9 +5,9 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../cluster/cluster-metadata.ts';
 import type { Pacer } from '../consumer/pacer.ts';
 import { VarveError } from '../errors.ts';
+import { Retry } from '../retry.ts';
 import { type WorkEvents, WorkStream } from './work-stream.ts';
 
 /** How often a worker asks who leads the partitions of its queue. */
@@ -84,9 +84,8 @@ export class LeaderStreams {
   async #describe(round: number): Promise<Queue> {
     const { env, channels, logger } = this.#parts;
     const { signal } = this.#stopping;
-    let unknownSinceMs: number | undefined;
     let hasWarned = false;
-    for (let attempt = 0; ; attempt++) {
+    for (const retry = new Retry(env, { signal }); ; await retry.pause()) {
       try {
         const { queues, brokers } = await channels.callAny(
           adminMethods.listQueues,
@@ -94,7 +93,7 @@ export class LeaderStreams {
           {
             timeoutMs: OUTAGE_MS,
             attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-            skipped: round + attempt === 0 ? 0 : 1,
+            skipped: round + retry.attempt === 0 ? 0 : 1,
             signal,
           },
         );
@@ -104,14 +103,10 @@ export class LeaderStreams {
         if (!VarveError.is(err) || !err.retriable) throw err;
         if (!hasWarned) logger.warn({ err }, 'a worker reaches no broker, and keeps trying');
         hasWarned = true;
-        unknownSinceMs = undefined;
+        retry.staysUnknown(false);
         continue;
       }
-      // A broker that lags may not know a new queue yet.
-      unknownSinceMs ??= env.clock.monotonicMs();
-      if (env.clock.monotonicMs() - unknownSinceMs >= UNKNOWN_TOPIC_MAX_WAIT_MS)
-        throw unknownQueue(this.#name);
-      await delay(retryMs(attempt, env.random), env.timers, signal);
+      if (retry.staysUnknown(true)) throw unknownQueue(this.#name);
     }
   }
 

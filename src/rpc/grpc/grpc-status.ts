@@ -44,6 +44,13 @@ export function fromGrpcStatus(status: StatusObject): RpcStatus {
   const { details } = status;
   const text = String(status.metadata.get(CODE_TRAILER)[0] ?? '');
   if (/^-?\d{1,9}$/.test(text)) return { code, message: details, errorCode: Number(text) };
+  // grpc-js calls it an internal error, but proxies reset streams as a matter of course.
+  if (code === RpcCode.INTERNAL && details.startsWith('Received RST_STREAM'))
+    return {
+      code: RpcCode.UNAVAILABLE,
+      message: 'the stream was reset',
+      cause: new Error(details),
+    };
   for (const { pattern, say, neverSent } of plainReasons) {
     const found = pattern.exec(details);
     if (found === null) continue;

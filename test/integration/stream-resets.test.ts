@@ -1,0 +1,68 @@
+import { once } from 'node:events';
+import http2 from 'node:http2';
+import { expect, onTestFinished, test } from 'vitest';
+import { connect } from '../../src/client/main.ts';
+import { ClusterProcesses, freePort, until } from '../support/cluster-processes.ts';
+
+/** An HTTP/2 proxy that resets the first call of each method. */
+async function resettingProxy(port: number, target: string): Promise<Set<string>> {
+  const upstream = http2.connect(`http://${target}`).on('error', () => {});
+  const reset = new Set<string>();
+  const proxy = http2.createServer().on('stream', (down, headers) => {
+    const method = headers[':path'].split('/').at(-1);
+    down.on('error', () => {});
+    if (method !== 'GetCapabilities' && !reset.has(method)) {
+      reset.add(method);
+      return down.destroy(new Error('reset'));
+    }
+    const up = upstream.request(headers).on('error', () => {});
+    let trailers = {};
+    down.on('close', () => up.close(http2.constants.NGHTTP2_CANCEL)).pipe(up);
+    down.on('wantTrailers', () => down.sendTrailers(trailers));
+    up.on('trailers', (got) => {
+      trailers = got;
+    });
+    up.on('response', (got) => {
+      if (down.destroyed) return;
+      down.respond(got, 'grpc-status' in got ? { endStream: true } : { waitForTrailers: true });
+      if (!('grpc-status' in got)) up.pipe(down);
+    });
+  });
+  await once(proxy.listen(port, '127.0.0.1'), 'listening');
+  onTestFinished(() => {
+    upstream.destroy();
+    proxy.close();
+  });
+  return reset;
+}
+
+test('every kind of call and stream goes on after a proxy has reset it', async () => {
+  const port = await freePort();
+  const front = `127.0.0.1:${port}`;
+  await using cluster = ClusterProcesses.alone('--set', `grpc.advertised.listener=${front}`);
+  const address = `127.0.0.1:${await freePort()}`;
+  cluster.node(1).address = address;
+  await cluster.start(1);
+  const reset = await resettingProxy(port, address);
+  await using client = await connect({ brokers: [front] });
+  const admin = client.admin();
+  await admin.createTopic({ name: 'mail' });
+  await admin.createQueue('mailers', { topics: ['mail'] });
+  await admin.createEventStore('accounts');
+  const accounts = client.eventStore('accounts');
+  await accounts.append('ann', [Buffer.from('opened')], { expected: 'none' });
+  expect(await Array.fromAsync(accounts.read('ann'))).toHaveLength(1);
+  await client.producer().send({ topic: 'mail', value: 'hello' });
+  const readers = [
+    client.consumer({ group: 'g', topics: ['mail'], from: 'earliest' }),
+    client.queue('mailers'),
+  ];
+  let seen = 0;
+  await Promise.race([
+    ...readers.map((reader) => reader.run(() => void seen++)),
+    until('both have the record', () => seen === 2),
+  ]);
+  expect([...reset]).toEqual(
+    expect.arrayContaining(['CreateTopics', 'Produce', 'Fetch', 'Join', 'Work']),
+  );
+});

@@ -8,6 +8,7 @@ import { keysSuite } from './keys/keys-suite.ts';
 import { movesSuite } from './moves/moves-suite.ts';
 import { queuesSuite } from './queues/queues-suite.ts';
 import { quorumSuite } from './quorum/quorum-suite.ts';
+import { restoreSuite } from './restores/restore-suite.ts';
 import { runSeed, type SeedResult } from './run-seed.ts';
 import { runScale } from './scale/run-scale.ts';
 import { schedulesSuite } from './schedules/schedules-suite.ts';
@@ -106,11 +107,12 @@ try {
   else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
   else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
+  else if (suite === 'restores') process.exitCode = await runSuite(restoreSuite, args);
   else if (suite === 'whole') process.exitCode = await runSuite(wholeSuite, args);
   else if (suite === 'scale') process.exitCode = await runScale(args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, whole and scale`,
+      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, whole, restores and scale`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

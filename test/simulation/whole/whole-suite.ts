@@ -1,50 +1,24 @@
-import {
-  type ClusterPlan,
-  drawPlan,
-  FAULT_KINDS,
-  type FaultKind,
-  stretched,
-} from '../cluster/cluster-plan.ts';
+import type { ClusterPlan } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ClusterTotals } from '../cluster/cluster-totals.ts';
 import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
+import { RESTORE_COUNTS, restoreSuite } from '../restores/restore-suite.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { ALL_PAIRS } from './pairs.ts';
-import { DELETED_PARTITIONS_MAX } from './team-events.ts';
 import { STEPS, WholeLoad } from './whole-load.ts';
-import { DELETED_MS, RESERVE_BYTES } from './world-events.ts';
+import { drawWholePlan, KINDS } from './whole-plan.ts';
 
-/** The load itself moves clocks and fills disks. Copies and flipped bits would mislead the scan. */
-const LEFT_OUT: readonly FaultKind[] = [
-  'wall clock jump',
-  'full disk',
-  'copies apart',
-  'copy beside',
-  'flipped bit',
-  'flipped bit before a blackout',
-];
-const KINDS = FAULT_KINDS.filter((kind) => !LEFT_OUT.includes(kind));
+/** These seeds play their faults a second time, on a cluster that is backed up under load. */
+const hasRestores = ({ seed }: { readonly seed: number }): boolean => seed % 3 === 0;
 
-const SETTINGS = {
-  'default.replication.factor': '3',
-  'delete.topic.retention.ms': `${DELETED_MS}`,
-  'delete.topic.partitions.max': `${DELETED_PARTITIONS_MAX}`,
-  'schedule.partition.max.bytes': '16384',
-  'log.disk.free.min.bytes': `${RESERVE_BYTES}`,
-  'log.scrub.bytes.per.second': '0',
-  'offsets.retention.check.interval.ms': '500',
-  'offsets.topic.num.partitions': '1',
-  // An idle quorum would take most of a seed's CPU time.
-  'controller.quorum.heartbeat.interval.ms': '250',
-};
-
-/** A step needs many leaders at once. So faults are fewer and further apart, and steps go on. */
-function drawWholePlan(seed: number): ClusterPlan {
-  const { shape, faults } = stretched(drawPlan(seed), 1.75);
+function joined(steps: ClusterResult, restores: ClusterResult): ClusterResult {
+  const counts = new Map(steps.counts);
+  for (const [name, count] of restores.counts) counts.set(name, (counts.get(name) ?? 0) + count);
   return {
-    seed,
-    shape: { ...shape, rottingId: null, settings: { ...shape.settings, ...SETTINGS } },
-    faults: faults.filter(({ kind }) => KINDS.includes(kind)).filter((_, at) => at % 5 === 2),
+    ...steps,
+    counts,
+    violations: [...steps.violations, ...restores.violations],
+    traceHash: `${steps.traceHash}-${restores.traceHash}`,
   };
 }
 
@@ -54,8 +28,15 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   name: 'whole',
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: 1_000,
-  makeTotals: () => new ClusterTotals([...ALL_PAIRS, ...KINDS.map((kind) => `fault ${kind}`)]),
+  makeTotals: () =>
+    new ClusterTotals([...ALL_PAIRS, ...RESTORE_COUNTS, ...KINDS.map((kind) => `fault ${kind}`)]),
   drawPlan: drawWholePlan,
-  runPlan: (plan, print) => runPlan(plan, print, (world) => new WholeLoad(world)),
-  voidReason: ({ operations }) => (operations < STEPS ? `there were ${operations} steps` : null),
+  async runPlan(plan, print) {
+    const result = await runPlan(plan, print, (world) => new WholeLoad(world));
+    return hasRestores(plan) ? joined(result, await restoreSuite.runPlan(plan, print)) : result;
+  },
+  voidReason(result) {
+    if (result.operations < STEPS) return `there were ${result.operations} steps`;
+    return hasRestores(result) ? restoreSuite.voidReason(result) : null;
+  },
 };

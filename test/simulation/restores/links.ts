@@ -1,0 +1,40 @@
+import { delay } from '../../../src/env/abortable.ts';
+import { RpcCode, RpcError, type Transport } from '../../../src/rpc/transport.ts';
+import { hostOf } from '../../support/server-cluster.ts';
+import type { ClusterWorld } from '../cluster/cluster-world.ts';
+
+/** The calls of a backup reach one node late, whether the command or another node makes them. */
+export function slowLink({ cluster }: ClusterWorld): { nodeId: number; delayMs: number } {
+  const link = { nodeId: 0, delayMs: 0 };
+  cluster.wires.intercept = (host, service) => {
+    const unary = new Map(service.unary);
+    for (const [path, handler] of service.unary) {
+      if (!/Backup|Cut/.test(path)) continue;
+      unary.set(path, async (request, context) => {
+        if (host === hostOf(link.nodeId) && link.delayMs > 0)
+          await delay(link.delayMs, cluster.node(link.nodeId).machine.env.timers);
+        return await handler(request, context);
+      });
+    }
+    return { ...service, unary };
+  };
+  return link;
+}
+
+/** A transport that asks before each call whether it may go out. */
+export const watched = (transport: Transport, passes: (path: string) => boolean): Transport => ({
+  listen: (...all) => transport.listen(...all),
+  connect(address, options) {
+    const channel = transport.connect(address, options);
+    return {
+      unary: (path, ...rest) =>
+        passes(path)
+          ? channel.unary(path, ...rest)
+          : Promise.reject(
+              new RpcError({ code: RpcCode.CANCELLED, message: 'the command has ended' }),
+            ),
+      stream: (...all) => channel.stream(...all),
+      close: () => channel.close(),
+    };
+  },
+});

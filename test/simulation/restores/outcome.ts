@@ -1,0 +1,70 @@
+import type { Plan, RestoreOptions } from '../../../src/backup/restore.ts';
+import type { Client } from '../../../src/client/client.ts';
+import type { Company } from '../whole/company.ts';
+import type { Ledger } from './ledger.ts';
+
+/** A restore that has ended, as its checks get it. */
+export interface Outcome {
+  readonly company: Company;
+  readonly ledger: Ledger;
+  /** Of the cluster that was filled. */
+  readonly client: Client;
+  readonly options: RestoreOptions;
+  readonly plan: Plan;
+  /** What the last run has told before its first change. */
+  readonly warnings: readonly string[];
+  /** What an interrupted run has told. */
+  readonly earlierWarnings: readonly string[];
+  /** The ids of the backups that it could choose from. */
+  readonly backups: readonly string[];
+  /** Whether the cluster still had the original as a deleted topic. */
+  readonly hasOriginal: boolean;
+}
+
+export function demand(
+  { company, options }: Pick<Outcome, 'company' | 'options'>,
+  checker: string,
+  isSo: boolean,
+  what: string,
+): void {
+  if (!isSo) company.report([{ checker, problem: `${what}, with ${JSON.stringify(options)}` }]);
+}
+
+/** Each harm that the checks can see, and the words of a warning that tells of it. */
+export const HARMS = {
+  'a loose cut': /does not show one moment/,
+  'records after the backup': /lacks? what was written/,
+  'deleted records': /no backup has|had been deleted before/,
+  'revived records': /cannot tell if the deletion/,
+  'compacted records': /compacted beyond that time/,
+  'earlier records left out': /leaves out .* with a timestamp up to/,
+  'later records kept': /keeps .* with a later timestamp/,
+  'transactions left out': /transactions that were open/,
+  'a group without offsets': /gets no offsets/,
+  'a group that repeats': /goes back by|may have read after/,
+  'repeated jobs': /repeats|may have finished after|also those that were finished/,
+  'dropped jobs': /skips the/,
+  'scheduled records left out': /leaves out .* scheduled record/,
+  'scheduled records that come again': /overdue scheduled record/,
+  'a user of the file': /is removed|gets the password of the backup/,
+};
+
+export type Harm = keyof typeof HARMS;
+
+/** One warning must tell of the harm, and name whom it hits. */
+export const isWarned = ({ warnings }: Outcome, harm: Harm, name: string): boolean =>
+  warnings.some((text) => text.includes(name) && HARMS[harm].test(text));
+
+export function demandWarning(outcome: Outcome, harm: Harm, name: string, what: string): void {
+  outcome.company.count(`warned of ${harm}`);
+  demand(outcome, `a restore warns of ${harm}`, isWarned(outcome, harm, name), what);
+}
+
+/** Repeats a read until it is answered. */
+export async function answerOf<T>(company: Company, read: () => Promise<T>): Promise<T> {
+  let answer!: T;
+  await company.insist(async () => {
+    answer = await read();
+  });
+  return answer;
+}

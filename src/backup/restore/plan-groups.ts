@@ -1,7 +1,8 @@
 import type { GroupOffsets } from '../../group/group-state.ts';
+import { topicByName } from '../../metadata/image.ts';
 import { counted } from '../../model/quantities.ts';
 import { hasState, keepsName } from './options.ts';
-import type { SelectedTopic } from './selection.ts';
+import { offsetsBetween, type SelectedTopic } from './selection.ts';
 import { type Facts, relativesOf, type Warn } from './survey.ts';
 
 export interface PlannedOffset {
@@ -16,8 +17,10 @@ export interface GroupPlan {
   /** Where its offsets come from. */
   readonly progress: 'backup' | 'cluster' | 'none';
   readonly offsets: readonly PlannedOffset[];
-  /** The offsets behind those. */
+  /** The offsets behind those, and all of their topics' partitions in which it has none. */
   readonly lag: number;
+  /** What an earlier run with other options has given it, and this one removes. */
+  readonly staleOffsets: readonly PlannedOffset[];
 }
 
 /** A topic whose offsets also count in a selected one, up to `ends`. */
@@ -31,29 +34,41 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
   if (!keepsName(options)) return [];
   const inBackup = new Map<string, Counterpart>();
   const inCluster = new Map<string, Counterpart>();
+  const inBegun = new Map<string, Counterpart>();
   for (const topic of selection.topics) {
     const counterpart = { topic, ends: topic.limits.map(({ end }) => end) };
     inBackup.set(topic.backup.topicId, counterpart).set(`/${topic.name}`, counterpart);
+    const begun = topicByName(cluster.image, topic.name);
+    if (begun !== undefined && hasState(options)) inBegun.set(begun.topicId, counterpart);
     for (const { topic: other, ends } of options.topic ? relativesOf(cluster.image, topic) : [])
       if (other.deletion?.name === topic.name) inCluster.set(other.topicId, { topic, ends });
   }
-  const lagOf = ({ topic, partition, offset }: PlannedOffset): number =>
-    inBackup.get(`/${topic}`)!.ends[partition]! - offset;
+  const lagOf = (offsets: ReadonlyMap<string, PlannedOffset>): number => {
+    let lag = 0;
+    for (const name of new Set(Array.from(offsets.values(), ({ topic }) => topic))) {
+      const { topic, ends } = inBackup.get(`/${name}`)!;
+      for (const [at, history] of topic.histories.entries())
+        lag += offsetsBetween(history, offsets.get(`${name}/${at}`)?.offset ?? 0, ends[at]!);
+    }
+    return lag;
+  };
   const groups = [...new Set([...(saved?.groups.keys() ?? []), ...live.groups.keys()])].sort();
   return groups.flatMap((group): GroupPlan | [] => {
     const before = offsetsIn(saved?.groups.get(group), inBackup);
     const now = offsetsIn(live.groups.get(group), inCluster);
-    if (before.size + now.size === 0) return [];
+    const given = offsetsIn(live.groups.get(group), inBegun);
+    if (before.size + now.size + given.size === 0) return [];
     const isKept = options.keepsProgress && now.size > 0;
+    const chosen = isKept ? now : before;
+    const staleOffsets = [...given].flatMap(([place, each]) => (chosen.has(place) ? [] : each));
     const advice =
       now.size > 0 && hasState(options) ? '; --keep-progress keeps its present offsets' : '';
     if (!hasState(options) || (before.size === 0 && !isKept)) {
       warn(
         `group ${group} gets no offsets, so it reads the restored records again or skips them, as its programs say${advice}`,
       );
-      return { group, progress: 'none', offsets: [], lag: 0 };
+      return { group, progress: 'none', offsets: [], lag: 0, staleOffsets };
     }
-    const chosen = isKept ? now : before;
     let [repeated, skipped] = [0, 0];
     for (const [place, { offset }] of now) {
       const step = (chosen.get(place)?.offset ?? 0) - offset;
@@ -63,12 +78,12 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     if (repeated > 0) warn(`group ${group} goes back by ${counted(repeated, 'record')}${advice}`);
     if (skipped > 0) warn(`group ${group} goes forward by ${counted(skipped, 'record')}${advice}`);
     const offsets = [...chosen.values()];
-    const lag = offsets.reduce((sum, each) => sum + lagOf(each), 0);
+    const lag = lagOf(chosen);
     if (now.size === 0 && lag > 0)
       warn(
         `group ${group} gets up to ${counted(lag, 'record')} that it may have read after the backup`,
       );
-    return { group, progress: isKept ? 'cluster' : 'backup', offsets, lag };
+    return { group, progress: isKept ? 'cluster' : 'backup', offsets, lag, staleOffsets };
   });
 }
 

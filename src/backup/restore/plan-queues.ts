@@ -5,7 +5,7 @@ import { counted } from '../../model/quantities.ts';
 import { type Chunk, decodeJobs, encodeJobs } from '../../queue/job-chunks.ts';
 import type { QueueStates } from '../../queue/state-shard.ts';
 import { hasState, keepsName } from './options.ts';
-import { recordsOf, type SelectedTopic } from './selection.ts';
+import { offsetsBetween, recordsOf, type SelectedTopic } from './selection.ts';
 import { type Facts, relativesOf, type Warn } from './survey.ts';
 
 /** How far a queue is in a partition. */
@@ -74,17 +74,27 @@ function choose(
       : undefined;
   const live = options.topic === undefined ? undefined : liveChoice(facts, queue, topic);
   const subject = `queue ${queue.name}`;
-  if (live !== undefined && (saved === undefined || options.keepsProgress || !hasState(options)))
-    return live;
+  const isKept = saved === undefined || options.keepsProgress || !hasState(options);
+  const chosen = (isKept ? live : undefined) ?? saved;
+  if (chosen !== undefined && mayHaveMissed(topic, chosen, saved))
+    warn(
+      `if records of ${topic.name} were deleted before ${subject} had finished them, they come back, but not as jobs; "varve queue reset" hands them out`,
+    );
+  if (live !== undefined && isKept) return live;
   if (saved !== undefined) {
     if (live === undefined && saved.jobs > 0)
       warn(
         `${subject} gets up to ${counted(saved.jobs, 'job')} of ${topic.name} that it may have finished after the backup`,
       );
-    if (live !== undefined && saved.jobs !== live.jobs)
-      warn(
-        `${subject} ${saved.jobs > live.jobs ? 'repeats' : 'drops'} about ${counted(Math.abs(saved.jobs - live.jobs), 'job')} of ${topic.name}; --keep-progress keeps it where it is now`,
-      );
+    const changes = live && {
+      repeats: jobsOnlyIn(topic, saved.partitions, live.partitions),
+      drops: jobsOnlyIn(topic, live.partitions, saved.partitions),
+    };
+    for (const [verb, count] of Object.entries(changes ?? {}))
+      if (count > 0)
+        warn(
+          `${subject} ${verb} about ${counted(count, 'job')} of ${topic.name}; --keep-progress keeps it where it is now`,
+        );
     return saved;
   }
   const records = recordsOf(topic);
@@ -95,7 +105,7 @@ function choose(
         ? `neither the backup nor the cluster knows which jobs ${subject} has finished, so it skips the ${counted(records, 'record')} of ${topic.name}; "varve queue reset ${queue.name} --topic ${topic.name} --to earliest" hands them out`
         : `${subject} gets all ${counted(records, 'record')} of ${topic.name} as jobs, also those that were finished`,
     );
-  const partitions = ends.map((end) => ({ nextOffset: isSkipped ? end : 0, chunks: [] }));
+  const partitions = ends.map((end) => finishedTo(isSkipped ? end : 0));
   return choiceOf(isSkipped ? 'end' : 'start', topic, partitions);
 }
 
@@ -115,15 +125,49 @@ function liveChoice(
 
 function choiceOf(
   progress: Choice['progress'],
-  { histories, limits }: SelectedTopic,
+  topic: SelectedTopic,
   partitions: readonly Jobs[],
 ): Choice {
-  let jobs = 0;
-  for (const [at, { nextOffset, chunks }] of partitions.entries()) {
-    jobs += Math.max(0, limits[at]!.end - Math.max(nextOffset, histories[at]!.start));
-    for (const chunk of chunks) jobs += decodeJobs(chunk).length;
+  const none = topic.limits.map(({ end }) => finishedTo(end));
+  return { progress, jobs: jobsOnlyIn(topic, partitions, none), partitions };
+}
+
+const finishedTo = (nextOffset: number): Jobs => ({ nextOffset, chunks: [] });
+
+/** Counts the restored offsets that are unfinished in one progress, and finished in the other. */
+function jobsOnlyIn(
+  { histories }: SelectedTopic,
+  one: readonly Jobs[],
+  other: readonly Jobs[],
+): number {
+  const offsetsOf = ({ chunks }: Jobs) =>
+    chunks.flatMap((chunk) => decodeJobs(chunk).map(({ offset }) => offset));
+  let count = 0;
+  for (const [at, history] of histories.entries()) {
+    const [from, to] = [one[at]!.nextOffset, other[at]!.nextOffset];
+    const unfinished = new Set(offsetsOf(other[at]!));
+    count += offsetsBetween(history, from, to);
+    for (const offset of unfinished)
+      if (offset >= from) count -= offsetsBetween(history, offset, offset + 1);
+    for (const offset of offsetsOf(one[at]!))
+      if (offset < to && !unfinished.has(offset))
+        count += offsetsBetween(history, offset, offset + 1);
   }
-  return { progress, jobs, partitions };
+  return count;
+}
+
+/**
+ * A queue passes over deleted records, and its progress then shows them as finished. Only the
+ * progress in a backup that has a record rules that out.
+ */
+function mayHaveMissed(topic: SelectedTopic, chosen: Choice, saved: Choice | undefined): boolean {
+  const { histories, backup } = topic;
+  const certain = histories.map(({ start }, at) =>
+    saved === undefined || start < backup.partitions[at]!.start
+      ? finishedTo(0)
+      : saved.partitions[at]!,
+  );
+  return jobsOnlyIn(topic, certain, chosen.partitions) > 0;
 }
 
 const jobsIn = (

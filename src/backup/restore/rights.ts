@@ -40,9 +40,11 @@ function* rightsFor({ settings, topics, groups, schedules }: Plan): Iterable<Rig
     if (erasedKeys > 0) yield* [onTopic('Write', name), onTopic('Read', name)];
     if (changedConfigs.length > 0) yield onTopic('AlterConfigs', name);
   }
-  for (const { group, offsets } of groups) {
+  for (const { group, offsets, staleOffsets } of groups) {
+    if (staleOffsets.length > 0) yield { operation: 'Delete', resource: 'group', name: group };
     if (offsets.length > 0) yield { operation: 'Read', resource: 'group', name: group };
-    for (const topic of new Set(offsets.map((each) => each.topic))) yield onTopic('Read', topic);
+    for (const topic of new Set([...offsets, ...staleOffsets].map((each) => each.topic)))
+      yield onTopic('Read', topic);
   }
   for (const { topic, records } of schedules) if (records > 0) yield onTopic('Write', topic);
 }

@@ -43,6 +43,9 @@ export function offsetsIn({ start, hole }: History, end: number): number {
   return Math.max(0, end - start - lost);
 }
 
+export const offsetsBetween = (history: History, from: number, to: number): number =>
+  Math.max(0, offsetsIn(history, to) - offsetsIn(history, from));
+
 export const recordsOf = ({ histories, limits }: SelectedTopic): number =>
   histories.reduce((sum, history, at) => sum + offsetsIn(history, limits[at]!.end), 0);
 

@@ -110,7 +110,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
   const isResumed = topics.some(({ name }) => topicByName(image, name) !== undefined);
   const hasRelatives = topic !== undefined && relativesOf(image, topics[0]!).length > 0;
   const live = await readProgress(inCluster(cluster), {
-    groups: hasRelatives && keepsName(options),
+    groups: (hasRelatives || (isResumed && topic !== undefined)) && keepsName(options),
     queues: isQueued || (isResumed && topic === undefined),
   });
   const nowMs = cluster.env.clock.wallMs();

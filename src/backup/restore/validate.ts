@@ -25,7 +25,9 @@ export async function validate(cluster: Cluster, plan: Plan): Promise<void> {
   if (Object.keys(set).length > 0)
     await admin.alterBrokerConfigs({ set }, call).catch(unlessDenied);
   const wanted = new Set(
-    plan.groups.filter(({ offsets }) => offsets.length > 0).map(({ group }) => group),
+    plan.groups
+      .filter(({ offsets, staleOffsets }) => offsets.length + staleOffsets.length > 0)
+      .map(({ group }) => group),
   );
   if (wanted.size === 0) return;
   const { groups } = await admin.listGroups();

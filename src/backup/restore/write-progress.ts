@@ -26,10 +26,28 @@ export async function writeOffsets(
   groups: readonly GroupPlan[],
   targets: ReadonlyMap<string, Target>,
 ): Promise<void> {
-  await forEachLimited(groups, 4 * AT_A_TIME, async ({ group: groupId, offsets: planned }) => {
+  await forEachLimited(groups, 4 * AT_A_TIME, async (plan) => {
+    const { group: groupId, offsets: planned } = plan;
+    if (plan.staleOffsets.length > 0) await removeStale(cluster, plan);
     const all = planned.map((each) => ({ ...each, topicId: targets.get(each.topic)!.topicId }));
     for (const offsets of partsOf(all)) await commit(cluster, { groupId, offsets });
   });
+}
+
+async function removeStale(
+  { client, signal }: Cluster,
+  { group, staleOffsets }: GroupPlan,
+): Promise<void> {
+  const places = staleOffsets.map(({ topic, partition }) => ({ topic, partitions: [partition] }));
+  const outcomes = await client
+    .admin()
+    .deleteGroupOffsets(group, places, signal && { signal })
+    .catch((error: unknown) => {
+      // A group ends with its last offset, so a repeated request may not find it.
+      if (VarveError.is(error) && error.code === 'GROUP_ID_NOT_FOUND') return [];
+      throw error;
+    });
+  for (const { error } of outcomes) if (error !== undefined) throw error;
 }
 
 async function commit(cluster: Cluster, request: ResetOffsetsRequest): Promise<void> {

@@ -149,3 +149,70 @@ test('an older backup warns of the keys that were erased since', async () => {
   await world.restore({ topic: 'e', as: 'old', backup: id });
   expect(world.warnings).toEqual([expect.stringContaining('gets back the events of 1 key')]);
 });
+
+test('a resumed run removes the offsets that only the options of an earlier run gave', async () => {
+  const world = await backupWorld();
+  const { run, admin, store } = world;
+  await world.cluster.addTopic('t');
+  await world.send('t', ['k=a']);
+  await world.backUp();
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+  await run(admin.deleteTopic('t'));
+  store.failAt(1);
+  await expect(world.restore({ topic: 't', keepsProgress: true })).rejects.toThrow('has failed');
+  store.heal();
+  const { plan } = await world.restore({ topic: 't' });
+  expect(plan.groups).toMatchObject([{ offsets: [], staleOffsets: [{ offset: 1 }] }]);
+  expect(await offsetsOf(world, 'g')).toEqual([]);
+  await run(admin.deleteTopic('t', { purge: true }));
+  await run(admin.undeleteTopic('t'));
+  await world.pass(1_000);
+  expect(await offsetsOf(world, 'g')).toEqual([1]);
+});
+
+test('the lag of a group counts the partitions in which it has no offset', async () => {
+  const world = await backupWorld();
+  const { run, admin } = world;
+  await run(admin.createTopic({ name: 't', partitionCount: 2 }));
+  await world.send('t', ['k=a', 'k=b']);
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', partition: 1, to: 'latest' }]));
+  await world.backUp();
+  const { plan } = await (await world.another()).restore({ isDryRun: true });
+  expect(plan.warnings).toEqual([expect.stringContaining('group g gets up to 2 records')]);
+});
+
+/** Queue q has put off `a` and finished `b`, and a backup has that. */
+async function withJobPutOff() {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  await world.run(world.admin.createQueue('q', { topics: ['t'], backoff: { firstMs: 60_000 } }));
+  await world.send('t', ['k=a', 'k=b']);
+  await drain(world, 'q', (value) => value === 'a');
+  return { world, first: await world.backUp() };
+}
+
+test('repeated and dropped jobs do not cancel out', async () => {
+  const { world } = await withJobPutOff();
+  await world.run(world.admin.resetQueue('q', { to: 'earliest' }));
+  await drain(world, 'q', (value) => value === 'b');
+  await world.run(world.admin.deleteTopic('t'));
+  await world.restore({ topic: 't', isDryRun: true });
+  expect(world.warnings.join()).toMatch(/q repeats about 1 job.*q drops about 1 job/);
+});
+
+test('a deleted record is no job, and the plan warns if it comes back without being one', async () => {
+  const { world, first } = await withJobPutOff();
+  const { run, admin } = world;
+  const planOf = async (options: object) =>
+    (await world.restore({ topic: 't', isDryRun: true, ...options })).plan;
+  await run(admin.deleteRecords([{ topic: 't', partition: 0, beforeOffset: 2 }]));
+  const second = await world.backUp();
+  await world.pass(60_000);
+  await drain(world, 'q');
+  await world.backUp();
+  await run(admin.deleteTopic('t'));
+  expect((await planOf({ backup: second.id })).queues).toMatchObject([{ jobs: 0 }]);
+  expect((await planOf({ backup: first.id })).warnings.join()).not.toMatch('not as jobs');
+  for (const options of [{ backup: first.id, keepsProgress: true }, { untilMs: first.timeMs }])
+    expect((await planOf(options)).warnings.join()).toMatch(/before queue q .* not as jobs/);
+});

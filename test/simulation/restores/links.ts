@@ -3,16 +3,19 @@ import { RpcCode, RpcError, type Transport } from '../../../src/rpc/transport.ts
 import { hostOf } from '../../support/server-cluster.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 
-/** The calls of a backup reach one node late, whether the command or another node makes them. */
-export function slowLink({ cluster }: ClusterWorld): { nodeId: number; delayMs: number } {
-  const link = { nodeId: 0, delayMs: 0 };
+/** The calls of a backup reach some nodes late, whether the command or another node makes them. */
+export function slowLink({ cluster }: ClusterWorld): {
+  nodeIds: readonly number[];
+  delayMs: number;
+} {
+  const link = { nodeIds: [] as readonly number[], delayMs: 0 };
   cluster.wires.intercept = (host, service) => {
     const unary = new Map(service.unary);
     for (const [path, handler] of service.unary) {
       if (!/Backup|Cut/.test(path)) continue;
       unary.set(path, async (request, context) => {
-        if (host === hostOf(link.nodeId) && link.delayMs > 0)
-          await delay(link.delayMs, cluster.node(link.nodeId).machine.env.timers);
+        const id = link.nodeIds.find((one) => hostOf(one) === host);
+        if (id !== undefined) await delay(link.delayMs, cluster.node(id).machine.env.timers);
         return await handler(request, context);
       });
     }

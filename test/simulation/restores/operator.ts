@@ -128,7 +128,7 @@ export class Operator {
       options,
       backups,
       hasOriginal,
-earlierWarnings,
+      earlierWarnings,
     };
   }
 
@@ -180,8 +180,8 @@ earlierWarnings,
       return !stop.signal.aborted;
     });
     const warnings: string[] = [];
-const onPlan = async (plan: Plan): Promise<void> => {
-warnings.push(...plan.warnings);
+    const onPlan = async (plan: Plan): Promise<void> => {
+      warnings.push(...plan.warnings);
       callsLeft = random.between(2, 30);
     };
     const run = (parts: BackupParts) =>
@@ -192,7 +192,7 @@ warnings.push(...plan.warnings);
     this.#company.note(`INTERRUPTED ${JSON.stringify(others)}`);
     this.#company.count('interrupted restores');
     await this.#company.pause(1_000);
-return warnings;
+    return warnings;
   }
 
   /** Each run has a client and an archive of its own, as on the command line. */

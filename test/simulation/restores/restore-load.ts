@@ -92,8 +92,10 @@ export class RestoreLoad implements ClusterLoad {
       random.chance(chance) && company.pause(random.below(150)).then(work);
     await traffic.whileReading(async () => {
       for (let round = 0; round < ROUNDS; round++) {
-        this.#link.nodeId = random.pick(world.ids);
-        this.#link.delayMs = random.pick([0, 10, 30, 30, 60, 60, 400]);
+        // With such links no cut ends before its hold does.
+        const isHopeless = random.chance(0.05);
+        this.#link.nodeIds = isHopeless ? world.ids : [random.pick(world.ids)];
+        this.#link.delayMs = isHopeless ? 300 : random.pick([0, 10, 30, 30, 60]);
         await Promise.all([
           traffic.burst(),
           soon(1, () => this.#operator.backUp()),
@@ -106,7 +108,7 @@ export class RestoreLoad implements ClusterLoad {
         await company.pause(random.below(2_500));
       }
     });
-    this.#link.delayMs = 0;
+    this.#link.nodeIds = [];
     if (random.chance(0.5)) return;
     await traffic.createQueue(NEW_QUEUE);
     await traffic.work(NEW_QUEUE, company.pause(300));

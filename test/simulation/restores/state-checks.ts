@@ -96,7 +96,9 @@ export async function checkSchedules(outcome: Outcome, found: Found): Promise<vo
     const delivery = ledger.records.get(value);
     const wasDelivered = delivery !== undefined && delivery.offset < rangeOf(outcome, delivery).end;
     const times = arrived.filter((one) => one === value).length;
-    demand(outcome, 'a scheduled record comes once', times + Number(wasDelivered) <= 1, value);
+    // One that waited at that time may come again if no backup has seen its delivery.
+    const isOver = wasDelivered && (found.records.has(delivery) || isSurelyIn(delivery, span));
+    demand(outcome, 'a scheduled record comes once', times + Number(isOver) <= 1, value);
     if (times > 0 && delivery)
       demandWarning(outcome, 'scheduled records that come again', ORDERS, value);
     if (wasDelivered || uncertain > 0) continue;
@@ -141,7 +143,8 @@ export async function checkQueue(outcome: Outcome, found: Found, queue: string):
     } else if (!mayBeIn(accept, span)) {
       const isExplained = progress === 'end' || mayBeIn(ledger.deletionOf(order), span);
       demand(outcome, 'unfinished jobs come', isExplained, what);
-      demandWarning(outcome, 'dropped jobs', `queue ${queue}`, what);
+      const harm = progress === 'end' ? 'skipped jobs' : 'jobs of deleted records';
+      demandWarning(outcome, harm, `queue ${queue}`, what);
     }
   }
 }

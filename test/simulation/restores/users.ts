@@ -65,8 +65,8 @@ export async function checkUsers(outcome: Outcome, scene: Scene): Promise<void> 
     } else {
       demand(outcome, 'who had a right keeps it', mayBeIn(lockOut, backup), user);
       // An interrupted run may have made that change.
-demandWarning(
-{ ...outcome, warnings: [...outcome.earlierWarnings, ...outcome.warnings] },
+      demandWarning(
+        { ...outcome, warnings: [...outcome.earlierWarnings, ...outcome.warnings] },
         'a user of the file',
         user === 'revoked' ? `User:${user}` : `user ${user}`,
         user,

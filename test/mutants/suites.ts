@@ -112,6 +112,9 @@ const whole: Suite = {
   command: simulation('whole'),
 };
 
+/** The part of it that backs up under load, and restores. */
+const restores: Suite = { ...whole, name: 'restores', command: simulation('restores') };
+
 /** The same clusters, used by transactions. */
 const transactionClusters: Suite = {
   ...keyClusters,
@@ -193,6 +196,7 @@ const all: readonly Suite[] = [
   accessClusters,
   transactionClusters,
   whole,
+  restores,
   moves,
   vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster-rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),

@@ -75,23 +75,26 @@ export class WaitingRecords {
    */
   async #readLater({ history, end }: Shard) {
     const delivered = new Map<string, Set<string>>();
-    let uncertain = 0;
+    let [ids, outboxes] = [0, 0];
     for await (const batches of batchesOf(this.#parts.archive, history, end)) {
       for (const records of batches.map(recordsIn)) {
         const targets = new Set<string>();
         for (const { key, value, offset } of records) {
-          // Compaction has removed what this id stood for before.
+          // Compaction has removed what this key stood for before.
           const isCompacted = offset < history.compactedTo;
-          if (isCompacted && isKeyOf(this.#selection.topics[0]!.backup, key)) uncertain++;
-          if (value === null || !isOutboxKey(key)) continue;
+          if (isCompacted && isKeyOf(this.#selection.topics[0]!.backup, key)) ids++;
+          if (!isOutboxKey(key)) continue;
           const target = textOf(key, 1);
+          if (isCompacted && this.#byId.has(placeOf(target).topicId)) outboxes++;
+          if (value === null) continue;
           if (await this.#deliveriesTo(target)?.isBefore(decodeOutbox(value))) targets.add(target);
         }
         for (const { key, value } of targets.size > 0 ? records : [])
           if (value === null && !isOutboxKey(key)) delivered.set(textOf(key), targets);
       }
     }
-    return { delivered, uncertain };
+    // A record that was on its way at that time has left only the key of its outbox.
+    return { delivered, uncertain: Math.max(ids, outboxes) };
   }
 
   async #visitShard(

@@ -71,7 +71,8 @@ export class Operator {
       kind === 'continuous'
         ? backUpContinuously(parts, 100, onBackup)
         : createBackup(parts, kind === 'full').then(onBackup);
-    await this.#command(world.scene, create, stop.signal);
+    const run = () => this.#command(world.scene, create, stop.signal);
+    await run().catch((error) => (error instanceof Outage ? run() : Promise.reject(error)));
     this.#failsAt = NEVER;
   }
 
@@ -98,6 +99,7 @@ export class Operator {
     const backups = await this.ids();
     const earlierWarnings = random.chance(0.3) ? await this.#interrupt(scene, options) : [];
     const dry = random.chance(0.3) ? await this.#dryRun(scene, options) : undefined;
+    let pruning: Promise<void> | undefined;
     const runs: Pick<Outcome, 'plan' | 'warnings'>[] = [];
     await this.#command(scene, async (parts) => {
       const warnings: string[] = [];
@@ -105,11 +107,14 @@ export class Operator {
       await restoreBackup({ ...parts, warn }, options, async (plan) => {
         company.note(`PLAN ${JSON.stringify(plan)}`);
         runs.push({ plan, warnings });
+        // A timer prunes meanwhile. The restore of the cluster is the last that needs old backups.
+        if (options.topic === undefined) pruning = this.prune(1);
       }).catch((error) => {
         // The run before has missed only its last answer.
         if (error.code !== EXISTS || runs.length === 0) throw error;
       });
     });
+    await pruning;
     if (dry !== undefined)
       demand(
         { company, options },
@@ -215,8 +220,7 @@ export class Operator {
         });
         return [];
       } catch (error) {
-        if (!(error instanceof Outage) && !isPassing(error))
-          passing('INVALID_REPLICATION_FACTOR')(error);
+        if (!isPassing(error)) passing('INVALID_REPLICATION_FACTOR')(error);
         warn(`${error}`);
         return [{ checker: 'commands succeed', problem: `${error}` }];
       } finally {

@@ -47,6 +47,7 @@ export const HARMS = {
   'jobs of deleted records': /come back, but not as jobs/,
   'scheduled records left out': /leaves out .* scheduled record/,
   'scheduled records that come again': /overdue scheduled record/,
+  'compacted schedules': /cannot tell what waited/,
   'a user of the file': /is removed|gets the password of the backup/,
 };
 

@@ -57,7 +57,8 @@ export class RestoreLoad implements ClusterLoad {
         this.#live(new Traffic(company, this.#ledger, client)),
       );
       await this.#operator.verify();
-      await this.#restoreCopy();
+      await this.#restoreCopy(true);
+      if (company.random.chance(0.3)) await this.#restoreCopy(false);
       await this.#restoreWithState();
     } catch (error) {
       if (!(error instanceof Violated)) throw error;
@@ -103,6 +104,7 @@ export class RestoreLoad implements ClusterLoad {
           soon(0.6, () => lockOutUser(company, this.#ledger)),
           round > 0 && soon(0.3, () => this.#operator.prune(random.between(1, 2))),
         ]);
+        if (round === 0 && random.chance(0.4)) await traffic.compactSchedules();
         if (random.chance(0.4)) await traffic.burst();
         if (random.chance(0.4)) await traffic.deleteOrders();
         await company.pause(random.below(2_500));
@@ -128,10 +130,14 @@ export class RestoreLoad implements ClusterLoad {
     };
   }
 
-  async #restoreCopy(): Promise<void> {
+  async #restoreCopy(isToTime: boolean): Promise<void> {
     const { random, world } = this.#company;
     const topic = random.pick(TOPICS);
-    const options = { ...(await this.#drawSource(true)), topic, as: `${topic}-copy` };
+    const options = {
+      ...(await this.#drawSource(isToTime)),
+      topic,
+      as: `${topic}-copy${this.operations}`,
+    };
     const outcome = await this.#operator.restore(world.scene, options);
     await checkRecords(outcome);
     await this.#finish(outcome);

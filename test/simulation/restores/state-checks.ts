@@ -91,6 +91,10 @@ export async function checkSchedules(outcome: Outcome, found: Found): Promise<vo
     fromMs: Math.min(found.span.fromMs, untilMs),
     toMs: Math.min(found.span.toMs, untilMs + 1),
   };
+  const demandUnlessCompacted = (checker: string, isSo: boolean, value: string): void => {
+    if (isSo || uncertain === 0) demand(outcome, checker, isSo, value);
+    else demandWarning(outcome, 'compacted schedules', ORDERS, value);
+  };
   for (const schedule of ledger.schedules) {
     const { value, end } = schedule;
     const delivery = ledger.records.get(value);
@@ -101,12 +105,15 @@ export async function checkSchedules(outcome: Outcome, found: Found): Promise<vo
     demand(outcome, 'a scheduled record comes once', times + Number(isOver) <= 1, value);
     if (times > 0 && delivery)
       demandWarning(outcome, 'scheduled records that come again', ORDERS, value);
-    if (wasDelivered || uncertain > 0) continue;
+    if (wasDelivered) continue;
     const mayWait = mayBeIn(schedule, span) && !isSurelyIn(end, span) && !options.recordsOnly;
-    demand(outcome, 'only records that waited are scheduled', times === 0 || mayWait, value);
-    if (!isSurelyIn(schedule, span) || mayBeIn(end, span)) continue;
-    if (options.recordsOnly) demandWarning(outcome, 'scheduled records left out', ORDERS, value);
-    else demand(outcome, 'records that waited are scheduled', times > 0, value);
+    demandUnlessCompacted('only records that waited are scheduled', times === 0 || mayWait, value);
+    // The checks of the records see to one that had arrived by that time.
+    const hadArrived = delivery && delivery.timestampMs <= (options.untilMs ?? 0);
+    if (!isSurelyIn(schedule, span) || mayBeIn(end, span) || hadArrived) continue;
+    if (!options.recordsOnly)
+      demandUnlessCompacted('records that waited are scheduled', times > 0, value);
+    else demandWarning(outcome, 'scheduled records left out', ORDERS, value);
   }
 }
 

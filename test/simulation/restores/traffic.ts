@@ -1,4 +1,5 @@
 import type { Client } from '../../../src/client/client.ts';
+import { SCHEDULED_TOPIC } from '../../../src/metadata/image.ts';
 import { allDone, type Company, passing, STRINGS, WRITE_MS } from '../whole/company.ts';
 import { EXISTS } from '../whole/topic-events.ts';
 import {
@@ -108,6 +109,12 @@ export class Traffic {
     });
     await during;
     await queue.close().catch(passing());
+  }
+
+  /** By itself the cluster would take a day for that. */
+  compactSchedules(): Promise<void> {
+    const change = { name: SCHEDULED_TOPIC, set: { 'max.compaction.lag.ms': 1_000 } };
+    return this.#company.insist(() => this.#client.admin().alterConfigs([change]).then(allDone));
   }
 
   async deleteOrders(): Promise<void> {

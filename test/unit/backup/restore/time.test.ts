@@ -175,3 +175,20 @@ test.for(['before', 'behind'])(
     expect((await world.read('t')).filter((text) => text.includes('due'))).toEqual(['0:due=x']);
   },
 );
+
+test('the plan counts a record that was on its way at that time, and is compacted away', async () => {
+  const world = await backupWorld();
+  const { run, admin, cluster } = world;
+  await cluster.addTopic('t');
+  await run(world.producer.schedule({ topic: 't', value: 'x', delayMs: 1_000 }));
+  const untilMs = world.env.clock.wallMs() + 2_000;
+  const slow = { operation: 'sync', path: /__scheduled.*log$|journal/, delayMs: 2_000 } as const;
+  cluster.servers.node(1).machine.disk.plan(slow);
+  await world.pass(10_000);
+  await run(admin.alterConfigs([{ name: '__scheduled', set: { 'max.compaction.lag.ms': 1_000 } }]));
+  await world.pass(120_000);
+  await world.backUp();
+  const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
+  expect(plan.topics).toMatchObject([{ records: 0 }]);
+  expect(plan.schedules).toMatchObject([{ records: 0, uncertain: 1 }]);
+});

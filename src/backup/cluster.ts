@@ -1,5 +1,6 @@
 import { orNothing } from '../client/admin/briefly.ts';
-import { type Client, channelsOf } from '../client/client.ts';
+import type { Client } from '../client/api/client.ts';
+import { channelsOf } from '../client/client.ts';
 import type { BrokerChannels } from '../client/cluster/broker-channels.ts';
 import { VarveError } from '../client/errors.ts';
 import { delay } from '../env/abortable.ts';

@@ -1,4 +1,5 @@
-import { endOfHoldText, type RevokeOptions } from '../client/admin/access-admin.ts';
+import { endOfHoldText } from '../client/admin/access-methods.ts';
+import type { RevokeOptions } from '../client/api/admin-access.ts';
 import type { Admin } from '../client/main.ts';
 import { delay } from '../env/abortable.ts';
 import { printable } from '../model/printable.ts';

@@ -1,8 +1,7 @@
 import type { Env } from '../env/ports.ts';
 import type { RecordHeader } from '../records/record.ts';
-import type { ConsumedBatch } from './consumer/consumer-pullers.ts';
+import type { ConsumedBatch, ConsumerRecord } from './api/records.ts';
 import type { Puller } from './consumer/pull-iterator.ts';
-import type { ConsumerRecord } from './consumer/record-decoder.ts';
 
 /** The parts of the machine that a client uses beside a transport. */
 export interface ClientEnv extends Pick<Env, 'clock' | 'timers' | 'random'> {

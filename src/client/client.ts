@@ -1,60 +1,50 @@
 import { adminMethods } from '../rpc/api/services.ts';
 import type { TlsOptions, Transport } from '../rpc/transport.ts';
 import { type Logger, silentLogger } from '../telemetry/logger.ts';
-import { Admin } from './admin/admin.ts';
+import { createAdmin } from './admin/admin.ts';
+import { AdminCalls } from './admin/admin-calls.ts';
 import { QueueAdmin } from './admin/queue-admin.ts';
+import type { Admin } from './api/admin.ts';
+import type { CloseOptions } from './api/calls.ts';
+import type * as api from './api/client.ts';
+import type { ClientOptions } from './api/client.ts';
+import type { ConsumerOptions } from './api/consumer.ts';
+import type { GroupConsumerOptions } from './api/group.ts';
+import type { FindOptions, KeyedOptions } from './api/keys.ts';
+import type { Pipeline, PipelineHandler, PipelineOptions } from './api/pipeline.ts';
+import type { ProducerOptions } from './api/producer.ts';
+import type { DatabaseProjectionOptions, ProjectionOptions } from './api/projection.ts';
+import type { QueueOptions } from './api/queue.ts';
+import type { ConsumerRecord } from './api/records.ts';
+import type { ReplayOptions } from './api/replay.ts';
+import type { InputOf, OutputOf, Serialization } from './api/serialization.ts';
+import type { TransactionalProducerOptions } from './api/transaction.ts';
 import type { AnyRecord, ClientEnv } from './client-env.ts';
 import { BrokerChannels } from './cluster/broker-channels.ts';
-import { type ClientAuth, withLogin } from './cluster/client-login.ts';
+import { withLogin } from './cluster/client-login.ts';
 import { ClusterMetadata } from './cluster/cluster-metadata.ts';
 import { LeaderCalls } from './cluster/leader-calls.ts';
 import { Consumer, type ConsumerParts } from './consumer/consumer.ts';
-import type { ConsumerOptions } from './consumer/consumer-options.ts';
 import { OffsetLookup } from './consumer/offset-lookup.ts';
 import { Pacer } from './consumer/pacer.ts';
-import type { ConsumerRecord } from './consumer/record-decoder.ts';
 import { closedError } from './errors.ts';
 import { GroupConsumer } from './group/group-consumer.ts';
-import type { GroupConsumerOptions } from './group/group-options.ts';
 import { EventStore } from './keys/event-store.ts';
-import { type FindOptions, findByKey, findNames } from './keys/find-by-key.ts';
+import { findByKey, findNames } from './keys/find-by-key.ts';
 import { KeyClient } from './keys/key-client.ts';
-import type { KeyedOptions } from './keys/key-codec.ts';
 import { KeyedTopic, type KeyIndex } from './keys/keyed-topic.ts';
 import { Table } from './keys/table.ts';
 import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
 import type { ProducerParts } from './producer/outbox.ts';
 import { Producer } from './producer/producer.ts';
-import type { ProducerLimits, ProducerOptions } from './producer/producer-options.ts';
-import { Queue, type QueueOptions } from './queue/queue.ts';
-import {
-  DatabaseProjection,
-  type DatabaseProjectionOptions,
-} from './replay/database-projection.ts';
-import { Projection, type ProjectionOptions, type ProjectionParts } from './replay/projection.ts';
-import { Replay, type ReplayOptions, type ReplayParts } from './replay/replay.ts';
-import type { InputOf, OutputOf, Serialization } from './serializer.ts';
-import { type Pipeline, type PipelineHandler, RunningPipeline } from './transaction/pipeline.ts';
-import type { AnyPipelineOptions, PipelineOptions } from './transaction/pipeline-options.ts';
+import type { ProducerLimits } from './producer/producer-options.ts';
+import { Queue } from './queue/queue.ts';
+import { DatabaseProjection } from './replay/database-projection.ts';
+import { Projection, type ProjectionParts } from './replay/projection.ts';
+import { Replay, type ReplayParts } from './replay/replay.ts';
+import { RunningPipeline } from './transaction/pipeline.ts';
+import type { AnyPipelineOptions } from './transaction/pipeline-options.ts';
 import { isInTransactionOf, TransactionalProducer } from './transaction/transactional-producer.ts';
-import type { TransactionalProducerOptions } from './transaction/transactor.ts';
-
-export interface ClientOptions {
-  /** `HOST:PORT` of the gRPC listener of some brokers; the others are found through them. */
-  readonly brokers: readonly string[];
-  /**
-   * A user name and password, or a function that gives tokens. It wins over a client certificate.
-   */
-  readonly auth?: ClientAuth | undefined;
-  /** The name of this program, for quotas and the audit log. Nothing proves it. */
-  readonly clientId?: string | undefined;
-  /** Where log lines go; without it `connect` turns warnings into warnings of the process. */
-  readonly logger?: Logger;
-  /** Default time limit of calls, in ms; 30,000 by default. */
-  readonly requestTimeoutMs?: number;
-  /** Gives up connecting. */
-  readonly signal?: AbortSignal;
-}
 
 /** The environment and the transport that a client runs on. */
 export interface ClientPorts {
@@ -68,21 +58,15 @@ const FIRST_CALL_TIMEOUT_MS = 10_000;
 /** The size of a message without its batch. */
 const MESSAGE_OVERHEAD_BYTES = 4096;
 
-export interface CloseOptions {
-  /** Gives up waiting for handlers, and for records that are not yet stored: those fail. */
-  readonly signal?: AbortSignal;
-}
-
 /** Producers and consumers. */
 interface Closable {
   close(options?: CloseOptions): Promise<void>;
 }
 
 /** The connections of a client, for the parts of this package that have calls of their own. */
-export let channelsOf: (client: Client) => BrokerChannels;
+export let channelsOf: (client: api.Client) => BrokerChannels;
 
-/** A connection to a cluster, from which producers, consumers and the admin are made. */
-export class Client {
+class Client implements api.Client {
   readonly #env: ClientEnv;
   readonly #channels: BrokerChannels;
   readonly #metadata: ClusterMetadata;
@@ -98,7 +82,7 @@ export class Client {
   #closing: Promise<void> | undefined;
 
   static {
-    channelsOf = (client) => client.#channels;
+    channelsOf = (client) => (client as Client).#channels;
   }
 
   /** `openClient` makes clients. */
@@ -115,22 +99,22 @@ export class Client {
     this.#pacer = new Pacer(env);
     this.#unknown = new UnknownOptions(parts.logger);
     this.#leaders = new LeaderCalls(env, parts.channels, parts.metadata);
-    this.#admin = new Admin(
-      limits.requestTimeoutMs,
-      env,
-      parts.channels,
-      this.#leaders,
+    this.#admin = createAdmin(
+      new AdminCalls(
+        limits.requestTimeoutMs,
+        env,
+        parts.channels,
+        this.#leaders,
+        this.#unknown,
+        parts.logger,
+      ),
       new QueueAdmin(limits.requestTimeoutMs, env, parts.channels, this, parts.logger),
-      this.#unknown,
-      parts.logger,
     );
   }
 
-  /** Makes a producer that writes in transactions, one at a time. */
   producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options: TransactionalProducerOptions<K, V>,
   ): TransactionalProducer<K, V>;
-  /** Makes a producer; one for a whole program is best, since batches are shared. */
   producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options?: ProducerOptions<K, V>,
   ): Producer<K, V>;
@@ -144,11 +128,6 @@ export class Client {
     );
   }
 
-  /**
-   * Reads topics as a member of a group, and writes what the handler sends, exactly once. The
-   * result is a promise that resolves after `stop` or `close`, and rejects with the first error
-   * that the handler throws.
-   */
   pipeline<
     K extends Serialization = 'bytes',
     V extends Serialization = 'bytes',
@@ -174,13 +153,9 @@ export class Client {
     }).handle;
   }
 
-  /**
-   * Makes a consumer that shares the partitions of its topics with the other members of its group.
-   */
   consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options: GroupConsumerOptions<K, V>,
   ): GroupConsumer<K, V>;
-  /** Makes a consumer without a group, which reads all partitions or the given ones. */
   consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options: ConsumerOptions<K, V>,
   ): Consumer<K, V>;
@@ -195,10 +170,6 @@ export class Client {
     });
   }
 
-  /**
-   * Makes a worker's view of a queue, whose jobs it shares with any number of others.
-   * `admin.createQueue` makes the queue.
-   */
   queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     name: string,
     options: QueueOptions<K, V> = {},
@@ -215,10 +186,6 @@ export class Client {
     );
   }
 
-  /**
-   * Reads the history of a topic or of several, and continues with live records when it has caught
-   * up.
-   */
   replay<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
     options: ReplayOptions<K, V> = {},
@@ -229,7 +196,6 @@ export class Client {
     >;
   }
 
-  /** Builds a state from the records of a topic or of several, and resumes it after a restart. */
   projection<State, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
     options: ProjectionOptions<State, K, V>,
@@ -242,9 +208,6 @@ export class Client {
     return this.#track((onClosed) => new Projection(any, this.#projectionParts(topic, onClosed)));
   }
 
-  /**
-   * A projection into the program's database, which keeps rows and checkpoint in one transaction.
-   */
   databaseProjection<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
     options: DatabaseProjectionOptions<K, V>,
@@ -267,10 +230,6 @@ export class Client {
     };
   }
 
-  /**
-   * Appends events to keys with an expected version, and reads single keys. The topic needs
-   * `key.index=events`.
-   */
   eventStore<V extends Serialization = 'bytes', K extends Serialization = 'string'>(
     topic: string,
     options: KeyedOptions<V, K> = {},
@@ -278,7 +237,6 @@ export class Client {
     return new EventStore(this.#keyedTopic(topic, 'events', options));
   }
 
-  /** Gets and puts the values of keys, with compare-and-set. The topic needs `key.index=table`. */
   table<V extends Serialization = 'bytes', K extends Serialization = 'string'>(
     topic: string,
     options: KeyedOptions<V, K> = {},
@@ -288,7 +246,6 @@ export class Client {
     );
   }
 
-  /** The records of one key, by the index of a topic with `key.index`. The newest come first. */
   async findByKey<V extends Serialization = 'bytes', K extends Serialization = 'string'>(
     topic: string,
     key: InputOf<K>,
@@ -376,11 +333,6 @@ export class Client {
     return this.#admin;
   }
 
-  /**
-   * Closes members of groups, pipelines, queues and projections first, because their handlers may
-   * still send records. Then it closes the other readers, and the producers, which may need their
-   * delivery timeout to send what they hold.
-   */
   close(options?: CloseOptions): Promise<void> {
     this.#unknown.check('`close`', options, { signal: true });
     // Runs on every call, so that a member knows not to wait for the handler that calls `close`.
@@ -429,7 +381,7 @@ const isWorker = (one: Closable): boolean =>
   );
 
 /** Asks each of the brokers once; fails with NETWORK_EXCEPTION if none answers. */
-export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<Client> {
+export async function openClient(options: ClientOptions, ports: ClientPorts): Promise<api.Client> {
   const { signal, logger = silentLogger, requestTimeoutMs: givenMs = 30_000 } = options;
   const { env, tls } = ports;
   const transport = withLogin(ports.transport, options, { env, logger });

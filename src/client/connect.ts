@@ -8,28 +8,11 @@ import { loadHttp2PastFakes } from '../env/real-time.ts';
 import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
-import { type Client, type ClientOptions, openClient } from './client.ts';
+import type { Client, ClientTls, ConnectOptions } from './api/client.ts';
+import { openClient } from './client.ts';
 import { onlyKnown, UnknownOptions } from './options.ts';
 import { loadTracing } from './tracing.ts';
 import { warningLogger } from './warnings.ts';
-
-/**
- * Certificates in PEM. `{}` checks the broker against the certificate authorities of the system.
- */
-export interface ClientTls {
-  /** Authorities that the broker's certificate may come from. */
-  readonly ca?: string | Uint8Array;
-  /** The client certificate for mTLS; needs `key`. */
-  readonly cert?: string | Uint8Array;
-  readonly key?: string | Uint8Array;
-}
-
-export interface ConnectOptions extends ClientOptions {
-  /** Without it the connection is not encrypted. */
-  readonly tls?: ClientTls;
-  /** False: no spans and no trace headers, even if the program has set up OpenTelemetry. */
-  readonly tracing?: boolean;
-}
 
 const names = {
   auth: true,

@@ -2,62 +2,102 @@
 
 import '../env/supported-node.ts';
 
-export type { Acl, AclFilter, Operation } from '../model/acl.ts';
+export type { CompressionName } from '../codec/compression.ts';
+export type { Acl, AclFilter, Operation, Resource, Right } from '../model/acl.ts';
 export type { Grant } from '../model/grants.ts';
-export type { AccessChange, RetentionHold } from '../rpc/generated/varve/v1/admin.ts';
+export type { TopicPartition } from '../model/ids.ts';
+export type { RecordHeader } from '../records/record.ts';
+export type { LogFields, Logger } from '../telemetry/logger.ts';
+export type { Admin } from './api/admin.ts';
 export type {
+  AccessChange,
   AccessExplanation,
+  AccessMethods,
   AccessMode,
   AccessQuestion,
   CallerDescription,
   Quota,
   QuotaEntity,
   QuotaRates,
+  RetentionHold,
   RetentionHoldOptions,
   RevokeOptions,
   UserDescription,
-} from './admin/access-admin.ts';
+} from './api/admin-access.ts';
 export type {
-  Admin,
-  BrokerConfigs,
+  Broker,
   Capabilities,
   ClusterDescription,
+  ClusterEvent,
+  ClusterMethods,
+  ClusterSurvey,
+  DescribeBrokerResponse,
+  EventChange,
+  MetadataVersions,
+  ReplicaSize,
+  SupportedLevel,
+  SurveyedBroker,
+  UpgradedCluster,
+} from './api/admin-cluster.ts';
+export type {
+  BrokerConfigs,
   ConfigChanges,
   ConfigEntry,
-  CreatedTopic,
-  EventStoreOptions,
-  KeyedTopicOptions,
-  QuorumDescription,
-  QuorumMember,
+  ConfigMethods,
   TopicConfigs,
-  TopicSpec,
-} from './admin/admin.ts';
-export type {
-  CallOptions,
-  OffsetQuery,
-  OffsetSpec,
-  Outcome,
-  PartitionOffset,
-  TopicDescription,
-  ValidateOption,
-} from './admin/admin-calls.ts';
-export type { ClusterSurvey, SurveyedBroker } from './admin/cluster-survey.ts';
+} from './api/admin-configs.ts';
 export type {
   GroupDescription,
   GroupList,
   GroupListing,
   GroupMember,
+  GroupMethods,
   GroupPartition,
   OffsetReset,
+  Position,
   ResetOffset,
-} from './admin/group-admin.ts';
+} from './api/admin-groups.ts';
 export type {
+  JobFilter,
   QueueDescription,
+  QueueMethods,
+  QueuePartition,
   QueueReset,
+  QueueSettings,
+  QueueSpec,
   RedriveOptions,
-} from './admin/queue-admin.ts';
-export type { JobFilter, QueueSettings, QueueSpec } from './admin/queue-spec.ts';
-export type { BrokerLoad, PlannedMove, RebalancePlan } from './admin/rebalance-plan.ts';
+} from './api/admin-queues.ts';
+export type { QuorumDescription, QuorumMember, QuorumMethods } from './api/admin-quorum.ts';
+export type {
+  OffsetQuery,
+  OffsetSpec,
+  PartitionOffset,
+  RecordMethods,
+} from './api/admin-records.ts';
+export type {
+  BrokerLoad,
+  PartitionReplicas,
+  PlannedMove,
+  ReassignmentRequest,
+  RebalanceBroker,
+  RebalancePlan,
+  ReplicaMethods,
+  ReplicaProgress,
+} from './api/admin-replicas.ts';
+export type {
+  CreatedTopic,
+  DeletedTopicListing,
+  Dependants,
+  EventStoreOptions,
+  HiddenOption,
+  KeyedTopicOptions,
+  PartitionDescription,
+  PurgeOption,
+  TopicDescription,
+  TopicListing,
+  TopicMethods,
+  TopicSpec,
+} from './api/admin-topics.ts';
 export type {
   OpenTransaction,
   OpenTransactionList,
@@ -65,27 +105,27 @@ export type {
   TransactionDescription,
   TransactionList,
   TransactionListing,
-} from './admin/transaction-admin.ts';
-export type { Client, ClientOptions, CloseOptions } from './client.ts';
-export type { ClientAuth } from './cluster/client-login.ts';
-export { type ClientTls, type ConnectOptions, connect } from './connect.ts';
-export type { Consumer, SeekTarget } from './consumer/consumer.ts';
-export type { ConsumerOptions, StartPosition, TopicChoice } from './consumer/consumer-options.ts';
-export type { ConsumedBatch } from './consumer/consumer-pullers.ts';
-export type { ConsumerRecord, OnUnreadable } from './consumer/record-decoder.ts';
-export { headerText } from './consumer/record-headers.ts';
-export {
-  type FailedRecord,
-  type KnownErrorCode,
-  VarveError,
-  VarveErrorCode,
-  type VersionConflict,
-} from './errors.ts';
-export type { GroupConsumer } from './group/group-consumer.ts';
-export type { GroupConsumerOptions } from './group/group-options.ts';
-export type { Handler, HandlerContext, RunOptions } from './group/record-runner.ts';
-export type { Expected, Version, WriteOptions, Written } from './keys/append.ts';
-export type { Decide, Entity, EntityOptions, EntityState, Handled } from './keys/entity.ts';
+  TransactionMethods,
+} from './api/admin-transactions.ts';
+export type { CallOptions, CloseOptions, Outcome, ValidateOption } from './api/calls.ts';
+export type { Client, ClientAuth, ClientOptions, ClientTls, ConnectOptions } from './api/client.ts';
+export type {
+  Consumer,
+  ConsumerOptions,
+  OnUnreadable,
+  SeekTarget,
+  StartPosition,
+  TopicChoice,
+} from './api/consumer.ts';
+export type {
+  Decide,
+  Entity,
+  EntityOptions,
+  EntityState,
+  Handled,
+  SnapshotOptions,
+  StateOptions,
+} from './api/entity.ts';
 export type {
   Appended,
   AppendedMany,
@@ -94,46 +134,72 @@ export type {
   EventStore,
   KeyEvents,
   ReadOptions,
+  StartOptions,
   SubscribeOptions,
-} from './keys/event-store.ts';
-export type { FindOptions } from './keys/find-by-key.ts';
-export type { KeyedOptions } from './keys/key-codec.ts';
-export type { SnapshotOptions } from './keys/snapshots.ts';
-export type { GetOptions, PutOptions, Table } from './keys/table.ts';
-export type { TableEntry, TableView } from './keys/table-view.ts';
-export { type Partitioner, partitionForKey } from './producer/partitioner.ts';
-export type { OutgoingHeader, Producer, ProducerRecord, SendOptions } from './producer/producer.ts';
-export type { RecordMetadata } from './producer/producer-batch.ts';
-export type { ProducerOptions } from './producer/producer-options.ts';
-export type { Scheduled, ScheduledRecord } from './producer/scheduled-record.ts';
-export type { Job, RetryOptions } from './queue/job.ts';
-export type { Queue, QueueOptions, WorkOptions } from './queue/queue.ts';
-export {
-  type CheckpointStore,
-  fileCheckpoints,
-  levelCheckpoints,
-  type SavedState,
-} from './replay/checkpoint-stores.ts';
+} from './api/event-store.ts';
 export type {
+  GroupConsumer,
+  GroupConsumerOptions,
+  Handler,
+  HandlerContext,
+  RunOptions,
+} from './api/group.ts';
+export type {
+  Expected,
+  FindOptions,
+  KeyedOptions,
+  Version,
+  WriteOptions,
+  Written,
+} from './api/keys.ts';
+export type { Pipeline, PipelineHandler, PipelineOptions, PipelineOutput } from './api/pipeline.ts';
+export type {
+  Partitioner,
+  Producer,
+  ProducerOptions,
+  Scheduled,
+  ScheduledRecord,
+  SendOptions,
+} from './api/producer.ts';
+export type {
+  Applied,
+  CheckpointStore,
   DatabaseProjection,
   DatabaseProjectionOptions,
-} from './replay/database-projection.ts';
-export type { Projection, ProjectionOptions } from './replay/projection.ts';
-export type { RecordPlace } from './replay/record-waits.ts';
-export type { Checkpoint, Replay, ReplayOptions } from './replay/replay.ts';
-export {
-  type InputOf,
-  json,
-  type OutputOf,
-  type Serialization,
-  type Serializer,
-} from './serializer.ts';
-export type { StandardSchemaV1 } from './standard-schema.ts';
-export type { Pipeline, PipelineHandler, PipelineOutput } from './transaction/pipeline.ts';
-export type { PipelineOptions } from './transaction/pipeline-options.ts';
+  Projection,
+  ProjectionOptions,
+  ProjectionStateOptions,
+  SavedState,
+  Versioned,
+} from './api/projection.ts';
+export type { Job, Queue, QueueOptions, RetryOptions, WorkOptions } from './api/queue.ts';
+export type {
+  ConsumedBatch,
+  ConsumerRecord,
+  OutgoingHeader,
+  ProducerRecord,
+  RecordMetadata,
+  RecordPlace,
+} from './api/records.ts';
+export type { Checkpoint, Replay, ReplayOptions } from './api/replay.ts';
+export type { InputOf, OutputOf, Serialization, Serializer } from './api/serialization.ts';
+export type {
+  StandardSchemaIssue,
+  StandardSchemaProps,
+  StandardSchemaResult,
+  StandardSchemaV1,
+} from './api/standard-schema.ts';
+export type { GetOptions, PutOptions, Table, TableEntry, TableView } from './api/table.ts';
 export type {
   NextOffset,
   Transaction,
   TransactionalProducer,
-} from './transaction/transactional-producer.ts';
-export type { TransactionalProducerOptions } from './transaction/transactor.ts';
+  TransactionalProducerOptions,
+} from './api/transaction.ts';
+export { connect } from './connect.ts';
+export { headerText } from './consumer/record-headers.ts';
+export type { FailedRecord, KnownErrorCode, VersionConflict } from './errors.ts';
+export { VarveError, VarveErrorCode } from './errors.ts';
+export { partitionForKey } from './producer/partitioner.ts';
+export { fileCheckpoints, levelCheckpoints } from './replay/checkpoint-stores.ts';
+export { json } from './serializer.ts';

@@ -79,6 +79,51 @@ export function onlyKnown<T extends object>(what: string, given: T, names: Names
   if (unknown !== undefined) throw argumentError(complaint(what, unknown, names));
 }
 
+/** The admin calls that were released without refusing an unknown option. Add none. */
+const LENIENT_CALLS: ReadonlySet<string> = new Set([
+  'abortHangingTransaction',
+  'abortTransaction',
+  'addVoter',
+  'alterBrokerConfigs',
+  'alterConfigs',
+  'cancelMoves',
+  'capabilities',
+  'createPartitions',
+  'createTopics',
+  'deleteGroup',
+  'deleteGroupOffsets',
+  'deleteRecords',
+  'deleteTopics',
+  'describeBroker',
+  'describeBrokerConfigs',
+  'describeCluster',
+  'describeConfigs',
+  'describeGroup',
+  'describeQuorum',
+  'describeReplicas',
+  'describeTopics',
+  'describeTransaction',
+  'electLeaders',
+  'listClusterEvents',
+  'listDeletedTopics',
+  'listGroups',
+  'listOffsets',
+  'listOpenTransactions',
+  'listTopics',
+  'listTransactions',
+  'planRebalance',
+  'reassignPartitions',
+  'rebalance',
+  'recreatePartition',
+  'removeVoter',
+  'replaceBroker',
+  'resetGroupOffsets',
+  'surveyCluster',
+  'transferLeadership',
+  'unregisterBroker',
+  'upgradeCluster',
+]);
+
 /** Warns once of each unknown option. Used where a refusal would break existing programs. */
 export class UnknownOptions {
   readonly #logger: Logger;
@@ -92,6 +137,13 @@ export class UnknownOptions {
     // A bound `close` that is used as a process signal listener gets the signal's name.
     if (typeof given !== 'object' || given === null) return;
     for (const name of unknownOf(given, names)) this.tell(complaint(what, name, names));
+  }
+
+  /** Checks the options of an admin call. Each takes `signal`, `timeoutMs` and `more`. */
+  checkCall(call: string, given: object, more: readonly string[]): void {
+    const names = Object.fromEntries(['signal', 'timeoutMs', ...more].map((name) => [name, true]));
+    if (LENIENT_CALLS.has(call)) this.check(`\`${call}\``, given, names);
+    else onlyKnown(`\`${call}\``, given, names);
   }
 
   tell(text: string): void {

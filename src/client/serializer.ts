@@ -1,56 +1,8 @@
+import type { Serialization, Serializer } from './api/serialization.ts';
+import type { StandardSchemaV1 } from './api/standard-schema.ts';
 import { argumentError, VarveError } from './errors.ts';
 import { isPromise } from './is-promise.ts';
-import { describeIssues, type StandardSchemaV1 } from './standard-schema.ts';
-
-/** Turns values into bytes and back. What it throws becomes the cause of a SERIALIZATION_FAILED. */
-export interface Serializer<T> {
-  serialize(value: T): Uint8Array;
-  deserialize(bytes: Uint8Array): T;
-}
-
-/**
- * How keys or values are written:
- * - `bytes` (the default): as they are; when sending, a string is taken as UTF-8.
- * - `string`: UTF-8.
- * - `json`: JSON in UTF-8.
- * - a Standard Schema: JSON, checked on both sides. What is sent is the JSON of what was given (the
- *   schema's input), what is read is what the schema makes of it (its output). A schema that checks
- *   asynchronously is awaited when reading and refused when sending, since waiting would let
- *   records overtake each other.
- * - a pair of functions of your own.
- *
- * `null` is never passed to any of them: it stands for no key, or for a tombstone.
- */
-export type Serialization =
-  | 'bytes'
-  | 'string'
-  | 'json'
-  | Serializer<unknown>
-  | StandardSchemaV1<unknown, unknown>;
-
-/** The type of value that a serialization takes. */
-export type InputOf<S extends Serialization> =
-  S extends StandardSchemaV1<infer Input, unknown>
-    ? Input
-    : S extends Serializer<infer T>
-      ? T
-      : S extends 'string'
-        ? string
-        : S extends 'json'
-          ? unknown
-          : Uint8Array | string;
-
-/** The type of value that a serialization gives to readers. */
-export type OutputOf<S extends Serialization> =
-  S extends StandardSchemaV1<unknown, infer Output>
-    ? Output
-    : S extends Serializer<infer T>
-      ? T
-      : S extends 'string'
-        ? string
-        : S extends 'json'
-          ? unknown
-          : Uint8Array;
+import { describeIssues } from './standard-schema.ts';
 
 /**
  * Like `'json'`, for values of a type that the program vouches for. A Standard Schema checks them,

@@ -1,7 +1,7 @@
 import type * as OpenTelemetry from '@opentelemetry/api';
 import type { RecordHeader } from '../records/record.ts';
+import type { ConsumedBatch } from './api/records.ts';
 import type { AnyRecord, Tracing } from './client-env.ts';
-import type { ConsumedBatch } from './consumer/consumer-pullers.ts';
 import type { Puller } from './consumer/pull-iterator.ts';
 import { headerText } from './consumer/record-headers.ts';
 

@@ -1,13 +1,15 @@
+import type { OldestTransaction, TransactionSurvey } from '../client/admin/transaction-survey.ts';
 import type {
   AccessExplanation,
   AccessMode,
   Quota,
   UserDescription,
-} from '../client/admin/access-admin.ts';
-import type { ConfigEntry, DeletedTopicListing, QuorumDescription } from '../client/admin/admin.ts';
-import type { GroupDescription, GroupListing } from '../client/admin/group-admin.ts';
-import type { QueueDescription } from '../client/admin/queue-admin.ts';
-import type { OldestTransaction, TransactionSurvey } from '../client/admin/transaction-survey.ts';
+} from '../client/api/admin-access.ts';
+import type { ConfigEntry } from '../client/api/admin-configs.ts';
+import type { GroupDescription, GroupListing } from '../client/api/admin-groups.ts';
+import type { QueueDescription } from '../client/api/admin-queues.ts';
+import type { QuorumDescription } from '../client/api/admin-quorum.ts';
+import type { DeletedTopicListing } from '../client/api/admin-topics.ts';
 import type { Ailment } from '../metadata/partition-health.ts';
 import type { Acl, Operation, Resource } from '../model/acl.ts';
 import type { Progress } from '../operations/copy-progress.ts';

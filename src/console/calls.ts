@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import type { Client } from '../client/client.ts';
+import type { Client } from '../client/api/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import { OPERATIONS, RESOURCES } from '../model/acl.ts';
 import { formatAddress } from '../rpc/address.ts';

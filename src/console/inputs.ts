@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import type { TopicDescription } from '../client/admin/admin-calls.ts';
+import type { TopicDescription } from '../client/api/admin-topics.ts';
 import { Refusal } from './refusal.ts';
 
 export type Schema<T> = v.GenericSchema<unknown, T>;

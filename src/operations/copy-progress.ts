@@ -1,7 +1,7 @@
-import type { Admin } from '../client/admin/admin.ts';
-import type { CallOptions } from '../client/admin/admin-calls.ts';
 import { measureLogs } from '../client/admin/measure-logs.ts';
 import type { ListedPartition } from '../client/admin/partitions.ts';
+import type { Admin } from '../client/api/admin.ts';
+import type { CallOptions } from '../client/api/calls.ts';
 import { partitionName } from '../model/ids.ts';
 import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 

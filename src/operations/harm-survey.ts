@@ -1,8 +1,9 @@
-import type { Admin, ConfigEntry } from '../client/admin/admin.ts';
-import type { TopicDescription } from '../client/admin/admin-calls.ts';
 import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
 import { describesAll } from '../client/admin/describes-all.ts';
 import { measureLogs } from '../client/admin/measure-logs.ts';
+import type { Admin } from '../client/api/admin.ts';
+import type { ConfigEntry } from '../client/api/admin-configs.ts';
+import type { TopicDescription } from '../client/api/admin-topics.ts';
 import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
 import { logSettings } from '../log/log-config.ts';

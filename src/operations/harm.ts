@@ -1,4 +1,4 @@
-import type { QueueDescription } from '../client/admin/queue-admin.ts';
+import type { QueueDescription } from '../client/api/admin-queues.ts';
 import { readSetting, type Setting } from '../config/setting.ts';
 import { topicLogSettings as settings } from '../log/topic-config.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';

@@ -1,4 +1,4 @@
-import type { ClusterSurvey, SurveyedBroker } from '../client/admin/cluster-survey.ts';
+import type { ClusterSurvey, SurveyedBroker } from '../client/api/admin-cluster.ts';
 import { nameList } from '../model/name-list.ts';
 import type { PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 

@@ -1,4 +1,4 @@
-import type { BrokerLoad, RebalancePlan } from '../client/admin/rebalance-plan.ts';
+import type { BrokerLoad, RebalancePlan } from '../client/api/admin-replicas.ts';
 import { partitionName } from '../model/ids.ts';
 import { sizeText } from '../model/quantities.ts';
 

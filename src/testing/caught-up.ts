@@ -1,5 +1,5 @@
-import type { Admin } from '../client/admin/admin.ts';
-import type { CallOptions } from '../client/admin/admin-calls.ts';
+import type { Admin } from '../client/api/admin.ts';
+import type { CallOptions } from '../client/api/calls.ts';
 import { connect } from '../client/connect.ts';
 import { argumentError, VarveError } from '../client/errors.ts';
 import { milliseconds, onlyKnown, text, topicName } from '../client/options.ts';

@@ -1,6 +1,5 @@
 import { resolve } from 'node:path';
-import type { Client } from '../client/client.ts';
-import type { ConnectOptions } from '../client/connect.ts';
+import type { Client, ConnectOptions } from '../client/api/client.ts';
 import { UnknownOptions } from '../client/options.ts';
 import { memoryEnv } from '../env/memory-env.ts';
 import { nodeEnv } from '../env/node-env.ts';

@@ -1,5 +1,4 @@
-import type { Client } from '../client/client.ts';
-import type { ConnectOptions } from '../client/connect.ts';
+import type { Client, ConnectOptions } from '../client/api/client.ts';
 import { connectWith } from '../client/connect.ts';
 import { NodeTimers } from '../env/node-timers.ts';
 import type { Timer, Timers } from '../env/ports.ts';

@@ -1,5 +1,4 @@
-import type { Client } from '../client/client.ts';
-import type { ConnectOptions } from '../client/connect.ts';
+import type { Client, ConnectOptions } from '../client/api/client.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, topicName, wholeNumber } from '../client/options.ts';
 import { isActive, type MetadataImage, topicByName } from '../metadata/image.ts';

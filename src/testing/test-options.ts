@@ -1,5 +1,5 @@
-import type { TopicSpec } from '../client/admin/admin.ts';
-import type { ConnectOptions } from '../client/connect.ts';
+import type { TopicSpec } from '../client/api/admin-topics.ts';
+import type { ConnectOptions } from '../client/api/client.ts';
 import { connect } from '../client/connect.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, wholeNumber } from '../client/options.ts';

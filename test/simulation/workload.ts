@@ -1,5 +1,5 @@
-import type { Client } from '../../src/client/client.ts';
-import type { ProducerOptions } from '../../src/client/producer/producer-options.ts';
+import type { Client } from '../../src/client/api/client.ts';
+import type { ProducerOptions } from '../../src/client/api/producer.ts';
 import { consume } from './actors/consuming.ts';
 import { tappedTransport } from './actors/member-tap.ts';
 import { observe } from './actors/observing.ts';

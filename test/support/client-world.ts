@@ -1,4 +1,5 @@
-import { type Client, type ClientOptions, openClient } from '../../src/client/client.ts';
+import type { Client, ClientOptions } from '../../src/client/api/client.ts';
+import { openClient } from '../../src/client/client.ts';
 import { FaultyTransport } from './faulty-transport.ts';
 import { hostOf, ServerCluster } from './server-cluster.ts';
 

@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from 'vitest';
-import type { Client, ClientOptions } from '../../src/client/client.ts';
+import type { Client, ClientOptions } from '../../src/client/api/client.ts';
 import { ExpiredToken, LoginError } from '../../src/login/login.ts';
 import { Tokens } from '../../src/login/tokens.ts';
 import type { Grant } from '../../src/model/grants.ts';

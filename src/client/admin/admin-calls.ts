@@ -1,84 +1,19 @@
+import { delay } from '../../env/abortable.ts';
+import type { ErrorName } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
-import type { VarveError } from '../errors.ts';
-
-export interface CallOptions {
-  readonly signal?: AbortSignal;
-  /** Time limit of the call with all its retries, in ms; the client's by default. */
-  readonly timeoutMs?: number;
-}
-
-/** The result of one item of a list. If `error` is set, the other fields have no meaning. */
-export type Outcome<T> = T & { readonly error: VarveError | undefined };
-
-export interface ValidateOption {
-  /** True to check only, and change nothing. */
-  readonly validateOnly?: boolean;
-}
-
-export interface PurgeOption {
-  /** True to remove the records at once, so that the topic cannot be undeleted. */
-  readonly purge?: boolean;
-}
-
-export interface HiddenOption {
-  /**
-   * True to list all that takes room on brokers. That adds the deleted topics, as `NAME~ID`. With
-   * Describe on the cluster it also adds the topics that the caller may not describe.
-   */
-  readonly withHidden?: boolean;
-}
-
-export interface TopicDescription {
-  readonly name: string;
-  readonly topicId: string;
-  readonly internal: boolean;
-  /** The setting `key.index`, if the topic has set it. */
-  readonly keyIndex?: string | undefined;
-  /**
-   * Set if the topic was restored from a backup. It has the records of each origin before those
-   * `ends`, by partition.
-   */
-  readonly restore?:
-    | {
-        readonly isRunning: boolean;
-        readonly origins: readonly { readonly topicId: string; readonly ends: readonly number[] }[];
-      }
-    | undefined;
-  readonly partitions: readonly PartitionDescription[];
-}
-
-/** The offset to look up, given like a consumer's start position. */
-export type OffsetSpec = 'earliest' | 'latest' | { readonly timestampMs: number };
-
-export interface OffsetQuery extends TopicPartition {
-  readonly at: OffsetSpec;
-  /** With `latest`: also count the committed records from this offset on. */
-  readonly countFrom?: number | undefined;
-}
-
-export interface PartitionOffset extends TopicPartition {
-  /** -1 if no record has the time asked for, or a later one. */
-  readonly offset: number;
-  /** Time of the record at `offset`; -1 for earliest and latest. */
-  readonly timestampMs: number;
-  readonly leaderEpoch: number;
-  /**
-   * With `earliest`: compaction has dropped no tombstone from this offset on. 0 if the broker is
-   * too old to report it.
-   */
-  readonly tombstonesFrom: number;
-  /**
-   * With `earliest`: compaction has left one record for each key before this offset. 0 likewise.
-   */
-  readonly compactedTo: number;
-  /**
-   * With `countFrom`: the records up to the last stable offset, without markers and aborted
-   * records. In a partition with transactions it is an estimate beyond the first 128 KiB. Missing
-   * if the broker is too old.
-   */
-  readonly recordCount?: number | undefined;
-}
+import { fromErrorMessage } from '../../rpc/error-message.ts';
+import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
+import type { Method } from '../../rpc/method.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
+import type { HiddenOption, TopicDescription } from '../api/admin-topics.ts';
+import type { CallOptions, Outcome } from '../api/calls.ts';
+import { retryMs } from '../backoff.ts';
+import type { ClientEnv } from '../client-env.ts';
+import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
+import { argumentError, errorOfMessage, varveErrorOf } from '../errors.ts';
+import type { UnknownOptions } from '../options.ts';
 
 /** The topic queries of `Admin` that `GroupAdmin` uses. */
 export interface TopicQueries {
@@ -90,4 +25,136 @@ export interface TopicQueries {
     partitions: readonly OffsetQuery[],
     options: CallOptions,
   ): Promise<Outcome<PartitionOffset>[]>;
+}
+
+/** What the methods of `Admin` share: the check of their options, and the ways to a broker. */
+export class AdminCalls {
+  /** For calls that give none. */
+  readonly timeoutMs: number;
+  readonly env: ClientEnv;
+  readonly channels: BrokerChannels;
+  readonly leaders: LeaderCalls;
+  readonly unknown: UnknownOptions;
+  readonly logger: Logger;
+
+  constructor(
+    timeoutMs: number,
+    env: ClientEnv,
+    channels: BrokerChannels,
+    leaders: LeaderCalls,
+    unknown: UnknownOptions,
+    logger: Logger,
+  ) {
+    this.timeoutMs = timeoutMs;
+    this.env = env;
+    this.channels = channels;
+    this.leaders = leaders;
+    this.unknown = unknown;
+    this.logger = logger;
+  }
+
+  check(call: string, options: CallOptions, ...more: string[]): void {
+    this.unknown.checkCall(call, options, more);
+  }
+
+  /** The first responses name the leaders. A briefly leaderless partition is retried. */
+  callLeaders<
+    Item extends TopicPartition,
+    Request,
+    Answer extends { readonly error?: ErrorMessage | undefined },
+  >(
+    method: Method<Request, { readonly partitions: readonly Answer[] }>,
+    items: readonly Item[],
+    requestOf: (items: readonly Item[]) => Request,
+    { timeoutMs = this.timeoutMs, signal }: CallOptions,
+  ): Promise<Answer[]> {
+    const isFinal = ({ error }: Answer, { isLate }: Waited): boolean =>
+      isLate || error === undefined || !moving.has(error.name);
+    return this.leaders.call(method, items, requestOf, isFinal, { timeoutMs, signal });
+  }
+
+  /**
+   * Repeats the items that a broker has put off, for a quota or for stale metadata, while there is
+   * time.
+   */
+  async withinQuota<Item, Answer extends { readonly error?: ErrorMessage | undefined }>(
+    items: readonly Item[],
+    call: (items: Item[], limits: CallOptions) => Promise<{ readonly topics: readonly Answer[] }>,
+    options: CallOptions,
+  ): Promise<Answer[]> {
+    const { clock, timers, random } = this.env;
+    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? this.timeoutMs);
+    const answers = [...(await call([...items], options)).topics];
+    for (let attempt = 0; ; attempt++) {
+      const left = [...answers.keys()].filter((at) => putOff.has(answers[at]!.error?.name ?? ''));
+      if (left.length === 0) return answers;
+      const waitMs = retryMs(attempt, random);
+      const timeoutMs = deadlineMs - clock.monotonicMs() - waitMs;
+      if (timeoutMs < LAST_ATTEMPT_MS) return answers;
+      await delay(waitMs, timers, options.signal);
+      const { topics } = await call(
+        left.map((at) => items[at]!),
+        { ...options, timeoutMs },
+      );
+      for (const [i, at] of left.entries()) answers[at] = topics[i]!;
+    }
+  }
+
+  call<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    { timeoutMs = this.timeoutMs, signal }: CallOptions,
+  ): Promise<Response> {
+    // When a broker hangs, another one can answer a read. A change is not repeated: it may be under
+    // way.
+    const isRead = /\/(Describe|Explain|Get|List)[A-Za-z]*$/.test(method.path);
+    const limits = isRead ? { attemptTimeoutMs: READ_ATTEMPT_MS } : {};
+    return this.channels.callAny(method, request, { timeoutMs, signal, ...limits });
+  }
+}
+
+/** Time limit per broker for a read that any broker can answer. */
+const READ_ATTEMPT_MS = 5_000;
+/** With less time than this, a repeated change might end with an unknown outcome. */
+const LAST_ATTEMPT_MS = 1_000;
+const putOff: ReadonlySet<string> = new Set<ErrorName>([
+  'THROTTLING_QUOTA_EXCEEDED',
+  'STALE_METADATA',
+]);
+
+/** Errors that mean that the partition's leader has changed or is about to. */
+export const moving: ReadonlySet<string> = new Set<ErrorName>([
+  'NOT_LEADER_OR_FOLLOWER',
+  'LEADER_NOT_AVAILABLE',
+  'OFFSET_NOT_AVAILABLE',
+  'STALE_METADATA',
+]);
+
+export function outcome<T extends { readonly error?: ErrorMessage | undefined }>(
+  item: T,
+  subject: string,
+): Outcome<Omit<T, 'error'>> {
+  const { error } = item;
+  return { ...item, error: error === undefined ? undefined : errorOfMessage(error, subject) };
+}
+
+/** An error names its topic once: most of the broker's messages have it already. */
+export function topicOutcome<
+  T extends { readonly name: string; readonly error?: ErrorMessage | undefined },
+>(topic: T): Outcome<Omit<T, 'error'>> {
+  const named = [`topic "${topic.name}"`, `topic name "${topic.name}"`];
+  if (topic.error === undefined || !named.some((name) => topic.error!.message.includes(name)))
+    return outcome(topic, `topic ${topic.name}`);
+  const { error, message } = fromErrorMessage(topic.error);
+  return { ...topic, error: varveErrorOf(error, message) };
+}
+
+export const asText = (
+  configs: Readonly<Record<string, string | number | boolean>>,
+): Record<string, string> =>
+  Object.fromEntries(Object.entries(configs).map(([name, value]) => [name, String(value)]));
+
+export function checkedNodeId(nodeId: number): number {
+  if (Number.isSafeInteger(nodeId) && nodeId >= 0) return nodeId;
+  throw argumentError(`\`nodeId\` is a whole number from 0, not ${nodeId}`);
 }

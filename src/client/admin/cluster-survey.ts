@@ -4,40 +4,12 @@ import type {
   DescribeClusterResponse,
   MetadataVersions,
 } from '../../rpc/generated/varve/v1/admin.ts';
+import type { ClusterSurvey, SurveyedBroker } from '../api/admin-cluster.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { VarveError } from '../errors.ts';
 
 /** More than the 1.5 s after which the controller fences a silent broker. */
 const PROBE_MS = 2_000;
-
-/** The brokers of a cluster, by its metadata and by their own answers. */
-export interface ClusterSurvey {
-  readonly clusterId: string;
-  /** -1 if none answers. */
-  readonly controllerId: number;
-  /**
-   * No controller has confirmed the metadata. Leaders, in-sync replicas and `isInService` are then
-   * the last known ones.
-   */
-  readonly isStale: boolean;
-  /** The level that the cluster uses. Undefined if only older brokers answer. */
-  readonly metadataVersion: number | undefined;
-  /** Sorted by node id. */
-  readonly brokers: readonly SurveyedBroker[];
-}
-
-export interface SurveyedBroker extends Broker {
-  /** By the metadata. */
-  readonly isInService: boolean;
-  /** It is in service by the metadata, and has not answered this client. */
-  readonly isSilent: boolean;
-  /** It gets no new replicas, as after a drain. False without Describe on the cluster. */
-  readonly isCordoned: boolean;
-  /** Of its program. Undefined if it does not answer. */
-  readonly version: string | undefined;
-  /** The highest metadata.version that it knows. Undefined if only older brokers answer. */
-  readonly maxLevel: number | undefined;
-}
 
 /** @param describe asks any broker */
 export async function surveyCluster(

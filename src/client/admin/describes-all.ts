@@ -1,6 +1,6 @@
+import type { Admin } from '../api/admin.ts';
+import type { CallOptions } from '../api/calls.ts';
 import { VarveError } from '../errors.ts';
-import type { Admin } from './admin.ts';
-import type { CallOptions } from './admin-calls.ts';
 
 /**
  * Whether the caller has Describe on every topic, or on every group. A denial of single names

@@ -3,6 +3,17 @@ import { groupMethods } from '../../rpc/api/services.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { DescribeGroupResponse } from '../../rpc/generated/varve/v1/group.ts';
 import type { Method } from '../../rpc/method.ts';
+import type {
+  GroupDescription,
+  GroupList,
+  GroupListing,
+  GroupPartition,
+  OffsetReset,
+  ResetOffset,
+} from '../api/admin-groups.ts';
+import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
+import type { CallOptions, Outcome, ValidateOption } from '../api/calls.ts';
+import type { TopicChoice } from '../api/consumer.ts';
 import {
   ATTEMPT_TIMEOUT_MS,
   type CoordinatorCalls,
@@ -10,85 +21,11 @@ import {
   moving,
 } from '../cluster/coordinator-calls.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
-import { chosenOf, startPosition, type TopicChoice } from '../consumer/consumer-options.ts';
+import { chosenOf, startPosition } from '../consumer/consumer-options.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
-import type {
-  CallOptions,
-  OffsetQuery,
-  Outcome,
-  PartitionOffset,
-  TopicQueries,
-  ValidateOption,
-} from './admin-calls.ts';
-import { offsetsOf, type Position, placesOf } from './positions.ts';
-
-/** A consumer group in a list. */
-export interface GroupListing {
-  readonly groupId: string;
-  /** Kafka's name of its state, such as `Stable`, or `Empty` without members. */
-  readonly state: string;
-  /** `consumer`, or `classic` for members that use Kafka's older protocol. */
-  readonly type: string;
-  /** Node id of the broker that coordinates it. */
-  readonly coordinatorId: number;
-}
-
-export interface GroupList {
-  /** Sorted by id. */
-  readonly groups: readonly GroupListing[];
-  /** One for each broker that did not answer: the groups that it coordinates are missing. */
-  readonly errors: readonly VarveError[];
-}
-
-export interface GroupMember {
-  readonly memberId: string;
-  /** The id of a static member; empty for none. */
-  readonly instanceId: string;
-  /** The name that the member's program gives itself. */
-  readonly clientId: string;
-  /** The member's address. */
-  readonly host: string;
-  /** The partitions that the member reads. */
-  readonly partitions: readonly TopicPartition[];
-}
-
-/** How far a group has read a partition. */
-export interface GroupPartition extends TopicPartition {
-  /** Offset of the next record to process; -1 if the group has committed none. */
-  readonly offset: number;
-  /** The end offset of the partition; -1 if its leader does not answer. */
-  readonly endOffset: number;
-  /** Committed records that the log still has from `offset` on; -1 if unknown. */
-  readonly lag: number;
-  /** Text that was stored with the offset. */
-  readonly metadata: string;
-  /** When it was committed, in ms since 1970; -1 if nothing is. */
-  readonly committedMs: number;
-  /** The member that reads the partition; empty for none. */
-  readonly memberId: string;
-}
-
-export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
-  readonly members: readonly GroupMember[];
-  /**
-   * The partitions that a member reads or that have a committed offset. Sorted by topic and index.
-   */
-  readonly partitions: readonly GroupPartition[];
-}
-
-/** A new position for a group. */
-export interface OffsetReset extends Position {
-  /** Text to store with the offset. */
-  readonly metadata?: string;
-}
-
-/** The offset that a group has from now on. */
-export interface ResetOffset extends TopicPartition {
-  readonly offset: number;
-  /** The offset before the reset; -1 for none. */
-  readonly previousOffset: number;
-}
+import type { TopicQueries } from './admin-calls.ts';
+import { offsetsOf, placesOf } from './positions.ts';
 
 /** The group calls of `Admin`. Each goes to the group's current coordinator. */
 export class GroupAdmin {

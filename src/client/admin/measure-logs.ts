@@ -1,7 +1,7 @@
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { PartitionReplicas } from '../../rpc/generated/varve/v1/admin.ts';
-import type { Admin } from './admin.ts';
-import type { CallOptions } from './admin-calls.ts';
+import type { Admin } from '../api/admin.ts';
+import type { CallOptions } from '../api/calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
 
 /**

@@ -1,6 +1,8 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
-import type { CallOptions, HiddenOption, TopicQueries } from './admin-calls.ts';
+import type { HiddenOption } from '../api/admin-topics.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type { TopicQueries } from './admin-calls.ts';
 
 export type ListedPartition = TopicPartition & PartitionDescription;
 

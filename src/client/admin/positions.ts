@@ -1,16 +1,11 @@
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { StartPosition } from '../consumer/consumer-options.ts';
+import type { Position } from '../api/admin-groups.ts';
+import type { OffsetSpec } from '../api/admin-records.ts';
+import type { CallOptions, Outcome } from '../api/calls.ts';
+import type { StartPosition } from '../api/consumer.ts';
 import { VarveError } from '../errors.ts';
 import { partitionIndex, topicName } from '../options.ts';
-import type { CallOptions, OffsetSpec, Outcome, TopicQueries } from './admin-calls.ts';
-
-/** Where a group or a queue is to go on. */
-export interface Position {
-  readonly topic: string;
-  /** All partitions of the topic if it is missing. */
-  readonly partition?: number;
-  readonly to: StartPosition;
-}
+import type { TopicQueries } from './admin-calls.ts';
 
 /** Gives each partition its own item. Of two items for one partition the later one counts. */
 export async function placesOf<T extends Position>(

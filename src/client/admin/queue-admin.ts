@@ -3,69 +3,28 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Queue, QueuePartition, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Position } from '../api/admin-groups.ts';
+import type {
+  QueueDescription,
+  QueueReset,
+  QueueSettings,
+  QueueSpec,
+  RedriveOptions,
+} from '../api/admin-queues.ts';
+import type { OffsetQuery } from '../api/admin-records.ts';
+import type { CallOptions, ValidateOption } from '../api/calls.ts';
+import type { TopicChoice } from '../api/consumer.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
-import {
-  chosenOf,
-  type StartPosition,
-  startPosition,
-  type TopicChoice,
-} from '../consumer/consumer-options.ts';
+import { chosenOf, startPosition } from '../consumer/consumer-options.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
 import { unknownQueue } from '../queue/leader-streams.ts';
 import { type RedriveClient, redrive } from '../queue/redrive.ts';
-import type { CallOptions, OffsetQuery, TopicQueries, ValidateOption } from './admin-calls.ts';
-import { offsetsOf, type Position, placesOf } from './positions.ts';
-import { type QueueSettings, type QueueSpec, requestOf, settingsOf } from './queue-spec.ts';
-
-/** The unfinished jobs of a queue. */
-export interface QueueDescription extends QueueSettings {
-  /**
-   * They wait for their first attempt. With a filter this counts all records that the queue has not
-   * read yet.
-   */
-  readonly waiting: number;
-  /** Those of them that are known to wait for an earlier job of their key. */
-  readonly blocked: number;
-  /** Workers hold them. */
-  readonly running: number;
-  /** They wait for another attempt, or to be copied to the dead letters. */
-  readonly retrying: number;
-  /** The dead letters that were not redriven. */
-  readonly dead: number;
-  /** The timestamp of the oldest unfinished job; null if there is none. */
-  readonly oldestMs: number | null;
-  /** The topics that exceed their retention for the sake of this queue. */
-  readonly heldTopics: readonly string[];
-  /**
-   * The topics whose retention does not wait for this queue in spite of `holdRetention`, if there
-   * are any.
-   */
-  readonly unheldTopics?: readonly string[];
-  /** Why partitions make no progress. The counts may lack the jobs of such a partition. */
-  readonly obstacles: readonly string[];
-  /**
-   * Its topics that the caller may not describe. The counts lack their jobs or dead letters, but no
-   * job waits for that.
-   */
-  readonly deniedTopics: readonly { readonly topic: string; readonly message: string }[];
-  /** With the partition through which dead letters are redriven. */
-  readonly partitions: readonly QueuePartition[];
-}
-
-export interface RedriveOptions extends CallOptions {
-  /** The most dead letters, oldest first; all by default. */
-  readonly limit?: number;
-}
-
-/** Where a queue is to go on. */
-export interface QueueReset {
-  readonly to: StartPosition;
-  /** All its topics by default. */
-  readonly topics?: readonly TopicChoice[];
-}
+import type { TopicQueries } from './admin-calls.ts';
+import { offsetsOf, placesOf } from './positions.ts';
+import { requestOf, settingsOf } from './queue-spec.ts';
 
 type QueueClient = { admin(): TopicQueries } & RedriveClient;
 
@@ -102,7 +61,6 @@ export class QueueAdmin {
     spec: QueueSpec,
     options: CallOptions & ValidateOption,
   ): Promise<QueueSettings> {
-    onlyKnown('`createQueue`', options, { ...callNames, validateOnly: true });
     const { validateOnly = false, ...call } = options;
     const settings = requestOf(name, spec);
     const to = startPosition(spec.from ?? 'earliest');
@@ -127,7 +85,6 @@ export class QueueAdmin {
     reset: QueueReset,
     options: CallOptions & ValidateOption,
   ): Promise<QueueStart[]> {
-    onlyKnown('`resetQueue`', options, { ...callNames, validateOnly: true });
     onlyKnown('a reset', reset, { to: true, topics: true });
     const { validateOnly = false, ...call } = options;
     const to = startPosition(reset.to, 'to');
@@ -144,18 +101,15 @@ export class QueueAdmin {
   }
 
   async delete(name: string, options: CallOptions): Promise<void> {
-    onlyKnown('`deleteQueue`', options, callNames);
     const request = { name: text('the name of a queue', name) };
     await this.#channels.callAny(adminMethods.deleteQueue, request, this.#limits(options));
   }
 
   async list(options: CallOptions): Promise<QueueSettings[]> {
-    onlyKnown('`listQueues`', options, callNames);
     return (await this.#list([], options)).map(settingsOf);
   }
 
   async describe(name: string, options: CallOptions): Promise<QueueDescription> {
-    onlyKnown('`describeQueue`', options, callNames);
     const { clock, timers, random } = this.#env;
     const startMs = clock.monotonicMs();
     for (let attempt = 0; ; attempt++) {
@@ -166,7 +120,6 @@ export class QueueAdmin {
   }
 
   async redrive(name: string, options: RedriveOptions): Promise<number> {
-    onlyKnown('`redrive`', options, { ...callNames, limit: true });
     const { limit = Number.MAX_SAFE_INTEGER, ...call } = options;
     wholeNumber('limit', limit, { min: 1 });
     const { timeoutMs } = this.#limits(call);
@@ -315,5 +268,3 @@ export class QueueAdmin {
     return { timeoutMs, signal };
   }
 }
-
-const callNames = { signal: true, timeoutMs: true } as const;

@@ -1,51 +1,7 @@
 import type { CreateQueueRequest, Queue, QueueFilter } from '../../rpc/generated/varve/v1/admin.ts';
-import type { StartPosition } from '../consumer/consumer-options.ts';
+import type { JobFilter, QueueSettings, QueueSpec } from '../api/admin-queues.ts';
 import { argumentError } from '../errors.ts';
 import { oneOf, onlyKnown, text, topicName, wholeNumber } from '../options.ts';
-
-/** Which records are jobs. All its conditions must hold, and one item of a list is enough. */
-export interface JobFilter {
-  /** Patterns for the whole key. `*` stands for any text, and `\*` for a star. */
-  readonly key?: string | readonly string[];
-  /** The exact values of headers. */
-  readonly headers?: Readonly<Record<string, string | readonly string[]>>;
-}
-
-export interface QueueSpec {
-  /** Their records are the jobs. The topics must exist. */
-  readonly topics: readonly string[];
-  /** Where the queue begins in the topics that are new to it; `'earliest'` by default. */
-  readonly from?: StartPosition;
-  /** With `'key'` a job begins only when the previous one of its key and partition is finished. */
-  readonly order?: 'key' | 'none';
-  /** The queue passes over all other records. */
-  readonly filter?: JobFilter;
-  /** How often a job is tried before it becomes a dead letter; 5 by default. */
-  readonly attempts?: number;
-  /**
-   * The wait before a retry doubles from `firstMs` (1 s) up to `maxMs` (10 minutes). Each is
-   * shortened at random by up to a half.
-   */
-  readonly backoff?: { readonly firstMs?: number; readonly maxMs?: number };
-  /**
-   * The topic for dead letters, which is created if it is missing; `NAME.dead-letters` by default.
-   */
-  readonly deadLetters?: string;
-  /** How long a worker may be silent before its jobs go to others; 30,000 by default. */
-  readonly lockMs?: number;
-  /** False lets retention delete jobs that are not finished. */
-  readonly holdRetention?: boolean;
-}
-
-/** A queue with all its settings. */
-export interface QueueSettings extends Required<Omit<QueueSpec, 'from'>> {
-  readonly name: string;
-  readonly backoff: { readonly firstMs: number; readonly maxMs: number };
-  readonly filter: {
-    readonly key?: readonly string[];
-    readonly headers?: Readonly<Record<string, readonly string[]>>;
-  };
-}
 
 const specNames = {
   topics: true,

@@ -1,42 +1,16 @@
 import type { TopicPartition } from '../../model/ids.ts';
+import type {
+  BrokerLoad,
+  PlannedMove,
+  RebalanceBroker,
+  RebalancePlan,
+} from '../api/admin-replicas.ts';
 
 /** Where a partition is, and its size. */
 export interface PlacedPartition extends TopicPartition {
   /** The preferred leader first. */
   readonly replicaIds: readonly number[];
   readonly bytes: number;
-}
-
-export interface RebalanceBroker {
-  readonly nodeId: number;
-  /** Empty if the broker has none. It then counts as a rack of its own. */
-  readonly rack: string;
-  /** A plan leaves such a broker as it is. */
-  readonly isCordoned: boolean;
-}
-
-/** A partition that gets other brokers, or only another preferred leader. */
-export interface PlannedMove extends TopicPartition {
-  readonly fromIds: readonly number[];
-  readonly replicaIds: readonly number[];
-  /** The size of the partition times its new replicas. */
-  readonly copiedBytes: number;
-}
-
-export interface BrokerLoad {
-  readonly replicas: number;
-  /** The partitions whose preferred leader it is. */
-  readonly leaders: number;
-  readonly bytes: number;
-}
-
-export interface RebalancePlan {
-  /** None if the cluster is even. */
-  readonly moves: readonly PlannedMove[];
-  readonly brokers: readonly (RebalanceBroker & {
-    readonly before: BrokerLoad;
-    readonly after: BrokerLoad;
-  })[];
 }
 
 /** Bytes count as even within this share of the mean. */

@@ -1,13 +1,15 @@
 import { nextTurn } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
+import type { ClusterSurvey } from '../api/admin-cluster.ts';
+import type { RebalancePlan } from '../api/admin-replicas.ts';
+import type { CallOptions, Outcome } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import type { CallOptions, Outcome, TopicQueries } from './admin-calls.ts';
-import type { ClusterSurvey } from './cluster-survey.ts';
+import type { TopicQueries } from './admin-calls.ts';
 import { isMoving, type ListedPartition, listPartitions } from './partitions.ts';
-import { planMoves, type RebalancePlan } from './rebalance-plan.ts';
+import { planMoves } from './rebalance-plan.ts';
 
 const SLICE_MS = 10;
 

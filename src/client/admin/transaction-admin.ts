@@ -1,6 +1,14 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import { transactionMethods } from '../../rpc/api/services.ts';
 import type { Method } from '../../rpc/method.ts';
+import type {
+  OpenTransaction,
+  OpenTransactionList,
+  PartitionTransaction,
+  TransactionDescription,
+  TransactionList,
+} from '../api/admin-transactions.ts';
+import type { CallOptions } from '../api/calls.ts';
 import {
   type Coordinator,
   type CoordinatorCalls,
@@ -15,60 +23,7 @@ import {
   transactionalIdOf,
   wholeNumber,
 } from '../options.ts';
-import type { CallOptions, TopicQueries } from './admin-calls.ts';
-
-/** A transactional id in a list. */
-export interface TransactionListing {
-  readonly transactionalId: string;
-  /**
-   * Kafka's names: `Empty`, `Ongoing`, `PrepareCommit`, `PrepareAbort`, `CompleteCommit` or
-   * `CompleteAbort`.
-   */
-  readonly state: string;
-  readonly producerId: number;
-  readonly producerEpoch: number;
-  /** The coordinator aborts a transaction that is open for longer. */
-  readonly timeoutMs: number;
-  /** When its last transaction began, in ms since 1970; -1 if it has had none. */
-  readonly startedMs: number;
-  /** Node id of the broker that coordinates it. */
-  readonly coordinatorId: number;
-}
-
-export interface TransactionDescription extends TransactionListing {
-  /** The partitions of the transaction, until it is complete. */
-  readonly partitions: readonly TopicPartition[];
-}
-
-export interface TransactionList {
-  /** Sorted by id. */
-  readonly transactions: readonly TransactionListing[];
-  /** One for each broker that did not answer: the ids that it coordinates are missing. */
-  readonly errors: readonly VarveError[];
-}
-
-/** The transaction of a producer in one partition. */
-export interface PartitionTransaction extends TopicPartition {
-  readonly producerId: number;
-  readonly producerEpoch: number;
-}
-
-/** A transaction that has records in a partition, and no marker. */
-export interface OpenTransaction extends PartitionTransaction {
-  /** Readers of committed records wait here. */
-  readonly firstOffset: number;
-  /** It has been open for at least this long. */
-  readonly ageMs: number;
-  /** Node id of the partition's leader. */
-  readonly leaderId: number;
-}
-
-export interface OpenTransactionList {
-  /** The oldest first. */
-  readonly transactions: readonly OpenTransaction[];
-  /** One for each broker that did not answer: the partitions that it leads are missing. */
-  readonly errors: readonly VarveError[];
-}
+import type { TopicQueries } from './admin-calls.ts';
 
 /** The transaction calls of `Admin`. */
 export class TransactionAdmin {

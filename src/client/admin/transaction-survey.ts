@@ -1,8 +1,8 @@
 import { partitionName } from '../../model/ids.ts';
+import type { Admin } from '../api/admin.ts';
+import type { OpenTransaction, TransactionListing } from '../api/admin-transactions.ts';
+import type { CallOptions } from '../api/calls.ts';
 import { VarveError } from '../errors.ts';
-import type { Admin } from './admin.ts';
-import type { CallOptions } from './admin-calls.ts';
-import type { OpenTransaction, TransactionListing } from './transaction-admin.ts';
 
 const STATE_TOPIC = '__transaction_state';
 const DEFAULT_MAX_TIMEOUT_MS = 15 * 60_000;

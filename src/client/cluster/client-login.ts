@@ -1,22 +1,12 @@
 import { MAX_CLIENT_ID } from '../../model/caller.ts';
 import type { CallHeaders, Channel, ConnectOptions, Transport } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { ClientAuth } from '../api/client.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError } from '../errors.ts';
 import { text } from '../options.ts';
 import { TokenChannel } from './token-channel.ts';
 import { TokenSource } from './token-source.ts';
-
-/** How a client logs in, unless it has a certificate. Beyond this machine both ways need `tls`. */
-export type ClientAuth =
-  | { readonly username: string; readonly password: string }
-  | {
-      /**
-       * Returns a token of the cluster's OpenID provider. The client calls it again before the
-       * token expires.
-       */
-      readonly token: () => string | Promise<string>;
-    };
 
 /** A transport whose calls say who the client is. */
 export interface LoginTransport extends Pick<Transport, 'connect'> {

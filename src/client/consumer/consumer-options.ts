@@ -1,3 +1,5 @@
+import type { ConsumerOptions, StartPosition, TopicChoice } from '../api/consumer.ts';
+import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';
 import {
   milliseconds,
@@ -9,75 +11,6 @@ import {
   type UnknownOptions,
   wholeNumber,
 } from '../options.ts';
-import type { Serialization } from '../serializer.ts';
-import type { OnUnreadable } from './record-decoder.ts';
-
-/** A topic with all its partitions, also those it will get, or some partitions of it. */
-export type TopicChoice =
-  | string
-  | {
-      readonly topic: string;
-      readonly partition?: number;
-      readonly partitions?: readonly number[];
-    };
-
-/**
- * Where to begin: at the first record there is, after the last one, at an offset, or at the first
- * record of a time or later (after the last one if there is none), or this many offsets before the
- * end.
- */
-export type StartPosition =
-  | 'earliest'
-  | 'latest'
-  | { readonly offset: number }
-  | { readonly timestampMs: number }
-  | { readonly last: number };
-
-export interface ConsumerOptions<
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-> {
-  /** The topics, or single partitions, to read. */
-  readonly topics: readonly TopicChoice[];
-  /** Where to begin, in every partition; `latest` by default. */
-  readonly from?: StartPosition;
-  /** `end`: stop after the last record that was there at the start. Otherwise go on for ever. */
-  readonly until?: 'end';
-  /** How keys are read; `bytes` if not given. */
-  readonly key?: K;
-  /** How values are read; `bytes` if not given. */
-  readonly value?: V;
-  /** Bytes that may be fetched ahead of the reader, together; 8 MiB by default. */
-  readonly prefetchBytes?: number;
-  /**
-   * `read_committed` (the default) leaves out the records of aborted transactions, and waits before
-   * those of an open one. `read_uncommitted` gives all records at once.
-   */
-  readonly isolation?: 'read_uncommitted' | 'read_committed';
-  /**
-   * Rack or zone that the consumer is in: replicas there serve it in place of the leaders, if the
-   * brokers have `replica.selector.class`. Leaders serve it if nothing is given.
-   */
-  readonly rack?: string;
-  /**
-   * What to do when the position is not in the partition, because the records there were deleted or
-   * never were: fail (the default), or go on at the first or after the last record.
-   */
-  readonly onOutOfRange?: 'error' | 'earliest' | 'latest';
-  /** What to do with a record whose key or value cannot be decoded; `fail` by default. */
-  readonly onUnreadable?: OnUnreadable;
-  /** Whether the checksum of each batch is computed; true by default. */
-  readonly checkCrcs?: boolean;
-  /**
-   * The most that the records of one compressed batch may take when they are unpacked; 64 MiB by
-   * default.
-   */
-  readonly maxDecompressedBytes?: number;
-  /** Time limit for finding topics and offsets at the start, in ms; the client's by default. */
-  readonly requestTimeoutMs?: number;
-  /** Ends the iteration: it fails with the signal's reason. */
-  readonly signal?: AbortSignal;
-}
 
 /** Topics with the partitions that are to be read; `undefined` for all. */
 export type Subscription = ReadonlyMap<string, readonly number[] | undefined>;

@@ -1,13 +1,9 @@
 import type { RecordCursor } from '../../records/record-cursor.ts';
+import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
 import type { FetchedBatch } from './fetch-buffer.ts';
 import type { PartitionReader } from './partition-reader.ts';
 import type { Failure, Puller } from './pull-iterator.ts';
-import {
-  type ConsumerRecord,
-  type Decoded,
-  type RecordDecoder,
-  Unreadable,
-} from './record-decoder.ts';
+import { type Decoded, type RecordDecoder, Unreadable } from './record-decoder.ts';
 
 /** The source from which a loop over a consumer reads. */
 export interface BatchSource {
@@ -22,15 +18,6 @@ export interface BatchSource {
   advance(reader: PartitionReader, offset: number): void;
   /** As in `Puller`. */
   end(failure?: Failure): void;
-}
-
-/** The records of one batch that are wanted. */
-export interface ConsumedBatch<K = Uint8Array, V = Uint8Array> {
-  readonly topic: string;
-  readonly partition: number;
-  readonly records: readonly ConsumerRecord<K, V>[];
-  /** The position of the partition after this batch. */
-  readonly nextOffset: number;
 }
 
 /** A batch that is being read. A seek or a pause makes it stale, which drops the rest of it. */

@@ -1,44 +1,28 @@
 import { delay, orAbort } from '../../env/abortable.ts';
-import type { TopicPartition } from '../../model/ids.ts';
-import { partitionName } from '../../model/ids.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type * as api from '../api/consumer.ts';
+import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';
+import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
+import type { OutputOf, Serialization } from '../api/serialization.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { partitionIndex, topicName, type UnknownOptions } from '../options.ts';
-import type { OutputOf, Serialization } from '../serializer.ts';
 import { LEADERLESS_WARNING } from '../warnings.ts';
-import {
-  type ConsumerOptions,
-  type ConsumerSettings,
-  consumerSettings,
-  type StartPosition,
-  startPosition,
-} from './consumer-options.ts';
-import {
-  BatchPuller,
-  type BatchSource,
-  type ConsumedBatch,
-  RecordPuller,
-} from './consumer-pullers.ts';
+import { type ConsumerSettings, consumerSettings, startPosition } from './consumer-options.ts';
+import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.ts';
 import { Fetcher, type FetcherParts } from './fetcher.ts';
 import type { LookupPosition } from './offset-lookup.ts';
 import type { Pacer } from './pacer.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
 import { PullIterator } from './pull-iterator.ts';
-import { type ConsumerRecord, RecordDecoder } from './record-decoder.ts';
+import { RecordDecoder } from './record-decoder.ts';
 
 /** Leaders that take longer are not waited for, if others have answered. */
 const MAX_WAIT_MS = 5_000;
 const RETRY_MS = 500;
 /** The most partitions that one log line names. */
 const NAMED_MAX = 10;
-
-/** Where to go on in a partition. */
-export type SeekTarget = TopicPartition &
-  (
-    | { readonly offset: number; readonly timestampMs?: undefined }
-    | { readonly timestampMs: number; readonly offset?: undefined }
-  );
 
 /** The parts that a consumer shares with its client. */
 export interface ConsumerParts extends FetcherParts {
@@ -57,16 +41,8 @@ export interface ConsumerParts extends FetcherParts {
   readonly readers?: ReaderTable;
 }
 
-/**
- * Reads records, in the order of their offsets within a partition:
- *
- *     for await (const record of consumer) …
- *
- * or batch by batch with `batches()`, which costs less. One loop at a time. Leaving a loop ends the
- * fetching; another loop goes on where the last record was handed out.
- */
 export class Consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
-  implements AsyncIterable<ConsumerRecord<OutputOf<K>, OutputOf<V>>>
+  implements api.Consumer<K, V>
 {
   readonly #settings: ConsumerSettings;
   readonly #env: ClientEnv;
@@ -106,10 +82,6 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#parts.pacer);
   }
 
-  /**
-   * The same records, a batch at a time, as producers made them. The position moves past a batch
-   * when it is handed out.
-   */
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>> {
     return {
       [Symbol.asyncIterator]: () => {
@@ -120,10 +92,6 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     };
   }
 
-  /**
-   * Goes on in a partition at an offset, or at the first record of a time or later. When it has
-   * resolved, nothing from before is handed out, not even the rest of a batch that is being read.
-   */
   async seek(target: SeekTarget): Promise<void> {
     const position = positionOf(target);
     await this.#started();
@@ -139,7 +107,6 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#fetcher?.wake();
   }
 
-  /** Hands out nothing more of these partitions until `resume`; what was fetched is dropped. */
   pause(partitions: readonly TopicPartition[]): void {
     for (const one of listOf(partitions)) {
       this.#paused.add(nameOf(one));
@@ -150,7 +117,6 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     }
   }
 
-  /** Goes on with partitions that were paused. */
   resume(partitions: readonly TopicPartition[]): void {
     for (const one of listOf(partitions)) {
       this.#paused.delete(nameOf(one));
@@ -160,13 +126,11 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#fetcher?.wake();
   }
 
-  /** Offset of the record that is handed out next; `undefined` while that is not known. */
   position({ topic, partition }: TopicPartition): number | undefined {
     const reader = this.#readers.get(topic, partition);
     return reader?.isPlaced ? reader.position : undefined;
   }
 
-  /** Ends a loop that is running, as if there were no more records, and the streams. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;

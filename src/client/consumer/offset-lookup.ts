@@ -1,10 +1,10 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { OffsetAnswer, OffsetQuery } from '../../rpc/generated/varve/v1/admin.ts';
+import type { StartPosition } from '../api/consumer.ts';
 import { type ClusterMetadata, isHopeless } from '../cluster/cluster-metadata.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
-import type { StartPosition } from './consumer-options.ts';
 import { MarkerWait } from './marker-wait.ts';
 
 export interface OffsetLookupOptions {

@@ -1,35 +1,13 @@
 import type { BatchView } from '../../records/batch-view.ts';
-import type { RecordHeader } from '../../records/record.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
+import type { OnUnreadable } from '../api/consumer.ts';
+import type { ConsumerRecord } from '../api/records.ts';
+import type { Serialization } from '../api/serialization.ts';
 import { VarveError } from '../errors.ts';
 import { oneOf } from '../options.ts';
-import { type Decoder, decoderOf, type Serialization, serializationError } from '../serializer.ts';
+import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import { corruption } from './fetch-buffer.ts';
 import type { PartitionReader } from './partition-reader.ts';
-
-/** A record that was read. */
-export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number;
-  /** Ms since 1970; -1 if the record has no time. */
-  readonly timestampMs: number;
-  /** `null` if the record has none. Bytes are a view that keeps the whole response in memory. */
-  readonly key: K | null;
-  /** `null` is a tombstone. Bytes are a view that keeps the whole response in memory. */
-  readonly value: V | null;
-  readonly headers: readonly RecordHeader[];
-}
-
-/**
- * What a reader does with a record whose key or value it cannot decode: end with the error, leave
- * the record out, or call a function. The function gets the record as bytes. The reader goes on
- * when it returns, and ends if it throws.
- */
-export type OnUnreadable =
-  | 'fail'
-  | 'skip'
-  | ((record: ConsumerRecord, error: VarveError) => unknown);
 
 /** A record whose key or value cannot be decoded. */
 export class Unreadable {

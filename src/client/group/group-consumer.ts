@@ -1,38 +1,25 @@
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import type { SeekTarget } from '../api/consumer.ts';
+import type * as api from '../api/group.ts';
+import type { GroupConsumerOptions, Handler, RunOptions } from '../api/group.ts';
+import type { ConsumedBatch, ConsumerRecord, RecordPlace } from '../api/records.ts';
+import type { OutputOf, Serialization } from '../api/serialization.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
-import { nameOf, namesOf, positionOf, type SeekTarget } from '../consumer/consumer.ts';
-import {
-  BatchPuller,
-  type BatchSource,
-  type ConsumedBatch,
-  RecordPuller,
-} from '../consumer/consumer-pullers.ts';
+import { nameOf, namesOf, positionOf } from '../consumer/consumer.ts';
+import { BatchPuller, type BatchSource, RecordPuller } from '../consumer/consumer-pullers.ts';
 import { type Puller, PullIterator } from '../consumer/pull-iterator.ts';
-import { type ConsumerRecord, RecordDecoder } from '../consumer/record-decoder.ts';
+import { RecordDecoder } from '../consumer/record-decoder.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { wholeNumber } from '../options.ts';
-import type { OutputOf, Serialization } from '../serializer.ts';
 import { GroupDriver, placeOf } from './group-driver.ts';
 import { GroupLoop } from './group-loop.ts';
-import { type GroupConsumerOptions, groupSettings } from './group-options.ts';
+import { groupSettings } from './group-options.ts';
 import type { GroupParts } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
-import { type Handler, RecordRunner, type RunOptions } from './record-runner.ts';
+import { RecordRunner } from './record-runner.ts';
 
-type RecordPlace = TopicPartition & { readonly offset: number };
-
-/**
- * A member of a consumer group. It reads the partitions that the group gives to it, and the group
- * keeps how far:
- *
- *     for await (const record of consumer) …
- *
- * A record counts as processed when the loop asks for the next one. Whatever happens, each record
- * is processed at least once. `batches()` and `run()` are two more ways to read; a member has one
- * loop at a time.
- */
 export class GroupConsumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
-  implements AsyncIterable<ConsumerRecord<OutputOf<K>, OutputOf<V>>>
+  implements api.GroupConsumer<K, V>
 {
   readonly #env: ClientEnv;
   readonly #parts: GroupParts;
@@ -52,21 +39,12 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     return this.#loop((source) => new RecordPuller(source, this.#decoder));
   }
 
-  /**
-   * The same records, a batch at a time. A batch counts as processed when the loop asks for the
-   * next one.
-   */
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>> {
     return {
       [Symbol.asyncIterator]: () => this.#loop((source) => new BatchPuller(source, this.#decoder)),
     };
   }
 
-  /**
-   * Works on many records at a time. A record counts as processed when its handler has returned.
-   * Ends after `stop` or `close`, or rejects with the first error that a handler throws, which gets
-   * a property `record`. In each case no further handler begins, and those that run are waited for.
-   */
   run(handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   run(
     options: RunOptions,
@@ -88,23 +66,14 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     await runner.run((source) => new RecordPuller(source, this.#decoder));
   }
 
-  /** The partitions that this member reads now. */
   get assignment(): readonly TopicPartition[] {
     return this.#driver.state.held.all.filter(({ isStarted }) => isStarted).map(placeOf);
   }
 
-  /**
-   * Offset of the record that is handed out next; `undefined` if this member does not have the
-   * partition.
-   */
   position(place: TopicPartition): number | undefined {
     return this.#heldOf(place)?.position;
   }
 
-  /**
-   * For each partition of this member, how many records it has not been handed yet. Asks the
-   * leaders.
-   */
   async lag(): Promise<(TopicPartition & { readonly lag: number })[]> {
     const { state, start } = this.#driver;
     const held = [...state.held.all];
@@ -119,11 +88,6 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     }));
   }
 
-  /**
-   * Goes on in a partition of this member at an offset, or at the first record of a time or later.
-   * When it has resolved, no record from before begins. The group's offset follows, but with
-   * `commit: 'manual'` only backwards.
-   */
   async seek(target: SeekTarget): Promise<void> {
     const position = positionOf(target);
     const held = this.#heldOf(target);
@@ -146,26 +110,16 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#driver.update();
   }
 
-  /**
-   * Begins no record of these partitions until `resume`. The member keeps them, and pauses them
-   * also if it gets them later.
-   */
   pause(partitions: readonly TopicPartition[]): void {
     this.#driver.state.setPaused(namesOf(partitions), true);
     this.#driver.update();
   }
 
-  /** Goes on with partitions that were paused. */
   resume(partitions: readonly TopicPartition[]): void {
     this.#driver.state.setPaused(namesOf(partitions), false);
     this.#driver.update();
   }
 
-  /**
-   * Commits now: up to and including `record`, or without one, everything that is processed. In
-   * `run` the offset still waits for earlier records whose handlers have not returned. Rejects if
-   * the group has given the partition to another member.
-   */
   async commit(record?: RecordPlace): Promise<void> {
     if (record === undefined) return await this.#driver.commits.store();
     const givenBack = this.#driver.state.givenBack(checked(record));
@@ -183,15 +137,10 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     if (held.isLost && (held.stored?.offset ?? -1) <= record.offset) throw lostError(record);
   }
 
-  /**
-   * The work on a record goes on outside the loop: the offset does not pass it until `finish`, and
-   * the partition stays.
-   */
   begin(record: RecordPlace): void {
     this.#heldOf(checked(record))?.begin(offsetOf(record));
   }
 
-  /** A record is processed. The next commit stores that. */
   finish(record: RecordPlace): void {
     const givenBack = this.#driver.state.givenBack(checked(record));
     const held = givenBack ?? this.#heldOf(record);
@@ -201,26 +150,16 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     if (held.isPaused) this.#driver.update();
   }
 
-  /** A record was not processed: it is handed out again, with all that follow it. */
   giveUp(record: RecordPlace): void {
     this.#heldOf(checked(record))?.repeatFrom(offsetOf(record));
     this.#driver.update();
   }
 
-  /**
-   * Begins no more records, and ends the loop after those that it works on. `close` then stores the
-   * offsets, and leaves.
-   */
   stop(): void {
     this.#driver.state.stop();
     this.#driver.update();
   }
 
-  /**
-   * Begins no more records, waits for those that run, stores the offsets, and leaves the group. It
-   * waits at most for `closeTimeoutMs` or until the signal aborts, and never for the handler or
-   * loop that calls it.
-   */
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     this.#parts.unknown.check('`close`', options, { signal: true });
     return this.#driver.close(options?.signal);

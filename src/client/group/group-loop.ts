@@ -1,6 +1,7 @@
 import { type Caller, continueAs, followPromises } from '../../env/callers.ts';
+import type { ConsumedBatch } from '../api/records.ts';
 import type { AnyRecord } from '../client-env.ts';
-import type { BatchSource, ConsumedBatch } from '../consumer/consumer-pullers.ts';
+import type { BatchSource } from '../consumer/consumer-pullers.ts';
 import type { Puller } from '../consumer/pull-iterator.ts';
 import type { GroupDriver, View } from './group-driver.ts';
 import type { Work } from './held-partition.ts';

@@ -1,74 +1,11 @@
 import { types } from 'node:util';
-import type { TopicPartition } from '../../model/ids.ts';
-import {
-  type ConsumerOptions,
-  type ConsumerSettings,
-  consumerSettings,
-} from '../consumer/consumer-options.ts';
+import type { GroupConsumerOptions } from '../api/group.ts';
+import type { Serialization } from '../api/serialization.ts';
+import { type ConsumerSettings, consumerSettings } from '../consumer/consumer-options.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, oneOf, onlyKnown, text, topicName, wholeNumber } from '../options.ts';
-import type { Serialization } from '../serializer.ts';
 import type { GroupSessionSettings } from './group-session.ts';
 import { brokerPattern } from './topic-pattern.ts';
-
-type Shared<K extends Serialization, V extends Serialization> = Omit<
-  ConsumerOptions<K, V>,
-  'topics' | 'from' | 'until'
->;
-
-/** Options of a consumer that is a member of a group. */
-export interface GroupConsumerOptions<
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-> extends Shared<K, V> {
-  /** Id of the group. Its members share the partitions. */
-  readonly group: string;
-  /**
-   * Names of topics, or an expression for them, which also finds topics that are made later. An
-   * expression without `^` and `$` has to match the whole name.
-   */
-  readonly topics: readonly string[] | RegExp;
-  /**
-   * Where a group without any offset begins; `earliest` by default. Partitions that come later
-   * begin at their first record.
-   */
-  readonly from?: 'earliest' | 'latest';
-  /**
-   * What to do when the log no longer has the group's offset; `earliest` by default, with a
-   * warning.
-   */
-  readonly onOutOfRange?: 'error' | 'earliest' | 'latest';
-  /**
-   * `auto`: a record counts as processed when its handler returns or the loop asks for the next one
-   * (the default). `manual`: when `commit` says so.
-   */
-  readonly commit?: 'auto' | 'manual';
-  /** How often offsets are stored, in ms; 500 by default. */
-  readonly commitIntervalMs?: number;
-  /** A member that is silent for this long is out of the group, in ms; 10,000 by default. */
-  readonly sessionTimeoutMs?: number;
-  /**
-   * How long the member may take to finish its work on partitions that it gives up, in ms; by
-   * default the maximum, 24 days.
-   */
-  readonly rebalanceTimeoutMs?: number;
-  /** How long `close` waits for handlers and for the body of a loop, in ms; 10,000 by default. */
-  readonly closeTimeoutMs?: number;
-  /**
-   * A name that outlives restarts: a member that comes back under it within the session gets its
-   * partitions back.
-   */
-  readonly instanceId?: string;
-  /** The program, as tools show it; `varve` by default. */
-  readonly clientId?: string;
-  /** Called before records of new partitions come; they wait until it is done. */
-  readonly onAssigned?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
-  /**
-   * Called when partitions are given up: their records are processed, and their offsets are not
-   * stored yet.
-   */
-  readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
-}
 
 export interface GroupSettings {
   readonly fetching: ConsumerSettings;

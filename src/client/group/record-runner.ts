@@ -1,5 +1,6 @@
 import { type Caller, runAs } from '../../env/callers.ts';
 import { partitionName } from '../../model/ids.ts';
+import type { Handler, HandlerContext, RunOptions } from '../api/group.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
 import type { Pacer } from '../consumer/pacer.ts';
@@ -8,23 +9,6 @@ import { oneOf, wholeNumber } from '../options.ts';
 import type { GroupDriver, View } from './group-driver.ts';
 import type { HeldPartition, Work } from './held-partition.ts';
 import { Lanes } from './lanes.ts';
-
-export interface RunOptions {
-  /** How many records are worked on at a time; 16 by default. */
-  readonly concurrency?: number;
-  /** Which records run in order: those with the same key (the default), a partition's, or none. */
-  readonly order?: 'key' | 'partition' | 'none';
-}
-
-export interface HandlerContext {
-  /**
-   * Aborts when the work no longer counts: the member has lost the partition, or `close` has
-   * stopped waiting.
-   */
-  readonly signal: AbortSignal;
-}
-
-export type Handler<R> = (record: R, context: HandlerContext) => unknown;
 
 /** Checks the options and fills in what is not given. */
 export const runSettings = ({

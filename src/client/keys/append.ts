@@ -1,47 +1,13 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
+import type { Expected, Version, WriteOptions, Written } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
 import { headersOf } from '../producer/outbox.ts';
-import type { ProducerRecord } from '../producer/producer.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import { APPENDS, ITEM_BYTES } from './key-stream.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
-
-/**
- * The offset of a key's newest record; `none` if it has no record, or was deleted from a table. 0
- * is a version.
- */
-export type Version = number | 'none';
-
-/** The version that a key must have for a write to succeed. */
-export type Expected = Version | 'any';
-
-export interface WriteOptions extends CallOptions {
-  /**
-   * Names the write, so that a repeat stores nothing: at most 256 bytes, and random by default. It
-   * counts for its first key.
-   */
-  readonly id?: string | undefined;
-  /** Headers for each record of the write. */
-  readonly headers?: ProducerRecord<never, never>['headers'];
-}
-
-/** Where a write is stored. `projection.reached` takes it. */
-export interface Written {
-  readonly topic: string;
-  readonly partition: number;
-  /** The offset of its last record. */
-  readonly offset: number;
-  readonly id: string;
-  /**
-   * True if the `id` that the caller gave was stored already, by an earlier call or an earlier
-   * attempt of this one.
-   */
-  readonly duplicate: boolean;
-}
 
 /** What an append does to one key. */
 export interface Change {

@@ -1,32 +1,14 @@
 import { partitionName } from '../../model/ids.ts';
+import type { StateOptions } from '../api/entity.ts';
+import type { Version } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { wholeNumber } from '../options.ts';
-import type { Version } from './append.ts';
 import { cloneState } from './clone-state.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic, Page, Query } from './keyed-topic.ts';
-import { type SnapshotOptions, Snapshots } from './snapshots.ts';
-
-export interface StateOptions<State, Event> {
-  /** The state of a key without events. */
-  readonly initial: State;
-  /**
-   * Returns the state after an event, or changes it in place and returns nothing. It must be
-   * synchronous and deterministic.
-   */
-  // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
-  readonly apply: (state: State, event: Event) => State | void;
-  /** How many keys have their state in memory; 10,000 by default. */
-  readonly cacheSize?: number;
-  /** Makes a deep copy of a state. Only a state with instances of classes needs it. */
-  readonly clone?: (state: State) => State;
-  /**
-   * Keeps snapshots in the table `TOPIC.snapshots`, so that a load need not read a long history.
-   */
-  readonly snapshots?: SnapshotOptions;
-}
+import { Snapshots } from './snapshots.ts';
 
 /** A state that follows from committed events. The program only ever gets copies of it. */
 export interface Known<State> {

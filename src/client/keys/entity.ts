@@ -1,46 +1,16 @@
 import { type Backoff, backoffMs } from '../../env/backoff.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type * as api from '../api/entity.ts';
+import type { Decide, EntityOptions, EntityState, Handled } from '../api/entity.ts';
+import type { WriteOptions } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
-import type { RecordPlace } from '../replay/record-waits.ts';
 import { serializationError } from '../serializer.ts';
-import {
-  Append,
-  checkedId,
-  outcomeUnknown,
-  type Version,
-  type WriteOptions,
-  writeNames,
-} from './append.ts';
-import { EntityStates, type Loaded, type StateOptions } from './entity-states.ts';
+import { Append, checkedId, outcomeUnknown, writeNames } from './append.ts';
+import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
-
-export interface EntityOptions<State, Event> extends StateOptions<State, Event> {
-  /** How many appends `handle` tries before it fails with VERSION_CONFLICT; 100 by default. */
-  readonly maxAttempts?: number;
-}
-
-/** The state of a key. It is a copy, which the program may change. */
-export interface EntityState<State> {
-  readonly state: State;
-  readonly version: Version;
-}
-
-/** The state after a command. `projection.reached` takes it. */
-export interface Handled<State, Event> extends EntityState<State>, RecordPlace {
-  /** What this call has decided and stored. Empty for a duplicate. */
-  readonly events: readonly Event[];
-  /** True if the `id` was stored already, by an earlier call or an earlier attempt of this one. */
-  readonly duplicate: boolean;
-}
-
-/**
- * Returns the events of a command, or throws to refuse it. It may run several times, so it should
- * have no side effects.
- */
-export type Decide<State, Event> = (state: State) => readonly Event[] | Promise<readonly Event[]>;
 
 const AFTER_CONFLICT: Backoff = { firstMs: 2, mostMs: 100 };
 const names = {
@@ -52,8 +22,9 @@ const names = {
   maxAttempts: true,
 };
 
-/** The keys of an event store as states, and commands on them. */
-export class Entity<State, KeyInput, EventInput, Event> {
+export class Entity<State, KeyInput, EventInput, Event>
+  implements api.Entity<State, KeyInput, EventInput, Event>
+{
   readonly #topic: KeyedTopic;
   readonly #states: EntityStates<State, Event>;
   readonly #maxAttempts: number;
@@ -66,7 +37,6 @@ export class Entity<State, KeyInput, EventInput, Event> {
     this.#maxAttempts = wholeNumber('maxAttempts', options.maxAttempts ?? 100, { min: 1 });
   }
 
-  /** The state after every append that was acknowledged before the call. */
   async load(
     key: KeyInput,
     options: CallOptions & { readonly stale?: boolean } = {},
@@ -83,10 +53,6 @@ export class Entity<State, KeyInput, EventInput, Event> {
     return { state: this.#states.clone(state), version };
   }
 
-  /**
-   * Loads the state, lets `decide` choose events, and appends them unless the key has changed. Then
-   * it begins again.
-   */
   async handle(
     key: KeyInput,
     decide: Decide<State, EventInput>,

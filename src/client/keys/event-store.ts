@@ -1,83 +1,28 @@
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
-import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import type { EntityOptions } from '../api/entity.ts';
+import type * as api from '../api/event-store.ts';
+import type {
+  Appended,
+  AppendedMany,
+  AppendOptions,
+  EraseOptions,
+  KeyEvents,
+  ReadOptions,
+  StartOptions,
+  SubscribeOptions,
+} from '../api/event-store.ts';
+import type { WriteOptions, Written } from '../api/keys.ts';
+import type { ConsumerRecord } from '../api/records.ts';
+import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
-import type { InputOf, OutputOf, Serialization } from '../serializer.ts';
-import {
-  Append,
-  type Change,
-  checkedExpected,
-  type Expected,
-  type Version,
-  type WriteOptions,
-  type Written,
-  writeNames,
-} from './append.ts';
-import { Entity, type EntityOptions } from './entity.ts';
+import { Append, type Change, checkedExpected, writeNames } from './append.ts';
+import { Entity } from './entity.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import type { KeyedTopic, Page } from './keyed-topic.ts';
 import { eraseSnapshot } from './snapshots.ts';
-
-export interface AppendOptions extends WriteOptions {
-  /** The version that the key must have: a number, `none` for a new key, or `any`. */
-  readonly expected: Expected;
-}
-
-export interface Appended extends Written {
-  /** The version that the append gave to its key. */
-  readonly version: number;
-}
-
-export interface EraseOptions extends CallOptions {
-  /** The version that the key must have; `any` by default. */
-  readonly expected?: Expected;
-}
-
-/** One key of `appendMany`. */
-export interface KeyEvents<K, V> {
-  readonly key: K;
-  readonly expected: Expected;
-  /** Without events the key is only checked. */
-  readonly events?: readonly V[];
-}
-
-export interface AppendedMany<K> extends Written {
-  /** The keys that got events, in the order of the call. */
-  readonly versions: readonly { readonly key: K; readonly version: number }[];
-}
-
-interface StartOptions {
-  /** Only events after this version; all by default. */
-  readonly after?: Version | undefined;
-  /** Ends the loop with the signal's reason. */
-  readonly signal?: AbortSignal;
-}
-
-export interface SubscribeOptions extends StartOptions {
-  /**
-   * Is called when the events up to this version were erased, before any later event. Delete what
-   * you derived from them.
-   */
-  readonly onErase?: (version: number) => void | Promise<void>;
-}
-
-/** `timeoutMs` limits each page of up to 1,000 events. */
-export interface ReadOptions extends StartOptions, CallOptions {
-  /** Only events before this version. */
-  readonly before?: number | undefined;
-  /** The newest event first. */
-  readonly backwards?: boolean | undefined;
-  /** The most events; all by default. */
-  readonly limit?: number | undefined;
-  /**
-   * Saves the leader's check that it still leads. During a failover the newest events may then be
-   * missing.
-   */
-  readonly stale?: boolean | undefined;
-}
 
 const PAGE_EVENTS = 1_000;
 const appendNames = { expected: true, ...writeNames };
@@ -91,11 +36,9 @@ const readNames = {
   timeoutMs: true,
 };
 
-/**
- * The events of a topic with `key.index=events`, key by key. An event's offset is the version that
- * it gave to its key.
- */
-export class EventStore<V extends Serialization = 'bytes', K extends Serialization = 'string'> {
+export class EventStore<V extends Serialization = 'bytes', K extends Serialization = 'string'>
+  implements api.EventStore<V, K>
+{
   readonly #topic: KeyedTopic;
 
   /** `Client.eventStore` makes event stores. */
@@ -103,10 +46,6 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     this.#topic = topic;
   }
 
-  /**
-   * Stores all events or none. Fails with VERSION_CONFLICT if the key does not have the expected
-   * version.
-   */
   async append(
     key: InputOf<K>,
     events: readonly InputOf<V>[],
@@ -118,7 +57,6 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     return { version: versions.get(change.key.name) as number, ...written };
   }
 
-  /** Checks and writes several keys of one partition, all or none. */
   async appendMany(
     keys: readonly KeyEvents<InputOf<K>, InputOf<V>>[],
     options: WriteOptions = {},
@@ -145,10 +83,6 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     return { versions: stored, ...written };
   }
 
-  /**
-   * The events that the key has when the loop begins. They include every append that was
-   * acknowledged before.
-   */
   async *read(
     key: InputOf<K>,
     options: ReadOptions = {},
@@ -175,10 +109,6 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     }
   }
 
-  /**
-   * The events of a key, old and then new ones, each once and in order. The loop ends when the
-   * client closes.
-   */
   async *subscribe(
     key: InputOf<K>,
     options: SubscribeOptions = {},
@@ -200,11 +130,6 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     }
   }
 
-  /**
-   * Erases all events of a key, and its snapshot. Reads miss them at once, and the brokers remove
-   * them from their files within the topic's `max.compaction.lag.ms`. The key itself stays, with a
-   * new version.
-   */
   async erase(key: InputOf<K>, options: EraseOptions = {}): Promise<Appended> {
     onlyKnown('`erase`', options, { expected: true, signal: true, timeoutMs: true });
     const { expected = 'any', ...call } = options;
@@ -227,9 +152,6 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     }
   }
 
-  /**
-   * Views each key as a state that follows from its events. Make it once, as it holds the cache.
-   */
   entity<State>(
     options: EntityOptions<State, OutputOf<V>>,
   ): Entity<State, InputOf<K>, InputOf<V>, OutputOf<V>> {

@@ -1,29 +1,14 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import { forEachLimited } from '../../env/serial-lane.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
-import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import type { FindOptions } from '../api/keys.ts';
+import type { ConsumerRecord } from '../api/records.ts';
+import type { Serialization } from '../api/serialization.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError } from '../errors.ts';
 import { wholeNumber } from '../options.ts';
-import type { Serialization } from '../serializer.ts';
-import type { Key, KeyedOptions } from './key-codec.ts';
+import type { Key } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
-
-export interface FindOptions<V extends Serialization, K extends Serialization>
-  extends KeyedOptions<V, K>,
-    CallOptions {
-  /** The most records: 100 by default, and at most 10,000. */
-  readonly limit?: number | undefined;
-  /** Which records come first, and count for `limit`; `newest` by default. */
-  readonly order?: 'newest' | 'oldest' | undefined;
-  /** Searches only this partition. */
-  readonly partition?: number | undefined;
-  /** With `partition`: only records after this offset. */
-  readonly after?: number | undefined;
-  /** With `partition`: only records before this offset. */
-  readonly before?: number | undefined;
-}
 
 export const findNames = {
   key: true,

@@ -1,4 +1,6 @@
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import type { KeyedOptions } from '../api/keys.ts';
+import type { Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import {
@@ -6,17 +8,8 @@ import {
   decoderOf,
   type Encoder,
   encoderOf,
-  type Serialization,
   serializationError,
 } from '../serializer.ts';
-
-/** How an event store or a table writes its keys and values. */
-export interface KeyedOptions<V extends Serialization, K extends Serialization> {
-  /** `bytes` by default. */
-  readonly value?: V;
-  /** `string` by default. */
-  readonly key?: K;
-}
 
 /** A key of one call. */
 export interface Key {

@@ -1,13 +1,14 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type { KeyedOptions } from '../api/keys.ts';
+import type { Serialization } from '../api/serialization.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { topicName } from '../options.ts';
 import { Retry } from '../retry.ts';
-import type { Serialization } from '../serializer.ts';
 import type { KeyClient } from './key-client.ts';
-import { type Key, KeyCodec, type KeyedOptions } from './key-codec.ts';
+import { type Key, KeyCodec } from './key-codec.ts';
 import { ITEM_BYTES, POLLS, READS } from './key-stream.ts';
 
 /** The values of the topic setting `key.index`. */

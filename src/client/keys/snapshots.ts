@@ -1,19 +1,13 @@
 import { EMPTY_SNAPSHOT, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type { SnapshotOptions } from '../api/entity.ts';
 import { argumentError, errorOfMessage, VarveError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { revive, StateWriter } from '../replay/state-text.ts';
 import { Append } from './append.ts';
 import type { Key } from './key-codec.ts';
 import { KeyedTopic } from './keyed-topic.ts';
-
-export interface SnapshotOptions {
-  /** A snapshot is saved after this many events of a key. */
-  readonly every: number;
-  /** Raise it when `initial` or `apply` changes. Snapshots with another number are ignored. */
-  readonly schema: number;
-}
 
 /** A state, and the version of its key. */
 export interface Snapshot {

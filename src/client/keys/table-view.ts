@@ -1,17 +1,14 @@
 import { orAbort } from '../../env/abortable.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
-import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type { ProjectionOptions } from '../api/projection.ts';
+import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
+import type * as api from '../api/table.ts';
+import type { TableEntry } from '../api/table.ts';
 import { closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-import type { Projection, ProjectionOptions } from '../replay/projection.ts';
-import type { RecordPlace } from '../replay/record-waits.ts';
+import type { Projection } from '../replay/projection.ts';
 import type { KeyCodec } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
-
-/** The value of a key in a table, and its version. */
-export type TableEntry<V> =
-  | { readonly value: V; readonly version: number }
-  | { readonly value: undefined; readonly version: 'none' };
 
 export const ABSENT: TableEntry<never> = Object.freeze({ value: undefined, version: 'none' });
 
@@ -35,11 +32,7 @@ type Rows = Map<string, Row | Unreadable>;
 /** Makes a projection of the table's topic. */
 export type Project = (options: ProjectionOptions<Rows>) => Projection<Rows>;
 
-/**
- * A whole table in memory, a little behind the broker. Every look-up throws once the view has
- * failed or is closed.
- */
-export class TableView<KeyInput, Key, Value> {
+export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, Key, Value> {
   readonly #topic: KeyedTopic;
   readonly #projection: Projection<Rows>;
   #isClosed = false;
@@ -72,12 +65,10 @@ export class TableView<KeyInput, Key, Value> {
     return this.#rows.size;
   }
 
-  /** Resolves when the view was closed, and rejects if it fails. */
   get done(): Promise<void> {
     return this.#projection.done;
   }
 
-  /** All callers get the same value object, so they must not change it. */
   get(key: KeyInput): TableEntry<Value> {
     const row = this.#rows.get(this.#topic.codec.key(key).name);
     if (row === undefined) return ABSENT;
@@ -92,7 +83,6 @@ export class TableView<KeyInput, Key, Value> {
     }
   }
 
-  /** Resolves when the view has a write: pass the result of `put` or `delete`. */
   reached(written: RecordPlace, options?: CallOptions): Promise<void> {
     return this.#projection.reached(written, options);
   }

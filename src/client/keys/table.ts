@@ -1,41 +1,21 @@
-import type { CallOptions } from '../admin/admin-calls.ts';
+import type { Version, Written } from '../api/keys.ts';
+import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
+import type * as api from '../api/table.ts';
+import type { GetOptions, PutOptions, TableEntry } from '../api/table.ts';
 import { argumentError } from '../errors.ts';
 import { onlyKnown } from '../options.ts';
-import type { InputOf, OutputOf, Serialization } from '../serializer.ts';
-import {
-  Append,
-  checkedExpected,
-  type Expected,
-  type Version,
-  type WriteOptions,
-  type Written,
-  writeNames,
-} from './append.ts';
+import { Append, checkedExpected, writeNames } from './append.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import type { KeyedTopic, Page } from './keyed-topic.ts';
-import { ABSENT, type Project, type TableEntry, TableView } from './table-view.ts';
-
-export interface GetOptions extends CallOptions {
-  /**
-   * Saves the leader's check that it still leads. During a failover the value may then be an older
-   * one.
-   */
-  readonly stale?: boolean | undefined;
-}
-
-export interface PutOptions extends WriteOptions {
-  /**
-   * The version that the key must have: a number, `none` for an absent key, or `any` (the default).
-   */
-  readonly expected?: Expected;
-}
+import { ABSENT, type Project, TableView } from './table-view.ts';
 
 const getNames = { stale: true, signal: true, timeoutMs: true };
 const putNames = { expected: true, ...writeNames };
 
-/** The newest value of each key of a topic with `key.index=table`. */
-export class Table<V extends Serialization = 'bytes', K extends Serialization = 'string'> {
+export class Table<V extends Serialization = 'bytes', K extends Serialization = 'string'>
+  implements api.Table<V, K>
+{
   readonly #topic: KeyedTopic;
   readonly #project: Project;
 
@@ -45,16 +25,11 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     this.#project = project;
   }
 
-  /** Sees every write that was acknowledged before the call. */
   async get(key: InputOf<K>, options: GetOptions = {}): Promise<TableEntry<OutputOf<V>>> {
     onlyKnown('`get`', options, getNames);
     return await this.#get(this.#topic.codec.key(key), options);
   }
 
-  /**
-   * The entries in the order of the keys. Each key is read on its own, so they need not be of one
-   * moment.
-   */
   async getMany(
     keys: readonly InputOf<K>[],
     options: GetOptions = {},
@@ -85,10 +60,6 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     return { version: 'none', ...(await this.#write(key, undefined, options)) };
   }
 
-  /**
-   * The entry of a key now, and after each change. A slow loop skips to the newest. It ends when
-   * the client closes.
-   */
   async *watch(
     key: InputOf<K>,
     options: { readonly signal?: AbortSignal } = {},
@@ -106,10 +77,6 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     }
   }
 
-  /**
-   * Reads the whole table into memory, and keeps following it. Resolves when the view has all that
-   * was there at the call.
-   */
   async view(
     options: { readonly signal?: AbortSignal } = {},
   ): Promise<TableView<InputOf<K>, OutputOf<K>, OutputOf<V>>> {

@@ -1,5 +1,7 @@
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { NewRecord } from '../../records/record.ts';
+import type { Partitioner } from '../api/producer.ts';
+import type { RecordMetadata } from '../api/records.ts';
 import {
   type ClusterMetadata,
   partitionKey,
@@ -9,8 +11,7 @@ import { argumentError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { partitionIndex } from '../options.ts';
 import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
-import type { Partitioner } from './partitioner.ts';
-import type { ProducerBatch, RecordMetadata } from './producer-batch.ts';
+import type { ProducerBatch } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';
 import type { Sender } from './sender.ts';
 

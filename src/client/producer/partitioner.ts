@@ -4,12 +4,6 @@ import { argumentError } from '../errors.ts';
 import { wholeNumber } from '../options.ts';
 
 /**
- * Picks the partition of a record that names none itself: a whole number from 0 to below
- * `partitionCount`. `key` is as it will be stored.
- */
-export type Partitioner = (topic: string, key: Uint8Array | null, partitionCount: number) => number;
-
-/**
  * The partition to which a producer sends a key by default, as Kafka's Java client does. A text
  * counts as UTF-8.
  */

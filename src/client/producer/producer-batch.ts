@@ -6,20 +6,9 @@ import { BATCH_HEADER_BYTES, BatchView } from '../../records/batch-view.ts';
 import { type NewRecord, writeRecord } from '../../records/record.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { type BatchProducer, sealBatch } from '../../records/seal-batch.ts';
+import type { RecordMetadata } from '../api/records.ts';
 import type { VarveError } from '../errors.ts';
 import type { BatchMemory } from './batch-memory.ts';
-
-/** Where a record was stored. */
-export interface RecordMetadata {
-  readonly topic: string;
-  readonly partition: number;
-  /** -1 if the record is stored at an offset that the broker no longer knows (a late retry). */
-  readonly offset: number;
-  /**
-   * Time of the record in ms since 1970: its own, or that of the append if the topic keeps that.
-   */
-  readonly timestampMs: number;
-}
 
 /** Length, attributes, time, offset, two lengths and a count at their longest. */
 const MAX_RECORD_OVERHEAD_BYTES = 40;

@@ -1,56 +1,12 @@
 import { Compression, type CompressionName } from '../../codec/compression.ts';
 import { Acks } from '../../rpc/api/log-messages.ts';
+import type { ProducerOptions } from '../api/producer.ts';
+import type { Serialization } from '../api/serialization.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, oneOf, onlyKnown, wholeNumber } from '../options.ts';
-import type { Serialization } from '../serializer.ts';
 import type { AdmissionSettings } from './admission.ts';
-import type { Partitioner } from './partitioner.ts';
 import type { RecordAccumulatorSettings } from './record-accumulator.ts';
 import type { SenderSettings } from './sender.ts';
-
-export interface ProducerOptions<
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-> {
-  /** How keys are written; `bytes` if not given. */
-  readonly key?: K;
-  /** How values are written; `bytes` if not given. */
-  readonly value?: V;
-  /**
-   * How long a batch that is not full may wait for more records, in ms; 5 by default. It applies
-   * while the broker has one request in flight. With none, the batch is sent at once. With two, it
-   * waits until one of them is answered.
-   */
-  readonly lingerMs?: number;
-  /**
-   * A batch is full at this size, before compression; 256 KiB by default. While its partition is at
-   * the in-flight limit, it may grow to four times that, but not beyond 1 MiB.
-   */
-  readonly batchBytes?: number;
-  /** `none` by default. */
-  readonly compression?: CompressionName;
-  /**
-   * `all` (the default): a record counts as stored when every in-sync replica has it; `leader`:
-   * when the leader has it, and then the loss of that one broker can lose it.
-   */
-  readonly acks?: 'all' | 'leader';
-  /**
-   * True (the default): a record that is sent again after a lost answer is not stored twice. When
-   * that cannot be known, `send` fails with OUTCOME_UNKNOWN. Without it, records may repeat and
-   * swap.
-   */
-  readonly idempotent?: boolean;
-  /** After this time a record is given up, in ms; 120,000 by default. */
-  readonly deliveryTimeoutMs?: number;
-  /** How long a broker may take for one request, in ms; the client's by default. */
-  readonly requestTimeoutMs?: number;
-  /** Bytes of records that are not yet stored above which `send` waits; 32 MiB by default. */
-  readonly bufferBytes?: number;
-  /** Unanswered requests to one broker; 5 by default, and at most that if idempotent. */
-  readonly maxInFlight?: number;
-  /** Picks partitions instead of the built-in way: murmur2 of the key, sticky without one. */
-  readonly partitioner?: Partitioner;
-}
 
 export type ProducerSettings = RecordAccumulatorSettings & SenderSettings & AdmissionSettings;
 

@@ -1,36 +1,20 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type * as api from '../api/producer.ts';
+import type { ProducerOptions, Scheduled, ScheduledRecord, SendOptions } from '../api/producer.ts';
+import type { ProducerRecord, RecordMetadata } from '../api/records.ts';
+import type { InputOf, Serialization } from '../api/serialization.ts';
 import type { ClientEnv, Tracing } from '../client-env.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown, topicName, type UnknownOptions } from '../options.ts';
-import type { InputOf, Serialization } from '../serializer.ts';
 import { Outbox, type ProducerParts } from './outbox.ts';
-import type { RecordMetadata } from './producer-batch.ts';
-import { type ProducerOptions, producerSettings } from './producer-options.ts';
-import type { OutgoingHeader, ProducerRecord } from './producer-record.ts';
+import { producerSettings } from './producer-options.ts';
 import { ScheduleSender } from './schedule-sender.ts';
-import {
-  cancellationOf,
-  entryOf,
-  type Scheduled,
-  type ScheduledRecord,
-} from './scheduled-record.ts';
+import { cancellationOf, entryOf } from './scheduled-record.ts';
 
-export type { OutgoingHeader, ProducerRecord };
-
-export interface SendOptions {
-  /**
-   * Gives up waiting. A record that still waits for its topic or for buffer space is not sent then;
-   * one that is in a batch may be stored nonetheless.
-   */
-  readonly signal?: AbortSignal;
-}
-
-/**
- * Sends records, in batches. Calls to one partition are stored in the order in which they were
- * made.
- */
-export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'> {
+export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
+  implements api.Producer<K, V>
+{
   readonly #tracing: Tracing | undefined;
   readonly #unknown: UnknownOptions;
   readonly #outbox: Outbox;
@@ -48,11 +32,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     this.#stops = [parts.metadata.keepFresh(() => this.#schedules.topics()), parts.onClosed];
   }
 
-  /**
-   * Sends one record; the promise tells where it was stored. Waits while the buffer is full. Fails
-   * with a `VarveError`, of which only OUTCOME_UNKNOWN leaves open whether the record is stored, or
-   * with the reason of the signal.
-   */
   send(
     record: ProducerRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
@@ -60,10 +39,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     return this.#outbox.send(record, this.#signalOf('`send`', options));
   }
 
-  /**
-   * Sends records and waits for all. It is faster than `send` for each, as the records share one
-   * promise. Fails with the first error; the others are sent nonetheless.
-   */
   sendBatch(
     records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
     options?: SendOptions,
@@ -71,11 +46,6 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     return this.#outbox.sendBatch(records, this.#signalOf('`sendBatch`', options));
   }
 
-  /**
-   * Stores a record that the cluster appends to its topic when it is due: once, and never early. It
-   * replaces a waiting record of that topic with the same `id`. Resolves when the record is
-   * durable, and fails like `send`.
-   */
   schedule(
     record: ScheduledRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
@@ -91,14 +61,10 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     return this.#tracing?.send([record], schedule) ?? schedule();
   }
 
-  /**
-   * Removes the scheduled record with this id, if it still waits. Resolves when that is durable.
-   */
   async cancel(scheduled: Scheduled, options?: SendOptions): Promise<void> {
     await this.#change('`cancel`', scheduled, options, () => cancellationOf(scheduled));
   }
 
-  /** @deprecated Only a producer with a `transactionalId` has transactions. This one rejects. */
   transaction(_work: never): Promise<never> {
     return Promise.reject(
       argumentError(
@@ -107,16 +73,11 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     );
   }
 
-  /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
   async flush(options?: SendOptions): Promise<void> {
     this.#signalOf('`flush`', options)?.throwIfAborted();
     await orAbort(this.#flush(), options?.signal);
   }
 
-  /**
-   * Takes no more records, waits for those that are under way (or the signal), and ends the
-   * streams. What has no answer by then fails.
-   */
   close(options?: SendOptions): Promise<void> {
     this.#closing ??= this.#close(this.#signalOf('`close`', options));
     return this.#closing;

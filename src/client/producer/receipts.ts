@@ -1,5 +1,6 @@
+import type { RecordMetadata } from '../api/records.ts';
 import type { Admitted } from './admission.ts';
-import { type BatchOutcome, ProducerBatch, type RecordMetadata } from './producer-batch.ts';
+import { type BatchOutcome, ProducerBatch } from './producer-batch.ts';
 
 /**
  * Collects where the records of one call are stored, with a promise for each batch instead of each

@@ -10,6 +10,7 @@ import {
 } from '../../rpc/api/schedule-service.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type { Partitioner, Scheduled } from '../api/producer.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata, TopicMetadata } from '../cluster/cluster-metadata.ts';
@@ -18,8 +19,6 @@ import { Fifo } from '../fifo.ts';
 import { partitionIndex } from '../options.ts';
 import { Retry } from '../retry.ts';
 import { MAX_WAITING, noPartition } from './admission.ts';
-import type { Partitioner } from './partitioner.ts';
-import type { Scheduled } from './scheduled-record.ts';
 
 /** A broker limits the memory of a decoded request, so entries and headers count, too. */
 const MAX_REQUEST_OBJECTS = 4_000;

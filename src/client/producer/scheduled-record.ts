@@ -2,38 +2,10 @@ import { types } from 'node:util';
 import type { NewRecord } from '../../records/record.ts';
 import { MAX_ID_BYTES, MAX_SCHEDULE_MS } from '../../rpc/api/schedule-service.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type { Scheduled, ScheduledRecord } from '../api/producer.ts';
+import type { ProducerRecord } from '../api/records.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, onlyKnown, partitionIndex, text, wholeNumber } from '../options.ts';
-import type { ProducerRecord } from './producer-record.ts';
-
-/**
- * A record to schedule, with either `delayMs` or `at`. Its timestamp will be the time of its
- * arrival.
- */
-export type ScheduledRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs'> & {
-  /**
-   * Names the record within its topic, to replace or cancel it: at most 256 bytes, and unique by
-   * default.
-   */
-  readonly id?: string;
-} & (
-    | {
-        /** How long the record waits once it is stored, up to 366 days. */
-        readonly delayMs: number;
-        readonly at?: undefined;
-      }
-    | {
-        /** When the record is due: a date, or ms since 1970. A time in the past means now. */
-        readonly at: Date | number;
-        readonly delayMs?: undefined;
-      }
-  );
-
-/** Names a scheduled record. `schedule` returns it, and `cancel` takes it. */
-export interface Scheduled {
-  readonly topic: string;
-  readonly id: string;
-}
 
 const fields = {
   topic: true,

@@ -1,46 +1,23 @@
 import { continueAs, followPromises, runAs } from '../../env/callers.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import type { Handler } from '../api/group.ts';
+import type * as api from '../api/queue.ts';
+import type { QueueOptions, WorkOptions } from '../api/queue.ts';
+import type { OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, closedError } from '../errors.ts';
-import type { Handler } from '../group/record-runner.ts';
 import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
-import {
-  type Decoder,
-  decoderOf,
-  type OutputOf,
-  type Serialization,
-  serializationError,
-} from '../serializer.ts';
+import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import type { Delivery } from './delivery.ts';
 import { Job } from './job.ts';
 import type { WorkerParts } from './leader-streams.ts';
 import { Worker, type WorkLimits } from './worker.ts';
 
-export interface QueueOptions<
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-> {
-  /** `bytes` by default. */
-  readonly key?: K;
-  /** `bytes` by default. A record that cannot be read becomes a dead letter. */
-  readonly value?: V;
-  /** How long `close` waits for running jobs; 10,000 by default. */
-  readonly closeTimeoutMs?: number;
-}
-
-export interface WorkOptions {
-  /** How many jobs run at a time; 16 by default, and at most 10,000. */
-  readonly concurrency?: number;
-  /**
-   * After this long a handler's signal aborts, and its attempt has failed; 30 minutes by default.
-   */
-  readonly timeoutMs?: number;
-}
-
 const TIMEOUT_MS = 30 * 60_000;
 
-/** Works on the jobs of a queue, beside any number of other workers. */
-export class Queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'> {
+export class Queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
+  implements api.Queue<K, V>
+{
   readonly #name: string;
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
@@ -64,10 +41,6 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     this.#parts = parts;
   }
 
-  /**
-   * Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves
-   * after `close`.
-   */
   run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   run(options: WorkOptions, handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   async run(first: WorkOptions | Handler<never>, second?: Handler<never>): Promise<void> {
@@ -86,7 +59,6 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     await left(worker);
   }
 
-  /** One job at a time. Asking for the next one accepts a job, and leaving the loop retries it. */
   [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>>, undefined> {
     followPromises();
     const results = this.#loop();
@@ -109,12 +81,6 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     };
   }
 
-  /**
-   * Begins no more jobs, waits for those that run, and leaves when their outcomes are stored. It
-   * waits for jobs at most for `closeTimeoutMs` or until the signal aborts, and never for the
-   * handler or loop that calls it. Unfinished jobs go to other workers, and their attempts do not
-   * count.
-   */
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const signal = options?.signal;
     const workers = [...this.#workers];

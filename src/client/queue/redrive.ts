@@ -3,13 +3,13 @@ import { DeadLetterHeader, FENCE_HEADER } from '../../records/dead-letter-header
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { CallOptions, Outcome } from '../admin/admin-calls.ts';
+import type { CallOptions, Outcome } from '../api/calls.ts';
+import type { ConsumerOptions } from '../api/consumer.ts';
+import type { ProducerOptions } from '../api/producer.ts';
 import type { Consumer } from '../consumer/consumer.ts';
-import type { ConsumerOptions } from '../consumer/consumer-options.ts';
 import { headerText } from '../consumer/record-headers.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Producer } from '../producer/producer.ts';
-import type { ProducerOptions } from '../producer/producer-options.ts';
 
 const LATE_MARKERS =
   'the redrive returns erase markers, which may follow later events of their keys; a worker must delete only what came from offsets below that of the marker';

@@ -12,28 +12,9 @@ import {
 import { warnProcess } from '../../env/process-warning.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { systemFiles } from '../../env/system-files.ts';
+import type { CheckpointStore, SavedState } from '../api/projection.ts';
 import { VarveError } from '../errors.ts';
-import type { Checkpoint } from './replay.ts';
 import { revive, StateWriter } from './state-text.ts';
-
-/** A state, and the records that have led to it. */
-export interface SavedState<State> {
-  readonly checkpoint: Checkpoint;
-  readonly state: State;
-}
-
-/** Stores a state and its checkpoint atomically: after a crash both are old or both are new. */
-export interface CheckpointStore<State> {
-  /** Undefined if nothing was saved yet. */
-  load(): Promise<SavedState<State> | undefined>;
-  /**
-   * A projection does not change the state until this has settled.
-   *
-   * @param warn passes a line to the client's warnings
-   */
-  save(saved: SavedState<State>, warn?: (line: string) => void): Promise<void>;
-  close?(): Promise<void>;
-}
 
 type Encoder = (saved: SavedState<unknown>, warn?: (line: string) => void) => Promise<Uint8Array>;
 

@@ -1,53 +1,23 @@
 import { orAbort } from '../../env/abortable.ts';
 import { currentCallers, runAs } from '../../env/callers.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
-import type { ConsumerRecord } from '../consumer/record-decoder.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type * as api from '../api/projection.ts';
+import type { DatabaseProjectionOptions } from '../api/projection.ts';
+import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
+import type { Checkpoint } from '../api/replay.ts';
+import type { Serialization } from '../api/serialization.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown } from '../options.ts';
-import type { OutputOf, Serialization } from '../serializer.ts';
-import {
-  checkVersion,
-  type ProjectionParts,
-  replayNames,
-  type Versioned,
-  withVersion,
-} from './projection.ts';
-import { type RecordPlace, RecordWaits } from './record-waits.ts';
-import {
-  type Checkpoint,
-  checkpointsOf,
-  MissedTombstones,
-  quietResolvers,
-  type Replay,
-  type ReplayOptions,
-} from './replay.ts';
-
-export interface DatabaseProjectionOptions<
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-> extends Versioned,
-    Omit<ReplayOptions<K, V>, 'from'> {
-  /** Returns the checkpoint of the last `write`; undefined if there was none. */
-  readonly load: () => Checkpoint | undefined | Promise<Checkpoint | undefined>;
-  /** Changes the rows for up to 1,000 records and stores the checkpoint, in one transaction. */
-  readonly write: (
-    records: readonly ConsumerRecord<OutputOf<K>, OutputOf<V>>[],
-    checkpoint: Checkpoint,
-  ) => unknown;
-  /** Deletes the rows and the checkpoint, in one transaction, before a rebuild. */
-  readonly clear: () => unknown;
-}
+import { checkVersion, type ProjectionParts, replayNames, withVersion } from './projection.ts';
+import { RecordWaits } from './record-waits.ts';
+import { checkpointsOf, MissedTombstones, quietResolvers, type Replay } from './replay.ts';
 
 type AnyOptions = DatabaseProjectionOptions<Serialization, Serialization>;
 
 const MAX_RECORDS = 1_000;
 const names = { load: true, write: true, clear: true, version: true, ...replayNames };
 
-/**
- * A projection whose state is in the program's database. Each record changes the rows exactly once,
- * also over a crash.
- */
-export class DatabaseProjection {
+export class DatabaseProjection implements api.DatabaseProjection {
   readonly #options: AnyOptions;
   readonly #parts: ProjectionParts;
   readonly #waits: RecordWaits;
@@ -80,29 +50,22 @@ export class DatabaseProjection {
     this.#done.catch((error: unknown) => this.#failed(error));
   }
 
-  /** Resolves when the database has all that was there at the start. */
   get caughtUp(): Promise<void> {
     if (!this.#isCaughtUp) this.#awaited.add('caughtUp');
     return this.#caughtUp.promise;
   }
 
-  /**
-   * Resolves when the projection was closed; rejects if one of its functions or the reading has
-   * failed.
-   */
   get done(): Promise<void> {
     this.#awaited.add('done');
     return this.#done;
   }
 
-  /** Resolves when the transaction with a record is committed: pass the result of a write. */
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
     const reached = this.#waits.add(written, options);
     this.#settle();
     return reached;
   }
 
-  /** Waits for a running `write`, unless that is the caller or the signal aborts. */
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const isWithin = currentCallers().includes(this.#caller);
     this.#isClosed = true;

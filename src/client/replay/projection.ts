@@ -3,56 +3,18 @@ import { nextTurn, orAbort } from '../../env/abortable.ts';
 import { currentCallers, runAs } from '../../env/callers.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type * as api from '../api/projection.ts';
+import type { CheckpointStore, ProjectionOptions, Versioned } from '../api/projection.ts';
+import type { RecordPlace } from '../api/records.ts';
+import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
+import type { Serialization } from '../api/serialization.ts';
 import { consumerOptionNames } from '../consumer/consumer-options.ts';
-import type { ConsumerRecord } from '../consumer/record-decoder.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown } from '../options.ts';
-import type { OutputOf, Serialization } from '../serializer.ts';
-import type { CheckpointStore } from './checkpoint-stores.ts';
-import { type RecordPlace, RecordWaits } from './record-waits.ts';
-import {
-  type Checkpoint,
-  MissedTombstones,
-  quietResolvers,
-  type Replay,
-  type ReplayOptions,
-} from './replay.ts';
-
-// biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
-type Applied<State> = State | void;
-
-export interface Versioned {
-  /**
-   * Change it when the code of the projection changes. What another version has saved is then built
-   * again from the first record.
-   */
-  readonly version?: number | string;
-}
-
-interface Keeping<State, K, V> extends Versioned {
-  /** The state before the first record. */
-  readonly initial: State;
-  /** Returns the state after a record, or changes it in place and returns nothing. */
-  readonly apply: (
-    state: State,
-    record: ConsumerRecord<K, V>,
-  ) => Applied<State> | Promise<Applied<State>>;
-  /** Keeps the state over restarts; without it each start replays all. */
-  // The second type keeps `fileCheckpoints(path)` without a type argument from making `State`
-  // unknown.
-  readonly store?: CheckpointStore<State> | CheckpointStore<unknown>;
-  /** How often the state is saved, in ms; 10,000 by default. */
-  readonly saveIntervalMs?: number;
-}
-
-export interface ProjectionOptions<
-  State,
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-> extends Keeping<State, OutputOf<K>, OutputOf<V>>,
-    Omit<ReplayOptions<K, V>, 'from'> {}
+import { RecordWaits } from './record-waits.ts';
+import { MissedTombstones, quietResolvers, type Replay } from './replay.ts';
 
 type AnyOptions<State> = ProjectionOptions<State, Serialization, Serialization>;
 type AnyReplay = Replay<unknown, unknown>;
@@ -96,8 +58,7 @@ export const withVersion = (checkpoint: Checkpoint, { version }: Versioned): Che
 /** After this long, a save that `apply` has asked for is probably awaited there. */
 const DEADLOCK_MS = 5_000;
 
-/** A state that follows from the records of some topics, one after the other. */
-export class Projection<State> {
+export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State>;
   readonly #parts: ProjectionParts;
   readonly #intervalMs: number;
@@ -148,33 +109,21 @@ export class Projection<State> {
     this.#done.catch((error: unknown) => this.#failed(error));
   }
 
-  /** Throws the error of a projection that has failed: its state would fall behind for ever. */
   get state(): State {
     if (this.#failure !== undefined) throw this.#failure.error;
     return this.#former === undefined ? this.#state : this.#former.state;
   }
 
-  /**
-   * Resolves when the state has in it all that was there at the start. Rejects if that cannot be.
-   */
   get caughtUp(): Promise<void> {
     if (!this.#isCaughtUp) this.#awaited.add('caughtUp');
     return this.#caughtUp.promise;
   }
 
-  /**
-   * Resolves when the projection was closed; rejects if `apply`, the loading or the reading has
-   * failed.
-   */
   get done(): Promise<void> {
     this.#awaited.add('done');
     return this.#done;
   }
 
-  /**
-   * Resolves when `state` includes a record: pass the result of a write. It waits for
-   * `requestTimeoutMs` by default.
-   */
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
     this.#settleSoon();
     return this.#waits.add(written, options);
@@ -193,10 +142,6 @@ export class Projection<State> {
     if (replay !== undefined) this.#waits.settle(replay, (partition) => replay.position(partition));
   }
 
-  /**
-   * Saves the state, after the record that is being applied. So `apply` may call it, but must not
-   * await it.
-   */
   async save(): Promise<void> {
     if (!this.#isApplying || !currentCallers().includes(this.#caller))
       return await this.#saveSoon();
@@ -219,10 +164,6 @@ export class Projection<State> {
     await this.#due.promise;
   }
 
-  /**
-   * Ends after the record that is being applied, and saves the state. After the signal it neither
-   * waits nor saves.
-   */
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const isWithin = currentCallers().includes(this.#caller);
     if (isWithin && !this.#isApplying) this.#stopWaiting.abort();

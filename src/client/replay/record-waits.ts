@@ -1,20 +1,11 @@
 import type { Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { CallOptions } from '../admin/admin-calls.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type { RecordPlace } from '../api/records.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, onlyKnown, partitionIndex, wholeNumber } from '../options.ts';
 import type { Replay } from './replay.ts';
-
-/**
- * Where a record is: the result of a write, or a record that was read. An offset of -1 stands for
- * no record.
- */
-export interface RecordPlace {
-  readonly topic: string;
-  readonly partition: number;
-  readonly offset: number;
-}
 
 interface Wait extends RecordPlace {
   resolve(): void;

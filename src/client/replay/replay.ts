@@ -2,34 +2,20 @@ import type { Timer, Timers } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Admin } from '../admin/admin.ts';
-import type { CallOptions, PartitionOffset, TopicDescription } from '../admin/admin-calls.ts';
-import type { Consumer, ConsumerParts, SeekTarget } from '../consumer/consumer.ts';
-import type { ConsumerOptions, StartPosition } from '../consumer/consumer-options.ts';
+import type { Admin } from '../api/admin.ts';
+import type { PartitionOffset } from '../api/admin-records.ts';
+import type { TopicDescription } from '../api/admin-topics.ts';
+import type { CallOptions } from '../api/calls.ts';
+import type { ConsumerOptions, SeekTarget, StartPosition } from '../api/consumer.ts';
+import type { ConsumerRecord } from '../api/records.ts';
+import type * as api from '../api/replay.ts';
+import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
+import type { Serialization } from '../api/serialization.ts';
+import type { Consumer, ConsumerParts } from '../consumer/consumer.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
-import type { ConsumerRecord } from '../consumer/record-decoder.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { oneOf, topicName } from '../options.ts';
-import type { Serialization } from '../serializer.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
-
-/** How far a topic was replayed. Plain JSON; store it with the state built from the records. */
-export interface Checkpoint {
-  readonly topic: string;
-  /** Another topic of that name has other records. */
-  readonly topicId: string;
-  /** By partition: the offset of the next record. */
-  readonly offsets: readonly number[];
-  /**
-   * By partition: up to where no tombstone was missed. Left out where that is the same as
-   * `offsets`.
-   */
-  readonly tombstonesSeenTo?: readonly number[];
-  /** Those of the further topics, if the replay reads several. */
-  readonly others?: readonly Checkpoint[];
-  /** The `version` of the projection that has made it. */
-  readonly version?: number | string;
-}
 
 /** One checkpoint for each topic. */
 export const checkpointsOf = (checkpoint: Checkpoint): Checkpoint[] => [
@@ -52,25 +38,6 @@ interface Track {
   /** What the watch of the tombstones begins with. */
   readonly seenAtStart: readonly number[];
   readonly watches: TombstoneWatch[];
-}
-
-type Shared<K extends Serialization, V extends Serialization> = Omit<
-  ConsumerOptions<K, V>,
-  'topics' | 'from' | 'until'
->;
-
-export interface ReplayOptions<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
-  extends Shared<K, V> {
-  /**
-   * Where to begin: `earliest` by default, an offset, a time, the last records, or where a
-   * checkpoint was made.
-   */
-  readonly from?: Exclude<StartPosition, 'latest'> | Checkpoint;
-  /**
-   * What to do if records or tombstones are gone that the replay never saw: `warn` (the default),
-   * or `fail`.
-   */
-  readonly onIncomplete?: 'warn' | 'fail';
 }
 
 /** The part of a consumer that a replay uses. */
@@ -109,14 +76,7 @@ const CONFIRMATION_MS = 5_000;
 const TOMBSTONE_CHECK_MS = 60_000;
 const TOMBSTONE_RETRY_MS = 500;
 
-/**
- * Reads a topic again, and then goes on live in the same loop:
- *
- *     for await (const record of replay) state = apply(state, record);
- *
- * `caughtUp` tells when everything was processed that was there at the start.
- */
-export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
+export class Replay<K, V> implements api.Replay<K, V> {
   readonly #topics: readonly string[];
   readonly #from: StartPosition | Checkpoint;
   readonly #mustBeWhole: boolean;
@@ -173,10 +133,6 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     );
   }
 
-  /**
-   * Resolves when all that was there at the start is processed: the loop has asked for the next
-   * record. Tells where that was. Rejects if the loop fails or the replay is closed before that.
-   */
   get caughtUp(): Promise<Checkpoint> {
     return this.#caughtUp.promise;
   }
@@ -185,7 +141,6 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     return this.#isLive;
   }
 
-  /** Where to go on after the record that the loop has got last. */
   checkpoint(): Checkpoint {
     if (!this.hasBegun)
       throw argumentError('the replay has not begun; make a checkpoint from its first record on');
@@ -193,7 +148,6 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     return others.length === 0 ? first! : { ...first!, others };
   }
 
-  /** Whether every partition has a position, so that `checkpoint` works. */
   get hasBegun(): boolean {
     return (
       this.#tracks.length > 0 &&
@@ -201,33 +155,20 @@ export class Replay<K, V> implements AsyncIterable<ConsumerRecord<K, V>> {
     );
   }
 
-  /**
-   * The offset after the record of a partition that the loop has got last. Undefined until the
-   * replay has begun.
-   */
   position(partition: TopicPartition): number | undefined {
     return this.#tracks.length === 0 ? undefined : this.#consumer.position(partition);
   }
 
-  /** Goes on in a partition at an offset, or at the first record of a time or later. */
   async seek(target: SeekTarget): Promise<void> {
     await this.#started();
     await this.#consumer.seek(target);
   }
 
-  /**
-   * Checks now whether tombstones were missed, as the replay does once a minute. False if that ends
-   * the loop. It asks the leaders only if the replay has passed removed records.
-   */
   checkTombstones(): Promise<boolean> {
     this.#lastCheck = this.#lastCheck.then(() => this.#check());
     return this.#lastCheck;
   }
 
-  /**
-   * Like `checkTombstones`, but asks until the leaders have answered. False if the replay closes
-   * first.
-   */
   async confirmTombstones(): Promise<boolean> {
     while (await this.checkTombstones()) {
       if (this.#wasAnswered || this.#isClosed) return this.#wasAnswered;

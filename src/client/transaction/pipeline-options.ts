@@ -1,40 +1,11 @@
 import type { Random } from '../../env/ports.ts';
-import { type GroupConsumerOptions, groupOptionNames } from '../group/group-options.ts';
-import type { RunOptions } from '../group/record-runner.ts';
+import type { GroupConsumerOptions, RunOptions } from '../api/group.ts';
+import type { PipelineOptions } from '../api/pipeline.ts';
+import type { Serialization } from '../api/serialization.ts';
+import type { TransactionalProducerOptions } from '../api/transaction.ts';
+import { groupOptionNames } from '../group/group-options.ts';
 import { milliseconds, onlyKnown, text } from '../options.ts';
-import { type ProducerOptions, producerOptionNames } from '../producer/producer-options.ts';
-import type { Serialization } from '../serializer.ts';
-import type { TransactionalProducerOptions } from './transactor.ts';
-
-export interface PipelineOptions<
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-  OutK extends Serialization = K,
-  OutV extends Serialization = V,
-> extends Omit<GroupConsumerOptions<K, V>, 'commit' | 'commitIntervalMs' | 'isolation'>,
-    RunOptions {
-  /**
-   * The pause between two transactions, in ms; 100 by default. Readers get the results about this
-   * much later.
-   */
-  readonly commitEveryMs?: number;
-  /**
-   * How records are written. `key` and `value` are those of the input by default. The pipeline
-   * stops reading while `bufferBytes` (16 MiB) wait for their commit. `deliveryTimeoutMs` is the
-   * request timeout by default.
-   */
-  readonly output?: Omit<ProducerOptions<OutK, OutV>, 'acks' | 'idempotent'>;
-  /**
-   * By default the group, a hyphen and a random text. An id that outlives restarts aborts at once
-   * what a crash has left open. Each running process needs its own.
-   */
-  readonly transactionalId?: string;
-  /**
-   * How long a crash may hold readers back, in ms; 10,000 by default. The time of handlers does not
-   * count.
-   */
-  readonly transactionTimeoutMs?: number;
-}
+import { producerOptionNames } from '../producer/producer-options.ts';
 
 export type AnyPipelineOptions = PipelineOptions<Serialization, Serialization>;
 

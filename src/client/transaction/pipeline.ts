@@ -1,3 +1,5 @@
+import type { HandlerContext } from '../api/group.ts';
+import type { Pipeline, PipelineHandler, PipelineOutput } from '../api/pipeline.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
 import { RecordPuller } from '../consumer/consumer-pullers.ts';
 import type { Puller } from '../consumer/pull-iterator.ts';
@@ -6,35 +8,14 @@ import { argumentError, VarveError } from '../errors.ts';
 import { GroupDriver } from '../group/group-driver.ts';
 import { groupSettings } from '../group/group-options.ts';
 import type { GroupParts } from '../group/group-start.ts';
-import { type HandlerContext, RecordRunner, runSettings } from '../group/record-runner.ts';
+import { RecordRunner, runSettings } from '../group/record-runner.ts';
 import type { AnyOutgoing, EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
-import type { ProducerRecord } from '../producer/producer-record.ts';
 import { isDue, PipelineCommitter } from './pipeline-committer.ts';
 import { type AnyPipelineOptions, splitOptions } from './pipeline-options.ts';
 import { PipelineResults } from './pipeline-results.ts';
 import { undelayed } from './transactional-producer.ts';
 import { Transactor } from './transactor.ts';
-
-/** Takes the results of one record. */
-export interface PipelineOutput<K = Uint8Array | string, V = Uint8Array | string>
-  extends HandlerContext {
-  /**
-   * The record is written once the handler has returned, and not if it throws. Throws if the record
-   * is not valid.
-   */
-  send(record: ProducerRecord<K, V>): void;
-}
-
-export type PipelineHandler<R, K, V> = (record: R, out: PipelineOutput<K, V>) => unknown;
-
-/** Settles when the pipeline has ended and left its group. */
-export interface Pipeline extends Promise<void>, AsyncDisposable {
-  /** Begins no more records. The pipeline waits for the running handlers, commits, and ends. */
-  stop(): void;
-  /** The same, but it waits for that, as `close` of a member does. */
-  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
-}
 
 type AnyHandler = PipelineHandler<AnyRecord, unknown, unknown>;
 

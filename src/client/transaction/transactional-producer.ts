@@ -1,42 +1,18 @@
 import { orAbort } from '../../env/abortable.ts';
 import { type Caller, currentCallers, runAs } from '../../env/callers.ts';
 import type { Timer } from '../../env/ports.ts';
-import type { TopicPartition } from '../../model/ids.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import type { SendOptions } from '../api/producer.ts';
+import type { InputOf, Serialization } from '../api/serialization.ts';
+import type * as api from '../api/transaction.ts';
+import type { NextOffset, Transaction, TransactionalProducerOptions } from '../api/transaction.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { partitionIndex, text, topicName, wholeNumber } from '../options.ts';
 import type { ProducerParts } from '../producer/outbox.ts';
-import type { ProducerRecord, SendOptions } from '../producer/producer.ts';
-import type { RecordMetadata } from '../producer/producer-batch.ts';
-import type { InputOf, Serialization } from '../serializer.ts';
-import { type TransactionalProducerOptions, Transactor } from './transactor.ts';
+import { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
-
-/** How far a partition is processed. A batch of `consumer.batches()` may be passed as it is. */
-export interface NextOffset extends TopicPartition {
-  /** The offset of the first record that is not processed yet. */
-  readonly nextOffset: number;
-}
-
-/**
- * An open transaction. Nobody has to await its writes. If one fails, the transaction is aborted.
- */
-export interface Transaction<K = Uint8Array | string, V = Uint8Array | string> {
-  /** Resolves when the record is stored. It counts only once the transaction is committed. */
-  send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<RecordMetadata>;
-  /** Faster than `send` for each record. */
-  sendBatch(
-    records: readonly ProducerRecord<K, V>[],
-    options?: SendOptions,
-  ): Promise<RecordMetadata[]>;
-  /**
-   * Moves offsets of a group when the transaction commits. It is for a reader that chooses its own
-   * partitions: a group with members refuses it. `client.pipeline` does this for members.
-   */
-  commitOffsets(group: string, offsets: readonly NextOffset[]): Promise<void>;
-}
 
 /** The function of a transaction, while it runs. */
 class Work implements Caller {
@@ -59,11 +35,11 @@ const GRACE_MS = 1_000;
 
 const NO_MEMBER = { memberId: '', memberEpoch: -1 };
 
-/** Writes records to any topics so that readers get all of them or none. */
 export class TransactionalProducer<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
-> {
+> implements api.TransactionalProducer<K, V>
+{
   readonly #env: ClientEnv;
   readonly #parts: ProducerParts;
   readonly #transactor: Transactor;
@@ -81,12 +57,6 @@ export class TransactionalProducer<
     this.#transactor = new Transactor(options, env, parts);
   }
 
-  /**
-   * Calls `work` once, in a transaction. Commits when it has returned and all its writes are
-   * stored, and returns its result. Aborts when it throws or a write fails, and rejects with that
-   * error. Only OUTCOME_UNKNOWN leaves open whether the transaction is committed. Calls that
-   * overlap take turns.
-   */
   async transaction<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
     if (typeof work !== 'function')
       throw argumentError('call `transaction(async (tx) => { … })`, with a function');
@@ -106,26 +76,18 @@ export class TransactionalProducer<
     }
   }
 
-  /** @deprecated It rejects: use `tx.send` within `transaction`. */
   send(_record: never): Promise<never> {
     return Promise.reject(outside('send'));
   }
 
-  /** @deprecated It rejects: use `tx.sendBatch` within `transaction`. */
   sendBatch(_records: never): Promise<never> {
     return Promise.reject(outside('sendBatch'));
   }
 
-  /** @deprecated It rejects: only a producer without a `transactionalId` schedules records. */
   schedule(_record: never): Promise<never> {
     return Promise.reject(noSchedules());
   }
 
-  /**
-   * Begins no more transactions, and waits for those that were asked for, or the signal. It does
-   * not wait for a transaction whose function calls it: that one is aborted, and those behind it
-   * fail.
-   */
   close(options?: SendOptions): Promise<void> {
     this.#parts.unknown.check('`close`', options, { signal: true });
     if (isInTransactionOf(this)) this.#abandoned.abort(closedError('producer'));

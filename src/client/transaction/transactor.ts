@@ -2,6 +2,8 @@ import { producerId } from '../../model/ids.ts';
 import { transactionMethods } from '../../rpc/api/services.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import type { ProducerEpoch } from '../../rpc/generated/varve/v1/transaction.ts';
+import type { Serialization } from '../api/serialization.ts';
+import type { TransactionalProducerOptions } from '../api/transaction.ts';
 import type { ClientEnv } from '../client-env.ts';
 import {
   type Coordinator,
@@ -15,31 +17,11 @@ import type { MemberClaim } from '../group/group-session.ts';
 import { onlyKnown, transactionalIdOf, wholeNumber } from '../options.ts';
 import { Outbox, type ProducerParts } from '../producer/outbox.ts';
 import {
-  type ProducerOptions,
   type ProducerSettings,
   producerOptionNames,
   producerSettings,
 } from '../producer/producer-options.ts';
-import type { Serialization } from '../serializer.ts';
 import { Writes } from './writes.ts';
-
-export interface TransactionalProducerOptions<
-  K extends Serialization = 'bytes',
-  V extends Serialization = 'bytes',
-> extends ProducerOptions<K, V> {
-  /**
-   * Names this producer across restarts. With its first transaction it fences every earlier
-   * producer of that name, and aborts what that one has left open. Each running process needs its
-   * own.
-   */
-  readonly transactionalId: string;
-  /** The cluster aborts a transaction this long after its first write, in ms; 60,000 by default. */
-  readonly transactionTimeoutMs?: number;
-  /** A transaction always waits for all in-sync replicas. */
-  readonly acks?: 'all';
-  /** A transaction is always idempotent. */
-  readonly idempotent?: true;
-}
 
 /**
  * After this idle time the id may have expired. Asking first saves the next transaction from an

@@ -1,5 +1,5 @@
 import type { ObjectEntries } from 'valibot';
-import type { Outcome } from '../../client/admin/admin-calls.ts';
+import type { Outcome } from '../../client/api/calls.ts';
 import type { Harm } from '../../operations/harm.ts';
 import type { Preview } from '../api.ts';
 import { type Fields, parse } from '../inputs.ts';

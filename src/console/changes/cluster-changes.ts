@@ -1,5 +1,6 @@
 import * as v from 'valibot';
-import type { Admin, ReassignmentRequest } from '../../client/admin/admin.ts';
+import type { Admin } from '../../client/api/admin.ts';
+import type { ReassignmentRequest } from '../../client/api/admin-replicas.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import { brokerSettingHarms, moveHarms } from '../../operations/harm-survey.ts';

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import type { Admin } from '../../client/admin/admin.ts';
+import type { Admin } from '../../client/api/admin.ts';
 import { partitionName } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import type { GroupChange } from '../api.ts';

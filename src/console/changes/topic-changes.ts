@@ -1,6 +1,7 @@
 import * as v from 'valibot';
-import type { Admin, DeletedTopicListing, Dependants } from '../../client/admin/admin.ts';
 import { measureLogs } from '../../client/admin/measure-logs.ts';
+import type { Admin } from '../../client/api/admin.ts';
+import type { DeletedTopicListing, Dependants } from '../../client/api/admin-topics.ts';
 import { partitionName } from '../../model/ids.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
 import { harmsOfUndeleting } from '../../operations/harm.ts';

@@ -1,12 +1,12 @@
-import type { Admin } from '../../client/admin/admin.ts';
-import type { CallOptions } from '../../client/admin/admin-calls.ts';
 import { orNothing } from '../../client/admin/briefly.ts';
-import type { ClusterSurvey } from '../../client/admin/cluster-survey.ts';
 import {
   surveyTransactions,
   type TransactionSurvey,
 } from '../../client/admin/transaction-survey.ts';
-import type { Client } from '../../client/client.ts';
+import type { Admin } from '../../client/api/admin.ts';
+import type { ClusterSurvey } from '../../client/api/admin-cluster.ts';
+import type { CallOptions } from '../../client/api/calls.ts';
+import type { Client } from '../../client/api/client.ts';
 import type { ClientEnv } from '../../client/client-env.ts';
 import { delay } from '../../env/abortable.ts';
 import { RecentMap } from '../../model/recent-map.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../client/client.ts';
+import type { Client } from '../../client/api/client.ts';
 import type { ClientEnv } from '../../client/client-env.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { Quota } from '../../client/admin/access-admin.ts';
+import type { Quota } from '../../client/api/admin-access.ts';
 import { OPERATIONS, type Resource } from '../../model/acl.ts';
 import { type Action, Choice, Field, numberOf } from './forms.tsx';
 import type { Params } from './route.ts';

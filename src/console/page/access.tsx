@@ -1,5 +1,5 @@
 import type { ComponentChildren, VNode } from 'preact';
-import type { AccessMode, Quota, UserDescription } from '../../client/admin/access-admin.ts';
+import type { AccessMode, Quota, UserDescription } from '../../client/api/admin-access.ts';
 import { type Acl, aclText, resourceText } from '../../model/acl.ts';
 import type { AclQuery, Question, Some } from '../api.ts';
 import {

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry } from '../../client/admin/admin.ts';
+import type { ConfigEntry } from '../../client/api/admin-configs.ts';
 import type { BrokerRow, BrokerView, ReplicaRow } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';
 import { Chart } from './chart.tsx';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { QuorumDescription, QuorumMember } from '../../client/admin/admin.ts';
+import type { QuorumDescription, QuorumMember } from '../../client/api/admin-quorum.ts';
 import { counted } from '../../model/quantities.ts';
 import type { BrokerRow, ClusterView, PartitionState } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';

@@ -1,6 +1,7 @@
 import type { RefObject, VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { ConfigEntry, DeletedTopicListing } from '../../client/admin/admin.ts';
+import type { ConfigEntry } from '../../client/api/admin-configs.ts';
+import type { DeletedTopicListing } from '../../client/api/admin-topics.ts';
 import type { ChangeName, GroupView, PartitionState, TopicView } from '../api.ts';
 import { go, type Params } from './route.ts';
 

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { GroupMember, GroupPartition } from '../../client/admin/group-admin.ts';
+import type { GroupMember, GroupPartition } from '../../client/api/admin-groups.ts';
 import type { GroupRow, GroupView } from '../api.ts';
 import { ActionButton, ActionMenu } from './actions.tsx';
 import { Chart } from './chart.tsx';

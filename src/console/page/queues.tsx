@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { QueueDescription } from '../../client/admin/queue-admin.ts';
+import type { QueueDescription } from '../../client/api/admin-queues.ts';
 import type { DeadLetter, Message, QueueRow } from '../api.ts';
 import { deadOf, isHeldUp } from '../views/obstacles.ts';
 import { ActionButton } from './actions.tsx';

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry } from '../../client/admin/admin.ts';
+import type { ConfigEntry } from '../../client/api/admin-configs.ts';
 import { type Loaded, Show } from './data.tsx';
 import { inUnits } from './format.ts';
 import { Badge } from './parts.tsx';

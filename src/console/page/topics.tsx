@@ -1,5 +1,6 @@
 import type { VNode } from 'preact';
-import type { ConfigEntry, DeletedTopicListing } from '../../client/admin/admin.ts';
+import type { ConfigEntry } from '../../client/api/admin-configs.ts';
+import type { DeletedTopicListing } from '../../client/api/admin-topics.ts';
 import { sizeText, spanText } from '../../model/quantities.ts';
 import type { PartitionRow, Retention, TopicRow, TopicView } from '../api.ts';
 import { ActionButton, ActionMenu, menuColumn } from './actions.tsx';

@@ -1,10 +1,10 @@
-import type { Admin } from '../../client/admin/admin.ts';
-import type { OffsetSpec } from '../../client/admin/admin-calls.ts';
 import { BRIEFLY } from '../../client/admin/briefly.ts';
-import type { Client } from '../../client/client.ts';
+import type { Admin } from '../../client/api/admin.ts';
+import type { OffsetSpec } from '../../client/api/admin-records.ts';
+import type { Client } from '../../client/api/client.ts';
+import type { Consumer } from '../../client/api/consumer.ts';
+import type { ConsumerRecord } from '../../client/api/records.ts';
 import type { ClientEnv } from '../../client/client-env.ts';
-import type { Consumer } from '../../client/consumer/consumer.ts';
-import type { ConsumerRecord } from '../../client/consumer/record-decoder.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { recordFields } from '../../codec/record-text.ts';

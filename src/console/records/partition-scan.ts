@@ -1,4 +1,4 @@
-import type { ConsumerRecord } from '../../client/consumer/record-decoder.ts';
+import type { ConsumerRecord } from '../../client/api/records.ts';
 import type { Message } from '../api.ts';
 import { EXCERPT, messageOf } from './record-view.ts';
 

@@ -1,4 +1,4 @@
-import type { ConsumerRecord } from '../../client/consumer/record-decoder.ts';
+import type { ConsumerRecord } from '../../client/api/records.ts';
 import { headerText } from '../../client/consumer/record-headers.ts';
 import { DeadLetterHeader } from '../../records/dead-letter-headers.ts';
 import type { DeadLetter, Message, MessageQuery, Payload } from '../api.ts';

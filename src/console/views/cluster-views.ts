@@ -1,8 +1,8 @@
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
-import type { ClusterSurvey, SurveyedBroker } from '../../client/admin/cluster-survey.ts';
 import { describesAll } from '../../client/admin/describes-all.ts';
 import { isMoving, listPartitions } from '../../client/admin/partitions.ts';
 import { replacedHistories } from '../../client/admin/replaced-histories.ts';
+import type { ClusterSurvey, SurveyedBroker } from '../../client/api/admin-cluster.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';

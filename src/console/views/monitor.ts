@@ -1,8 +1,8 @@
-import type { Admin } from '../../client/admin/admin.ts';
-import type { TopicDescription } from '../../client/admin/admin-calls.ts';
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
-import type { GroupDescription } from '../../client/admin/group-admin.ts';
 import { type LogExtent, measureLogs } from '../../client/admin/measure-logs.ts';
+import type { Admin } from '../../client/api/admin.ts';
+import type { GroupDescription } from '../../client/api/admin-groups.ts';
+import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import type { Clock } from '../../env/ports.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { QueueRow, Usage } from '../api.ts';

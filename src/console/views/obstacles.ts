@@ -1,4 +1,4 @@
-import type { QueueDescription } from '../../client/admin/queue-admin.ts';
+import type { QueueDescription } from '../../client/api/admin-queues.ts';
 
 export const isHeldUp = ({ obstacles }: QueueDescription): boolean => obstacles.length > 0;
 

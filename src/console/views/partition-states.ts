@@ -1,5 +1,5 @@
-import type { TopicDescription } from '../../client/admin/admin-calls.ts';
-import type { ClusterSurvey } from '../../client/admin/cluster-survey.ts';
+import type { ClusterSurvey } from '../../client/api/admin-cluster.ts';
+import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
 import { observer } from '../../operations/observed.ts';
 import type { PartitionState } from '../api.ts';

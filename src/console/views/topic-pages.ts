@@ -1,6 +1,6 @@
-import type { Admin } from '../../client/admin/admin.ts';
-import type { TopicDescription } from '../../client/admin/admin-calls.ts';
 import { PAGE_PARTITIONS } from '../../client/admin/measure-logs.ts';
+import type { Admin } from '../../client/api/admin.ts';
+import type { TopicDescription } from '../../client/api/admin-topics.ts';
 
 /** All topics in the order of their names, a few at a time. */
 export async function* topicPages(

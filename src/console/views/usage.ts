@@ -1,5 +1,5 @@
-import type { GroupDescription } from '../../client/admin/group-admin.ts';
 import type { LogExtent } from '../../client/admin/measure-logs.ts';
+import type { GroupDescription } from '../../client/api/admin-groups.ts';
 import type { Lag, Usage } from '../api.ts';
 
 export const usageOf = (log: LogExtent | undefined, rate: number | null): Usage => ({

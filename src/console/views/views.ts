@@ -1,8 +1,8 @@
-import type { Admin } from '../../client/admin/admin.ts';
-import type { TopicDescription } from '../../client/admin/admin-calls.ts';
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { measureLogs } from '../../client/admin/measure-logs.ts';
 import { oldestOf } from '../../client/admin/transaction-survey.ts';
+import type { Admin } from '../../client/api/admin.ts';
+import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { partitionName } from '../../model/ids.ts';

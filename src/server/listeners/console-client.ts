@@ -1,6 +1,7 @@
 import type { BrokerApi } from '../../broker/broker-api.ts';
 import type { BrokerServices } from '../../broker/broker-services.ts';
-import { type Client, openClient } from '../../client/client.ts';
+import type { Client } from '../../client/api/client.ts';
+import { openClient } from '../../client/client.ts';
 import type { AccessView } from '../../console/login/gate.ts';
 import type { ConsoleCaller } from '../../console/login/sessions.ts';
 import type { Env } from '../../env/ports.ts';

@@ -1,5 +1,5 @@
-import type { Admin } from '../../../src/client/admin/admin.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { Admin } from '../../../src/client/api/admin.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { Violation } from '../checkers/all.ts';
 import { textOf } from '../cluster/cluster-world.ts';

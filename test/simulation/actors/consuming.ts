@@ -1,7 +1,6 @@
-import type { Client } from '../../../src/client/client.ts';
-import type { Consumer } from '../../../src/client/consumer/consumer.ts';
-import type { ConsumerOptions } from '../../../src/client/consumer/consumer-options.ts';
-import type { ConsumerRecord } from '../../../src/client/consumer/record-decoder.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import type { Consumer, ConsumerOptions } from '../../../src/client/api/consumer.ts';
+import type { ConsumerRecord } from '../../../src/client/api/records.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { Read, SimulatedTopic } from '../history.ts';
 import { sendIdOf, valueOfSend } from '../values.ts';

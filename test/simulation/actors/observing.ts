@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import type { SimulatedTopic } from '../history.ts';
 import { answered, type Scene, sleep } from './scene.ts';
 import type { TopicOwner } from './topic-owner.ts';

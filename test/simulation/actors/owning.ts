@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import type { SimulatedTopic } from '../history.ts';
 import type { LastingTopic, TopicChange } from '../topics.ts';
 import { markPartitions } from './observing.ts';

@@ -1,7 +1,6 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import type { Producer, ProducerOptions } from '../../../src/client/api/producer.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { Producer } from '../../../src/client/producer/producer.ts';
-import type { ProducerOptions } from '../../../src/client/producer/producer-options.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Send, SimulatedTopic } from '../history.ts';
 import { valueOfSend } from '../values.ts';

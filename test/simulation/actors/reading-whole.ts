@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { Read, SimulatedTopic } from '../history.ts';
 import { readToEnd } from './consuming.ts';

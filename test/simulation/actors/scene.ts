@@ -1,4 +1,5 @@
-import { type Client, type ClientOptions, openClient } from '../../../src/client/client.ts';
+import type { Client, ClientOptions } from '../../../src/client/api/client.ts';
+import { openClient } from '../../../src/client/client.ts';
 import type { ClientEnv } from '../../../src/client/client-env.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { Transport } from '../../../src/rpc/transport.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { Deletion, FoundTopic, SimulatedTopic, TopicFacts } from '../history.ts';
 import { answered, type Scene } from './scene.ts';

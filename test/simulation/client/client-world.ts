@@ -1,4 +1,5 @@
-import { type Client, openClient } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import { openClient } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { warningLogger } from '../../../src/client/warnings.ts';
 import { delay } from '../../../src/env/abortable.ts';

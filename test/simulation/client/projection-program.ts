@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { type CheckpointStore, fileStore } from '../../../src/client/replay/checkpoint-stores.ts';
+import type { CheckpointStore } from '../../../src/client/api/projection.ts';
+import { fileStore } from '../../../src/client/replay/checkpoint-stores.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { type ClientWorld, isPassing, Process } from './client-world.ts';
 import { TABLE } from './writer.ts';

@@ -1,7 +1,7 @@
-import type { Client } from '../../../src/client/client.ts';
-import type { ConsumerRecord } from '../../../src/client/consumer/record-decoder.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import type { GroupConsumer } from '../../../src/client/api/group.ts';
+import type { ConsumerRecord } from '../../../src/client/api/records.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { GroupConsumer } from '../../../src/client/group/group-consumer.ts';
 import { partitionName, type TopicPartition } from '../../../src/model/ids.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import type { Member, Work } from './client-history.ts';

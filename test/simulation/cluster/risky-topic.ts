@@ -1,4 +1,4 @@
-import type { Admin } from '../../../src/client/admin/admin.ts';
+import type { Admin } from '../../../src/client/api/admin.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 import type { DiskState } from '../env/disk-state.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { emptyImage, type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
 import type { TopicId } from '../../../src/model/ids.ts';

@@ -1,5 +1,5 @@
-import type { Client } from '../../../src/client/client.ts';
-import type { Entity } from '../../../src/client/keys/entity.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import type { Entity } from '../../../src/client/api/entity.ts';
 import { connected, sleep } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { decided, INITIAL, stateAfter } from './entity-model.ts';

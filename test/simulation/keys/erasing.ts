@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { sleep } from '../actors/scene.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
 import { drawKey, type KeyScene, whileWriting } from './key-actors.ts';

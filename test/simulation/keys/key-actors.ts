@@ -1,5 +1,5 @@
-import type { Client } from '../../../src/client/client.ts';
-import type { TableView } from '../../../src/client/keys/table-view.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import type { TableView } from '../../../src/client/api/table.ts';
 import { ID_HEADER } from '../../../src/log/derived/keys/key-tables.ts';
 import { type Scene, sleep } from '../actors/scene.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';

@@ -1,4 +1,5 @@
-import { type Client, openClient } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import { openClient } from '../../../src/client/client.ts';
 import type { KeyRead } from '../../../src/rpc/generated/varve/v1/key.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import type { Version } from './key-history.ts';

@@ -1,6 +1,6 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import type { TableView } from '../../../src/client/api/table.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { TableView } from '../../../src/client/keys/table-view.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { answered, connected, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';

@@ -1,5 +1,5 @@
-import type { Admin } from '../../../src/client/admin/admin.ts';
 import { isMoving } from '../../../src/client/admin/partitions.ts';
+import type { Admin } from '../../../src/client/api/admin.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { answered, connected, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';

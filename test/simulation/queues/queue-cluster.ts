@@ -1,6 +1,7 @@
-import type { Admin } from '../../../src/client/admin/admin.ts';
-import { type Client, openClient } from '../../../src/client/client.ts';
-import type { Job } from '../../../src/client/queue/job.ts';
+import type { Admin } from '../../../src/client/api/admin.ts';
+import type { Client } from '../../../src/client/api/client.ts';
+import type { Job } from '../../../src/client/api/queue.ts';
+import { openClient } from '../../../src/client/client.ts';
 import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
 import type { ServerHandlers } from '../../../src/rpc/transport.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';

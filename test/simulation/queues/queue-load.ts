@@ -1,5 +1,5 @@
-import type { CallOptions } from '../../../src/client/admin/admin-calls.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { CallOptions } from '../../../src/client/api/calls.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { headerText } from '../../../src/client/consumer/record-headers.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';

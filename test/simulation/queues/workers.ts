@@ -1,6 +1,7 @@
-import { type Client, type ClientOptions, openClient } from '../../../src/client/client.ts';
+import type { Client, ClientOptions } from '../../../src/client/api/client.ts';
+import type { Job } from '../../../src/client/api/queue.ts';
+import { openClient } from '../../../src/client/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import type { Job } from '../../../src/client/queue/job.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { partitionForKey } from '../../../src/client/producer/partitioner.ts';
 import { SCHEDULED_TOPIC } from '../../../src/metadata/image.ts';

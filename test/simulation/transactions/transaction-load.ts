@@ -1,5 +1,5 @@
-import type { CallOptions } from '../../../src/client/admin/admin-calls.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { CallOptions } from '../../../src/client/api/calls.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { PartitionLog } from '../../../src/coordinator/partition-log.ts';
 import { partitionOfKey } from '../../../src/coordinator/shard-topic.ts';

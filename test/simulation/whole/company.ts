@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { emptyImage, type MetadataImage } from '../../../src/metadata/image.ts';
 import { connected, sleep } from '../actors/scene.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import type { Violation } from '../checkers/all.ts';
 import { type Company, passing, readTopic, STRINGS, type User, violationsFor } from './company.ts';
 import {

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { topicByName } from '../../../src/metadata/image.ts';
 import type { Violation } from '../checkers/all.ts';
 import { type Company, readTopic, STRINGS, violationsFor } from './company.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { deletedTopics } from '../../../src/metadata/image.ts';
 import { allDone, type Company, passwordOf, readTopic, STRINGS, WRITE_MS } from './company.ts';

@@ -3,7 +3,7 @@ import { Cluster } from '../../../src/backup/cluster.ts';
 import { createBackup } from '../../../src/backup/create.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { topicByName } from '../../../src/metadata/image.ts';
 import type { TopicId } from '../../../src/model/ids.ts';
 import { MemoryStore } from '../../unit/backup/backup-world.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { type Company, STRINGS, WRITE_MS } from './company.ts';
 import {
   CUSTOMERS,

@@ -6,7 +6,7 @@ import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
 import type { Store, StoredObject } from '../../../src/backup/store.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { anotherClient, type ClusterOptions, clientWorld } from '../../support/client-world.ts';
 
 export class MemoryStore implements Store {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import type { Grant } from '../../../src/model/grants.ts';
 import { type SecuredWorld, securedWorld } from '../../support/secured-world.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { call } from '../../../src/rpc/method.ts';
 import { type LogLine, recordingLogger } from '../../support/recording-logger.ts';

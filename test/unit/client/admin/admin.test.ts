@@ -1,10 +1,13 @@
 import { expect, test } from 'vitest';
-import { Admin } from '../../../../src/client/admin/admin.ts';
+import { createAdmin } from '../../../../src/client/admin/admin.ts';
+import { AdminCalls } from '../../../../src/client/admin/admin-calls.ts';
 import type { BrokerChannels } from '../../../../src/client/cluster/broker-channels.ts';
 import { ClusterMetadata } from '../../../../src/client/cluster/cluster-metadata.ts';
 import { LeaderCalls } from '../../../../src/client/cluster/leader-calls.ts';
+import { UnknownOptions } from '../../../../src/client/options.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { toErrorMessage } from '../../../../src/rpc/error-message.ts';
+import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 
@@ -21,7 +24,20 @@ function setUp(answer: unknown) {
   const { env } = simulatedEnv({ seed: 1 });
   const metadata = new ClusterMetadata({ requestTimeoutMs: 2000, maxAgeMs: 60_000 }, env, channels);
   const leaders = new LeaderCalls(env, channels, metadata);
-  return { admin: new Admin(30_000, env, channels, leaders, undefined), calls };
+  return {
+    admin: createAdmin(
+      new AdminCalls(
+        30_000,
+        env,
+        channels,
+        leaders,
+        new UnknownOptions(silentLogger),
+        silentLogger,
+      ),
+      undefined,
+    ),
+    calls,
+  };
 }
 
 const exists = toErrorMessage(Errors.TOPIC_ALREADY_EXISTS);

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import type { ConsumerOptions } from '../../../../src/client/api/consumer.ts';
 import {
-  type ConsumerOptions,
   consumerSettings,
   startPosition,
 } from '../../../../src/client/consumer/consumer-options.ts';

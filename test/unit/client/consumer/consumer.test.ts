@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
-import type { Consumer } from '../../../../src/client/consumer/consumer.ts';
+import type { Consumer } from '../../../../src/client/api/consumer.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { producerId } from '../../../../src/model/ids.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';

@@ -1,9 +1,7 @@
 import { expect, test } from 'vitest';
+import type { ConsumerRecord } from '../../../../src/client/api/records.ts';
 import { PartitionReader } from '../../../../src/client/consumer/partition-reader.ts';
-import {
-  type ConsumerRecord,
-  RecordDecoder,
-} from '../../../../src/client/consumer/record-decoder.ts';
+import { RecordDecoder } from '../../../../src/client/consumer/record-decoder.ts';
 import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
 

@@ -1,8 +1,6 @@
 import { expect, test } from 'vitest';
-import {
-  type ProducerOptions,
-  producerSettings,
-} from '../../../../src/client/producer/producer-options.ts';
+import type { ProducerOptions } from '../../../../src/client/api/producer.ts';
+import { producerSettings } from '../../../../src/client/producer/producer-options.ts';
 
 const limits = { requestTimeoutMs: 30_000, maxBatchBytes: 16 * 1024 * 1024 };
 const settings = (options: ProducerOptions) => producerSettings(options, limits);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ProducerOptions } from '../../../../src/client/producer/producer-options.ts';
+import type { ProducerOptions } from '../../../../src/client/api/producer.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { SimulatedRandom } from '../../../simulation/env/simulated-random.ts';
 import {

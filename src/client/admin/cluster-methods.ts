@@ -1,0 +1,77 @@
+import { NEWEST_LEVEL, unfinishedUpgrade } from '../../model/features.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { Admin } from '../api/admin.ts';
+import type { ClusterMethods } from '../api/admin-cluster.ts';
+import { VarveError } from '../errors.ts';
+import { type AdminCalls, checkedNodeId } from './admin-calls.ts';
+import { surveyCluster } from './cluster-survey.ts';
+
+export function clusterMethods(calls: AdminCalls, admin: Admin): ClusterMethods {
+  return {
+    async describeCluster(options = {}) {
+      calls.check('describeCluster', options, 'confirmed');
+      const { confirmed } = options;
+      return await calls.call(adminMethods.describeCluster, { confirmed }, options);
+    },
+
+    async surveyCluster(options = {}) {
+      calls.check('surveyCluster', options);
+      const describe = (confirmed: boolean) =>
+        calls.call(adminMethods.describeCluster, { confirmed }, options);
+      return await surveyCluster(calls.channels, describe, options.signal);
+    },
+
+    async describeBroker(nodeId, options = {}) {
+      calls.check('describeBroker', options, 'withReplicas');
+      const { timeoutMs = calls.timeoutMs, signal, withReplicas = false } = options;
+      checkedNodeId(nodeId);
+      const { brokers } = await calls.call(adminMethods.describeCluster, {}, options);
+      calls.channels.learn(brokers);
+      if (!brokers.some((each) => each.nodeId === nodeId))
+        throw new VarveError('BROKER_ID_NOT_REGISTERED', `no broker ${nodeId} is in service`);
+      const limits = { timeoutMs, signal };
+      return await calls.channels.callNode(
+        nodeId,
+        adminMethods.describeBroker,
+        { withReplicas },
+        limits,
+      );
+    },
+
+    async listClusterEvents(options = {}) {
+      calls.check('listClusterEvents', options);
+      return (await calls.call(adminMethods.listClusterEvents, {}, options)).events;
+    },
+
+    async replaceBroker(nodeId, options = {}) {
+      calls.check('replaceBroker', options);
+      await calls.call(adminMethods.replaceBroker, { nodeId: checkedNodeId(nodeId) }, options);
+    },
+
+    async upgradeCluster(options = {}) {
+      calls.check('upgradeCluster', options, 'validateOnly');
+      const request = { validateOnly: options.validateOnly ?? false };
+      const upgraded = await calls.call(adminMethods.upgradeCluster, request, options);
+      const { previousVersion, metadataVersion } = upgraded;
+      if (previousVersion !== metadataVersion || metadataVersion >= NEWEST_LEVEL) return upgraded;
+      // An older broker with an older controller takes their level for the newest.
+      const { validateOnly: _, ...call } = options;
+      const unfinished = unfinishedUpgrade(
+        metadataVersion,
+        (await admin.surveyCluster(call)).brokers,
+      );
+      if (unfinished === undefined) return upgraded;
+      throw new VarveError('INVALID_UPDATE_VERSION', unfinished);
+    },
+
+    async unregisterBroker(nodeId, options = {}) {
+      calls.check('unregisterBroker', options);
+      await calls.call(adminMethods.unregisterBroker, { nodeId: checkedNodeId(nodeId) }, options);
+    },
+
+    async capabilities(options = {}) {
+      calls.check('capabilities', options);
+      return await calls.call(adminMethods.getCapabilities, {}, options);
+    },
+  };
+}

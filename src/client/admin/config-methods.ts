@@ -1,0 +1,67 @@
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { ConfigEntry as ConfigEntryMessage } from '../../rpc/generated/varve/v1/admin.ts';
+import type { ConfigEntry, ConfigMethods } from '../api/admin-configs.ts';
+import { onlyKnown, topicName } from '../options.ts';
+import { type AdminCalls, asText, checkedNodeId, topicOutcome } from './admin-calls.ts';
+
+export function configMethods(calls: AdminCalls): ConfigMethods {
+  return {
+    async describeConfigs(topics, options = {}) {
+      calls.check('describeConfigs', options, 'keys');
+      const request = { topics: topics.map(topicName), keys: options.keys ?? [] };
+      const answer = await calls.call(adminMethods.describeConfigs, request, options);
+      return answer.topics.map((topic) =>
+        topicOutcome({ ...topic, entries: topic.entries.map(configEntry) }),
+      );
+    },
+
+    async describeBrokerConfigs(options = {}) {
+      calls.check('describeBrokerConfigs', options);
+      const answer = await calls.call(adminMethods.describeBrokerConfigs, {}, options);
+      return { nodeId: answer.nodeId, entries: answer.entries.map(configEntry) };
+    },
+
+    async alterBrokerConfigs(changes, options = {}) {
+      calls.check('alterBrokerConfigs', options, 'validateOnly');
+      onlyKnown('a change of settings', changes, { nodeId: true, set: true, unset: true });
+      const { nodeId, set = {}, unset = [] } = changes;
+      const request = {
+        nodeId: nodeId === undefined ? undefined : checkedNodeId(nodeId),
+        set: asText(set),
+        unset,
+        validateOnly: options.validateOnly ?? false,
+      };
+      await calls.call(adminMethods.alterBrokerConfigs, request, options);
+    },
+
+    async alterConfigs(topics, options = {}) {
+      calls.check('alterConfigs', options, 'validateOnly');
+      for (const changes of topics)
+        calls.unknown.check('a change of settings', changes, {
+          name: true,
+          set: true,
+          unset: true,
+        });
+      const request = {
+        topics: topics.map(({ name, set = {}, unset = [] }) => ({ name, set: asText(set), unset })),
+        validateOnly: options.validateOnly ?? false,
+      };
+      const answer = await calls.call(adminMethods.alterConfigs, request, options);
+      return answer.topics.map(topicOutcome);
+    },
+  };
+}
+
+const sources: { readonly [name in ConfigEntryMessage['source']]: ConfigEntry['source'] } = {
+  CONFIG_SOURCE_TOPIC: 'topic',
+  CONFIG_SOURCE_NODE: 'node',
+  CONFIG_SOURCE_CLUSTER: 'cluster',
+  CONFIG_SOURCE_BROKER: 'broker',
+  CONFIG_SOURCE_DEFAULT: 'default',
+  CONFIG_SOURCE_UNSPECIFIED: 'unknown',
+};
+
+const configEntry = (entry: ConfigEntryMessage): ConfigEntry => ({
+  ...entry,
+  source: sources[entry.source],
+});

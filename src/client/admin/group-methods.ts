@@ -1,0 +1,42 @@
+import type { GroupMethods } from '../api/admin-groups.ts';
+import { chosenOf } from '../consumer/consumer-options.ts';
+import type { AdminCalls } from './admin-calls.ts';
+import type { GroupAdmin } from './group-admin.ts';
+
+export function groupMethods(calls: AdminCalls, groups: GroupAdmin): GroupMethods {
+  return {
+    async listGroups(options = {}) {
+      calls.check('listGroups', options);
+      return await groups.list(options);
+    },
+
+    async describeGroup(groupId, options = {}) {
+      calls.check('describeGroup', options);
+      return await groups.describe(groupId, options);
+    },
+
+    async resetGroupOffsets(groupId, resets, options = {}) {
+      calls.check('resetGroupOffsets', options, 'validateOnly');
+      for (const reset of resets) {
+        calls.unknown.check('a reset of offsets', reset, {
+          topic: true,
+          partition: true,
+          to: true,
+          metadata: true,
+        });
+      }
+      return await groups.resetOffsets(groupId, resets, options);
+    },
+
+    async deleteGroupOffsets(groupId, partitions, options = {}) {
+      calls.check('deleteGroupOffsets', options);
+      for (const choice of partitions) chosenOf(choice, calls.unknown);
+      return await groups.deleteOffsets(groupId, partitions, options);
+    },
+
+    async deleteGroup(groupId, options = {}) {
+      calls.check('deleteGroup', options);
+      return await groups.delete(groupId, options);
+    },
+  };
+}

@@ -1,0 +1,37 @@
+import type { QueueMethods } from '../api/admin-queues.ts';
+import type { AdminCalls } from './admin-calls.ts';
+import type { QueueAdmin } from './queue-admin.ts';
+
+export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethods {
+  return {
+    async createQueue(name, spec, options = {}) {
+      calls.check('createQueue', options, 'validateOnly');
+      return await queues.create(name, spec, options);
+    },
+
+    async listQueues(options = {}) {
+      calls.check('listQueues', options);
+      return await queues.list(options);
+    },
+
+    async describeQueue(name, options = {}) {
+      calls.check('describeQueue', options);
+      return await queues.describe(name, options);
+    },
+
+    async redrive(name, options = {}) {
+      calls.check('redrive', options, 'limit');
+      return await queues.redrive(name, options);
+    },
+
+    async resetQueue(name, reset, options = {}) {
+      calls.check('resetQueue', options, 'validateOnly');
+      return await queues.reset(name, reset, options);
+    },
+
+    async deleteQueue(name, options = {}) {
+      calls.check('deleteQueue', options);
+      return await queues.delete(name, options);
+    },
+  };
+}

@@ -1,0 +1,84 @@
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { OffsetAnswer } from '../../rpc/generated/varve/v1/admin.ts';
+import type { OffsetSpec, RecordMethods } from '../api/admin-records.ts';
+import { MarkerWait } from '../consumer/marker-wait.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { topicName, wholeNumber } from '../options.ts';
+import { type AdminCalls, moving, outcome } from './admin-calls.ts';
+
+export function recordMethods(calls: AdminCalls): RecordMethods {
+  return {
+    async listOffsets(partitions, options = {}) {
+      calls.check('listOffsets', options, 'isolation', 'confirmed');
+      const asked = partitions.map(({ topic, partition, at, countFrom }) => ({
+        topic: topicName(topic),
+        partition,
+        topicId: '',
+        ...offsetSpec(at),
+        ...(countFrom !== undefined && {
+          countFrom: wholeNumber('`countFrom`', countFrom, { min: 0 }),
+        }),
+      }));
+      const readCommitted = options.isolation === 'read_committed';
+      const { timeoutMs = calls.timeoutMs, signal, confirmed } = options;
+      const markers = new MarkerWait();
+      const answers = await calls.leaders.callSome(
+        adminMethods.listOffsets,
+        asked,
+        (some) => ({ partitions: some, readCommitted, confirmed }),
+        (answer: OffsetAnswer, waited) =>
+          answer.error === undefined
+            ? markers.isOver(answer, waited)
+            : !moving.has(answer.error.name),
+        { timeoutMs, signal, asksAround: confirmed === true },
+      );
+      const [first] = answers;
+      if (VarveError.is(first) && answers.every((answer) => VarveError.is(answer))) throw first;
+      return answers.map((answer, at) => {
+        const { topic, partition } = asked[at]!;
+        if (!VarveError.is(answer)) {
+          const { highWatermark: _, ...found } = answer;
+          const offset = 'latest' in asked[at]! ? markers.offsetOf(answer) : answer.offset;
+          return outcome({ ...found, offset }, `${topic}-${partition}`);
+        }
+        const error = new VarveError(answer.code, `${topic}-${partition}: ${answer.message}`, {
+          cause: answer,
+          retriable: true,
+        });
+        return {
+          topic,
+          partition,
+          offset: -1,
+          timestampMs: -1,
+          leaderEpoch: -1,
+          tombstonesFrom: 0,
+          compactedTo: 0,
+          error,
+        };
+      });
+    },
+
+    async deleteRecords(partitions, options = {}) {
+      calls.check('deleteRecords', options);
+      // Protobuf would encode a missing offset as 0, and nothing would be deleted.
+      for (const { beforeOffset } of partitions)
+        if (beforeOffset === undefined) wholeNumber('`beforeOffset`', beforeOffset, { min: -1 });
+      const answers = await calls.callLeaders(
+        adminMethods.deleteRecords,
+        partitions,
+        (some) => ({ partitions: some }),
+        options,
+      );
+      return answers.map((one) => outcome(one, `${one.topic}-${one.partition}`));
+    },
+  };
+}
+
+function offsetSpec(
+  at: OffsetSpec,
+): { earliest: true } | { latest: true } | { timestampMs: number } {
+  if (at === 'earliest') return { earliest: true };
+  if (at === 'latest') return { latest: true };
+  if (Number.isSafeInteger(at?.timestampMs)) return { timestampMs: at.timestampMs };
+  throw argumentError(`\`at\` is 'earliest', 'latest' or {timestampMs}, not ${JSON.stringify(at)}`);
+}

@@ -1,0 +1,80 @@
+import type { TopicPartition } from '../../model/ids.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { Admin } from '../api/admin.ts';
+import type { ReplicaMethods } from '../api/admin-replicas.ts';
+import { topicName } from '../options.ts';
+import { type AdminCalls, checkedNodeId, outcome } from './admin-calls.ts';
+import { beginRebalance, cancelMoves, planRebalance } from './rebalance.ts';
+
+export function replicaMethods(calls: AdminCalls, admin: Admin): ReplicaMethods {
+  return {
+    async reassignPartitions(moves, options = {}) {
+      calls.check('reassignPartitions', options, 'validateOnly');
+      calls.unknown.check('a reassignment', moves, {
+        partitions: true,
+        topics: true,
+        drainedIds: true,
+      });
+      const { partitions = [], topics = [], drainedIds = [] } = moves;
+      const { validateOnly = false } = options;
+      const request = {
+        partitions,
+        topics,
+        drainedIds: drainedIds.map(checkedNodeId),
+        validateOnly,
+      };
+      const answer = await calls.call(adminMethods.reassignPartitions, request, options);
+      return answer.partitions.map((one) => outcome(one, subjectOf(one)));
+    },
+
+    async describeReplicas(partitions, options = {}) {
+      calls.check('describeReplicas', options);
+      const answers = await calls.callLeaders(
+        adminMethods.describeReplicas,
+        partitions,
+        (some) => ({ partitions: some }),
+        options,
+      );
+      return answers.map((one) => outcome(one, subjectOf(one)));
+    },
+
+    async electLeaders(partitions = [], options = {}) {
+      calls.check('electLeaders', options, 'unclean');
+      const request = { partitions, unclean: options.unclean ?? false };
+      const answer = await calls.call(adminMethods.electLeaders, request, options);
+      return answer.partitions.map((one) => outcome(one, subjectOf(one)));
+    },
+
+    async planRebalance(options = {}) {
+      calls.check('planRebalance', options);
+      return await planRebalance(admin, calls.env, options);
+    },
+
+    async rebalance(plan, options = {}) {
+      calls.check('rebalance', options);
+      return await beginRebalance(admin, plan, options);
+    },
+
+    async cancelMoves(options = {}) {
+      calls.check('cancelMoves', options);
+      return await cancelMoves(admin, options);
+    },
+
+    async recreatePartition({ topic, partition }, options = {}) {
+      calls.check('recreatePartition', options, 'validateOnly');
+      const { validateOnly = false } = options;
+      const request = { topic: topicName(topic), partition, validateOnly };
+      return await calls.call(adminMethods.beginPartitionAnew, request, options);
+    },
+
+    async beginPartitionAnew(partition, options) {
+      return await admin.recreatePartition(partition, options);
+    },
+  };
+}
+
+/** Names the subject of an error: a partition, a whole topic, or a broker. */
+function subjectOf({ topic, partition }: TopicPartition): string {
+  if (topic === '') return 'the cluster';
+  return partition < 0 ? `topic ${topic}` : `${topic}-${partition}`;
+}

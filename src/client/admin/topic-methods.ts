@@ -1,0 +1,215 @@
+import { snapshotTableOf } from '../../model/snapshot-table.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import type { Admin } from '../api/admin.ts';
+import type {
+  CreatedTopic,
+  Dependants,
+  KeyedTopicOptions,
+  TopicMethods,
+  TopicSpec,
+} from '../api/admin-topics.ts';
+import type { CallOptions, Outcome } from '../api/calls.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { onlyKnown, topicName } from '../options.ts';
+import { type AdminCalls, asText, topicOutcome } from './admin-calls.ts';
+import { BRIEFLY, orNothing } from './briefly.ts';
+import { replacedHistories } from './replaced-histories.ts';
+
+const topicNames = {
+  name: true,
+  partitionCount: true,
+  replicationFactor: true,
+  configs: true,
+} as const;
+
+const keyedNames = ['partitionCount', 'replicationFactor', 'configs'];
+
+export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
+  /** A service that creates its topic at each start cannot tell what it has got. */
+  async function warnAtStart(
+    name: string,
+    isNew: boolean,
+    { configs, signal }: KeyedTopicOptions,
+  ): Promise<void> {
+    const limits = { ...BRIEFLY, ...(signal && { signal }) };
+    const deleted = (await orNothing(admin.listDeletedTopics(limits))) ?? [];
+    for (const text of replacedHistories(deleted.filter((each) => each.name === name)))
+      calls.logger.warn({}, text);
+    const key = 'deletion.protection';
+    if (isNew || `${configs?.[key]}` !== 'true') return;
+    const [found] =
+      (await orNothing(admin.describeConfigs([name], { ...limits, keys: [key] }))) ?? [];
+    if (found === undefined || found.error !== undefined) return;
+    if (found.entries.some((entry) => entry.name === key && entry.value === 'true')) return;
+    const text = `${name} exists without ${key}, and keeps its settings; run "varve topic alter ${name} --config ${key}=true"`;
+    calls.logger.warn({}, text);
+  }
+
+  /**
+   * Every instance of a service may call this at its start, so a topic of the right kind is no
+   * error.
+   */
+  async function createKeyed(
+    name: string,
+    kind: string,
+    options: KeyedTopicOptions,
+  ): Promise<{ topic: CreatedTopic; configs: NonNullable<TopicSpec['configs']>; isNew: boolean }> {
+    const { partitionCount = 1, replicationFactor = 0, configs = {}, ...call } = options;
+    if ((configs['key.index'] ?? kind) !== kind)
+      throw argumentError(`this call sets key.index=${kind}; leave it out of \`configs\``);
+    const spec = { name, partitionCount, replicationFactor };
+    const [outcome] = await admin.createTopics(
+      [{ ...spec, configs: { ...configs, 'key.index': kind } }],
+      call,
+    );
+    if (outcome!.error?.code !== 'TOPIC_ALREADY_EXISTS')
+      return { topic: only([outcome!]), configs, isNew: true };
+    const { topicId, partitions, keyIndex: found = 'none' } = await admin.describeTopic(name, call);
+    const count = partitions.length;
+    if (found === kind && count === (options.partitionCount ?? count)) {
+      const replicas = partitions[0]!.replicaIds.length;
+      const topic = { name, topicId, partitionCount: count, replicationFactor: replicas };
+      return { topic, configs, isNew: false };
+    }
+    const difference =
+      found === kind
+        ? `${count} partitions, not ${partitionCount}`
+        : `key.index=${found}, not ${kind}`;
+    throw new VarveError(
+      'TOPIC_ALREADY_EXISTS',
+      `topic ${name} exists with ${difference}, and that cannot change; choose another name`,
+    );
+  }
+
+  function warned<Answer extends Dependants>(answer: Answer): Answer {
+    if (answer.warning !== undefined) calls.logger.warn({}, answer.warning);
+    return answer;
+  }
+
+  return {
+    async createTopics(topics, options = {}) {
+      calls.check('createTopics', options, 'validateOnly');
+      for (const topic of topics) onlyKnown('a new topic', topic, topicNames);
+      const request = {
+        topics: topics.map(({ name, partitionCount = 0, replicationFactor = 0, configs = {} }) => ({
+          name: topicName(name),
+          partitionCount,
+          replicationFactor,
+          configs: asText(configs),
+        })),
+        validateOnly: options.validateOnly ?? false,
+      };
+      const call = (some: typeof request.topics, limits: CallOptions) =>
+        calls.call(adminMethods.createTopics, { ...request, topics: some }, limits);
+      return (await calls.withinQuota(request.topics, call, options)).map(topicOutcome);
+    },
+
+    async createTopic(topic, options = {}) {
+      return only(await admin.createTopics([topic], options));
+    },
+
+    async createEventStore(name, options = {}) {
+      calls.check('createEventStore', options, ...keyedNames, 'snapshots');
+      const { snapshots = false, ...ofEvents } = options;
+      const { topic, configs, isNew } = await createKeyed(name, 'events', ofEvents);
+      await warnAtStart(name, isNew, options);
+      if (!snapshots) return topic;
+      // A snapshot has the data of its events, so an erasure must reach it as soon.
+      const { signal, timeoutMs } = ofEvents;
+      const call = { ...(signal && { signal }), ...(timeoutMs && { timeoutMs }) };
+      const [present] = isNew ? [] : await admin.describeConfigs([name], call);
+      // A producer may not read the settings of a topic that exists. Then those of this call count.
+      if (present?.error && present.error.code !== 'TOPIC_AUTHORIZATION_FAILED')
+        throw present.error;
+      const key = 'max.compaction.lag.ms';
+      const lag = present?.entries.find((entry) => entry.name === key)?.value ?? configs[key];
+      await createKeyed(snapshotTableOf(name), 'table', {
+        ...ofEvents,
+        configs: lag === undefined ? {} : { 'max.compaction.lag.ms': lag },
+      });
+      return topic;
+    },
+
+    async createTable(name, options = {}) {
+      calls.check('createTable', options, ...keyedNames);
+      const { topic, isNew } = await createKeyed(name, 'table', options);
+      await warnAtStart(name, isNew, options);
+      return topic;
+    },
+
+    async deleteTopics(names, options = {}) {
+      calls.check('deleteTopics', options, 'purge');
+      const { purge = false } = options;
+      if (typeof purge !== 'boolean') throw argumentError('`purge` must be true or false');
+      const call = (some: readonly string[], limits: CallOptions) =>
+        calls.call(adminMethods.deleteTopics, { names: some, purge }, limits);
+      const topics = await calls.withinQuota(names.map(topicName), call, options);
+      return topics.map((topic) => topicOutcome(warned(topic)));
+    },
+
+    async deleteTopic(name, options = {}) {
+      only(await admin.deleteTopics([name], options));
+    },
+
+    async listDeletedTopics(options = {}) {
+      calls.check('listDeletedTopics', options);
+      return (await calls.call(adminMethods.listDeletedTopics, {}, options)).topics;
+    },
+
+    async undeleteTopic(name, options = {}) {
+      calls.check('undeleteTopic', options, 'topicId', 'newName', 'configs');
+      const newName = options.newName === undefined ? '' : topicName(options.newName);
+      const configs = asText(options.configs ?? {});
+      const request = { name: topicName(name), topicId: chosenId(options), newName, configs };
+      const { timeoutMs = calls.timeoutMs, signal } = options;
+      // The controller answers, so no broker's metadata can be behind.
+      const final = 'UNKNOWN_TOPIC_OR_PARTITION';
+      const limits = { timeoutMs, signal, final } as const;
+      return warned(await calls.channels.callAny(adminMethods.undeleteTopic, request, limits));
+    },
+
+    async purgeTopic(name, options = {}) {
+      calls.check('purgeTopic', options, 'topicId');
+      const request = { topics: [{ name: topicName(name), topicId: chosenId(options) }] };
+      const { topics } = await calls.call(adminMethods.purgeTopics, request, options);
+      return warned(only(topics.map(topicOutcome))).topicIds;
+    },
+
+    async listTopics(options = {}) {
+      calls.check('listTopics', options);
+      return (await calls.call(adminMethods.listTopics, {}, options)).topics;
+    },
+
+    async describeTopics(names, options = {}) {
+      calls.check('describeTopics', options, 'withHidden');
+      const request = { names: names.map(topicName), withHidden: options.withHidden };
+      const answer = await calls.call(adminMethods.describeTopics, request, options);
+      return answer.topics.map(topicOutcome);
+    },
+
+    async describeTopic(name, options = {}) {
+      return only(await admin.describeTopics([name], options));
+    },
+
+    async createPartitions(topics, options = {}) {
+      calls.check('createPartitions', options, 'validateOnly');
+      const { validateOnly = false } = options;
+      const call = (some: typeof topics, limits: CallOptions) =>
+        calls.call(adminMethods.createPartitions, { topics: some, validateOnly }, limits);
+      return (await calls.withinQuota(topics, call, options)).map(topicOutcome);
+    },
+  };
+}
+
+/** An empty id would choose every topic of a name, so it is refused. */
+function chosenId({ topicId }: { readonly topicId?: string }): string {
+  if (topicId === undefined) return '';
+  if (typeof topicId === 'string' && topicId !== '') return topicId;
+  throw argumentError('`topicId` must be an id that `listDeletedTopics` gives');
+}
+
+function only<T>(outcomes: readonly Outcome<T>[]): Omit<T, 'error'> {
+  const { error, ...result } = outcomes[0]!;
+  if (error !== undefined) throw error;
+  return result;
+}

@@ -1,0 +1,193 @@
+import type { CallOptions } from './calls.ts';
+
+/** What the program of a broker knows. */
+export interface SupportedLevel {
+  /** Id of the broker. */
+  readonly nodeId: number;
+  /** Its highest metadata.version. */
+  readonly maxLevel: number;
+}
+
+/** How far an upgrade has come. */
+export interface MetadataVersions {
+  /** The metadata.version that the cluster uses. */
+  readonly level: number;
+  /** Of each registered broker, also of those that are down. */
+  readonly brokers: readonly SupportedLevel[];
+}
+
+export interface Capabilities {
+  readonly serverVersion: string;
+  readonly clusterId: string;
+  readonly nodeId: number;
+  readonly maxMessageBytes: number;
+  readonly features: readonly string[];
+  /** Older brokers tell neither this nor the next. */
+  readonly metadataVersions?: MetadataVersions | undefined;
+  /** How long a deleted topic can be undeleted; 0 if not at all. */
+  readonly deletedRetentionMs?: number | undefined;
+}
+
+/** A broker and where clients reach it. */
+export interface Broker {
+  /** Id of the broker. */
+  readonly nodeId: number;
+  /** Host that clients connect to. */
+  readonly host: string;
+  /** Port of the gRPC API. */
+  readonly port: number;
+  /** Rack or zone of the broker; empty if not set. */
+  readonly rack: string;
+}
+
+export interface ClusterDescription {
+  readonly clusterId: string;
+  /** -1 if there is none at the moment. */
+  readonly controllerId: number;
+  /** The brokers in service. */
+  readonly brokers: readonly Broker[];
+  /** The brokers that are registered but down or still starting. */
+  readonly fencedBrokers: readonly Broker[];
+}
+
+export interface SurveyedBroker extends Broker {
+  /** By the metadata. */
+  readonly isInService: boolean;
+  /** It is in service by the metadata, and has not answered this client. */
+  readonly isSilent: boolean;
+  /** It gets no new replicas, as after a drain. False without Describe on the cluster. */
+  readonly isCordoned: boolean;
+  /** Of its program. Undefined if it does not answer. */
+  readonly version: string | undefined;
+  /** The highest metadata.version that it knows. Undefined if only older brokers answer. */
+  readonly maxLevel: number | undefined;
+}
+
+/** The brokers of a cluster, by its metadata and by their own answers. */
+export interface ClusterSurvey {
+  readonly clusterId: string;
+  /** -1 if none answers. */
+  readonly controllerId: number;
+  /**
+   * No controller has confirmed the metadata. Leaders, in-sync replicas and `isInService` are then
+   * the last known ones.
+   */
+  readonly isStale: boolean;
+  /** The level that the cluster uses. Undefined if only older brokers answer. */
+  readonly metadataVersion: number | undefined;
+  /** Sorted by node id. */
+  readonly brokers: readonly SurveyedBroker[];
+}
+
+/** A replica on a broker. */
+export interface ReplicaSize {
+  /** Name of the topic. */
+  readonly topic: string;
+  /** Index of the partition. */
+  readonly partition: number;
+  /** Size of its segments, without indexes. */
+  readonly sizeBytes: number;
+}
+
+/** What a broker holds and does. */
+export interface DescribeBrokerResponse {
+  /** Its id. */
+  readonly nodeId: number;
+  /** Its data directory. */
+  readonly path: string;
+  /** The size of the disk; -1 if not known. */
+  readonly diskBytes: number;
+  /** The free space on it; -1 if not known. */
+  readonly freeBytes: number;
+  /** The size of all its replicas, without indexes. */
+  readonly replicaBytes: number;
+  /** Bytes of batches that it has accepted from producers since it started. */
+  readonly producedBytes: number;
+  /** Bytes of batches that it has sent to readers since it started. */
+  readonly fetchedBytes: number;
+  /** Its replicas of the topics that the caller may describe. */
+  readonly replicas: readonly ReplicaSize[];
+}
+
+/** The change of a leader or of a setting. */
+export interface EventChange {
+  /** The partition, as `TOPIC-N`, or the key of the setting. */
+  readonly name: string;
+  /** The id of the leader, or the value. Absent if there was none. */
+  readonly before?: string | undefined;
+  /** Likewise. */
+  readonly after?: string | undefined;
+}
+
+/** A change that the controller has made. */
+export interface ClusterEvent {
+  /** Later events have higher ids. */
+  readonly id: number;
+  /** By the clock of the controller, in milliseconds since 1970. */
+  readonly timeMs: number;
+  /** `broker-fenced`, `broker-unfenced`, `broker-removed`, `leaders-moved`, `leaders-lost`, `topic-settings`, `group-settings` or `broker-settings`. More kinds may be added. */
+  readonly kind: string;
+  /** The id of the broker, or the name of the topic or group. Empty for all brokers, and for several things. */
+  readonly subject: string;
+  /** How many partitions, topics or groups it concerns; 1 if it has a subject. */
+  readonly count: number;
+  /** The first few changes, without those of topics that the caller may not describe. */
+  readonly changes: readonly EventChange[];
+  /** Why the controller has made it. */
+  readonly reason: string;
+}
+
+/** Versions of the metadata of the cluster. From 3 on partitions can have several replicas. */
+export interface UpgradedCluster {
+  readonly previousVersion: number;
+  readonly metadataVersion: number;
+}
+
+/** The methods of `Admin` for the cluster and its brokers. */
+export interface ClusterMethods {
+  /**
+   * @param options with `confirmed`, `controllerId` is -1 unless a controller answers within 3 s
+   */
+  describeCluster(
+    options?: CallOptions & { readonly confirmed?: boolean },
+  ): Promise<ClusterDescription>;
+
+  /**
+   * Calls every broker, and says whether the metadata are current. It takes up to 5 s if brokers
+   * hang.
+   */
+  surveyCluster(options?: CallOptions): Promise<ClusterSurvey>;
+
+  /**
+   * The disk and the traffic of a broker in service. `withReplicas` adds the size of each replica.
+   */
+  describeBroker(
+    nodeId: number,
+    options?: CallOptions & { readonly withReplicas?: boolean },
+  ): Promise<DescribeBrokerResponse>;
+
+  /** The latest 200 fences, changes of leaders and changes of settings, the oldest first. */
+  listClusterEvents(options?: CallOptions): Promise<readonly ClusterEvent[]>;
+
+  /**
+   * Gives up the data directory of a permanently lost broker, so that its node can start with an
+   * empty one. Refused while the broker is in service, or has records that no other broker has.
+   */
+  replaceBroker(nodeId: number, options?: CallOptions): Promise<void>;
+
+  /**
+   * Irreversibly enables all features of the cluster's Varve version. Refused while an older broker
+   * is registered.
+   *
+   * @param options `validateOnly` only checks
+   */
+  upgradeCluster(
+    options?: CallOptions & { readonly validateOnly?: boolean },
+  ): Promise<UpgradedCluster>;
+
+  /** Forgets a broker that is stopped for good and holds no partition. */
+  unregisterBroker(nodeId: number, options?: CallOptions): Promise<void>;
+
+  /** The version and the limits of the broker that answers. */
+  capabilities(options?: CallOptions): Promise<Capabilities>;
+}

@@ -1,0 +1,60 @@
+import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
+
+export interface ConfigEntry {
+  readonly name: string;
+  readonly value: string;
+  /** Where the value comes from. `alterBrokerConfigs` has set those of `node` and `cluster`. */
+  readonly source: 'topic' | 'node' | 'cluster' | 'broker' | 'default' | 'unknown';
+  readonly documentation: string;
+  /**
+   * The value that counts if this one is unset. Missing for a built-in value, and from older
+   * brokers.
+   */
+  readonly fallback?: string | undefined;
+}
+
+export interface BrokerConfigs {
+  readonly nodeId: number;
+  /** Sorted by name. */
+  readonly entries: readonly ConfigEntry[];
+}
+
+export interface ConfigChanges {
+  readonly name: string;
+  readonly set?: Readonly<Record<string, string | number | boolean>>;
+  /** Settings to put back to the broker's default. */
+  readonly unset?: readonly string[];
+}
+
+export interface TopicConfigs {
+  readonly name: string;
+  /** Sorted by name. */
+  readonly entries: readonly ConfigEntry[];
+}
+
+/** The methods of `Admin` for the settings of topics and brokers. */
+export interface ConfigMethods {
+  /** @param options `keys` asks for only these settings. Older brokers tell all. */
+  describeConfigs(
+    topics: readonly string[],
+    options?: CallOptions & { readonly keys?: readonly string[] },
+  ): Promise<Outcome<TopicConfigs>[]>;
+
+  /** The settings of the broker that answers: the first bootstrap broker, if it is reachable. */
+  describeBrokerConfigs(options?: CallOptions): Promise<BrokerConfigs>;
+
+  /**
+   * Changes settings of all brokers, or of one, while they run. The cluster keeps the values, and
+   * they override those that the brokers are started with.
+   */
+  alterBrokerConfigs(
+    changes: Omit<ConfigChanges, 'name'> & { readonly nodeId?: number | undefined },
+    options?: CallOptions & ValidateOption,
+  ): Promise<void>;
+
+  /** Changes the settings that are named and leaves the others alone. */
+  alterConfigs(
+    topics: readonly ConfigChanges[],
+    options?: CallOptions & ValidateOption,
+  ): Promise<Outcome<{ readonly name: string }>[]>;
+}

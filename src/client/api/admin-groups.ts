@@ -1,0 +1,109 @@
+import type { TopicPartition } from '../../model/ids.ts';
+import type { VarveError } from '../errors.ts';
+import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
+import type { StartPosition, TopicChoice } from './consumer.ts';
+
+/** A consumer group in a list. */
+export interface GroupListing {
+  readonly groupId: string;
+  /** Kafka's name of its state, such as `Stable`, or `Empty` without members. */
+  readonly state: string;
+  /** `consumer`, or `classic` for members that use Kafka's older protocol. */
+  readonly type: string;
+  /** Node id of the broker that coordinates it. */
+  readonly coordinatorId: number;
+}
+
+export interface GroupMember {
+  readonly memberId: string;
+  /** The id of a static member; empty for none. */
+  readonly instanceId: string;
+  /** The name that the member's program gives itself. */
+  readonly clientId: string;
+  /** The member's address. */
+  readonly host: string;
+  /** The partitions that the member reads. */
+  readonly partitions: readonly TopicPartition[];
+}
+
+/** How far a group has read a partition. */
+export interface GroupPartition extends TopicPartition {
+  /** Offset of the next record to process; -1 if the group has committed none. */
+  readonly offset: number;
+  /** The end offset of the partition; -1 if its leader does not answer. */
+  readonly endOffset: number;
+  /** Committed records that the log still has from `offset` on; -1 if unknown. */
+  readonly lag: number;
+  /** Text that was stored with the offset. */
+  readonly metadata: string;
+  /** When it was committed, in ms since 1970; -1 if nothing is. */
+  readonly committedMs: number;
+  /** The member that reads the partition; empty for none. */
+  readonly memberId: string;
+}
+
+export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
+  readonly members: readonly GroupMember[];
+  /**
+   * The partitions that a member reads or that have a committed offset. Sorted by topic and index.
+   */
+  readonly partitions: readonly GroupPartition[];
+}
+
+export interface GroupList {
+  /** Sorted by id. */
+  readonly groups: readonly GroupListing[];
+  /** One for each broker that did not answer: the groups that it coordinates are missing. */
+  readonly errors: readonly VarveError[];
+}
+
+/** Where a group or a queue is to go on. */
+export interface Position {
+  readonly topic: string;
+  /** All partitions of the topic if it is missing. */
+  readonly partition?: number;
+  readonly to: StartPosition;
+}
+
+/** A new position for a group. */
+export interface OffsetReset extends Position {
+  /** Text to store with the offset. */
+  readonly metadata?: string;
+}
+
+/** The offset that a group has from now on. */
+export interface ResetOffset extends TopicPartition {
+  readonly offset: number;
+  /** The offset before the reset; -1 for none. */
+  readonly previousOffset: number;
+}
+
+/** The methods of `Admin` for consumer groups. */
+export interface GroupMethods {
+  /** The consumer groups of all brokers that answer. Fails if none does. */
+  listGroups(options?: CallOptions): Promise<GroupList>;
+
+  /** A consumer group with its members, assignments and offsets. */
+  describeGroup(groupId: string, options?: CallOptions): Promise<GroupDescription>;
+
+  /**
+   * Sets the offsets of a consumer group without members. Creates the group if it does not exist.
+   *
+   * @param options with `validateOnly` nothing is changed
+   */
+  resetGroupOffsets(
+    groupId: string,
+    resets: readonly OffsetReset[],
+    options?: CallOptions & ValidateOption,
+  ): Promise<Outcome<ResetOffset>[]>;
+
+  /** Deletes a group's committed offsets, in topics that no member reads. */
+  deleteGroupOffsets(
+    groupId: string,
+    partitions: readonly TopicChoice[],
+    options?: CallOptions,
+  ): Promise<Outcome<TopicPartition>[]>;
+
+  /** Deletes a consumer group without members, with all that it has committed. */
+  deleteGroup(groupId: string, options?: CallOptions): Promise<void>;
+}

@@ -1,0 +1,60 @@
+import type { TopicPartition } from '../../model/ids.ts';
+import type { CallOptions, Outcome } from './calls.ts';
+
+/** The offset to look up, given like a consumer's start position. */
+export type OffsetSpec = 'earliest' | 'latest' | { readonly timestampMs: number };
+
+export interface OffsetQuery extends TopicPartition {
+  readonly at: OffsetSpec;
+  /** With `latest`: also count the committed records from this offset on. */
+  readonly countFrom?: number | undefined;
+}
+
+export interface PartitionOffset extends TopicPartition {
+  /** -1 if no record has the time asked for, or a later one. */
+  readonly offset: number;
+  /** Time of the record at `offset`; -1 for earliest and latest. */
+  readonly timestampMs: number;
+  readonly leaderEpoch: number;
+  /**
+   * With `earliest`: compaction has dropped no tombstone from this offset on. 0 if the broker is
+   * too old to report it.
+   */
+  readonly tombstonesFrom: number;
+  /**
+   * With `earliest`: compaction has left one record for each key before this offset. 0 likewise.
+   */
+  readonly compactedTo: number;
+  /**
+   * With `countFrom`: the records up to the last stable offset, without markers and aborted
+   * records. In a partition with transactions it is an estimate beyond the first 128 KiB. Missing
+   * if the broker is too old.
+   */
+  readonly recordCount?: number | undefined;
+}
+
+/** The methods of `Admin` for the offsets and records of partitions. */
+export interface RecordMethods {
+  /**
+   * Looks up offsets. A partition whose leader does not answer in time gets an error of its own.
+   * With `confirmed`, `latest` comes only from a leader that has confirmed that it still leads.
+   * With `read_committed` it lies before the first transaction that stays open for half a second
+   * more.
+   */
+  listOffsets(
+    partitions: readonly OffsetQuery[],
+    options?: CallOptions & {
+      readonly isolation?: 'read_uncommitted' | 'read_committed';
+      readonly confirmed?: boolean;
+    },
+  ): Promise<Outcome<PartitionOffset>[]>;
+
+  /**
+   * Permanently deletes the records below `beforeOffset`; -1 means all that are readable now.
+   * Returns the first remaining offset.
+   */
+  deleteRecords(
+    partitions: readonly (TopicPartition & { readonly beforeOffset: number })[],
+    options?: CallOptions,
+  ): Promise<Outcome<TopicPartition & { readonly logStartOffset: number }>[]>;
+}

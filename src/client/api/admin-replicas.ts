@@ -1,0 +1,140 @@
+import type { TopicPartition } from '../../model/ids.ts';
+import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
+
+export interface BrokerLoad {
+  readonly replicas: number;
+  /** The partitions whose preferred leader it is. */
+  readonly leaders: number;
+  readonly bytes: number;
+}
+
+/** A partition that gets other brokers, or only another preferred leader. */
+export interface PlannedMove extends TopicPartition {
+  readonly fromIds: readonly number[];
+  readonly replicaIds: readonly number[];
+  /** The size of the partition times its new replicas. */
+  readonly copiedBytes: number;
+}
+
+export interface RebalanceBroker {
+  readonly nodeId: number;
+  /** Empty if the broker has none. It then counts as a rack of its own. */
+  readonly rack: string;
+  /** A plan leaves such a broker as it is. */
+  readonly isCordoned: boolean;
+}
+
+export interface RebalancePlan {
+  /** None if the cluster is even. */
+  readonly moves: readonly PlannedMove[];
+  readonly brokers: readonly (RebalanceBroker & {
+    readonly before: BrokerLoad;
+    readonly after: BrokerLoad;
+  })[];
+}
+
+/** Three ways to say where replicas are to be. */
+export interface ReassignmentRequest {
+  /** Broker ids, the preferred leader first. An empty list cancels an unfinished move. */
+  readonly partitions?: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[];
+  /** How many replicas each partition of a topic is to have. */
+  readonly topics?: readonly { readonly topic: string; readonly replicationFactor: number }[];
+  /**
+   * Brokers that are to hold no partition afterwards. They get no new ones while
+   * `cordoned.log.dirs` is set.
+   */
+  readonly drainedIds?: readonly number[];
+}
+
+/** How far a replica is. */
+export interface ReplicaProgress {
+  /** Id of its broker. */
+  readonly nodeId: number;
+  /** It has the records before this offset on its disk; -1 if the leader has not heard of it since it leads. */
+  readonly flushedOffset: number;
+}
+
+/** The replicas of a partition as its leader knows them. */
+export interface PartitionReplicas {
+  /** Name of the topic. */
+  readonly topic: string;
+  /** Index of the partition. */
+  readonly partition: number;
+  /** First offset that the leader has. */
+  readonly logStartOffset: number;
+  /** The offset that the next record will have. */
+  readonly logEndOffset: number;
+  /** All but the leader. */
+  readonly replicas: readonly ReplicaProgress[];
+  /** Size of the leader's segments, without indexes; 0 from a broker of an older version. */
+  readonly sizeBytes: number;
+}
+
+/** The methods of `Admin` for the replicas and leaders of partitions. */
+export interface ReplicaMethods {
+  /**
+   * Moves partitions while they are in use. Answers when the moves have begun; `describeTopics`
+   * shows in `addingIds` and `removingIds` what is under way.
+   */
+  reassignPartitions(
+    moves: ReassignmentRequest,
+    options?: CallOptions & ValidateOption,
+  ): Promise<Outcome<TopicPartition & { readonly replicaIds: readonly number[] }>[]>;
+
+  /**
+   * The log range of each replica (`logStartOffset` to `logEndOffset`), as its leader knows it. An
+   * older broker refuses the call with UNSUPPORTED_VERSION.
+   */
+  describeReplicas(
+    partitions: readonly TopicPartition[],
+    options?: CallOptions,
+  ): Promise<Outcome<PartitionReplicas>[]>;
+
+  /**
+   * Gives partitions their preferred leaders.
+   *
+   * @param partitions if empty, all partitions that need an election
+   * @param options `unclean` elects a leader for leaderless partitions. Records that only other
+   *   replicas have are lost
+   */
+  electLeaders(
+    partitions?: readonly TopicPartition[],
+    options?: CallOptions & { readonly unclean?: boolean },
+  ): Promise<Outcome<TopicPartition & { readonly leaderId: number }>[]>;
+
+  /**
+   * Plans moves that keep racks apart, and even out the replicas, bytes and preferred leaders of
+   * the brokers. Changes nothing. Refused while partitions move, or a broker with replicas is out
+   * of service.
+   */
+  planRebalance(options?: CallOptions): Promise<RebalancePlan>;
+
+  /**
+   * Begins the moves of a plan, as `reassignPartitions` does. Refused if those partitions have
+   * other replicas by now.
+   */
+  rebalance(
+    plan: Pick<RebalancePlan, 'moves'>,
+    options?: CallOptions,
+  ): Promise<Outcome<TopicPartition>[]>;
+
+  /** Takes back all unfinished moves, whoever has begun them. */
+  cancelMoves(options?: CallOptions): Promise<Outcome<TopicPartition>[]>;
+
+  /**
+   * Gives up all records of a partition whose brokers are gone for good: it gets empty replicas on
+   * others. Refused while a replica is in service, and for an event store or a table.
+   *
+   * @returns where the new replicas are, and the brokers that had all records
+   */
+  recreatePartition(
+    partition: TopicPartition,
+    options?: CallOptions & ValidateOption,
+  ): Promise<{ readonly replicaIds: readonly number[]; readonly lostIds: readonly number[] }>;
+
+  /** @deprecated The older name of {@link recreatePartition}. */
+  beginPartitionAnew(
+    partition: TopicPartition,
+    options?: CallOptions & ValidateOption,
+  ): ReturnType<ReplicaMethods['recreatePartition']>;
+}

@@ -1,0 +1,203 @@
+import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
+
+export interface CreatedTopic {
+  readonly name: string;
+  readonly topicId: string;
+  readonly partitionCount: number;
+  readonly replicationFactor: number;
+}
+
+/** A topic to create. Omitted fields take the broker's defaults. */
+export interface TopicSpec {
+  readonly name: string;
+  readonly partitionCount?: number;
+  readonly replicationFactor?: number;
+  /** Settings by Kafka's names, such as `retention.ms`. */
+  readonly configs?: Readonly<Record<string, string | number | boolean>>;
+}
+
+/**
+ * An event store or a table to create. It has one partition unless `partitionCount` says otherwise,
+ * and cannot get more later.
+ */
+export interface KeyedTopicOptions extends Omit<TopicSpec, 'name'>, CallOptions {}
+
+export interface EventStoreOptions extends KeyedTopicOptions {
+  /** Also creates the table `NAME.snapshots`, in which entities keep their snapshots. */
+  readonly snapshots?: boolean;
+}
+
+/** A partition and its replicas. */
+export interface PartitionDescription {
+  /** Index of the partition, from 0. */
+  readonly partition: number;
+  /** Node that leads it; -1 if there is none at the moment. */
+  readonly leaderId: number;
+  /** How often the partition has changed its leader. */
+  readonly leaderEpoch: number;
+  /** Nodes that hold a copy, the preferred leader first. */
+  readonly replicaIds: readonly number[];
+  /** Nodes in service whose copy is in sync. */
+  readonly isrIds: readonly number[];
+  /** Those that are new and get all records first, while the partition moves. */
+  readonly addingIds: readonly number[];
+  /** Those that leave when the new ones are in sync. */
+  readonly removingIds: readonly number[];
+  /** Nodes that hold a copy and are out of service. */
+  readonly offlineIds: readonly number[];
+  /** How many copies must be in sync for records to be taken with acks=all. */
+  readonly minInSync: number;
+}
+
+export interface TopicDescription {
+  readonly name: string;
+  readonly topicId: string;
+  readonly internal: boolean;
+  /** The setting `key.index`, if the topic has set it. */
+  readonly keyIndex?: string | undefined;
+  /**
+   * Set if the topic was restored from a backup. It has the records of each origin before those
+   * `ends`, by partition.
+   */
+  readonly restore?:
+    | {
+        readonly isRunning: boolean;
+        readonly origins: readonly { readonly topicId: string; readonly ends: readonly number[] }[];
+      }
+    | undefined;
+  readonly partitions: readonly PartitionDescription[];
+}
+
+export interface PurgeOption {
+  /** True to remove the records at once, so that the topic cannot be undeleted. */
+  readonly purge?: boolean;
+}
+
+/** What a deletion, an undelete or a purge has done to the topics that depend on its topic. */
+export interface Dependants {
+  /** The table of snapshots that has shared the fate of this event store. */
+  readonly snapshots?: string | undefined;
+  /** Names what was left as it is. The client's logger gets it, too. */
+  readonly warning?: string | undefined;
+}
+
+/** A topic that can be undeleted. */
+export interface DeletedTopicListing {
+  /** The name under which it was deleted. Other topics may have it, too. */
+  readonly name: string;
+  /** Its id, which it keeps. */
+  readonly topicId: string;
+  /** Number of its partitions. */
+  readonly partitionCount: number;
+  /** When it was deleted, in ms since 1970. */
+  readonly deletedAtMs: number;
+  /** When it is purged at the latest, in ms since 1970. */
+  readonly purgeAtMs: number;
+  /** How long it keeps records once it is back; -1 if their age deletes none. */
+  readonly retentionMs: number;
+  /** Its `key.index`. Older brokers send neither this nor the next fields. */
+  readonly keyIndex?: string | undefined;
+  /** True if a topic in use has its name now. */
+  readonly isNameTaken?: boolean | undefined;
+  /** The table of snapshots that a purge of this event store takes along. */
+  readonly snapshots?: string | undefined;
+  /** Names the topics that a purge leaves, and that may have copies of its records. */
+  readonly purgeWarning?: string | undefined;
+  /** True if the topic that has its name now was restored from a backup of it. */
+  readonly isRestored?: boolean | undefined;
+}
+
+/** A topic in a list. */
+export interface TopicListing {
+  /** Name of the topic. */
+  readonly name: string;
+  /** Id of the topic, 22 characters of base64url. */
+  readonly topicId: string;
+  /** How many partitions it has. */
+  readonly partitionCount: number;
+}
+
+export interface HiddenOption {
+  /**
+   * True to list all that takes room on brokers. That adds the deleted topics, as `NAME~ID`. With
+   * Describe on the cluster it also adds the topics that the caller may not describe.
+   */
+  readonly withHidden?: boolean;
+}
+
+/** The methods of `Admin` for topics. */
+export interface TopicMethods {
+  createTopics(
+    topics: readonly TopicSpec[],
+    options?: CallOptions & ValidateOption,
+  ): Promise<Outcome<CreatedTopic>[]>;
+
+  createTopic(topic: TopicSpec, options?: CallOptions & ValidateOption): Promise<CreatedTopic>;
+
+  /**
+   * Creates a topic for `client.eventStore`, unless it exists. The broker pins the settings that
+   * keep its history whole.
+   */
+  createEventStore(name: string, options?: EventStoreOptions): Promise<CreatedTopic>;
+
+  /** Creates a topic for `client.table`, unless it exists. */
+  createTable(name: string, options?: KeyedTopicOptions): Promise<CreatedTopic>;
+
+  /**
+   * Deletes topics. Their names are free at once. Each can be undeleted until its `purgeAtMs`,
+   * which is missing if it is gone for good. An event store takes its table of snapshots along,
+   * also when it is undeleted or purged.
+   */
+  deleteTopics(
+    names: readonly string[],
+    options?: CallOptions & PurgeOption,
+  ): Promise<
+    Outcome<{ readonly name: string; readonly purgeAtMs?: number | undefined } & Dependants>[]
+  >;
+
+  deleteTopic(name: string, options?: CallOptions & PurgeOption): Promise<void>;
+
+  /** The topics that can be undeleted, in the order of their deletion. */
+  listDeletedTopics(options?: CallOptions): Promise<readonly DeletedTopicListing[]>;
+
+  /**
+   * Brings a deleted topic back with its id, records and settings, and the offsets of its groups.
+   * Of several deleted topics of this name it takes the last, or that of `topicId`. Retention goes
+   * on at once, and deletes the records that have expired meanwhile. `configs` changes settings
+   * before that.
+   */
+  undeleteTopic(
+    name: string,
+    options?: CallOptions & { readonly topicId?: string; readonly newName?: string } & Pick<
+        TopicSpec,
+        'configs'
+      >,
+  ): Promise<TopicListing & Dependants>;
+
+  /**
+   * Removes the deleted topics of this name for good, or only that of `topicId`. It never touches a
+   * topic that is in use.
+   *
+   * @returns their ids
+   */
+  purgeTopic(
+    name: string,
+    options?: CallOptions & { readonly topicId?: string },
+  ): Promise<readonly string[]>;
+
+  /** All topics, sorted by name. */
+  listTopics(options?: CallOptions): Promise<readonly TopicListing[]>;
+
+  /** @param names an empty list for all topics */
+  describeTopics(
+    names: readonly string[],
+    options?: CallOptions & HiddenOption,
+  ): Promise<Outcome<TopicDescription>[]>;
+
+  describeTopic(name: string, options?: CallOptions): Promise<TopicDescription>;
+
+  createPartitions(
+    topics: readonly { readonly name: string; readonly totalCount: number }[],
+    options?: CallOptions & ValidateOption,
+  ): Promise<Outcome<{ readonly name: string }>[]>;
+}

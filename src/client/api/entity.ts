@@ -1,0 +1,73 @@
+import type { CallOptions } from './calls.ts';
+import type { Version, WriteOptions } from './keys.ts';
+import type { RecordPlace } from './records.ts';
+
+export interface SnapshotOptions {
+  /** A snapshot is saved after this many events of a key. */
+  readonly every: number;
+  /** Raise it when `initial` or `apply` changes. Snapshots with another number are ignored. */
+  readonly schema: number;
+}
+
+export interface StateOptions<State, Event> {
+  /** The state of a key without events. */
+  readonly initial: State;
+  /**
+   * Returns the state after an event, or changes it in place and returns nothing. It must be
+   * synchronous and deterministic.
+   */
+  // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
+  readonly apply: (state: State, event: Event) => State | void;
+  /** How many keys have their state in memory; 10,000 by default. */
+  readonly cacheSize?: number;
+  /** Makes a deep copy of a state. Only a state with instances of classes needs it. */
+  readonly clone?: (state: State) => State;
+  /**
+   * Keeps snapshots in the table `TOPIC.snapshots`, so that a load need not read a long history.
+   */
+  readonly snapshots?: SnapshotOptions;
+}
+
+export interface EntityOptions<State, Event> extends StateOptions<State, Event> {
+  /** How many appends `handle` tries before it fails with VERSION_CONFLICT; 100 by default. */
+  readonly maxAttempts?: number;
+}
+
+/** The state of a key. It is a copy, which the program may change. */
+export interface EntityState<State> {
+  readonly state: State;
+  readonly version: Version;
+}
+
+/**
+ * Returns the events of a command, or throws to refuse it. It may run several times, so it should
+ * have no side effects.
+ */
+export type Decide<State, Event> = (state: State) => readonly Event[] | Promise<readonly Event[]>;
+
+/** The state after a command. `projection.reached` takes it. */
+export interface Handled<State, Event> extends EntityState<State>, RecordPlace {
+  /** What this call has decided and stored. Empty for a duplicate. */
+  readonly events: readonly Event[];
+  /** True if the `id` was stored already, by an earlier call or an earlier attempt of this one. */
+  readonly duplicate: boolean;
+}
+
+/** The keys of an event store as states, and commands on them. */
+export interface Entity<State, KeyInput, EventInput, _Event = EventInput> {
+  /** The state after every append that was acknowledged before the call. */
+  load(
+    key: KeyInput,
+    options?: CallOptions & { readonly stale?: boolean },
+  ): Promise<EntityState<State>>;
+
+  /**
+   * Loads the state, lets `decide` choose events, and appends them unless the key has changed. Then
+   * it begins again.
+   */
+  handle(
+    key: KeyInput,
+    decide: Decide<State, EventInput>,
+    options?: WriteOptions,
+  ): Promise<Handled<State, EventInput>>;
+}

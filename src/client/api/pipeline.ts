@@ -1,0 +1,54 @@
+import type { GroupConsumerOptions, HandlerContext, RunOptions } from './group.ts';
+import type { ProducerOptions } from './producer.ts';
+import type { ProducerRecord } from './records.ts';
+import type { Serialization } from './serialization.ts';
+
+export interface PipelineOptions<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+  OutK extends Serialization = K,
+  OutV extends Serialization = V,
+> extends Omit<GroupConsumerOptions<K, V>, 'commit' | 'commitIntervalMs' | 'isolation'>,
+    RunOptions {
+  /**
+   * The pause between two transactions, in ms; 100 by default. Readers get the results about this
+   * much later.
+   */
+  readonly commitEveryMs?: number;
+  /**
+   * How records are written. `key` and `value` are those of the input by default. The pipeline
+   * stops reading while `bufferBytes` (16 MiB) wait for their commit. `deliveryTimeoutMs` is the
+   * request timeout by default.
+   */
+  readonly output?: Omit<ProducerOptions<OutK, OutV>, 'acks' | 'idempotent'>;
+  /**
+   * By default the group, a hyphen and a random text. An id that outlives restarts aborts at once
+   * what a crash has left open. Each running process needs its own.
+   */
+  readonly transactionalId?: string;
+  /**
+   * How long a crash may hold readers back, in ms; 10,000 by default. The time of handlers does not
+   * count.
+   */
+  readonly transactionTimeoutMs?: number;
+}
+
+/** Takes the results of one record. */
+export interface PipelineOutput<K = Uint8Array | string, V = Uint8Array | string>
+  extends HandlerContext {
+  /**
+   * The record is written once the handler has returned, and not if it throws. Throws if the record
+   * is not valid.
+   */
+  send(record: ProducerRecord<K, V>): void;
+}
+
+export type PipelineHandler<R, K, V> = (record: R, out: PipelineOutput<K, V>) => unknown;
+
+/** Settles when the pipeline has ended and left its group. */
+export interface Pipeline extends Promise<void>, AsyncDisposable {
+  /** Begins no more records. The pipeline waits for the running handlers, commits, and ends. */
+  stop(): void;
+  /** The same, but it waits for that, as `close` of a member does. */
+  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+}

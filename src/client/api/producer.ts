@@ -1,0 +1,143 @@
+import type { CompressionName } from '../../codec/compression.ts';
+import type { ProducerRecord, RecordMetadata } from './records.ts';
+import type { InputOf, Serialization } from './serialization.ts';
+
+/**
+ * Picks the partition of a record that names none itself: a whole number from 0 to below
+ * `partitionCount`. `key` is as it will be stored.
+ */
+export type Partitioner = (topic: string, key: Uint8Array | null, partitionCount: number) => number;
+
+export interface ProducerOptions<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+> {
+  /** How keys are written; `bytes` if not given. */
+  readonly key?: K;
+  /** How values are written; `bytes` if not given. */
+  readonly value?: V;
+  /**
+   * How long a batch that is not full may wait for more records, in ms; 5 by default. It applies
+   * while the broker has one request in flight. With none, the batch is sent at once. With two, it
+   * waits until one of them is answered.
+   */
+  readonly lingerMs?: number;
+  /**
+   * A batch is full at this size, before compression; 256 KiB by default. While its partition is at
+   * the in-flight limit, it may grow to four times that, but not beyond 1 MiB.
+   */
+  readonly batchBytes?: number;
+  /** `none` by default. */
+  readonly compression?: CompressionName;
+  /**
+   * `all` (the default): a record counts as stored when every in-sync replica has it; `leader`:
+   * when the leader has it, and then the loss of that one broker can lose it.
+   */
+  readonly acks?: 'all' | 'leader';
+  /**
+   * True (the default): a record that is sent again after a lost answer is not stored twice. When
+   * that cannot be known, `send` fails with OUTCOME_UNKNOWN. Without it, records may repeat and
+   * swap.
+   */
+  readonly idempotent?: boolean;
+  /** After this time a record is given up, in ms; 120,000 by default. */
+  readonly deliveryTimeoutMs?: number;
+  /** How long a broker may take for one request, in ms; the client's by default. */
+  readonly requestTimeoutMs?: number;
+  /** Bytes of records that are not yet stored above which `send` waits; 32 MiB by default. */
+  readonly bufferBytes?: number;
+  /** Unanswered requests to one broker; 5 by default, and at most that if idempotent. */
+  readonly maxInFlight?: number;
+  /** Picks partitions instead of the built-in way: murmur2 of the key, sticky without one. */
+  readonly partitioner?: Partitioner;
+}
+
+export interface SendOptions {
+  /**
+   * Gives up waiting. A record that still waits for its topic or for buffer space is not sent then;
+   * one that is in a batch may be stored nonetheless.
+   */
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * A record to schedule, with either `delayMs` or `at`. Its timestamp will be the time of its
+ * arrival.
+ */
+export type ScheduledRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs'> & {
+  /**
+   * Names the record within its topic, to replace or cancel it: at most 256 bytes, and unique by
+   * default.
+   */
+  readonly id?: string;
+} & (
+    | {
+        /** How long the record waits once it is stored, up to 366 days. */
+        readonly delayMs: number;
+        readonly at?: undefined;
+      }
+    | {
+        /** When the record is due: a date, or ms since 1970. A time in the past means now. */
+        readonly at: Date | number;
+        readonly delayMs?: undefined;
+      }
+  );
+
+/** Names a scheduled record. `schedule` returns it, and `cancel` takes it. */
+export interface Scheduled {
+  readonly topic: string;
+  readonly id: string;
+}
+
+/**
+ * Sends records, in batches. Calls to one partition are stored in the order in which they were
+ * made.
+ */
+export interface Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
+  extends AsyncDisposable {
+  /**
+   * Sends one record; the promise tells where it was stored. Waits while the buffer is full. Fails
+   * with a `VarveError`, of which only OUTCOME_UNKNOWN leaves open whether the record is stored, or
+   * with the reason of the signal.
+   */
+  send(
+    record: ProducerRecord<InputOf<K>, InputOf<V>>,
+    options?: SendOptions,
+  ): Promise<RecordMetadata>;
+
+  /**
+   * Sends records and waits for all. It is faster than `send` for each, as the records share one
+   * promise. Fails with the first error; the others are sent nonetheless.
+   */
+  sendBatch(
+    records: readonly ProducerRecord<InputOf<K>, InputOf<V>>[],
+    options?: SendOptions,
+  ): Promise<RecordMetadata[]>;
+
+  /**
+   * Stores a record that the cluster appends to its topic when it is due: once, and never early. It
+   * replaces a waiting record of that topic with the same `id`. Resolves when the record is
+   * durable, and fails like `send`.
+   */
+  schedule(
+    record: ScheduledRecord<InputOf<K>, InputOf<V>>,
+    options?: SendOptions,
+  ): Promise<Scheduled>;
+
+  /**
+   * Removes the scheduled record with this id, if it still waits. Resolves when that is durable.
+   */
+  cancel(scheduled: Scheduled, options?: SendOptions): Promise<void>;
+
+  /** @deprecated Only a producer with a `transactionalId` has transactions. This one rejects. */
+  transaction(work: never): Promise<never>;
+
+  /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
+  flush(options?: SendOptions): Promise<void>;
+
+  /**
+   * Takes no more records, waits for those that are under way (or the signal), and ends the
+   * streams. What has no answer by then fails.
+   */
+  close(options?: SendOptions): Promise<void>;
+}

@@ -1,0 +1,129 @@
+import type { CallOptions } from './calls.ts';
+import type { ConsumerRecord, RecordPlace } from './records.ts';
+import type { Checkpoint, ReplayOptions } from './replay.ts';
+import type { OutputOf, Serialization } from './serialization.ts';
+
+export interface Versioned {
+  /**
+   * Change it when the code of the projection changes. What another version has saved is then built
+   * again from the first record.
+   */
+  readonly version?: number | string;
+}
+
+// biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
+export type Applied<State> = State | void;
+
+/** A state, and the records that have led to it. */
+export interface SavedState<State> {
+  readonly checkpoint: Checkpoint;
+  readonly state: State;
+}
+
+/** Stores a state and its checkpoint atomically: after a crash both are old or both are new. */
+export interface CheckpointStore<State> {
+  /** Undefined if nothing was saved yet. */
+  load(): Promise<SavedState<State> | undefined>;
+  /**
+   * A projection does not change the state until this has settled.
+   *
+   * @param warn passes a line to the client's warnings
+   */
+  save(saved: SavedState<State>, warn?: (line: string) => void): Promise<void>;
+  close?(): Promise<void>;
+}
+
+export interface ProjectionStateOptions<State, K, V> extends Versioned {
+  /** The state before the first record. */
+  readonly initial: State;
+  /** Returns the state after a record, or changes it in place and returns nothing. */
+  readonly apply: (
+    state: State,
+    record: ConsumerRecord<K, V>,
+  ) => Applied<State> | Promise<Applied<State>>;
+  /** Keeps the state over restarts; without it each start replays all. */
+  // The second type keeps `fileCheckpoints(path)` without a type argument from making `State`
+  // unknown.
+  readonly store?: CheckpointStore<State> | CheckpointStore<unknown>;
+  /** How often the state is saved, in ms; 10,000 by default. */
+  readonly saveIntervalMs?: number;
+}
+
+export interface ProjectionOptions<
+  State,
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+> extends ProjectionStateOptions<State, OutputOf<K>, OutputOf<V>>,
+    Omit<ReplayOptions<K, V>, 'from'> {}
+
+/** A state that follows from the records of some topics, one after the other. */
+export interface Projection<State> extends AsyncDisposable {
+  /** Throws the error of a projection that has failed: its state would fall behind for ever. */
+  readonly state: State;
+
+  /**
+   * Resolves when the state has in it all that was there at the start. Rejects if that cannot be.
+   */
+  readonly caughtUp: Promise<void>;
+
+  /**
+   * Resolves when the projection was closed; rejects if `apply`, the loading or the reading has
+   * failed.
+   */
+  readonly done: Promise<void>;
+
+  /**
+   * Resolves when `state` includes a record: pass the result of a write. It waits for
+   * `requestTimeoutMs` by default.
+   */
+  reached(written: RecordPlace, options?: CallOptions): Promise<void>;
+
+  /**
+   * Saves the state, after the record that is being applied. So `apply` may call it, but must not
+   * await it.
+   */
+  save(): Promise<void>;
+
+  /**
+   * Ends after the record that is being applied, and saves the state. After the signal it neither
+   * waits nor saves.
+   */
+  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+}
+
+export interface DatabaseProjectionOptions<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+> extends Versioned,
+    Omit<ReplayOptions<K, V>, 'from'> {
+  /** Returns the checkpoint of the last `write`; undefined if there was none. */
+  readonly load: () => Checkpoint | undefined | Promise<Checkpoint | undefined>;
+  /** Changes the rows for up to 1,000 records and stores the checkpoint, in one transaction. */
+  readonly write: (
+    records: readonly ConsumerRecord<OutputOf<K>, OutputOf<V>>[],
+    checkpoint: Checkpoint,
+  ) => unknown;
+  /** Deletes the rows and the checkpoint, in one transaction, before a rebuild. */
+  readonly clear: () => unknown;
+}
+
+/**
+ * A projection whose state is in the program's database. Each record changes the rows exactly once,
+ * also over a crash.
+ */
+export interface DatabaseProjection extends AsyncDisposable {
+  /** Resolves when the database has all that was there at the start. */
+  readonly caughtUp: Promise<void>;
+
+  /**
+   * Resolves when the projection was closed; rejects if one of its functions or the reading has
+   * failed.
+   */
+  readonly done: Promise<void>;
+
+  /** Resolves when the transaction with a record is committed: pass the result of a write. */
+  reached(written: RecordPlace, options?: CallOptions): Promise<void>;
+
+  /** Waits for a running `write`, unless that is the caller or the signal aborts. */
+  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+}

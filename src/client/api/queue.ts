@@ -1,0 +1,75 @@
+import type { Handler } from './group.ts';
+import type { ConsumerRecord } from './records.ts';
+import type { OutputOf, Serialization } from './serialization.ts';
+
+export interface QueueOptions<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+> {
+  /** `bytes` by default. */
+  readonly key?: K;
+  /** `bytes` by default. A record that cannot be read becomes a dead letter. */
+  readonly value?: V;
+  /** How long `close` waits for running jobs; 10,000 by default. */
+  readonly closeTimeoutMs?: number;
+}
+
+export interface RetryOptions {
+  /** How long the job waits, up to a year; the queue's back-off by default. */
+  readonly delayMs?: number;
+  /** The dead letter names it if this was the last attempt. */
+  readonly reason?: unknown;
+}
+
+/**
+ * A record that a queue has handed to this worker. Call at most one of its methods. Each resolves
+ * when the outcome is stored, and rejects with JOB_LOST if that is not known. You need not await
+ * it.
+ */
+export interface Job<K = Uint8Array, V = Uint8Array> extends ConsumerRecord<K, V> {
+  /** Counted from 1. */
+  readonly attempt: number;
+
+  /** The job is done. */
+  accept(): Promise<void>;
+
+  /**
+   * This attempt has failed. The job returns later, or becomes a dead letter if it was the last
+   * attempt.
+   */
+  retry(options?: RetryOptions): Promise<void>;
+
+  /** Makes the job a dead letter now. */
+  reject(reason?: unknown): Promise<void>;
+}
+
+export interface WorkOptions {
+  /** How many jobs run at a time; 16 by default, and at most 10,000. */
+  readonly concurrency?: number;
+  /**
+   * After this long a handler's signal aborts, and its attempt has failed; 30 minutes by default.
+   */
+  readonly timeoutMs?: number;
+}
+
+/** Works on the jobs of a queue, beside any number of other workers. */
+export interface Queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
+  extends AsyncDisposable {
+  /**
+   * Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves
+   * after `close`.
+   */
+  run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  run(options: WorkOptions, handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+
+  /** One job at a time. Asking for the next one accepts a job, and leaving the loop retries it. */
+  [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>>, undefined>;
+
+  /**
+   * Begins no more jobs, waits for those that run, and leaves when their outcomes are stored. It
+   * waits for jobs at most for `closeTimeoutMs` or until the signal aborts, and never for the
+   * handler or loop that calls it. Unfinished jobs go to other workers, and their attempts do not
+   * count.
+   */
+  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+}

@@ -1,0 +1,70 @@
+import type { RecordHeader } from '../../records/record.ts';
+
+/** For headers whose order counts, or whose names repeat. */
+export interface OutgoingHeader {
+  readonly key: string;
+  readonly value: Uint8Array | string | null;
+}
+
+/** A record to send. Its bytes are copied once the buffer has space: do not change them before. */
+export interface ProducerRecord<K, V> {
+  readonly topic: string;
+  /** Records with equal keys go to the same partition; `null` or not given is none. */
+  readonly key?: K | null;
+  /** `null` is a tombstone: in a compacted topic it deletes what has the same key. */
+  readonly value: V | null;
+  /** Named values beside the record's own; a string is written as UTF-8. */
+  readonly headers?:
+    | Readonly<Record<string, Uint8Array | string | null>>
+    | Iterable<readonly [string, Uint8Array | string | null]>
+    | readonly OutgoingHeader[];
+  /** Sends the record to this partition, bypassing the partitioner. */
+  readonly partition?: number;
+  /** Ms since 1970; now, if not given. */
+  readonly timestampMs?: number;
+}
+
+/** Where a record was stored. */
+export interface RecordMetadata {
+  readonly topic: string;
+  readonly partition: number;
+  /** -1 if the record is stored at an offset that the broker no longer knows (a late retry). */
+  readonly offset: number;
+  /**
+   * Time of the record in ms since 1970: its own, or that of the append if the topic keeps that.
+   */
+  readonly timestampMs: number;
+}
+
+/** A record that was read. */
+export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  /** Ms since 1970; -1 if the record has no time. */
+  readonly timestampMs: number;
+  /** `null` if the record has none. Bytes are a view that keeps the whole response in memory. */
+  readonly key: K | null;
+  /** `null` is a tombstone. Bytes are a view that keeps the whole response in memory. */
+  readonly value: V | null;
+  readonly headers: readonly RecordHeader[];
+}
+
+/** The records of one batch that are wanted. */
+export interface ConsumedBatch<K = Uint8Array, V = Uint8Array> {
+  readonly topic: string;
+  readonly partition: number;
+  readonly records: readonly ConsumerRecord<K, V>[];
+  /** The position of the partition after this batch. */
+  readonly nextOffset: number;
+}
+
+/**
+ * Where a record is: the result of a write, or a record that was read. An offset of -1 stands for
+ * no record.
+ */
+export interface RecordPlace {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+}

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { clientWorld } from '../../../support/client-world.ts';
+
+test('no method of the admin throws synchronously, whatever it is given', async () => {
+  const { client, run } = await clientWorld();
+  const methods = Object.values(client.admin());
+  expect(methods.length).toBeGreaterThan(60);
+  await run(Promise.allSettled(methods.map((method) => method(null, null, null))));
+  for (const call of [
+    () => client.admin().recreatePartition({ topic: '', partition: 0 }),
+    () => client.admin().deleteGroupOffsets('billing', ['']),
+  ])
+    await expect(call()).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' });
+});
+
+test('an unknown option is refused, unless a release has accepted it in that call', async () => {
+  const { client, run } = await clientWorld();
+  await run(client.admin().listTopics({ timeout: 1 }));
+  for (const call of ['listQueues', 'listUsers'])
+    await expect(client.admin()[call]({ timeout: 1 })).rejects.toThrow(
+      `\`${call}\` has no \`timeout\`; it has signal, timeoutMs`,
+    );
+});

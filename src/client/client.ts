@@ -5,7 +5,7 @@ import { createAdmin } from './admin/admin.ts';
 import { AdminCalls } from './admin/admin-calls.ts';
 import { QueueAdmin } from './admin/queue-admin.ts';
 import type { Admin } from './api/admin.ts';
-import type { CloseOptions } from './api/calls.ts';
+import type { CloseOptions, Running } from './api/calls.ts';
 import type * as api from './api/client.ts';
 import type { ClientOptions } from './api/client.ts';
 import type { ConsumerOptions } from './api/consumer.ts';
@@ -151,6 +151,23 @@ class Client implements api.Client {
       const any = handler as PipelineHandler<AnyRecord, unknown, unknown>;
       return new RunningPipeline(options as AnyPipelineOptions, any, this.#env, parts);
     }).handle;
+  }
+
+  startPipeline<
+    K extends Serialization = 'bytes',
+    V extends Serialization = 'bytes',
+    OutK extends Serialization = K,
+    OutV extends Serialization = V,
+  >(
+    options: PipelineOptions<K, V, OutK, OutV>,
+    handler: PipelineHandler<
+      ConsumerRecord<OutputOf<K>, OutputOf<V>>,
+      InputOf<OutK>,
+      InputOf<OutV>
+    >,
+  ): Running {
+    const { done, stop, close } = this.pipeline(options, handler);
+    return { done, stop, close, [Symbol.asyncDispose]: () => close() };
   }
 
   consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(

@@ -31,7 +31,8 @@ const clientCodes = {
   SERIALIZATION_FAILED: 'SERIALIZATION_FAILED',
 } as const;
 
-type ClientErrorCode = keyof typeof clientCodes;
+/** The codes of the errors that arise in the client. */
+export type ClientErrorCode = keyof typeof clientCodes;
 
 /** All codes that this version knows; a newer broker may answer with others. */
 export type KnownErrorCode = ErrorName | ClientErrorCode;
@@ -47,12 +48,15 @@ export const VarveErrorCode: { readonly [code in KnownErrorCode]: code } = Objec
 /** The same in every copy of the package that a program has loaded. */
 const brand = Symbol.for('varve.VarveError');
 
+/** What a `VarveError` has beside its code and message. */
 export interface VarveErrorOptions extends ErrorOptions {
   /** False unless given. */
   readonly retriable?: boolean;
   /** Which record could not be read, so that it can be passed over by `seek`. */
   readonly record?: FailedRecord;
+  /** The keys that did not have the expected version. */
   readonly conflicts?: readonly VersionConflict[];
+  /** The `id` with which a write can be repeated safely. */
   readonly appendId?: string;
 }
 
@@ -60,14 +64,19 @@ export interface VarveErrorOptions extends ErrorOptions {
 export interface VersionConflict {
   /** As the program gave it. */
   readonly key: unknown;
+  /** The version that the write has asked for. */
   readonly expected: number | 'none';
+  /** The version that the key had. */
   readonly actual: number | 'none';
 }
 
 /** The place of a record that could not be read. */
 export interface FailedRecord {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The index of the partition, from 0. */
   readonly partition: number;
+  /** The position of the record in its partition. */
   readonly offset: number;
 }
 
@@ -78,7 +87,9 @@ export class VarveError extends Error {
     return typeof value === 'object' && value !== null && brand in value;
   }
 
+  /** The same for every code. */
   override readonly name = 'VarveError';
+  /** What has happened. Compare this, not the message. A newer broker may send other codes. */
   readonly code: KnownErrorCode | (string & {});
   /** True if the same call can succeed later. The client has used up its own retries. */
   readonly retriable: boolean;
@@ -92,6 +103,7 @@ export class VarveError extends Error {
    */
   declare readonly appendId?: string;
 
+  /** Makes an error, for example for a fake in a test. */
   constructor(code: KnownErrorCode | (string & {}), message: string, options?: VarveErrorOptions) {
     super(message, options?.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;

@@ -4,7 +4,8 @@ import '../env/supported-node.ts';
 
 export type { CompressionName } from '../codec/compression.ts';
 export type { Acl, AclFilter, Operation, Resource, Right } from '../model/acl.ts';
-export type { Grant } from '../model/grants.ts';
+export type { ErrorName } from '../model/errors.ts';
+export type { Grant, Names } from '../model/grants.ts';
 export type { TopicPartition } from '../model/ids.ts';
 export type { RecordHeader } from '../records/record.ts';
 export type { LogFields, Logger } from '../telemetry/logger.ts';
@@ -86,6 +87,7 @@ export type {
 } from './api/admin-replicas.ts';
 export type {
   CreatedTopic,
+  CreateTopicOptions,
   DeletedTopicListing,
   Dependants,
   EventStoreOptions,
@@ -107,7 +109,7 @@ export type {
   TransactionListing,
   TransactionMethods,
 } from './api/admin-transactions.ts';
-export type { CallOptions, CloseOptions, Outcome, ValidateOption } from './api/calls.ts';
+export type { CallOptions, CloseOptions, Outcome, Running, ValidateOption } from './api/calls.ts';
 export type { Client, ClientAuth, ClientOptions, ClientTls, ConnectOptions } from './api/client.ts';
 export type {
   Consumer,
@@ -198,7 +200,13 @@ export type {
 } from './api/transaction.ts';
 export { connect } from './connect.ts';
 export { headerText } from './consumer/record-headers.ts';
-export type { FailedRecord, KnownErrorCode, VersionConflict } from './errors.ts';
+export type {
+  ClientErrorCode,
+  FailedRecord,
+  KnownErrorCode,
+  VarveErrorOptions,
+  VersionConflict,
+} from './errors.ts';
 export { VarveError, VarveErrorCode } from './errors.ts';
 export { partitionForKey } from './producer/partitioner.ts';
 export { fileCheckpoints, levelCheckpoints } from './replay/checkpoint-stores.ts';

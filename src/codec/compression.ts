@@ -10,6 +10,7 @@ import { decodeSnappy, encodeXerialSnappy } from './snappy.ts';
 /** The compression types of record batches, with Kafka's numbers. */
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const;
 export type Compression = (typeof Compression)[keyof typeof Compression];
+/** How batches are compressed: `none`, `gzip`, `snappy`, `lz4` or `zstd`. */
 export type CompressionName = keyof typeof Compression;
 
 const names = Object.keys(Compression) as CompressionName[];

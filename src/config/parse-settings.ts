@@ -2,7 +2,9 @@ import { type Setting, SettingError, type SettingGroup } from './setting.ts';
 
 /** The text of a setting, and its origin: `varve.yaml:3:5`, a variable or a flag. */
 export interface GivenSetting {
+  /** The value, as it would stand in a file. */
   readonly text: string;
+  /** An error about the value names this. */
   readonly origin: string;
 }
 

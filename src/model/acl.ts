@@ -12,10 +12,12 @@ export const OPERATIONS = [
   'AlterConfigs',
   'IdempotentWrite',
 ] as const;
+/** What an ACL allows or denies, by Kafka's names, such as `Read`, `Write` or `All`. */
 export type Operation = (typeof OPERATIONS)[number];
 
 /** The metadata store the index here, too. */
 export const RESOURCES = ['topic', 'group', 'cluster', 'transactional-id'] as const;
+/** What a right is on: `topic`, `group` (also a queue), `cluster` or `transactional-id`. */
 export type Resource = (typeof RESOURCES)[number];
 
 const CONFIGS = ['DescribeConfigs', 'AlterConfigs'] as const;
@@ -35,17 +37,23 @@ export const EVERY_USER = 'User:*';
 
 /** The right to do one operation on one resource. */
 export interface Right {
+  /** What is done, such as `Read`. */
   readonly operation: Operation;
+  /** The kind of thing that it is done to. */
   readonly resource: Resource;
+  /** The name of that thing. */
   readonly name: string;
 }
 
 /** Allows or denies a right to a principal. */
 export interface Acl extends Right {
+  /** Whether `name` is a whole name or the beginning of names. */
   readonly pattern: 'literal' | 'prefixed';
+  /** Such as `User:alice`, or `User:*` for everybody. */
   readonly principal: string;
   /** An IP address, or `*`. */
   readonly host: string;
+  /** A denial wins over every ACL that allows. */
   readonly permission: 'allow' | 'deny';
 }
 

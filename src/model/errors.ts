@@ -152,6 +152,7 @@ const table = {
   STALE_METADATA: [10010, RETRY, 'UNAVAILABLE', 'the broker has not heard the controller for too long to know who may do what'] as Row,
 };
 
+/** The codes of the errors that brokers send. */
 export type ErrorName = keyof typeof table;
 
 /** The error table by name. */

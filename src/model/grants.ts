@@ -10,7 +10,7 @@ import {
 import { ApiError, Errors } from './errors.ts';
 
 /** A name that ends with `*` is a prefix, and `*` alone means all. */
-type Names = string | readonly string[];
+export type Names = string | readonly string[];
 
 /** Rights for one user, by role or by operation. */
 export interface Grant {
@@ -24,11 +24,13 @@ export interface Grant {
   readonly admin?: boolean | undefined;
   /** Operations on `topic`, `group`, `transactionalId` and `cluster`, in place of a role. */
   readonly operation?: Operation | readonly Operation[] | undefined;
+  /** The topics to which `operation` applies. */
   readonly topic?: Names | undefined;
   /** Groups or queues. Without `operation` the user may be their member or worker. */
   readonly group?: Names | undefined;
   /** Without `operation` the user may write with them. */
   readonly transactionalId?: Names | undefined;
+  /** True applies `operation` to the cluster itself. */
   readonly cluster?: boolean | undefined;
   /** IP addresses from which the grant holds. By default all. */
   readonly host?: Names | undefined;

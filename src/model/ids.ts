@@ -66,7 +66,9 @@ export const NO_BROKER_EPOCH: BrokerEpoch = brokerEpoch(-1);
 
 /** A partition by the name of its topic. */
 export interface TopicPartition {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The index of the partition, from 0. */
   readonly partition: number;
 }
 

@@ -8,7 +8,9 @@ import {
 
 /** A named value of a record. Names may repeat, and their order is kept. */
 export interface RecordHeader {
+  /** The name of the header. */
   readonly key: string;
+  /** Its bytes; `null` if it was sent without a value. */
   readonly value: Uint8Array | null;
 }
 

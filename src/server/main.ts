@@ -13,6 +13,9 @@ import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { Server } from './server.ts';
 import { openFileLimit, writersWithin } from './storage/open-files.ts';
 
+export type { GivenSetting, GivenSettings } from '../config/parse-settings.ts';
+export type { LogFields, Logger } from '../telemetry/logger.ts';
+
 /** Options with which a process starts a node. */
 export interface StartServerOptions {
   /** The folder for all data of the node. It is made if it is missing. */
@@ -43,7 +46,9 @@ export interface RunningServer extends AsyncDisposable {
   readonly consoleUrl: string;
   /** `HOST:PORT` of each Kafka listener, in the order of the settings. */
   readonly kafkaAddresses: readonly string[];
+  /** The id that all nodes of the cluster share. */
   readonly clusterId: string;
+  /** The `node.id` of the node. */
   readonly nodeId: number;
   /** Reloads the certificate files now. The node also does so every minute. */
   renewCertificates(): Promise<void>;

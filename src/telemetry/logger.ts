@@ -9,9 +9,13 @@ export type LogFields = Readonly<Record<string, unknown>>;
  * can be searched and counted.
  */
 export interface Logger {
+  /** Details for finding a fault. */
   debug(fields: LogFields, message: string): void;
+  /** An event of normal operation. */
   info(fields: LogFields, message: string): void;
+  /** Something that needs attention, while the work goes on. */
   warn(fields: LogFields, message: string): void;
+  /** A failure. */
   error(fields: LogFields, message: string): void;
   /** A logger whose lines all carry `bindings`. */
   child(bindings: LogFields): Logger;

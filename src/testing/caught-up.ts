@@ -8,6 +8,7 @@ import { silentLogger } from '../telemetry/logger.ts';
 import type { AdminTarget } from './test-options.ts';
 import { waitUntil } from './wait-until.ts';
 
+/** Options of `caughtUp`. */
 export interface CaughtUpOptions {
   /** The topics to wait for. By default those that the group reads, or has committed offsets of. */
   readonly topics?: readonly string[];

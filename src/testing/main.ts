@@ -8,7 +8,7 @@ import { expectFakeTimers } from '../rpc/grpc/grpc-library.ts';
 export type { CaughtUpOptions } from './caught-up.ts';
 export { startBroker, TestBroker, type TestBrokerOptions } from './test-broker.ts';
 export { startCluster, type TestCluster, type TestClusterOptions } from './test-cluster.ts';
-export type { AdminAuth, TestTopics } from './test-options.ts';
+export type { AdminAuth, TestOptions, TestTopics } from './test-options.ts';
 
 // A test may install them at any time, also while a broker runs.
 expectFakeTimers();

@@ -22,6 +22,7 @@ import {
   topicSpecs,
 } from './test-options.ts';
 
+/** Options of `startBroker`. */
 export interface TestBrokerOptions extends TestOptions {
   /** The data directory, as for a daemon. Without it the data is in memory and lost on close. */
   readonly dataDir?: string;
@@ -44,7 +45,7 @@ export class TestBroker implements AsyncDisposable {
   readonly #adminAuth: AdminAuth | undefined;
   readonly #clients = new TestClients();
 
-  /** Use `startBroker`. */
+  /** @internal Use `startBroker`. */
   constructor(server: RunningServer, adminAuth?: AdminAuth) {
     this.#server = server;
     this.#adminAuth = adminAuth;

@@ -23,6 +23,7 @@ import {
 } from './test-options.ts';
 import { waitUntil } from './wait-until.ts';
 
+/** Options of `startCluster`. */
 export interface TestClusterOptions extends TestOptions {
   /** From 1 to 9; 3 by default. Their ids count from 1, and all of them vote. */
   readonly nodes?: number;

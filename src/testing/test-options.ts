@@ -33,7 +33,9 @@ export interface TestOptions {
 
 /** The login of a super user with a random password, for the setup and the checks of a test. */
 export interface AdminAuth {
+  /** The name of the super user. */
   readonly username: string;
+  /** Another one at each start. */
   readonly password: string;
 }
 

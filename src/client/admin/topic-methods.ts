@@ -5,6 +5,7 @@ import type {
   CreatedTopic,
   Dependants,
   KeyedTopicOptions,
+  TopicDescription,
   TopicMethods,
   TopicSpec,
 } from '../api/admin-topics.ts';
@@ -64,13 +65,11 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     );
     if (outcome!.error?.code !== 'TOPIC_ALREADY_EXISTS')
       return { topic: only([outcome!]), configs, isNew: true };
-    const { topicId, partitions, keyIndex: found = 'none' } = await admin.describeTopic(name, call);
-    const count = partitions.length;
-    if (found === kind && count === (options.partitionCount ?? count)) {
-      const replicas = partitions[0]!.replicaIds.length;
-      const topic = { name, topicId, partitionCount: count, replicationFactor: replicas };
-      return { topic, configs, isNew: false };
-    }
+    const existing = await admin.describeTopic(name, call);
+    const found = existing.keyIndex ?? 'none';
+    const count = existing.partitions.length;
+    if (found === kind && count === (options.partitionCount ?? count))
+      return { topic: summaryOf(existing), configs, isNew: false };
     const difference =
       found === kind
         ? `${count} partitions, not ${partitionCount}`
@@ -81,6 +80,24 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     );
   }
 
+  /** Replaces each TOPIC_ALREADY_EXISTS with the topic that is there. */
+  async function withExisting(
+    outcomes: Outcome<CreatedTopic>[],
+    options: CallOptions,
+  ): Promise<Outcome<CreatedTopic>[]> {
+    const names = outcomes
+      .filter(({ error }) => error?.code === 'TOPIC_ALREADY_EXISTS')
+      .map(({ name }) => name);
+    if (names.length === 0) return outcomes;
+    const existing = new Map(
+      (await admin.describeTopics(names, options)).map((topic) => [
+        topic.name,
+        { ...summaryOf(topic), error: topic.error },
+      ]),
+    );
+    return outcomes.map((outcome) => existing.get(outcome.name) ?? outcome);
+  }
+
   function warned<Answer extends Dependants>(answer: Answer): Answer {
     if (answer.warning !== undefined) calls.logger.warn({}, answer.warning);
     return answer;
@@ -88,7 +105,10 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
 
   return {
     async createTopics(topics, options = {}) {
-      calls.check('createTopics', options, 'validateOnly');
+      calls.check('createTopics', options, 'validateOnly', 'ifNotExists');
+      const { ifNotExists = false, validateOnly: _, ...ofCall } = options;
+      if (typeof ifNotExists !== 'boolean')
+        throw argumentError('`ifNotExists` must be true or false');
       for (const topic of topics) onlyKnown('a new topic', topic, topicNames);
       const request = {
         topics: topics.map(({ name, partitionCount = 0, replicationFactor = 0, configs = {} }) => ({
@@ -101,7 +121,8 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
       };
       const call = (some: typeof request.topics, limits: CallOptions) =>
         calls.call(adminMethods.createTopics, { ...request, topics: some }, limits);
-      return (await calls.withinQuota(request.topics, call, options)).map(topicOutcome);
+      const outcomes = (await calls.withinQuota(request.topics, call, options)).map(topicOutcome);
+      return ifNotExists ? await withExisting(outcomes, ofCall) : outcomes;
     },
 
     async createTopic(topic, options = {}) {
@@ -213,3 +234,10 @@ function only<T>(outcomes: readonly Outcome<T>[]): Omit<T, 'error'> {
   if (error !== undefined) throw error;
   return result;
 }
+
+const summaryOf = ({ name, topicId, partitions }: TopicDescription): CreatedTopic => ({
+  name,
+  topicId,
+  partitionCount: partitions.length,
+  replicationFactor: partitions[0]?.replicaIds.length ?? 0,
+});

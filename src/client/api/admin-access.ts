@@ -20,14 +20,18 @@ export interface RetentionHold {
   readonly queue: string;
 }
 
+/** `off` checks no rights, `audit` logs what it would deny, and `enforce` denies it. */
 export type AccessMode = 'off' | 'audit' | 'enforce';
 
+/** Whether a user has a right, and why. */
 export interface AccessExplanation {
   /** What holds in the mode `enforce`. */
   readonly allowed: boolean;
+  /** The cause, as a text for people. */
   readonly reason: string;
   /** The ACL that decides, if one does. */
   readonly acl?: Acl | undefined;
+  /** Whether the cluster enforces rights. */
   readonly mode: AccessMode;
 }
 
@@ -35,19 +39,27 @@ export interface AccessExplanation {
 export interface AccessQuestion {
   /** By default the caller. */
   readonly user?: string | undefined;
+  /** The IP address from which the user would call. */
   readonly host?: string | undefined;
+  /** What the user would do, such as `Read`. */
   readonly operation: Operation;
+  /** Asks about this topic. */
   readonly topic?: string | undefined;
+  /** Asks about this group or queue. */
   readonly group?: string | undefined;
+  /** Asks about this transactional id. */
   readonly transactionalId?: string | undefined;
+  /** True asks about the cluster itself. */
   readonly cluster?: boolean | undefined;
 }
 
+/** A client as the cluster sees it. */
 export interface CallerDescription {
   /** Such as `User:alice`. */
   readonly principal: string;
   /** The address that the broker sees. */
   readonly host: string;
+  /** Whether the cluster enforces rights. */
   readonly mode: AccessMode;
 }
 
@@ -56,14 +68,19 @@ export interface CallerDescription {
  * own.
  */
 export interface QuotaEntity {
+  /** The name of a user, such as `alice`. */
   readonly user?: string | undefined;
+  /** What a program gives to `connect` as `clientId`. */
   readonly clientId?: string | undefined;
+  /** An IP address. It goes with neither `user` nor `clientId`. */
   readonly ip?: string | undefined;
 }
 
 /** For each second and broker. */
 export interface QuotaRates<Rate = number> {
+  /** Bytes that are written. */
   readonly producerByteRate?: Rate | undefined;
+  /** Bytes that are read. */
   readonly consumerByteRate?: Rate | undefined;
   /** Partitions that are created or deleted. */
   readonly controllerMutationRate?: Rate | undefined;
@@ -71,8 +88,10 @@ export interface QuotaRates<Rate = number> {
   readonly connectionCreationRate?: Rate | undefined;
 }
 
+/** Whom a quota limits, and to which rates. */
 export interface Quota extends QuotaEntity, QuotaRates {}
 
+/** Options of `listRetentionHolds`. */
 export interface RetentionHoldOptions extends CallOptions {
   /** All by default. */
   readonly topics?: readonly string[];
@@ -80,6 +99,7 @@ export interface RetentionHoldOptions extends CallOptions {
   readonly endedBy?: Partial<AccessChange>;
 }
 
+/** Options of the calls that can take a right away. */
 export interface RevokeOptions extends CallOptions {
   /**
    * Is called first if queues will lose their last reader, and with it their hold on retention. If
@@ -88,8 +108,11 @@ export interface RevokeOptions extends CallOptions {
   readonly onHoldsEnd?: (holds: readonly RetentionHold[]) => unknown;
 }
 
+/** A user that logs in with a password. */
 export interface UserDescription {
+  /** Such as `alice`. */
   readonly name: string;
+  /** How the password is hashed, for each SCRAM mechanism. */
   readonly passwords: readonly { readonly mechanism: string; readonly iterations: number }[];
 }
 
@@ -113,6 +136,7 @@ export interface AccessMethods {
   /** Deletes a user, and closes its connections. Its ACLs stay, as in Kafka. */
   deleteUser(name: string, options?: RevokeOptions): Promise<void>;
 
+  /** The users that have a password. Those with only a token or a certificate are not listed. */
   listUsers(options?: CallOptions): Promise<readonly UserDescription[]>;
 
   /** Creates the ACLs that the grants stand for, and returns them. To repeat it does no harm. */
@@ -145,5 +169,6 @@ export interface AccessMethods {
     options?: CallOptions,
   ): Promise<void>;
 
+  /** All quotas that are set. `*` names a default. */
   listQuotas(options?: CallOptions): Promise<Quota[]>;
 }

@@ -16,11 +16,17 @@ export interface MetadataVersions {
   readonly brokers: readonly SupportedLevel[];
 }
 
+/** The version and the limits of a broker. */
 export interface Capabilities {
+  /** The version of Varve that it runs. */
   readonly serverVersion: string;
+  /** The id that all nodes of the cluster share. */
   readonly clusterId: string;
+  /** The `node.id` of the node. */
   readonly nodeId: number;
+  /** The largest gRPC message that it takes. */
   readonly maxMessageBytes: number;
+  /** The names of the optional parts of the API that it serves. */
   readonly features: readonly string[];
   /** Older brokers tell neither this nor the next. */
   readonly metadataVersions?: MetadataVersions | undefined;
@@ -40,7 +46,9 @@ export interface Broker {
   readonly rack: string;
 }
 
+/** The brokers of a cluster, by its metadata. */
 export interface ClusterDescription {
+  /** The id that all nodes of the cluster share. */
   readonly clusterId: string;
   /** -1 if there is none at the moment. */
   readonly controllerId: number;
@@ -50,6 +58,7 @@ export interface ClusterDescription {
   readonly fencedBrokers: readonly Broker[];
 }
 
+/** A broker, by the metadata and by its own answer. */
 export interface SurveyedBroker extends Broker {
   /** By the metadata. */
   readonly isInService: boolean;
@@ -65,6 +74,7 @@ export interface SurveyedBroker extends Broker {
 
 /** The brokers of a cluster, by its metadata and by their own answers. */
 export interface ClusterSurvey {
+  /** The id that all nodes of the cluster share. */
   readonly clusterId: string;
   /** -1 if none answers. */
   readonly controllerId: number;
@@ -125,9 +135,15 @@ export interface ClusterEvent {
   readonly id: number;
   /** By the clock of the controller, in milliseconds since 1970. */
   readonly timeMs: number;
-  /** `broker-fenced`, `broker-unfenced`, `broker-removed`, `leaders-moved`, `leaders-lost`, `topic-settings`, `group-settings` or `broker-settings`. More kinds may be added. */
+  /**
+   * `broker-fenced`, `broker-unfenced`, `broker-removed`, `leaders-moved`, `leaders-lost`,
+   * `topic-settings`, `group-settings` or `broker-settings`. More kinds may be added.
+   */
   readonly kind: string;
-  /** The id of the broker, or the name of the topic or group. Empty for all brokers, and for several things. */
+  /**
+   * The id of the broker, or the name of the topic or group. Empty for all brokers, and for several
+   * things.
+   */
   readonly subject: string;
   /** How many partitions, topics or groups it concerns; 1 if it has a subject. */
   readonly count: number;
@@ -139,7 +155,9 @@ export interface ClusterEvent {
 
 /** Versions of the metadata of the cluster. From 3 on partitions can have several replicas. */
 export interface UpgradedCluster {
+  /** The metadata.version before the call. */
   readonly previousVersion: number;
+  /** The one after it. With `validateOnly`, the one that the cluster would have. */
   readonly metadataVersion: number;
 }
 

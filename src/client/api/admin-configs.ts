@@ -1,10 +1,14 @@
 import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
 
+/** One setting of a topic or a broker. */
 export interface ConfigEntry {
+  /** Its key, such as `retention.ms`. */
   readonly name: string;
+  /** The value in effect, as text. */
   readonly value: string;
   /** Where the value comes from. `alterBrokerConfigs` has set those of `node` and `cluster`. */
   readonly source: 'topic' | 'node' | 'cluster' | 'broker' | 'default' | 'unknown';
+  /** What the setting does. */
   readonly documentation: string;
   /**
    * The value that counts if this one is unset. Missing for a built-in value, and from older
@@ -13,20 +17,27 @@ export interface ConfigEntry {
   readonly fallback?: string | undefined;
 }
 
+/** The settings of one broker. */
 export interface BrokerConfigs {
+  /** The `node.id` of the node. */
   readonly nodeId: number;
   /** Sorted by name. */
   readonly entries: readonly ConfigEntry[];
 }
 
+/** Changes to the settings of one topic. */
 export interface ConfigChanges {
+  /** The name of the topic. */
   readonly name: string;
+  /** New values by key, such as `{ 'retention.ms': 60_000 }`. */
   readonly set?: Readonly<Record<string, string | number | boolean>>;
   /** Settings to put back to the broker's default. */
   readonly unset?: readonly string[];
 }
 
+/** The settings of one topic. */
 export interface TopicConfigs {
+  /** The name of the topic. */
   readonly name: string;
   /** Sorted by name. */
   readonly entries: readonly ConfigEntry[];

@@ -5,6 +5,7 @@ import type { StartPosition, TopicChoice } from './consumer.ts';
 
 /** A consumer group in a list. */
 export interface GroupListing {
+  /** What its members give as `group`. */
   readonly groupId: string;
   /** Kafka's name of its state, such as `Stable`, or `Empty` without members. */
   readonly state: string;
@@ -14,7 +15,9 @@ export interface GroupListing {
   readonly coordinatorId: number;
 }
 
+/** A consumer in a group. */
 export interface GroupMember {
+  /** Names the member within its group. */
   readonly memberId: string;
   /** The id of a static member; empty for none. */
   readonly instanceId: string;
@@ -42,7 +45,9 @@ export interface GroupPartition extends TopicPartition {
   readonly memberId: string;
 }
 
+/** A consumer group with its members and offsets. */
 export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
+  /** Empty while nobody reads. */
   readonly members: readonly GroupMember[];
   /**
    * The partitions that a member reads or that have a committed offset. Sorted by topic and index.
@@ -50,6 +55,7 @@ export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
   readonly partitions: readonly GroupPartition[];
 }
 
+/** The result of `listGroups`. */
 export interface GroupList {
   /** Sorted by id. */
   readonly groups: readonly GroupListing[];
@@ -59,9 +65,11 @@ export interface GroupList {
 
 /** Where a group or a queue is to go on. */
 export interface Position {
+  /** The name of the topic. */
   readonly topic: string;
   /** All partitions of the topic if it is missing. */
   readonly partition?: number;
+  /** The position of the next record to process. */
   readonly to: StartPosition;
 }
 
@@ -73,6 +81,7 @@ export interface OffsetReset extends Position {
 
 /** The offset that a group has from now on. */
 export interface ResetOffset extends TopicPartition {
+  /** The offset of the next record to process. */
   readonly offset: number;
   /** The offset before the reset; -1 for none. */
   readonly previousOffset: number;

@@ -10,6 +10,7 @@ export interface JobFilter {
   readonly headers?: Readonly<Record<string, string | readonly string[]>>;
 }
 
+/** The settings that `createQueue` takes. */
 export interface QueueSpec {
   /** Their records are the jobs. The topics must exist. */
   readonly topics: readonly string[];
@@ -38,8 +39,11 @@ export interface QueueSpec {
 
 /** A queue with all its settings. */
 export interface QueueSettings extends Required<Omit<QueueSpec, 'from'>> {
+  /** The name of the queue. */
   readonly name: string;
+  /** The wait before a retry doubles from `firstMs` up to `maxMs`. */
   readonly backoff: { readonly firstMs: number; readonly maxMs: number };
+  /** Which records are jobs. Without conditions all are. */
   readonly filter: {
     readonly key?: readonly string[];
     readonly headers?: Readonly<Record<string, readonly string[]>>;
@@ -52,7 +56,10 @@ export interface QueuePartition {
   readonly topic: string;
   /** Index of the partition. */
   readonly partition: number;
-  /** Jobs that wait for their first attempt. It counts the offsets that the queue has not read yet, so it is too high with a filter, or in a compacted topic. */
+  /**
+   * Jobs that wait for their first attempt. It counts the offsets that the queue has not read yet,
+   * so it is too high with a filter, or in a compacted topic.
+   */
   readonly waiting: number;
   /** Jobs that workers hold. */
   readonly running: number;
@@ -68,7 +75,10 @@ export interface QueuePartition {
   readonly blocked: number;
   /** The timestamp of the oldest unfinished job. Absent if there is none, or it cannot be read. */
   readonly oldestMs?: number | undefined;
-  /** True if the unfinished jobs alone exceed the topic's `retention.ms` or `retention.bytes`, and are kept for the queue. */
+  /**
+   * True if the unfinished jobs alone exceed the topic's `retention.ms` or `retention.bytes`, and
+   * are kept for the queue.
+   */
   readonly holdsRetention: boolean;
 }
 
@@ -109,11 +119,13 @@ export interface QueueDescription extends QueueSettings {
 
 /** Where a queue is to go on. */
 export interface QueueReset {
+  /** The position of the next record to process. */
   readonly to: StartPosition;
   /** All its topics by default. */
   readonly topics?: readonly TopicChoice[];
 }
 
+/** Options of `Admin.redrive`. */
 export interface RedriveOptions extends CallOptions {
   /** The most dead letters, oldest first; all by default. */
   readonly limit?: number;
@@ -131,6 +143,7 @@ export interface QueueMethods {
     options?: CallOptions & ValidateOption,
   ): Promise<QueueSettings>;
 
+  /** The queues with their settings. `describeQueue` also counts jobs. */
   listQueues(options?: CallOptions): Promise<QueueSettings[]>;
 
   /** The settings of a queue, and the number of its unfinished jobs. */

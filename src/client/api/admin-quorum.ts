@@ -1,7 +1,10 @@
 import type { CallOptions } from './calls.ts';
 
+/** A node that has a copy of the metadata log. */
 export interface QuorumMember {
+  /** The `node.id` of the node. */
   readonly nodeId: number;
+  /** The id of its data directory. An empty directory gets a new one. */
   readonly directoryId: string;
   /** An observer is sent the log and does not vote. */
   readonly role: 'voter' | 'observer';
@@ -19,6 +22,7 @@ export interface QuorumDescription {
    * -1 if no leader answers. The other fields are then the local view of the node that answered.
    */
   readonly leaderId: number;
+  /** Rises with each election. */
   readonly leaderEpoch: number;
   /** The last entry of the metadata log that is committed. */
   readonly commitIndex: number;

@@ -4,17 +4,21 @@ import type { CallOptions, Outcome } from './calls.ts';
 /** The offset to look up, given like a consumer's start position. */
 export type OffsetSpec = 'earliest' | 'latest' | { readonly timestampMs: number };
 
+/** One question of `listOffsets`. */
 export interface OffsetQuery extends TopicPartition {
+  /** The first offset, the one after the last record, or the first of a time or later. */
   readonly at: OffsetSpec;
   /** With `latest`: also count the committed records from this offset on. */
   readonly countFrom?: number | undefined;
 }
 
+/** One answer of `listOffsets`. */
 export interface PartitionOffset extends TopicPartition {
   /** -1 if no record has the time asked for, or a later one. */
   readonly offset: number;
   /** Time of the record at `offset`; -1 for earliest and latest. */
   readonly timestampMs: number;
+  /** The leader epoch that belongs to `offset`; -1 if unknown. */
   readonly leaderEpoch: number;
   /**
    * With `earliest`: compaction has dropped no tombstone from this offset on. 0 if the broker is

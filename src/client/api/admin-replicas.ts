@@ -1,22 +1,29 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
 
+/** What a broker holds. */
 export interface BrokerLoad {
+  /** The number of its replicas. */
   readonly replicas: number;
   /** The partitions whose preferred leader it is. */
   readonly leaders: number;
+  /** The size of its replicas. */
   readonly bytes: number;
 }
 
 /** A partition that gets other brokers, or only another preferred leader. */
 export interface PlannedMove extends TopicPartition {
+  /** The brokers that have the partition now. */
   readonly fromIds: readonly number[];
+  /** The brokers that will have it, the preferred leader first. */
   readonly replicaIds: readonly number[];
   /** The size of the partition times its new replicas. */
   readonly copiedBytes: number;
 }
 
+/** A broker in a plan of moves. */
 export interface RebalanceBroker {
+  /** The `node.id` of the node. */
   readonly nodeId: number;
   /** Empty if the broker has none. It then counts as a rack of its own. */
   readonly rack: string;
@@ -24,9 +31,11 @@ export interface RebalanceBroker {
   readonly isCordoned: boolean;
 }
 
+/** The result of `planRebalance`, which `rebalance` takes. */
 export interface RebalancePlan {
   /** None if the cluster is even. */
   readonly moves: readonly PlannedMove[];
+  /** What each broker holds before and after the moves. */
   readonly brokers: readonly (RebalanceBroker & {
     readonly before: BrokerLoad;
     readonly after: BrokerLoad;
@@ -50,7 +59,10 @@ export interface ReassignmentRequest {
 export interface ReplicaProgress {
   /** Id of its broker. */
   readonly nodeId: number;
-  /** It has the records before this offset on its disk; -1 if the leader has not heard of it since it leads. */
+  /**
+   * It has the records before this offset on its disk; -1 if the leader has not heard of it since
+   * it leads.
+   */
   readonly flushedOffset: number;
 }
 

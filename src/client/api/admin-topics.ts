@@ -1,16 +1,35 @@
 import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
 
+/** Options of `createTopic` and `createTopics`. */
+export interface CreateTopicOptions extends CallOptions, ValidateOption {
+  /**
+   * True: a topic that exists is no error. It keeps its partitions and settings, and the result
+   * describes it as it is. False by default.
+   */
+  readonly ifNotExists?: boolean;
+}
+
+/** A topic as it was created, or found. */
 export interface CreatedTopic {
+  /** The name of the topic. */
   readonly name: string;
+  /** A later topic of the same name has another id. */
   readonly topicId: string;
+  /** How many partitions it has. */
   readonly partitionCount: number;
+  /** How many brokers keep each partition. */
   readonly replicationFactor: number;
 }
 
 /** A topic to create. Omitted fields take the broker's defaults. */
 export interface TopicSpec {
+  /** Up to 249 ASCII letters, digits, dots, underscores and hyphens. */
   readonly name: string;
+  /**
+   * Limits how many members of a group share the work; the broker's `num.partitions` by default.
+   */
   readonly partitionCount?: number;
+  /** How many brokers keep each partition; the broker's `default.replication.factor` by default. */
   readonly replicationFactor?: number;
   /** Settings by Kafka's names, such as `retention.ms`. */
   readonly configs?: Readonly<Record<string, string | number | boolean>>;
@@ -22,6 +41,7 @@ export interface TopicSpec {
  */
 export interface KeyedTopicOptions extends Omit<TopicSpec, 'name'>, CallOptions {}
 
+/** Options of `Admin.createEventStore`. */
 export interface EventStoreOptions extends KeyedTopicOptions {
   /** Also creates the table `NAME.snapshots`, in which entities keep their snapshots. */
   readonly snapshots?: boolean;
@@ -49,9 +69,13 @@ export interface PartitionDescription {
   readonly minInSync: number;
 }
 
+/** A topic with its partitions. */
 export interface TopicDescription {
+  /** The name of the topic. */
   readonly name: string;
+  /** A later topic of the same name has another id. */
   readonly topicId: string;
+  /** True if the cluster keeps its own state in it, such as the offsets of groups. */
   readonly internal: boolean;
   /** The setting `key.index`, if the topic has set it. */
   readonly keyIndex?: string | undefined;
@@ -65,9 +89,11 @@ export interface TopicDescription {
         readonly origins: readonly { readonly topicId: string; readonly ends: readonly number[] }[];
       }
     | undefined;
+  /** Each with its leader and replicas. */
   readonly partitions: readonly PartitionDescription[];
 }
 
+/** An option of `deleteTopic` and `deleteTopics`. */
 export interface PurgeOption {
   /** True to remove the records at once, so that the topic cannot be undeleted. */
   readonly purge?: boolean;
@@ -117,6 +143,7 @@ export interface TopicListing {
   readonly partitionCount: number;
 }
 
+/** An option of `describeTopics`. */
 export interface HiddenOption {
   /**
    * True to list all that takes room on brokers. That adds the deleted topics, as `NAME~ID`. With
@@ -127,12 +154,17 @@ export interface HiddenOption {
 
 /** The methods of `Admin` for topics. */
 export interface TopicMethods {
+  /** Creates topics. Each gets a result or an error of its own, as in `createTopic`. */
   createTopics(
     topics: readonly TopicSpec[],
-    options?: CallOptions & ValidateOption,
+    options?: CreateTopicOptions,
   ): Promise<Outcome<CreatedTopic>[]>;
 
-  createTopic(topic: TopicSpec, options?: CallOptions & ValidateOption): Promise<CreatedTopic>;
+  /**
+   * Creates a topic. Fails with TOPIC_ALREADY_EXISTS unless `ifNotExists` is set, and with
+   * INVALID_TOPIC_EXCEPTION for a name that is not allowed.
+   */
+  createTopic(topic: TopicSpec, options?: CreateTopicOptions): Promise<CreatedTopic>;
 
   /**
    * Creates a topic for `client.eventStore`, unless it exists. The broker pins the settings that
@@ -155,6 +187,7 @@ export interface TopicMethods {
     Outcome<{ readonly name: string; readonly purgeAtMs?: number | undefined } & Dependants>[]
   >;
 
+  /** Deletes one topic as `deleteTopics` does, and rejects with its error. */
   deleteTopic(name: string, options?: CallOptions & PurgeOption): Promise<void>;
 
   /** The topics that can be undeleted, in the order of their deletion. */
@@ -194,8 +227,16 @@ export interface TopicMethods {
     options?: CallOptions & HiddenOption,
   ): Promise<Outcome<TopicDescription>[]>;
 
+  /**
+   * A topic's partitions, leaders and replicas. Fails with UNKNOWN_TOPIC_OR_PARTITION if it is
+   * missing.
+   */
   describeTopic(name: string, options?: CallOptions): Promise<TopicDescription>;
 
+  /**
+   * Raises the number of partitions to `totalCount`. Records stay where they are, so later records
+   * of a key may go to another partition. A count that is not higher gets INVALID_PARTITIONS.
+   */
   createPartitions(
     topics: readonly { readonly name: string; readonly totalCount: number }[],
     options?: CallOptions & ValidateOption,

@@ -4,7 +4,9 @@ import type { CallOptions } from './calls.ts';
 
 /** The transaction of a producer in one partition. */
 export interface PartitionTransaction extends TopicPartition {
+  /** The number that the cluster has given to the producer. */
   readonly producerId: number;
+  /** A producer with a higher epoch fences those with lower ones. */
   readonly producerEpoch: number;
 }
 
@@ -18,6 +20,7 @@ export interface OpenTransaction extends PartitionTransaction {
   readonly leaderId: number;
 }
 
+/** The result of `listOpenTransactions`. */
 export interface OpenTransactionList {
   /** The oldest first. */
   readonly transactions: readonly OpenTransaction[];
@@ -27,13 +30,16 @@ export interface OpenTransactionList {
 
 /** A transactional id in a list. */
 export interface TransactionListing {
+  /** Names its producer across restarts. */
   readonly transactionalId: string;
   /**
    * Kafka's names: `Empty`, `Ongoing`, `PrepareCommit`, `PrepareAbort`, `CompleteCommit` or
    * `CompleteAbort`.
    */
   readonly state: string;
+  /** The number that the cluster has given to the producer. */
   readonly producerId: number;
+  /** A producer with a higher epoch fences those with lower ones. */
   readonly producerEpoch: number;
   /** The coordinator aborts a transaction that is open for longer. */
   readonly timeoutMs: number;
@@ -43,11 +49,13 @@ export interface TransactionListing {
   readonly coordinatorId: number;
 }
 
+/** A transactional id with the partitions that it writes. */
 export interface TransactionDescription extends TransactionListing {
   /** The partitions of the transaction, until it is complete. */
   readonly partitions: readonly TopicPartition[];
 }
 
+/** The result of `listTransactions`. */
 export interface TransactionList {
   /** Sorted by id. */
   readonly transactions: readonly TransactionListing[];

@@ -1,6 +1,6 @@
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from './admin.ts';
-import type { CloseOptions } from './calls.ts';
+import type { CloseOptions, Running } from './calls.ts';
 import type { Consumer, ConsumerOptions } from './consumer.ts';
 import type { EventStore } from './event-store.ts';
 import type { GroupConsumer, GroupConsumerOptions } from './group.ts';
@@ -49,6 +49,24 @@ export interface Client extends AsyncDisposable {
       InputOf<OutV>
     >,
   ): Pipeline;
+
+  /**
+   * Like `pipeline`, but the result is no promise, so an `async` function can return it. Await its
+   * `done`: otherwise a failure is an unhandled rejection.
+   */
+  startPipeline<
+    K extends Serialization = 'bytes',
+    V extends Serialization = 'bytes',
+    OutK extends Serialization = K,
+    OutV extends Serialization = V,
+  >(
+    options: PipelineOptions<K, V, OutK, OutV>,
+    handler: PipelineHandler<
+      ConsumerRecord<OutputOf<K>, OutputOf<V>>,
+      InputOf<OutK>,
+      InputOf<OutV>
+    >,
+  ): Running;
 
   /**
    * Makes a consumer that shares the partitions of its topics with the other members of its group.
@@ -115,6 +133,7 @@ export interface Client extends AsyncDisposable {
     options?: FindOptions<V, K>,
   ): Promise<ConsumerRecord<OutputOf<K>, OutputOf<V>>[]>;
 
+  /** The calls that inspect and change the cluster. Throws CLOSED once the client is closed. */
   admin(): Admin;
 
   /**
@@ -136,6 +155,7 @@ export type ClientAuth =
       readonly token: () => string | Promise<string>;
     };
 
+/** Where a client connects, and as whom. */
 export interface ClientOptions {
   /** `HOST:PORT` of the gRPC listener of some brokers; the others are found through them. */
   readonly brokers: readonly string[];
@@ -161,9 +181,11 @@ export interface ClientTls {
   readonly ca?: string | Uint8Array;
   /** The client certificate for mTLS; needs `key`. */
   readonly cert?: string | Uint8Array;
+  /** The private key of `cert`. */
   readonly key?: string | Uint8Array;
 }
 
+/** Options of `connect`. */
 export interface ConnectOptions extends ClientOptions {
   /** Without it the connection is not encrypted. */
   readonly tls?: ClientTls;

@@ -1,5 +1,6 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import type { VarveError } from '../errors.ts';
+import type { Running } from './calls.ts';
 import type { ConsumedBatch, ConsumerRecord } from './records.ts';
 import type { OutputOf, Serialization } from './serialization.ts';
 
@@ -34,6 +35,7 @@ export type OnUnreadable =
   | 'skip'
   | ((record: ConsumerRecord, error: VarveError) => unknown);
 
+/** Options of a consumer without a group. */
 export interface ConsumerOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
@@ -97,7 +99,7 @@ export type SeekTarget = TopicPartition &
  */
 export interface Consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   extends AsyncIterable<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
-    AsyncDisposable {
+    Running {
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined>;
 
   /**

@@ -2,6 +2,7 @@ import type { CallOptions } from './calls.ts';
 import type { Version, WriteOptions } from './keys.ts';
 import type { RecordPlace } from './records.ts';
 
+/** When an entity saves the state of a key. */
 export interface SnapshotOptions {
   /** A snapshot is saved after this many events of a key. */
   readonly every: number;
@@ -9,6 +10,7 @@ export interface SnapshotOptions {
   readonly schema: number;
 }
 
+/** How an entity builds and caches its states. */
 export interface StateOptions<State, Event> {
   /** The state of a key without events. */
   readonly initial: State;
@@ -28,6 +30,7 @@ export interface StateOptions<State, Event> {
   readonly snapshots?: SnapshotOptions;
 }
 
+/** Options of `EventStore.entity`. */
 export interface EntityOptions<State, Event> extends StateOptions<State, Event> {
   /** How many appends `handle` tries before it fails with VERSION_CONFLICT; 100 by default. */
   readonly maxAttempts?: number;
@@ -35,7 +38,9 @@ export interface EntityOptions<State, Event> extends StateOptions<State, Event> 
 
 /** The state of a key. It is a copy, which the program may change. */
 export interface EntityState<State> {
+  /** What `apply` has made of the key's events. */
   readonly state: State;
+  /** The version of the key in this state. An append takes it as `expected`. */
   readonly version: Version;
 }
 

@@ -4,11 +4,13 @@ import type { Expected, Version, WriteOptions, Written } from './keys.ts';
 import type { ConsumerRecord } from './records.ts';
 import type { InputOf, OutputOf, Serialization } from './serialization.ts';
 
+/** Options of `EventStore.append`. */
 export interface AppendOptions extends WriteOptions {
   /** The version that the key must have: a number, `none` for a new key, or `any`. */
   readonly expected: Expected;
 }
 
+/** The result of `append` and `erase`. */
 export interface Appended extends Written {
   /** The version that the append gave to its key. */
   readonly version: number;
@@ -16,17 +18,21 @@ export interface Appended extends Written {
 
 /** One key of `appendMany`. */
 export interface KeyEvents<K, V> {
+  /** All keys of a call must be in one partition. */
   readonly key: K;
+  /** The version that the key must have: a number, `none` for a new key, or `any`. */
   readonly expected: Expected;
   /** Without events the key is only checked. */
   readonly events?: readonly V[];
 }
 
+/** The result of `appendMany`. */
 export interface AppendedMany<K> extends Written {
   /** The keys that got events, in the order of the call. */
   readonly versions: readonly { readonly key: K; readonly version: number }[];
 }
 
+/** The options that `read` and `subscribe` of an event store share. */
 export interface StartOptions {
   /** Only events after this version; all by default. */
   readonly after?: Version | undefined;
@@ -49,6 +55,7 @@ export interface ReadOptions extends StartOptions, CallOptions {
   readonly stale?: boolean | undefined;
 }
 
+/** Options of `EventStore.subscribe`. */
 export interface SubscribeOptions extends StartOptions {
   /**
    * Is called when the events up to this version were erased, before any later event. Delete what
@@ -57,6 +64,7 @@ export interface SubscribeOptions extends StartOptions {
   readonly onErase?: (version: number) => void | Promise<void>;
 }
 
+/** Options of `EventStore.erase`. */
 export interface EraseOptions extends CallOptions {
   /** The version that the key must have; `any` by default. */
   readonly expected?: Expected;

@@ -1,4 +1,5 @@
 import type { TopicPartition } from '../../model/ids.ts';
+import type { CloseOptions, Running } from './calls.ts';
 import type { ConsumerOptions, SeekTarget } from './consumer.ts';
 import type { ConsumedBatch, ConsumerRecord, RecordPlace } from './records.ts';
 import type { OutputOf, Serialization } from './serialization.ts';
@@ -57,6 +58,7 @@ export interface GroupConsumerOptions<
   readonly onRevoked?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
 }
 
+/** How a member or a pipeline runs its handler. */
 export interface RunOptions {
   /** How many records are worked on at a time; 16 by default. */
   readonly concurrency?: number;
@@ -64,6 +66,7 @@ export interface RunOptions {
   readonly order?: 'key' | 'partition' | 'none';
 }
 
+/** The second argument of a handler. */
 export interface HandlerContext {
   /**
    * Aborts when the work no longer counts: the member has lost the partition, or `close` has
@@ -72,6 +75,7 @@ export interface HandlerContext {
   readonly signal: AbortSignal;
 }
 
+/** Works on one record or job. If it returns a promise, the work lasts until that settles. */
 export type Handler<R> = (record: R, context: HandlerContext) => unknown;
 
 /**
@@ -86,7 +90,7 @@ export type Handler<R> = (record: R, context: HandlerContext) => unknown;
  */
 export interface GroupConsumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   extends AsyncIterable<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
-    AsyncDisposable {
+    Running {
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined>;
 
   /**
@@ -101,6 +105,7 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
    * a property `record`. In each case no further handler begins, and those that run are waited for.
    */
   run(handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  /** The same, with options such as `concurrency`. */
   run(
     options: RunOptions,
     handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,
@@ -167,5 +172,5 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
    * waits at most for `closeTimeoutMs` or until the signal aborts, and never for the handler or
    * loop that calls it.
    */
-  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+  close(options?: CloseOptions): Promise<void>;
 }

@@ -10,6 +10,7 @@ export interface KeyedOptions<V extends Serialization, K extends Serialization> 
   readonly key?: K;
 }
 
+/** Options of a write to an event store or a table. */
 export interface WriteOptions extends CallOptions {
   /**
    * Names the write, so that a repeat stores nothing: at most 256 bytes, and random by default. It
@@ -31,10 +32,13 @@ export type Expected = Version | 'any';
 
 /** Where a write is stored. `projection.reached` takes it. */
 export interface Written {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The index of the partition, from 0. */
   readonly partition: number;
   /** The offset of its last record. */
   readonly offset: number;
+  /** The `id` that the write was given, or has made. */
   readonly id: string;
   /**
    * True if the `id` that the caller gave was stored already, by an earlier call or an earlier
@@ -43,6 +47,7 @@ export interface Written {
   readonly duplicate: boolean;
 }
 
+/** Options of `Client.findByKey`. */
 export interface FindOptions<V extends Serialization, K extends Serialization>
   extends KeyedOptions<V, K>,
     CallOptions {

@@ -1,8 +1,10 @@
+import type { CloseOptions, Running } from './calls.ts';
 import type { GroupConsumerOptions, HandlerContext, RunOptions } from './group.ts';
 import type { ProducerOptions } from './producer.ts';
 import type { ProducerRecord } from './records.ts';
 import type { Serialization } from './serialization.ts';
 
+/** Options of `Client.pipeline` and `Client.startPipeline`. */
 export interface PipelineOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
@@ -14,6 +16,8 @@ export interface PipelineOptions<
    * The pause between two transactions, in ms; 100 by default. Readers get the results about this
    * much later.
    */
+  readonly commitIntervalMs?: number;
+  /** @deprecated The older name of `commitIntervalMs`. */
   readonly commitEveryMs?: number;
   /**
    * How records are written. `key` and `value` are those of the input by default. The pipeline
@@ -43,12 +47,16 @@ export interface PipelineOutput<K = Uint8Array | string, V = Uint8Array | string
   send(record: ProducerRecord<K, V>): void;
 }
 
+/**
+ * Turns one record into any number of results. It may run again for a record, and only what it
+ * gives to `out.send` counts exactly once.
+ */
 export type PipelineHandler<R, K, V> = (record: R, out: PipelineOutput<K, V>) => unknown;
 
 /** Settles when the pipeline has ended and left its group. */
-export interface Pipeline extends Promise<void>, AsyncDisposable {
+export interface Pipeline extends Promise<void>, Running {
   /** Begins no more records. The pipeline waits for the running handlers, commits, and ends. */
   stop(): void;
   /** The same, but it waits for that, as `close` of a member does. */
-  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+  close(options?: CloseOptions): Promise<void>;
 }

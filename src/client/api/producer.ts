@@ -8,6 +8,7 @@ import type { InputOf, Serialization } from './serialization.ts';
  */
 export type Partitioner = (topic: string, key: Uint8Array | null, partitionCount: number) => number;
 
+/** Options of `Client.producer`. */
 export interface ProducerOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
@@ -52,6 +53,7 @@ export interface ProducerOptions<
   readonly partitioner?: Partitioner;
 }
 
+/** Options of a producer's calls. */
 export interface SendOptions {
   /**
    * Gives up waiting. A record that still waits for its topic or for buffer space is not sent then;
@@ -85,7 +87,9 @@ export type ScheduledRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs'> & 
 
 /** Names a scheduled record. `schedule` returns it, and `cancel` takes it. */
 export interface Scheduled {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The `id` that `schedule` was given, or has made. */
   readonly id: string;
 }
 

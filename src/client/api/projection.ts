@@ -1,8 +1,9 @@
-import type { CallOptions } from './calls.ts';
+import type { CallOptions, CloseOptions, Running } from './calls.ts';
 import type { ConsumerRecord, RecordPlace } from './records.ts';
 import type { Checkpoint, ReplayOptions } from './replay.ts';
 import type { OutputOf, Serialization } from './serialization.ts';
 
+/** An option of both kinds of projection. */
 export interface Versioned {
   /**
    * Change it when the code of the projection changes. What another version has saved is then built
@@ -11,12 +12,15 @@ export interface Versioned {
   readonly version?: number | string;
 }
 
+/** The next state, or nothing if `apply` has changed the state in place. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
 export type Applied<State> = State | void;
 
 /** A state, and the records that have led to it. */
 export interface SavedState<State> {
+  /** Where the replay goes on. */
   readonly checkpoint: Checkpoint;
+  /** The state after all records before the checkpoint. */
   readonly state: State;
 }
 
@@ -30,9 +34,11 @@ export interface CheckpointStore<State> {
    * @param warn passes a line to the client's warnings
    */
   save(saved: SavedState<State>, warn?: (line: string) => void): Promise<void>;
+  /** The projection calls it when it closes, after its last save. */
   close?(): Promise<void>;
 }
 
+/** How a projection builds and keeps its state. */
 export interface ProjectionStateOptions<State, K, V> extends Versioned {
   /** The state before the first record. */
   readonly initial: State;
@@ -49,6 +55,7 @@ export interface ProjectionStateOptions<State, K, V> extends Versioned {
   readonly saveIntervalMs?: number;
 }
 
+/** Options of `Client.projection`. */
 export interface ProjectionOptions<
   State,
   K extends Serialization = 'bytes',
@@ -57,7 +64,7 @@ export interface ProjectionOptions<
     Omit<ReplayOptions<K, V>, 'from'> {}
 
 /** A state that follows from the records of some topics, one after the other. */
-export interface Projection<State> extends AsyncDisposable {
+export interface Projection<State> extends Running {
   /** Throws the error of a projection that has failed: its state would fall behind for ever. */
   readonly state: State;
 
@@ -88,9 +95,10 @@ export interface Projection<State> extends AsyncDisposable {
    * Ends after the record that is being applied, and saves the state. After the signal it neither
    * waits nor saves.
    */
-  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+  close(options?: CloseOptions): Promise<void>;
 }
 
+/** Options of `Client.databaseProjection`. */
 export interface DatabaseProjectionOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
@@ -111,7 +119,7 @@ export interface DatabaseProjectionOptions<
  * A projection whose state is in the program's database. Each record changes the rows exactly once,
  * also over a crash.
  */
-export interface DatabaseProjection extends AsyncDisposable {
+export interface DatabaseProjection extends Running {
   /** Resolves when the database has all that was there at the start. */
   readonly caughtUp: Promise<void>;
 
@@ -125,5 +133,5 @@ export interface DatabaseProjection extends AsyncDisposable {
   reached(written: RecordPlace, options?: CallOptions): Promise<void>;
 
   /** Waits for a running `write`, unless that is the caller or the signal aborts. */
-  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+  close(options?: CloseOptions): Promise<void>;
 }

@@ -1,7 +1,9 @@
+import type { CloseOptions, Running } from './calls.ts';
 import type { Handler } from './group.ts';
 import type { ConsumerRecord } from './records.ts';
 import type { OutputOf, Serialization } from './serialization.ts';
 
+/** Options of `Client.queue`. */
 export interface QueueOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
@@ -14,6 +16,7 @@ export interface QueueOptions<
   readonly closeTimeoutMs?: number;
 }
 
+/** Options of `Job.retry`. */
 export interface RetryOptions {
   /** How long the job waits, up to a year; the queue's back-off by default. */
   readonly delayMs?: number;
@@ -43,6 +46,7 @@ export interface Job<K = Uint8Array, V = Uint8Array> extends ConsumerRecord<K, V
   reject(reason?: unknown): Promise<void>;
 }
 
+/** Options of `Queue.run`. */
 export interface WorkOptions {
   /** How many jobs run at a time; 16 by default, and at most 10,000. */
   readonly concurrency?: number;
@@ -54,12 +58,13 @@ export interface WorkOptions {
 
 /** Works on the jobs of a queue, beside any number of other workers. */
 export interface Queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
-  extends AsyncDisposable {
+  extends Running {
   /**
    * Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves
-   * after `close`.
+   * after `stop` or `close`.
    */
   run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  /** The same, with options such as `concurrency`. */
   run(options: WorkOptions, handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
 
   /** One job at a time. Asking for the next one accepts a job, and leaving the loop retries it. */
@@ -71,5 +76,5 @@ export interface Queue<K extends Serialization = 'bytes', V extends Serializatio
    * handler or loop that calls it. Unfinished jobs go to other workers, and their attempts do not
    * count.
    */
-  close(options?: { readonly signal?: AbortSignal }): Promise<void>;
+  close(options?: CloseOptions): Promise<void>;
 }

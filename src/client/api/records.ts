@@ -2,12 +2,15 @@ import type { RecordHeader } from '../../records/record.ts';
 
 /** For headers whose order counts, or whose names repeat. */
 export interface OutgoingHeader {
+  /** The name of the header. */
   readonly key: string;
+  /** A string is written as UTF-8. */
   readonly value: Uint8Array | string | null;
 }
 
 /** A record to send. Its bytes are copied once the buffer has space: do not change them before. */
 export interface ProducerRecord<K, V> {
+  /** The name of the topic. */
   readonly topic: string;
   /** Records with equal keys go to the same partition; `null` or not given is none. */
   readonly key?: K | null;
@@ -26,7 +29,9 @@ export interface ProducerRecord<K, V> {
 
 /** Where a record was stored. */
 export interface RecordMetadata {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The index of the partition, from 0. */
   readonly partition: number;
   /** -1 if the record is stored at an offset that the broker no longer knows (a late retry). */
   readonly offset: number;
@@ -38,8 +43,11 @@ export interface RecordMetadata {
 
 /** A record that was read. */
 export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The index of the partition, from 0. */
   readonly partition: number;
+  /** The position of the record in its partition. */
   readonly offset: number;
   /** Ms since 1970; -1 if the record has no time. */
   readonly timestampMs: number;
@@ -47,13 +55,17 @@ export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
   readonly key: K | null;
   /** `null` is a tombstone. Bytes are a view that keeps the whole response in memory. */
   readonly value: V | null;
+  /** In the order in which they were sent. `headerText` reads one by its name. */
   readonly headers: readonly RecordHeader[];
 }
 
 /** The records of one batch that are wanted. */
 export interface ConsumedBatch<K = Uint8Array, V = Uint8Array> {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The index of the partition, from 0. */
   readonly partition: number;
+  /** In the order of their offsets. */
   readonly records: readonly ConsumerRecord<K, V>[];
   /** The position of the partition after this batch. */
   readonly nextOffset: number;
@@ -64,7 +76,10 @@ export interface ConsumedBatch<K = Uint8Array, V = Uint8Array> {
  * no record.
  */
 export interface RecordPlace {
+  /** The name of the topic. */
   readonly topic: string;
+  /** The index of the partition, from 0. */
   readonly partition: number;
+  /** The position of the record in its partition. */
   readonly offset: number;
 }

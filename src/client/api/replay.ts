@@ -1,10 +1,12 @@
 import type { TopicPartition } from '../../model/ids.ts';
+import type { Running } from './calls.ts';
 import type { ConsumerOptions, SeekTarget, StartPosition } from './consumer.ts';
 import type { ConsumerRecord } from './records.ts';
 import type { Serialization } from './serialization.ts';
 
 /** How far a topic was replayed. Plain JSON; store it with the state built from the records. */
 export interface Checkpoint {
+  /** The name of the topic. */
   readonly topic: string;
   /** Another topic of that name has other records. */
   readonly topicId: string;
@@ -21,6 +23,7 @@ export interface Checkpoint {
   readonly version?: number | string;
 }
 
+/** Options of `Client.replay`. */
 export interface ReplayOptions<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   extends Omit<ConsumerOptions<K, V>, 'topics' | 'from' | 'until'> {
   /**
@@ -42,13 +45,14 @@ export interface ReplayOptions<K extends Serialization = 'bytes', V extends Seri
  *
  * `caughtUp` tells when everything was processed that was there at the start.
  */
-export interface Replay<K, V> extends AsyncIterable<ConsumerRecord<K, V>>, AsyncDisposable {
+export interface Replay<K, V> extends AsyncIterable<ConsumerRecord<K, V>>, Running {
   /**
    * Resolves when all that was there at the start is processed: the loop has asked for the next
    * record. Tells where that was. Rejects if the loop fails or the replay is closed before that.
    */
   readonly caughtUp: Promise<Checkpoint>;
 
+  /** True once the replay has caught up. */
   readonly isLive: boolean;
 
   /** Where to go on after the record that the loop has got last. */
@@ -80,5 +84,6 @@ export interface Replay<K, V> extends AsyncIterable<ConsumerRecord<K, V>>, Async
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<K, V>, undefined>;
 
+  /** Ends a running loop, as if there were no more records, and the streams. */
   close(): Promise<void>;
 }

@@ -2,7 +2,9 @@ import type { StandardSchemaV1 } from './standard-schema.ts';
 
 /** Turns values into bytes and back. What it throws becomes the cause of a SERIALIZATION_FAILED. */
 export interface Serializer<T> {
+  /** Makes the bytes to store. It never gets `null`. */
   serialize(value: T): Uint8Array;
+  /** Reads stored bytes. Throw if they are not valid. */
   deserialize(bytes: Uint8Array): T;
 }
 

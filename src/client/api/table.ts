@@ -1,8 +1,9 @@
-import type { CallOptions } from './calls.ts';
+import type { CallOptions, Running } from './calls.ts';
 import type { Expected, WriteOptions, Written } from './keys.ts';
 import type { RecordPlace } from './records.ts';
 import type { InputOf, OutputOf, Serialization } from './serialization.ts';
 
+/** Options of `Table.get` and `Table.getMany`. */
 export interface GetOptions extends CallOptions {
   /**
    * Saves the leader's check that it still leads. During a failover the value may then be an older
@@ -16,6 +17,7 @@ export type TableEntry<V> =
   | { readonly value: V; readonly version: number }
   | { readonly value: undefined; readonly version: 'none' };
 
+/** Options of `Table.put` and `Table.delete`. */
 export interface PutOptions extends WriteOptions {
   /**
    * The version that the key must have: a number, `none` for an absent key, or `any` (the default).
@@ -25,9 +27,10 @@ export interface PutOptions extends WriteOptions {
 
 /**
  * A whole table in memory, a little behind the broker. Every look-up throws once the view has
- * failed or is closed.
+ * failed or has ended.
  */
-export interface TableView<KeyInput, Key, Value> extends AsyncDisposable {
+export interface TableView<KeyInput, Key, Value> extends Running {
+  /** How many keys have a value. */
   readonly size: number;
 
   /** Resolves when the view was closed, and rejects if it fails. */
@@ -41,6 +44,7 @@ export interface TableView<KeyInput, Key, Value> extends AsyncDisposable {
   /** Resolves when the view has a write: pass the result of `put` or `delete`. */
   reached(written: RecordPlace, options?: CallOptions): Promise<void>;
 
+  /** Stops following the table. Look-ups then throw CLOSED. */
   close(): Promise<void>;
 }
 
@@ -55,12 +59,18 @@ export interface Table<V extends Serialization = 'bytes', K extends Serializatio
    */
   getMany(keys: readonly InputOf<K>[], options?: GetOptions): Promise<TableEntry<OutputOf<V>>[]>;
 
+  /**
+   * Stores the value of a key, and returns its new version. Fails with VERSION_CONFLICT if the key
+   * does not have the `expected` version. After OUTCOME_UNKNOWN, repeat the call with the error's
+   * `appendId` as `id`.
+   */
   put(
     key: InputOf<K>,
     value: InputOf<V>,
     options?: PutOptions,
   ): Promise<Written & { readonly version: number }>;
 
+  /** Removes a key by writing a tombstone. It fails like `put`. */
   delete(key: InputOf<K>, options?: PutOptions): Promise<Written & { readonly version: 'none' }>;
 
   /**

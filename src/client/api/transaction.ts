@@ -3,6 +3,7 @@ import type { ProducerOptions, SendOptions } from './producer.ts';
 import type { ProducerRecord, RecordMetadata } from './records.ts';
 import type { InputOf, Serialization } from './serialization.ts';
 
+/** Options of a producer that writes in transactions. */
 export interface TransactionalProducerOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',

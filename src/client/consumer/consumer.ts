@@ -8,6 +8,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { partitionIndex, topicName, type UnknownOptions } from '../options.ts';
+import { quietResolvers } from '../quiet-resolvers.ts';
 import { LEADERLESS_WARNING } from '../warnings.ts';
 import { type ConsumerSettings, consumerSettings, startPosition } from './consumer-options.ts';
 import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.ts';
@@ -52,12 +53,14 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   readonly #readers: ReaderTable;
   readonly #paused = new Set<string>();
   readonly #stops: readonly (() => void)[];
+  readonly #done = quietResolvers<void>();
   #start: Promise<void> | undefined;
   #fetcher: Fetcher | undefined;
   /** Partitions that had no leader at the start, and where they are to begin. */
   #late: readonly PartitionReader[] = [];
   #lateFrom: LookupPosition = 'earliest';
   #isIterating = false;
+  #isStopped = false;
   #closed = false;
 
   constructor(options: ConsumerOptions<K, V>, env: ClientEnv, parts: ConsumerParts) {
@@ -131,11 +134,23 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     return reader?.isPlaced ? reader.position : undefined;
   }
 
+  get done(): Promise<void> {
+    return this.#done.promise;
+  }
+
+  stop(): void {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    if (!this.#isIterating) this.#done.resolve();
+    this.#end();
+  }
+
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     for (const stop of this.#stops) stop();
     this.#end();
+    this.#done.resolve();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -160,14 +175,17 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       advance: (reader, offset) => this.#fetcher?.buffer.advance(reader, offset),
       end: (failure) => {
         this.#end();
-        if (failure !== undefined) this.#parts.onFailed?.(failure.error);
+        if (failure !== undefined) {
+          this.#done.reject(failure.error);
+          this.#parts.onFailed?.(failure.error);
+        } else if (this.#isStopped) this.#done.resolve();
       },
     };
   }
 
   /** Waits for the next batch; false at the end. */
   async #wait(): Promise<boolean> {
-    if (this.#closed) return false;
+    if (this.#closed || this.#isStopped) return false;
     const signal = this.#signal;
     signal?.throwIfAborted();
     await orAbort(this.#started(), signal);
@@ -177,7 +195,10 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       this.#fetcher = new Fetcher(this.#settings, this.#env, this.#parts, this.#readers);
       if (this.#late.length > 0) void this.#placeLate(this.#fetcher);
     }
-    if (this.#fetcher.isFinished) return false;
+    if (this.#fetcher.isFinished) {
+      this.#done.resolve();
+      return false;
+    }
     const working = this.#parts.onWaiting?.();
     if (working !== undefined) {
       await working;

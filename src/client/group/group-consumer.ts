@@ -155,9 +155,12 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#driver.update();
   }
 
+  get done(): Promise<void> {
+    return this.#driver.done;
+  }
+
   stop(): void {
-    this.#driver.state.stop();
-    this.#driver.update();
+    this.#driver.stop();
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {

@@ -8,6 +8,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
 import { Fetcher } from '../consumer/fetcher.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
+import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Committer, GroupCommits } from './group-commits.ts';
 import type { GroupSettings } from './group-options.ts';
 import { GroupSession, type MemberClaim } from './group-session.ts';
@@ -45,6 +46,7 @@ export class GroupDriver {
   readonly #parts: GroupParts;
   readonly #fetcher: Fetcher;
   readonly #committer: Committer | undefined;
+  readonly #done = quietResolvers<void>();
   readonly #closed = Promise.withResolvers<void>();
   /** Run when the member is closed. */
   readonly #cleanups: (() => void)[];
@@ -113,12 +115,14 @@ export class GroupDriver {
         return true;
       },
       advance: (reader, offset) => buffer.advance(reader, offset),
-      end: () => {
+      end: (failure) => {
         this.#view = undefined;
         // The loop has ended for another reason. There may be no next one.
         if (this.state.failure !== undefined) this.#warnOfFailure(this.state.failure.error);
         this.state.loopEnded();
         this.update();
+        if (failure !== undefined) this.#done.reject(failure.error);
+        else this.#settleIfStopped();
       },
     };
   }
@@ -163,6 +167,22 @@ export class GroupDriver {
     this.#watchUse();
     const step = this.state.nextStep();
     if (step !== undefined) void this.#carryOut(step);
+  }
+
+  get done(): Promise<void> {
+    return this.#done.promise;
+  }
+
+  stop(): void {
+    this.state.stop();
+    this.update();
+    this.#settleIfStopped();
+  }
+
+  /** A member that closes is done only when it has left. */
+  #settleIfStopped(): void {
+    if (this.state.isStopped && !this.state.isClosing && this.#view === undefined)
+      this.#done.resolve();
   }
 
   close(signal: AbortSignal | undefined): Promise<void> {
@@ -325,8 +345,10 @@ export class GroupDriver {
     this.#isEnded = true;
     this.#commitTimer?.cancel();
     for (const cleanup of this.#cleanups) cleanup();
-    if (this.#closeFailure === undefined) this.#closed.resolve();
-    else this.#closed.reject(this.#closeFailure.error);
+    for (const end of [this.#closed, this.#done]) {
+      if (this.#closeFailure === undefined) end.resolve();
+      else end.reject(this.#closeFailure.error);
+    }
   }
 
   /** A member without a loop gives its partitions back. */

@@ -2,7 +2,7 @@ import { type Caller, continueAs, followPromises } from '../../env/callers.ts';
 import type { ConsumedBatch } from '../api/records.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
-import type { Puller } from '../consumer/pull-iterator.ts';
+import type { Failure, Puller } from '../consumer/pull-iterator.ts';
 import type { GroupDriver, View } from './group-driver.ts';
 import type { Work } from './held-partition.ts';
 
@@ -40,11 +40,11 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, Caller {
     return !driver.isInterrupted;
   }
 
-  end(): void {
+  end(failure?: Failure): void {
     this.isOver = true;
     // The loop was left in the middle of an item.
     this.#putDown(false);
-    this.#items.end();
+    this.#items.end(failure);
   }
 
   onChange(): void {}

@@ -113,11 +113,12 @@ export class RecordRunner<R extends AnyRecord> implements View {
     await this.#until(() => this.#running.size === 0 || this.#driver.state.hasStoppedWaiting);
     this.#isEnded = true;
     try {
-      if (this.#failure !== undefined) throw this.#failure.error;
-      this.#driver.throwIfFailed();
-    } finally {
-      records.end();
+      if (this.#failure === undefined) this.#driver.throwIfFailed();
+    } catch (error) {
+      this.#failure = { error };
     }
+    records.end(this.#failure);
+    if (this.#failure !== undefined) throw this.#failure.error;
   }
 
   onChange(): void {

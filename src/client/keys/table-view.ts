@@ -87,6 +87,11 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
     return this.#projection.reached(written, options);
   }
 
+  stop(): void {
+    this.#isClosed = true;
+    this.#projection.stop();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#projection.close();

@@ -7,6 +7,7 @@ import type { OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
+import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import type { Delivery } from './delivery.ts';
 import { Job } from './job.ts';
@@ -24,6 +25,8 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
   readonly #closeTimeoutMs: number;
   readonly #parts: WorkerParts & { onClosed(): void };
   readonly #workers = new Set<Worker>();
+  readonly #done = quietResolvers<void>();
+  #isStopped = false;
   #isClosed = false;
 
   /** `Client.queue` makes queues. */
@@ -81,6 +84,16 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     };
   }
 
+  get done(): Promise<void> {
+    return this.#done.promise;
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const worker of this.#workers) worker.stop();
+    if (this.#workers.size === 0) this.#done.resolve();
+  }
+
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const signal = options?.signal;
     const workers = [...this.#workers];
@@ -89,6 +102,7 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     };
     this.#isClosed = true;
     for (const worker of workers) worker.close(this.#closeTimeoutMs);
+    this.stop();
     if (signal?.aborted) giveUp();
     signal?.addEventListener('abort', giveUp);
     await Promise.all(workers.map(({ closed }) => closed));
@@ -104,7 +118,12 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     if (this.#isClosed) throw closedError('queue');
     const worker = new Worker(this.#name, limits, this.#parts);
     this.#workers.add(worker);
-    void worker.closed.then(() => this.#workers.delete(worker));
+    void worker.closed.then(() => {
+      this.#workers.delete(worker);
+      if (worker.failure !== undefined) this.#done.reject(worker.failure.error);
+      else if (this.#isStopped && this.#workers.size === 0) this.#done.resolve();
+    });
+    if (this.#isStopped) worker.stop();
     return worker;
   }
 
@@ -152,7 +171,7 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
       worker.finish(delivery, AcknowledgeType.reject, message);
     };
     const begin = ([key, value]: unknown[]): Read => {
-      if (delivery.isHeld && !this.#isClosed) return new Job(delivery, key, value);
+      if (delivery.isHeld && !this.#isStopped) return new Job(delivery, key, value);
       worker.finish(delivery, AcknowledgeType.release);
       return undefined;
     };

@@ -99,12 +99,18 @@ export class Worker {
    */
   close(timeoutMs: number): void {
     for (const caller of currentCallers() as Delivery[]) this.#abort(caller);
+    this.stop();
+    if (this.#state === 'finishing')
+      this.#limit ??= this.#parts.env.timers.after(timeoutMs, () => this.#abortRunning());
+  }
+
+  /** Begins no more jobs, and leaves when those that run have ended. */
+  stop(): void {
     if (this.#state !== 'working') return;
     this.#state = 'finishing';
     this.#leaders.stop();
     this.#releaseArrived(Number.POSITIVE_INFINITY);
     this.#waitingSuspect?.acknowledge(AcknowledgeType.release);
-    this.#limit = this.#parts.env.timers.after(timeoutMs, () => this.#abortRunning());
     this.#wake?.();
     this.#flushSoon();
   }

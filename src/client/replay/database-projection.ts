@@ -8,9 +8,10 @@ import type { Checkpoint } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown } from '../options.ts';
+import { quietResolvers } from '../quiet-resolvers.ts';
 import { checkVersion, type ProjectionParts, replayNames, withVersion } from './projection.ts';
 import { RecordWaits } from './record-waits.ts';
-import { checkpointsOf, MissedTombstones, quietResolvers, type Replay } from './replay.ts';
+import { checkpointsOf, MissedTombstones, type Replay } from './replay.ts';
 
 type AnyOptions = DatabaseProjectionOptions<Serialization, Serialization>;
 
@@ -64,6 +65,13 @@ export class DatabaseProjection implements api.DatabaseProjection {
     const reached = this.#waits.add(written, options);
     this.#settle();
     return reached;
+  }
+
+  stop(): void {
+    this.#isClosed = true;
+    void this.#replay?.close();
+    // Not at once: `close` would not wait for a `write` that calls this.
+    void this.#done.catch(() => {}).then(() => this.close());
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {

@@ -13,8 +13,9 @@ import { consumerOptionNames } from '../consumer/consumer-options.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown } from '../options.ts';
+import { quietResolvers } from '../quiet-resolvers.ts';
 import { RecordWaits } from './record-waits.ts';
-import { MissedTombstones, quietResolvers, type Replay } from './replay.ts';
+import { MissedTombstones, type Replay } from './replay.ts';
 
 type AnyOptions<State> = ProjectionOptions<State, Serialization, Serialization>;
 type AnyReplay = Replay<unknown, unknown>;
@@ -162,6 +163,12 @@ export class Projection<State> implements api.Projection<State> {
     if (!this.#isApplying) return await this.#save();
     this.#due ??= Promise.withResolvers();
     await this.#due.promise;
+  }
+
+  stop(): void {
+    this.close().catch((err: unknown) =>
+      this.#parts.logger.warn({ err }, 'the last save has failed'),
+    );
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {

@@ -15,6 +15,7 @@ import type { Consumer, ConsumerParts } from '../consumer/consumer.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { oneOf, topicName } from '../options.ts';
+import { quietResolvers } from '../quiet-resolvers.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
 
 /** One checkpoint for each topic. */
@@ -42,7 +43,7 @@ interface Track {
 
 /** The part of a consumer that a replay uses. */
 type Reading<K, V> = AsyncIterable<ConsumerRecord<K, V>> &
-  Pick<Consumer, 'position' | 'seek' | 'close'>;
+  Pick<Consumer, 'position' | 'seek' | 'stop' | 'close' | 'done'>;
 
 export interface ReplayParts<K, V> {
   readonly admin: Admin;
@@ -85,6 +86,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   readonly #isolation: 'read_uncommitted' | 'read_committed';
   readonly #consumer: Reading<K, V>;
   readonly #readers = new ReaderTable();
+  readonly #done = quietResolvers<void>();
   #caughtUp = quietResolvers<Checkpoint>();
   #hasFailed = false;
   #start: Promise<void> | undefined;
@@ -131,6 +133,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
         onClosed: () => this.#closed(),
       },
     );
+    this.#consumer.done.then(this.#done.resolve, this.#done.reject);
   }
 
   get caughtUp(): Promise<Checkpoint> {
@@ -203,6 +206,15 @@ export class Replay<K, V> implements api.Replay<K, V> {
     };
   }
 
+  get done(): Promise<void> {
+    return this.#done.promise;
+  }
+
+  stop(): void {
+    this.#consumer.stop();
+    this.#closed();
+  }
+
   async close(): Promise<void> {
     await this.#consumer.close();
   }
@@ -213,6 +225,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   #failed(error: unknown): void {
     this.#hasFailed = true;
+    this.#done.reject(error);
     this.#caughtUp.reject(error);
   }
 
@@ -422,18 +435,6 @@ const deletedRecords = (first: PartitionOffset): VarveError =>
     'INCOMPLETE_REPLAY',
     `the records of ${partitionName(first)} before offset ${first.offset} are deleted; retention.ms=-1 keeps all records of a topic`,
   );
-
-/** A program that does not await the promise gets the error in another way. */
-export function quietResolvers<T>(): {
-  // Spelled out: users' compilers read this, and know `PromiseWithResolvers` only from ES2024 on.
-  readonly promise: Promise<T>;
-  resolve(value: T): void;
-  reject(reason: unknown): void;
-} {
-  const resolvers = Promise.withResolvers<T>();
-  resolvers.promise.catch(() => {});
-  return resolvers;
-}
 
 /**
  * A checkpoint of another topic fits only a restored copy of that topic, and only as far as the

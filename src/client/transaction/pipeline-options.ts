@@ -3,6 +3,7 @@ import type { GroupConsumerOptions, RunOptions } from '../api/group.ts';
 import type { PipelineOptions } from '../api/pipeline.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { TransactionalProducerOptions } from '../api/transaction.ts';
+import { argumentError } from '../errors.ts';
 import { groupOptionNames } from '../group/group-options.ts';
 import { milliseconds, onlyKnown, text } from '../options.ts';
 import { producerOptionNames } from '../producer/producer-options.ts';
@@ -24,7 +25,7 @@ export function splitOptions(
   defaults: { readonly requestTimeoutMs: number },
   random: Random,
 ): SplitOptions {
-  const { commit: _, commitIntervalMs: __, isolation: ___, ...ofMember } = groupOptionNames;
+  const { commit: _, isolation: __, ...ofMember } = groupOptionNames;
   onlyKnown('a pipeline', options, {
     ...ofMember,
     concurrency: true,
@@ -34,15 +35,18 @@ export function splitOptions(
     transactionalId: true,
     transactionTimeoutMs: true,
   });
-  const { concurrency, order, commitEveryMs = 100, output = {}, ...rest } = options;
+  const { concurrency, order, commitEveryMs, output = {}, ...rest } = options;
   const { transactionalId, transactionTimeoutMs = 10_000, ...member } = rest;
   const { acks: _acks, idempotent: _idempotent, ...ofOutput } = producerOptionNames;
   onlyKnown('the `output` of a pipeline', output, ofOutput);
+  if (commitEveryMs !== undefined && member.commitIntervalMs !== undefined)
+    throw argumentError('`commitEveryMs` is the older name of `commitIntervalMs`; give only one');
+  const intervalName = commitEveryMs === undefined ? 'commitIntervalMs' : 'commitEveryMs';
   const prefix = text('group', member.group).slice(0, MAX_PREFIX_LENGTH);
   return {
     member: {
       ...member,
-      commitIntervalMs: milliseconds('commitEveryMs', commitEveryMs, 1),
+      commitIntervalMs: milliseconds(intervalName, options[intervalName] ?? 100, 1),
       isolation: 'read_committed',
     },
     run: {

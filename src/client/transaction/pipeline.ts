@@ -75,7 +75,7 @@ export class RunningPipeline {
       onDone: () => this.#wake?.(),
       onFailed: (error) => {
         this.#failure = { error };
-        this.#stop();
+        this.#driver.stop();
       },
     });
     this.#driver = new GroupDriver(
@@ -93,8 +93,10 @@ export class RunningPipeline {
       parts.pacer,
     );
     const running = runner.run((source) => this.#limited(new RecordPuller(source, decoder)));
-    this.handle = Object.assign(this.#end(running), {
-      stop: () => this.#stop(),
+    const done = this.#end(running);
+    this.handle = Object.assign(done, {
+      done,
+      stop: () => this.#driver.stop(),
       close: (closing?: { readonly signal?: AbortSignal }) => this.close(closing),
       [Symbol.asyncDispose]: () => this.close(),
     });
@@ -108,11 +110,6 @@ export class RunningPipeline {
       await this.#transactor.close();
       this.#parts.onClosed();
     }
-  }
-
-  #stop(): void {
-    this.#driver.state.stop();
-    this.#driver.update();
   }
 
   /** The records before a failed one are committed, too. */

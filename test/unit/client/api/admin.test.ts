@@ -21,3 +21,21 @@ test('an unknown option is refused, unless a release has accepted it in that cal
       `\`${call}\` has no \`timeout\`; it has signal, timeoutMs`,
     );
 });
+
+test('`ifNotExists` accepts a topic as it is, and hides no other error', async () => {
+  const { client, run } = await clientWorld();
+  const admin = client.admin();
+  const first = await run(admin.createTopic({ name: 'old', partitionCount: 2 }));
+  const topics = ['new', 'old', 'a b'].map((name) => ({ name, partitionCount: 3 }));
+  expect(await run(admin.createTopics(topics, { ifNotExists: true }))).toMatchObject([
+    { name: 'new', partitionCount: 3, error: undefined },
+    { ...first, error: undefined },
+    { error: { code: 'INVALID_TOPIC_EXCEPTION' } },
+  ]);
+  await expect(run(admin.createTopic({ name: 'old' }))).rejects.toMatchObject({
+    code: 'TOPIC_ALREADY_EXISTS',
+  });
+  await expect(admin.createTopic({ name: 'old' }, { ifNotExists: 'no' })).rejects.toThrow(
+    'true or false',
+  );
+});

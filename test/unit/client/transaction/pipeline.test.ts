@@ -134,6 +134,8 @@ test('wrong options are refused before anything begins', async () => {
       { commit: 'manual' },
       { isolation: 'read_uncommitted' },
       { commitEveryMs: 0 },
+      { commitIntervalMs: 0 },
+      { commitEveryMs: 5, commitIntervalMs: 5 },
       { concurrency: 0 },
     ],
     ...[
@@ -229,7 +231,7 @@ test.each(['CommitTransactionOffsets', 'EndTransaction'])(
 test('close commits what has finished, waits no longer than its limit, and a handler may call it', async () => {
   const { start, send, pass, run, values, sleep, offsets, connect } = await pipelineWorld();
   await send(numbers(0, 6));
-  const slow = { commitEveryMs: 600_000, order: 'partition' };
+  const slow = { commitIntervalMs: 600_000, order: 'partition' };
   const hanging = start({ ...slow, closeTimeoutMs: 1_000 }, async (record, out) => {
     copy(record, out);
     if (record.value === 2) await sleep(600_000, out.signal);

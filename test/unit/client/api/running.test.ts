@@ -1,0 +1,141 @@
+import { describe, expect, test } from 'vitest';
+import type { Client, Running } from '../../../../src/client/main.ts';
+import { clientWorld } from '../../../support/client-world.ts';
+
+type Work = () => unknown;
+
+async function world() {
+  const { client, run, env } = await clientWorld();
+  await run(client.admin().createTopic({ name: 'work', partitionCount: 1 }));
+  await run(client.admin().createQueue('jobs', { topics: ['work'] }));
+  await run(
+    client.producer().sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 'work', value }))),
+  );
+  const sleep = (ms: number) => new Promise<void>((resolve) => env.timers.after(ms, resolve));
+  return { client, run, sleep };
+}
+
+function looping(reader, work: Work): Running {
+  const loop = async () => {
+    for await (const _ of reader) await work();
+  };
+  loop().catch(() => {});
+  return reader;
+}
+
+function handling(reader, work: Work): Running {
+  reader.run({ concurrency: 1 }, work).catch(() => {});
+  return reader;
+}
+
+const all = { topics: ['work'], from: 'earliest' } as const;
+const member = { group: 'workers', topics: ['work'] };
+const kinds: Record<string, (client: Client, work: Work, more?: object) => Running> = {
+  consumer: (client, work, more) => looping(client.consumer({ ...all, ...more }), work),
+  replay: (client, work, more) => looping(client.replay('work', more), work),
+  'member in a loop': (client, work, more) =>
+    looping(client.consumer({ ...member, ...more }), work),
+  'member in `run`': (client, work, more) =>
+    handling(client.consumer({ ...member, ...more }), work),
+  'queue in a loop': (client, work) => looping(client.queue('jobs'), work),
+  'queue in `run`': (client, work) => handling(client.queue('jobs'), work),
+  pipeline: (client, work, more) =>
+    client.startPipeline({ ...member, concurrency: 1, ...more }, work),
+  projection: (client, apply, more) => client.projection('work', { initial: {}, apply, ...more }),
+  'database projection': (client, write, more) =>
+    client.databaseProjection('work', { load() {}, clear() {}, write, ...more }),
+};
+
+describe.each(Object.entries(kinds))('a %s', (name, start) => {
+  test('finishes the work that calls `stop`, however long, and begins no more', async () => {
+    const { client, run, sleep } = await world();
+    const steps: string[] = [];
+    const running = start(client, async () => {
+      steps.push('begun');
+      running.stop();
+      running.stop();
+      await sleep(12_000);
+      steps.push('finished');
+    });
+    await run(running.done.then(() => steps.push('done')));
+    await run(running.close());
+    expect(steps).toEqual(['begun', 'finished', 'done']);
+    if (name.startsWith('queue'))
+      expect(await run(client.admin().describeQueue('jobs'))).toMatchObject({
+        waiting: 2,
+        running: 0,
+        retrying: 0,
+      });
+  });
+
+  test('is done after `stop` or `close`, at its start or idle, and not before', async () => {
+    const { client, run, sleep } = await world();
+    for (const end of ['stop', 'close']) {
+      for (const isIdle of [false, true]) {
+        const running = start(client, () => {});
+        if (isIdle)
+          expect(await run(Promise.race([running.done, sleep(2_000).then(() => 'runs')]))).toBe(
+            'runs',
+          );
+        await run(Promise.all([running[end](), running.done]));
+        await run(running.close());
+      }
+    }
+  });
+});
+
+test.each(Object.keys(kinds).filter((name) => !name.startsWith('queue')))(
+  '`done` of a %s rejects with the error that ends it',
+  async (name) => {
+    const { client, run } = await world();
+    const { done } = kinds[name](client, () => {}, { value: 'json' });
+    await expect(run(done)).rejects.toMatchObject({ code: 'SERIALIZATION_FAILED' });
+  },
+);
+
+test('`done` rejects if the queue or the topic is missing', async () => {
+  const { client, run } = await world();
+  for (const reader of [client.queue('missing'), client.replay('missing')])
+    await expect(run(looping(reader, () => {}).done)).rejects.toThrow('missing');
+});
+
+test('a loop that begins after `stop` ends without a record', async () => {
+  const { client, run } = await world();
+  for (const reader of [
+    client.consumer(all),
+    client.consumer(member),
+    client.replay('work'),
+    client.queue('jobs'),
+  ]) {
+    reader.stop();
+    await run(reader.done);
+    expect(await run(Array.fromAsync(reader))).toEqual([]);
+  }
+});
+
+test('`close` of a stopped queue still gives up on a job that hangs', async () => {
+  const { client, run, sleep } = await world();
+  const queue = handling(client.queue('jobs'), () => new Promise(() => {}));
+  await run(sleep(2_000));
+  queue.stop();
+  expect(
+    await run(Promise.race([queue.close(), sleep(20_000).then(() => 'hangs')])),
+  ).toBeUndefined();
+});
+
+test("a consumer with `until: 'end'` is done at the end, and a view after `stop`", async () => {
+  const { client, run } = await world();
+  await run(kinds.consumer(client, () => {}, { until: 'end' }).done);
+  await run(client.admin().createTable('prices'));
+  const view = await run(client.table('prices').view());
+  view.stop();
+  await run(view.done);
+  expect(() => view.get('tea')).toThrow('closed');
+});
+
+test('an async function can return a started pipeline', async () => {
+  const { client, run } = await world();
+  const start = async () => client.startPipeline(member, () => {});
+  const pipeline = await run(start());
+  await run(Promise.all([pipeline[Symbol.asyncDispose](), pipeline.done]));
+});

@@ -1,4 +1,4 @@
-// Builds the published package into dist/: the types of src/ one by one, and its code in few files
+// Builds the published package into dist/: the types that users reach, and the code in few files
 // (see build/chunks.mjs). Code finds proto/ two folders up, which holds for src/MODULE/,
 // dist/ENTRY/ and dist/chunks/ alike. `node .ci/build.mjs FOLDER` builds into that folder instead.
 //
@@ -13,6 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'vite';
 import { pageFiles } from '../src/console/page-files.ts';
 import { codeSplitting } from './build/chunks.mjs';
+import { copyDeclarations } from './build/declarations.mjs';
 import { portable, WASM_CODECS } from './build/portable.mjs';
 
 const LIBRARIES = ['server', 'client', 'testing'];
@@ -24,16 +25,20 @@ const typescript = dirname(require.resolve('typescript/package.json'));
 // What was renamed or deleted in src/ must not live on in the package.
 rmSync(out, { recursive: true, force: true });
 
+const allTypes = join(out, 'all-types');
 const result = spawnSync(
   process.execPath,
   [
-    ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', join(out, 'types')],
+    ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', allTypes],
     ...['--noEmitOnError', '--emitDeclarationOnly'],
   ],
   { stdio: 'inherit' },
 );
 if (result.error) throw result.error;
 if (result.status !== 0) process.exit(result.status ?? 1);
+const mains = LIBRARIES.map((module) => join(module, 'main'));
+copyDeclarations(mains, allTypes, join(out, 'types'));
+rmSync(allTypes, { recursive: true });
 
 const page = JSON.stringify(await pageFiles());
 /** The package carries the finished page, and needs neither its libraries nor a bundler. */

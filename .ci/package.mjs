@@ -7,11 +7,12 @@ import bundles from './package/bundles.mjs';
 import contents from './package/contents.mjs';
 import jest from './package/jest.mjs';
 import nodes from './package/nodes.mjs';
+import releases from './package/releases.mjs';
 import runtimes from './package/runtimes.mjs';
 import types from './package/types.mjs';
 import { counts, fail, work } from './package/workshop.mjs';
 
-const parts = { contents, types, nodes, jest, bundles, runtimes };
+const parts = { contents, types, releases, nodes, jest, bundles, runtimes };
 
 try {
   const { values, positionals } = parseArgs({

@@ -1,8 +1,15 @@
 // What is in the package, and the ways to get it.
+import assert from 'node:assert';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { app, check, project, root, run, work } from './workshop.mjs';
 
 export default async function contents() {
+  await check('the package has the types of the API, and not those of the broker', () => {
+    const folders = readdirSync(join(app(), 'node_modules/varve/dist/types'));
+    assert(folders.includes('client') && !folders.includes('broker'), folders.join(' '));
+  });
+
   await check('an embedded broker loads few files', () => {
     const program = `
       import assert from 'node:assert';

@@ -30,7 +30,7 @@ async function compile(folder, tsc, modes) {
       run(folder, tsc, [
         ...['--noEmit', '--strict', '--skipLibCheck', 'false', '--skipDefaultLibCheck'],
         ...['--target', 'es2022', '--lib', 'es2022', '--types', 'node'],
-        ...['--module', module, '--moduleResolution', resolution, `use.${extension}`],
+        ...['--module', module, '--moduleResolution', resolution, `use.${extension}`, 'fakes.ts'],
       ]),
     );
   }

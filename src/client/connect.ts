@@ -29,6 +29,8 @@ const names = {
  * Connects to a cluster over gRPC.
  *
  *     const client = await connect({ brokers: ['127.0.0.1:9095'] });
+ *
+ * @throws VarveError NETWORK_EXCEPTION if no broker answers, or INVALID_ARGUMENT for a wrong option
  */
 export function connect(options: ConnectOptions): Promise<Client> {
   return connectWith(options, new NodeTimers({ keepProcess: true }));

@@ -28,7 +28,7 @@ export interface Capabilities {
   readonly maxMessageBytes: number;
   /** The names of the optional parts of the API that it serves. */
   readonly features: readonly string[];
-  /** Older brokers tell neither this nor the next. */
+  /** How far an upgrade has come. Missing from older brokers. */
   readonly metadataVersions?: MetadataVersions | undefined;
   /** How long a deleted topic can be undeleted; 0 if not at all. */
   readonly deletedRetentionMs?: number | undefined;
@@ -125,7 +125,7 @@ export interface EventChange {
   readonly name: string;
   /** The id of the leader, or the value. Absent if there was none. */
   readonly before?: string | undefined;
-  /** Likewise. */
+  /** The new leader or value. Absent if there is none. */
   readonly after?: string | undefined;
 }
 
@@ -164,6 +164,8 @@ export interface UpgradedCluster {
 /** The methods of `Admin` for the cluster and its brokers. */
 export interface ClusterMethods {
   /**
+   * The brokers and the controller, as one broker knows them.
+   *
    * @param options with `confirmed`, `controllerId` is -1 unless a controller answers within 3 s
    */
   describeCluster(
@@ -178,6 +180,7 @@ export interface ClusterMethods {
 
   /**
    * The disk and the traffic of a broker in service. `withReplicas` adds the size of each replica.
+   * Fails with BROKER_ID_NOT_REGISTERED for another broker.
    */
   describeBroker(
     nodeId: number,

@@ -45,7 +45,11 @@ export interface TopicConfigs {
 
 /** The methods of `Admin` for the settings of topics and brokers. */
 export interface ConfigMethods {
-  /** @param options `keys` asks for only these settings. Older brokers tell all. */
+  /**
+   * The settings of topics, and where each value comes from.
+   *
+   * @param options `keys` asks for only these settings. Older brokers tell all.
+   */
   describeConfigs(
     topics: readonly string[],
     options?: CallOptions & { readonly keys?: readonly string[] },

@@ -92,11 +92,15 @@ export interface GroupMethods {
   /** The consumer groups of all brokers that answer. Fails if none does. */
   listGroups(options?: CallOptions): Promise<GroupList>;
 
-  /** A consumer group with its members, assignments and offsets. */
+  /**
+   * A consumer group with its members, assignments and offsets. Fails with GROUP_ID_NOT_FOUND if
+   * there is none.
+   */
   describeGroup(groupId: string, options?: CallOptions): Promise<GroupDescription>;
 
   /**
    * Sets the offsets of a consumer group without members. Creates the group if it does not exist.
+   * Fails with NON_EMPTY_GROUP while it has members.
    *
    * @param options with `validateOnly` nothing is changed
    */
@@ -113,6 +117,9 @@ export interface GroupMethods {
     options?: CallOptions,
   ): Promise<Outcome<TopicPartition>[]>;
 
-  /** Deletes a consumer group without members, with all that it has committed. */
+  /**
+   * Deletes a consumer group without members, with all that it has committed. Fails with
+   * NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND.
+   */
   deleteGroup(groupId: string, options?: CallOptions): Promise<void>;
 }

@@ -146,7 +146,10 @@ export interface QueueMethods {
   /** The queues with their settings. `describeQueue` also counts jobs. */
   listQueues(options?: CallOptions): Promise<QueueSettings[]>;
 
-  /** The settings of a queue, and the number of its unfinished jobs. */
+  /**
+   * The settings of a queue, and the number of its unfinished jobs. Fails with UNKNOWN_QUEUE if
+   * there is none.
+   */
   describeQueue(name: string, options?: CallOptions): Promise<QueueDescription>;
 
   /**

@@ -168,11 +168,14 @@ export interface TopicMethods {
 
   /**
    * Creates a topic for `client.eventStore`, unless it exists. The broker pins the settings that
-   * keep its history whole.
+   * keep its history whole. It fails like `createTable`.
    */
   createEventStore(name: string, options?: EventStoreOptions): Promise<CreatedTopic>;
 
-  /** Creates a topic for `client.table`, unless it exists. */
+  /**
+   * Creates a topic for `client.table`, unless it exists. Fails with TOPIC_ALREADY_EXISTS if it is
+   * of another kind, or has another `partitionCount` than the given one.
+   */
   createTable(name: string, options?: KeyedTopicOptions): Promise<CreatedTopic>;
 
   /**
@@ -197,7 +200,7 @@ export interface TopicMethods {
    * Brings a deleted topic back with its id, records and settings, and the offsets of its groups.
    * Of several deleted topics of this name it takes the last, or that of `topicId`. Retention goes
    * on at once, and deletes the records that have expired meanwhile. `configs` changes settings
-   * before that.
+   * before that. `newName` gives it another name.
    */
   undeleteTopic(
     name: string,
@@ -221,7 +224,11 @@ export interface TopicMethods {
   /** All topics, sorted by name. */
   listTopics(options?: CallOptions): Promise<readonly TopicListing[]>;
 
-  /** @param names an empty list for all topics */
+  /**
+   * Topics with their partitions, leaders and replicas.
+   *
+   * @param names an empty list for all topics
+   */
   describeTopics(
     names: readonly string[],
     options?: CallOptions & HiddenOption,

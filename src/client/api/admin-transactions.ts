@@ -74,7 +74,10 @@ export interface TransactionMethods {
     options?: CallOptions & { readonly onlyOpen?: boolean },
   ): Promise<TransactionList>;
 
-  /** A transactional id, with the partitions of its open transaction. */
+  /**
+   * A transactional id, with the partitions of its open transaction. Fails with
+   * TRANSACTIONAL_ID_NOT_FOUND if there is none.
+   */
   describeTransaction(
     transactionalId: string,
     options?: CallOptions,

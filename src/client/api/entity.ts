@@ -60,7 +60,10 @@ export interface Handled<State, Event> extends EntityState<State>, RecordPlace {
 
 /** The keys of an event store as states, and commands on them. */
 export interface Entity<State, KeyInput, EventInput, _Event = EventInput> {
-  /** The state after every append that was acknowledged before the call. */
+  /**
+   * The state after every append that was acknowledged before the call. `stale` saves the leader's
+   * check that it still leads; during a failover the state may then be older.
+   */
   load(
     key: KeyInput,
     options?: CallOptions & { readonly stale?: boolean },

@@ -5,6 +5,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import bundles from './package/bundles.mjs';
 import contents from './package/contents.mjs';
+import examples from './package/examples.mjs';
 import jest from './package/jest.mjs';
 import nodes from './package/nodes.mjs';
 import releases from './package/releases.mjs';
@@ -12,7 +13,7 @@ import runtimes from './package/runtimes.mjs';
 import types from './package/types.mjs';
 import { counts, fail, work } from './package/workshop.mjs';
 
-const parts = { contents, types, releases, nodes, jest, bundles, runtimes };
+const parts = { contents, examples, types, releases, nodes, jest, bundles, runtimes };
 
 try {
   const { values, positionals } = parseArgs({

@@ -11,6 +11,7 @@ import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
 import { manualSuite } from './deploy/manual.ts';
 import { podUpdateSuite } from './deploy/pod-updates.ts';
 import { securitySuite } from './deploy/security.ts';
+import { celerySuite } from './examples/celery.ts';
 import { exampleSuite } from './examples/commands.ts';
 import { pythonExampleSuite } from './examples/python.ts';
 import { accessSuite } from './kafka/access/suite.ts';
@@ -55,6 +56,7 @@ const suites: Suites = {
   python: (folder) => runSuite(pythonSuite, folder),
   'python-examples': (folder) => runSuite(pythonExampleSuite, folder),
   examples: (folder) => runSuite(exampleSuite, folder),
+  celery: (folder) => runSuite(celerySuite, folder),
   schemas: (folder) => runSuite(schemaSuite, folder),
   exchange: (folder) => runSuite(exchangeSuite, folder),
   copy: (folder) => runSuite(copySuite, folder),

@@ -17,9 +17,9 @@ const nameOf = ({ page, section, number }: Example): string => `${page}, ${secti
 const CALL = /\bexample\(\s*'([^']+)',\s*'([^']+)'(?:,\s*(\d+))?,?\s*\)/g;
 
 test("a test runs each code block of the users' pages", () => {
-  const calls = filesUnder('test', ['.ts']).flatMap(({ text }) => [
-    ...withoutComments(text).matchAll(CALL),
-  ]);
+  const calls = [...filesUnder('test', ['.ts']), ...filesUnder('.ci', ['.mjs'])].flatMap(
+    ({ text }) => [...withoutComments(text).matchAll(CALL)],
+  );
   const run = calls.map(([, page, section, number = 1]) => `${page}, ${section}, ${number}`);
   const all = usersPages().flatMap((page) => examplesOf(page).map(nameOf));
   expect([...new Set(run), ...notRun.keys()].sort()).toEqual(all.sort());

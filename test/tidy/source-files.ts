@@ -23,13 +23,17 @@ export interface Import {
 
 /** All files under a folder whose name ends with one of `extensions`. */
 export function filesUnder(folder: string, extensions: readonly string[]): SourceFile[] {
-  return readdirSync(root + folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && extensions.some((ext) => entry.name.endsWith(ext)))
-    .map((entry) => {
-      const absolute = `${entry.parentPath}/${entry.name}`;
-      return { path: absolute.slice(root.length), text: readFileSync(absolute, 'utf8') };
-    })
-    .sort((a, b) => (a.path < b.path ? -1 : 1));
+  return (
+    readdirSync(root + folder, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile() && extensions.some((ext) => entry.name.endsWith(ext)))
+      .map((entry) => {
+        const absolute = `${entry.parentPath}/${entry.name}`;
+        return { path: absolute.slice(root.length), text: readFileSync(absolute, 'utf8') };
+      })
+      // The examples are users' programs, to which the rules of the source do not apply.
+      .filter(({ path }) => !/^src\/manual\/examples\/\w+\//.test(path))
+      .sort((a, b) => (a.path < b.path ? -1 : 1))
+  );
 }
 
 /** The module of a file of `src/`, `undefined` for what lies directly in it or elsewhere. */

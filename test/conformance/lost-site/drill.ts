@@ -118,7 +118,10 @@ async function checkResults(
   await until('the service has done all flights', isDone, WAIT_MS);
   await arrivalOf(client, 'bills', flights.length - 1);
   const read = (topic: string) =>
-    Array.fromAsync(client.replay(topic, { ...codecs, until: 'end' }), ({ value }) => value!);
+    Array.fromAsync(
+      client.consumer({ ...codecs, topics: [topic], from: 'earliest', until: 'end' }),
+      ({ value }) => value!,
+    );
   assert.deepEqual(await read('flights'), flights);
   const [bills, tickets] = [await read('bills'), await read('tickets')];
   for (const results of [bills, tickets])

@@ -1,0 +1,42 @@
+import type { Client } from 'varve/client';
+import { apply, type Product, ProductEvent, sell } from './product.ts';
+
+export type Shop = Awaited<ReturnType<typeof openShop>>;
+
+/** Any number of processes may run a shop on the same store. */
+export async function openShop(client: Client) {
+  const configs = { 'deletion.protection': true };
+  await client.admin().createEventStore('products', { snapshots: true, configs });
+  const products = client.eventStore('products', { value: ProductEvent }).entity({
+    initial: { stock: 0 },
+    apply,
+    snapshots: { every: 100, schema: 1 },
+  });
+  const sales = client.projection('products', {
+    key: 'string',
+    value: ProductEvent,
+    initial: new Map<string, number>(),
+    apply(sold, { key, value }) {
+      // A record without a value says that the key was erased.
+      if (value === null) sold.delete(key!);
+      else if (value.type === 'sold') sold.set(key!, (sold.get(key!) ?? 0) + value.count);
+      return sold;
+    },
+  });
+  await sales.caughtUp;
+
+  /** A repeat with the same id stores nothing. After a conflict `decide` runs again. */
+  async function handle(product: string, id: string, decide: (state: Product) => ProductEvent[]) {
+    const handled = await products.handle(product, decide, { id });
+    await sales.reached(handled);
+    return handled.state;
+  }
+
+  return {
+    deliver: (product: string, count: number, id: string) =>
+      handle(product, id, () => [{ type: 'delivered', count }]),
+    sell: (product: string, count: number, id: string) =>
+      handle(product, id, (state) => sell(state, count)),
+    sales: () => Object.fromEntries(sales.state),
+  };
+}

@@ -1,4 +1,3 @@
-import { delay } from '../../env/abortable.ts';
 import type { ErrorName } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
@@ -8,12 +7,12 @@ import type { Logger } from '../../telemetry/logger.ts';
 import type { OffsetQuery, PartitionOffset } from '../api/admin-records.ts';
 import type { HiddenOption, TopicDescription } from '../api/admin-topics.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { argumentError, errorOfMessage, varveErrorOf } from '../errors.ts';
 import type { UnknownOptions } from '../options.ts';
+import { Retry } from '../retry.ts';
 
 /** The topic queries of `Admin` that `GroupAdmin` uses. */
 export interface TopicQueries {
@@ -82,16 +81,17 @@ export class AdminCalls {
     call: (items: Item[], limits: CallOptions) => Promise<{ readonly topics: readonly Answer[] }>,
     options: CallOptions,
   ): Promise<Answer[]> {
-    const { clock, timers, random } = this.env;
-    const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? this.timeoutMs);
+    const retry = new Retry(this.env, {
+      ...options,
+      timeoutMs: options.timeoutMs ?? this.timeoutMs,
+    });
     const answers = [...(await call([...items], options)).topics];
-    for (let attempt = 0; ; attempt++) {
+    for (;;) {
       const left = [...answers.keys()].filter((at) => putOff.has(answers[at]!.error?.name ?? ''));
       if (left.length === 0) return answers;
-      const waitMs = retryMs(attempt, random);
-      const timeoutMs = deadlineMs - clock.monotonicMs() - waitMs;
+      const timeoutMs = retry.leftMs - retry.pauseMs;
       if (timeoutMs < LAST_ATTEMPT_MS) return answers;
-      await delay(waitMs, timers, options.signal);
+      await retry.pause();
       const { topics } = await call(
         left.map((at) => items[at]!),
         { ...options, timeoutMs },

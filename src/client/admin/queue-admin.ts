@@ -1,4 +1,3 @@
-import { delay } from '../../env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Queue, QueuePartition, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
@@ -14,7 +13,6 @@ import type {
 import type { OffsetQuery } from '../api/admin-records.ts';
 import type { CallOptions, ValidateOption } from '../api/calls.ts';
 import type { TopicChoice } from '../api/consumer.ts';
-import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
 import { chosenOf, startPosition } from '../consumer/consumer-options.ts';
@@ -22,6 +20,7 @@ import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
 import { unknownQueue } from '../queue/leader-streams.ts';
 import { type RedriveClient, redrive } from '../queue/redrive.ts';
+import { Retry } from '../retry.ts';
 import type { TopicQueries } from './admin-calls.ts';
 import { offsetsOf, placesOf } from './positions.ts';
 import { requestOf, settingsOf } from './queue-spec.ts';
@@ -110,12 +109,10 @@ export class QueueAdmin {
   }
 
   async describe(name: string, options: CallOptions): Promise<QueueDescription> {
-    const { clock, timers, random } = this.#env;
-    const startMs = clock.monotonicMs();
-    for (let attempt = 0; ; attempt++) {
+    for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       const { description, isWhole } = await this.#describeOnce(name, options);
-      if (isWhole || clock.monotonicMs() - startMs > DESCRIBE_MAX_WAIT_MS) return description;
-      await delay(retryMs(attempt, random) / 4, timers, options.signal);
+      if (isWhole || retry.waitedMs > DESCRIBE_MAX_WAIT_MS) return description;
+      retry.pauseMs /= 4;
     }
   }
 

@@ -38,6 +38,7 @@ import { KeyWaits } from './keys/key-waits.ts';
 import { RecordCache } from './keys/record-cache.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { PartitionMeters } from './partition-meters.ts';
+import { PeerChannels } from './peer-channels.ts';
 import { Produce } from './produce.ts';
 import { ProducerIds } from './producer-ids.ts';
 import { Queues } from './queues/queues.ts';
@@ -117,6 +118,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly dependants: Dependants;
   readonly commitHold: CommitHold;
   readonly cuts: Cuts;
+  readonly peerChannels: PeerChannels;
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
   readonly uncleanElections: UncleanElections;
@@ -132,9 +134,10 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
 
 export function makeServices(
   settings: BrokerSettings,
-  parts: BrokerParts,
+  given: BrokerParts,
   life: Life,
 ): BrokerServices {
+  const parts = { ...given, peerChannels: new PeerChannels(given.connect) };
   const { config, nodeId, topicDefaults } = settings;
   const { clock, controller, metadata, metrics, sessionTimeoutMs, connect } = parts;
   const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;

@@ -161,6 +161,7 @@ export class Broker {
     this.services.dependants.stop();
     this.services.replicas.stop(error);
     this.services.cuts.close();
+    this.services.peerChannels.close();
     this.services.access.stop();
   }
 

@@ -1,23 +1,21 @@
 import type { TopicImage } from '../metadata/image.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
-import { errorOfRpcStatus } from '../rpc/error-message.ts';
 import type { CutService } from '../rpc/generated/varve/internal/v1/cut.ts';
 import type { ErasureService } from '../rpc/generated/varve/internal/v1/erasure.ts';
 import type { QueueStateService } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { SchedulerService } from '../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { TransactionPeerService } from '../rpc/generated/varve/internal/v1/transaction_peer.ts';
-import { call, type HandlerTable, type Method } from '../rpc/method.ts';
+import type { HandlerTable, Method } from '../rpc/method.ts';
 import {
   type MethodsOf,
   type RequestBudget,
   reflectedMethods,
 } from '../rpc/protobuf/proto-codec.ts';
-import { type Channel, RpcError } from '../rpc/transport.ts';
 import { MAX_PARTITIONS } from '../transaction/transaction-rules.ts';
+import type { PeerChannels } from './peer-channels.ts';
 
 const MIB = 1024 * 1024;
-const TIMEOUT_MS = 5_000;
 
 const budgetOf = (maxMiB: number, slackMiB: number): RequestBudget => ({
   maxBytes: maxMiB * MIB,
@@ -78,7 +76,7 @@ export function servePeers<Service>(
 
 export interface PeerParts {
   readonly nodeId: NodeId;
-  connect(nodeId: NodeId): Channel | undefined;
+  readonly peerChannels: PeerChannels;
 }
 
 /** Brings the calls of a service to any broker, also to this one. */
@@ -86,8 +84,6 @@ export class Peers<Service> {
   readonly #methods: MethodsOf<Service>;
   readonly #local: Service;
   readonly #parts: PeerParts;
-  readonly #channels = new Map<NodeId, Channel>();
-  #isClosed = false;
 
   constructor(methods: MethodsOf<Service>, local: Service, parts: PeerParts) {
     this.#methods = methods;
@@ -100,7 +96,7 @@ export class Peers<Service> {
     if (nodeId === this.#parts.nodeId) return this.#local;
     const calls: Calls = {};
     for (const [name, method] of entriesOf(this.#methods))
-      calls[name] = (request) => this.#call(nodeId, method, request);
+      calls[name] = (request) => this.#parts.peerChannels.call(nodeId, method, request);
     return calls as Service;
   }
 
@@ -109,35 +105,5 @@ export class Peers<Service> {
     const leader = partitions[partition]?.leader ?? null;
     if (leader !== null) return this.at(leader);
     throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${name}-${partition} has no leader`);
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    for (const channel of this.#channels.values()) void channel.close();
-    this.#channels.clear();
-  }
-
-  async #call<Request, Response>(
-    nodeId: NodeId,
-    method: Method<Request, Response>,
-    request: Request,
-  ): Promise<Response> {
-    if (this.#isClosed) throw new ApiError(Errors.BROKER_STOPPING);
-    const channel = this.#channels.get(nodeId) ?? this.#parts.connect(nodeId);
-    if (channel === undefined)
-      throw new ApiError(Errors.NETWORK_EXCEPTION, `the address of broker ${nodeId} is not known`);
-    this.#channels.set(nodeId, channel);
-    try {
-      return await call(channel, method, request, { timeoutMs: TIMEOUT_MS });
-    } catch (cause) {
-      if (!(cause instanceof RpcError)) throw cause;
-      // The broker may have a new address, or the connection may be dead.
-      if (cause.status.errorCode === undefined && this.#channels.get(nodeId) === channel) {
-        this.#channels.delete(nodeId);
-        void channel.close();
-      }
-      const detail = `broker ${nodeId}: ${cause.message}`;
-      throw new ApiError(errorOfRpcStatus(cause.status), detail, { cause });
-    }
   }
 }

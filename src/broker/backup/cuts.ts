@@ -99,7 +99,6 @@ export class Cuts {
 
   close(): void {
     if (this.#hold !== undefined) this.#release(this.#hold.cutId);
-    this.#peers.close();
   }
 
   /** Producers wait from here on, so `findEnd` confirms the leaders only after the release. */

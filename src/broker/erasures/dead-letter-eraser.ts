@@ -64,7 +64,6 @@ export class DeadLetterEraser implements Dependant {
 
   stop(): void {
     this.#schedule.stop();
-    this.#parts.erasures.peers.close();
   }
 
   /**

@@ -22,10 +22,10 @@ import type {
   RecallJobsResponse,
 } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { QueuePartition } from '../../rpc/generated/varve/v1/admin.ts';
-import type { Channel } from '../../rpc/transport.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
+import type { PeerChannels } from '../peer-channels.ts';
 import { Peers, queuePeerMethods } from '../peer-services.ts';
 import type { Produce } from '../produce.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -47,7 +47,7 @@ export interface QueuesParts
   readonly controller: Pick<ControllerApi, 'createTopics'>;
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition' | 'find'>;
   readonly produce: Produce;
-  connect(nodeId: NodeId): Channel | undefined;
+  readonly peerChannels: PeerChannels;
 }
 
 /**
@@ -160,7 +160,6 @@ export class Queues implements Dependant {
     for (const dispatcher of this.#dispatchers.values())
       dispatcher.end(new ApiError(Errors.BROKER_STOPPING));
     this.coordinator.stop();
-    this.#peers.close();
   }
 
   #retainedFrom(partition: Partition): number {

@@ -17,7 +17,6 @@ import { toErrorMessage } from '../../rpc/error-message.ts';
 import type { SchedulerService } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { ScheduleRequest, ScheduleResponse } from '../../rpc/generated/varve/v1/schedule.ts';
 import { malformedRequest } from '../../rpc/method.ts';
-import type { Channel } from '../../rpc/transport.ts';
 import { checkRequest, checkTopic } from '../../schedule/admission.ts';
 import { type Now, SteadyClock } from '../../schedule/steady-clock.ts';
 import { entryName, prefixOf } from '../../schedule/stored-records.ts';
@@ -26,6 +25,7 @@ import type { BrokerConfig } from '../broker-config.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
+import type { PeerChannels } from '../peer-channels.ts';
 import { Peers, schedulePeerMethods } from '../peer-services.ts';
 import { ITEM_OVERHEAD_BYTES } from '../produce.ts';
 import { scheduleMeters } from './schedule-meters.ts';
@@ -57,7 +57,7 @@ export interface SchedulesParts
   readonly memory: MemoryBudget;
   readonly controller: Pick<ControllerApi, 'createTopics' | 'currentPosition'>;
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
-  connect(nodeId: NodeId): Channel | undefined;
+  readonly peerChannels: PeerChannels;
 }
 
 /**
@@ -149,7 +149,6 @@ export class Schedules implements Dependant {
     this.#isStopped = true;
     this.#clockTimer?.cancel();
     for (const shard of this.#shards.values()) shard.end();
-    this.#peers.close();
   }
 
   /** @throws ApiError */

@@ -148,7 +148,6 @@ export class Transactions implements Dependant {
   stop(): void {
     this.#host.stop();
     this.#sender.stop();
-    this.#peers.close();
   }
 
   hasFailed(index: number): boolean {

@@ -3,18 +3,23 @@ import { RpcCode, RpcError, type Transport } from '../../../src/rpc/transport.ts
 import { hostOf } from '../../support/server-cluster.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 
-/** The calls of a backup reach some nodes late, whether the command or another node makes them. */
-export function slowLink({ cluster }: ClusterWorld): {
+export interface SlowLink {
   nodeIds: readonly number[];
   delayMs: number;
-} {
-  const link = { nodeIds: [] as readonly number[], delayMs: 0 };
+  /** Told when a call of a cut is held up. */
+  onCut: (() => void) | undefined;
+}
+
+/** The calls of a backup reach some nodes late, whether the command or another node makes them. */
+export function slowLink({ cluster }: ClusterWorld): SlowLink {
+  const link: SlowLink = { nodeIds: [], delayMs: 0, onCut: undefined };
   cluster.wires.intercept = (host, service) => {
     const unary = new Map(service.unary);
     for (const [path, handler] of service.unary) {
       if (!/Backup|Cut/.test(path)) continue;
       unary.set(path, async (request, context) => {
         const id = link.nodeIds.find((one) => hostOf(one) === host);
+        if (id !== undefined && /Cut|Ends/.test(path)) link.onCut?.();
         if (id !== undefined) await delay(link.delayMs, cluster.node(id).machine.env.timers);
         return await handler(request, context);
       });

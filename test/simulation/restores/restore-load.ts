@@ -9,7 +9,7 @@ import { Company, passing, Violated } from '../whole/company.ts';
 import { UNKNOWN } from '../whole/topic-events.ts';
 import { crashSoon } from '../whole/world-events.ts';
 import { Ledger, LONG_MS, NEW_QUEUE, ORDERS, PRICES, QUEUE, TOPICS } from './ledger.ts';
-import { slowLink } from './links.ts';
+import { type SlowLink, slowLink } from './links.ts';
 import { Operator } from './operator.ts';
 import type { Outcome } from './outcome.ts';
 import { checkRecords } from './record-checks.ts';
@@ -35,7 +35,7 @@ export class RestoreLoad implements ClusterLoad {
   readonly #company: Company;
   readonly #ledger: Ledger;
   readonly #operator: Operator;
-  readonly #link: ReturnType<typeof slowLink>;
+  readonly #link: SlowLink;
 
   constructor(world: ClusterWorld) {
     const { clock } = world.scene.env;
@@ -96,10 +96,10 @@ export class RestoreLoad implements ClusterLoad {
         // With such links no cut ends before its hold does.
         const isHopeless = random.chance(0.05);
         this.#link.nodeIds = isHopeless ? world.ids : [random.pick(world.ids)];
-        this.#link.delayMs = isHopeless ? 300 : random.pick([0, 10, 30, 30, 60]);
+        this.#link.delayMs = isHopeless ? 300 : random.pick([0, 30, 60, 100, 100]);
         await Promise.all([
           traffic.burst(),
-          soon(1, () => this.#operator.backUp()),
+          soon(1, () => traffic.writeIntoCuts(this.#link, () => this.#operator.backUp())),
           soon(0.25, () => crashSoon(company)),
           soon(0.6, () => lockOutUser(company, this.#ledger)),
           round > 0 && soon(0.3, () => this.#operator.prune(random.between(1, 2))),

@@ -16,6 +16,7 @@ import {
   type Transaction,
   type Written,
 } from './ledger.ts';
+import type { SlowLink } from './links.ts';
 
 const PRODUCER = { ...STRINGS, deliveryTimeoutMs: WRITE_MS };
 const COMPACTED = { 'cleanup.policy': 'compact', 'max.compaction.lag.ms': 1_000 };
@@ -91,6 +92,24 @@ export class Traffic {
     await (this.#company.random.chance(0.6) ? this.work(QUEUE, writing) : writing);
   }
 
+  /** Writes one record after the other just while a cut has reached some nodes and not others. */
+  async writeIntoCuts(link: SlowLink, backUp: () => Promise<void>): Promise<void> {
+    await using producer = this.#client.producer(PRODUCER);
+    const send = async () => this.#ledger.confirm(await this.#send(producer));
+    let chain: Promise<void> | undefined;
+    let chainsLeft = 4;
+    const sendChain = async (): Promise<void> => {
+      for (let left = 4; left > 0; left--) await send();
+      chain = undefined;
+    };
+    link.onCut = () => {
+      if (chain === undefined && chainsLeft-- > 0) chain = sendChain();
+    };
+    await Promise.all([send(), backUp()]);
+    link.onCut = undefined;
+    await chain;
+  }
+
   /** Accepts most jobs, and puts off the others. */
   async work(name: string, during: Promise<unknown>): Promise<void> {
     const accepts = this.#ledger.accepts.get(name)!;
@@ -164,7 +183,7 @@ export class Traffic {
 
   async #sendSome(): Promise<void> {
     await using producer = this.#client.producer(PRODUCER);
-    await this.#repeat(12, async () => this.#ledger.confirm(await this.#send(producer)));
+    await this.#repeat(6, async () => this.#ledger.confirm(await this.#send(producer)));
   }
 
   async #transactSome(): Promise<void> {

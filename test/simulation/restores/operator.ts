@@ -9,7 +9,7 @@ import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type Plan, type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import { verifyBackups } from '../../../src/backup/upkeep.ts';
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { COORDINATOR_TOPICS } from '../../../src/metadata/image.ts';
 import { backupMethods } from '../../../src/rpc/api/services.ts';
 import { MemoryStore } from '../../unit/backup/backup-world.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { passing, readTopic, STRINGS } from '../whole/company.ts';
 import {
   describeRecord,

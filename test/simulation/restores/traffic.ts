@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { SCHEDULED_TOPIC } from '../../../src/metadata/image.ts';
 import { allDone, type Company, passing, STRINGS, WRITE_MS } from '../whole/company.ts';
 import { EXISTS } from '../whole/topic-events.ts';

@@ -1,4 +1,4 @@
-import type { Client } from '../../../src/client/client.ts';
+import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { aclText } from '../../../src/model/acl.ts';
 import { connected, type Scene } from '../actors/scene.ts';

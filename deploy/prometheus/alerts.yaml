@@ -215,8 +215,15 @@ groups:
           summary: "A transaction on {{ $labels.instance }} has held readers back for {{ $value | humanizeDuration }}."
 
       - alert: VarveBackupTooOld
-        expr: time() - max by (varve_cluster) (varve_backup_last_timestamp_seconds != 0) > 26 * 3600
-        for: 10m
+        # After an hour with ten backups or more, the limit is three of their intervals.
+        expr: |
+          time() - max by (varve_cluster) (varve_backup_last_timestamp_seconds != 0) > 26 * 3600
+          or
+          time() - max by (varve_cluster) (varve_backup_last_timestamp_seconds != 0) > 180
+            > 3 * 3600 / max by (varve_cluster) (
+              max_over_time(changes(varve_backup_last_timestamp_seconds[1h])[27h:5m]) >= 10
+            )
+        for: 2m
         labels: { severity: warning }
         annotations:
           summary: "The last complete backup is {{ $value | humanizeDuration }} old."

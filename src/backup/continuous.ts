@@ -1,15 +1,21 @@
 import { VarveError } from '../client/errors.ts';
 import { delay } from '../env/abortable.ts';
+import { FileError } from '../env/ports.ts';
 import type { Series } from './copies.ts';
 import { type BackupParts, continueSeries, leaseParts } from './create.ts';
 import type { Manifest } from './manifest.ts';
-import { pruneBackups } from './prune.ts';
+import { isOutOfSpace, pruneBackups } from './prune.ts';
 import { thinning } from './prune-rules.ts';
-import { DamageError, MismatchError } from './store.ts';
+import { DamageError, MismatchError, RefusedError } from './store.ts';
 
 export const RETRY_MS = 5_000;
 /** After so many backups the run checks that its files are there, and thins out the older ones. */
 const UPKEEP_BACKUPS = 60;
+/** With a longer interval each backup checks its files, or a loss would go unnoticed for hours. */
+const TRUSTING_MS = 60_000;
+/** A backup that did not fit copies all again, so the pause is so many times as long as it took. */
+const NO_SPACE_FACTOR = 4;
+const MAX_RETRY_MS = 10 * 60_000;
 /** A warning that keeps coming is repeated so often. */
 const REPEAT_MS = 10 * 60_000;
 
@@ -32,15 +38,18 @@ export async function backUpContinuously(
   try {
     for (let made = 0; !signal?.aborted; ) {
       const beganMs = env.clock.monotonicMs();
+      let retryMs = Math.min(everyMs, RETRY_MS);
       const manifest = await continueSeries(parts, series).catch((error: Error): undefined => {
         if (signal?.aborted) return;
-        const isRefused = made === 0 && VarveError.is(error) && !error.retriable;
-        if (isRefused || error instanceof MismatchError) throw error;
+        if ((made === 0 && isRefusal(error)) || error instanceof MismatchError) throw error;
+        if (isOutOfSpace(error))
+          retryMs += Math.min(MAX_RETRY_MS, NO_SPACE_FACTOR * (env.clock.monotonicMs() - beganMs));
         if (error instanceof DamageError) series.damaged.add(error.file);
         parts.warn(`a backup has failed, and the command keeps trying: ${error.message}`);
       });
-      series.trusted = manifest;
+      series.trusted = everyMs <= TRUSTING_MS ? manifest : undefined;
       if (manifest !== undefined) {
+        series.lastId = manifest.id;
         await onBackup(manifest);
         // Early, for a run that is often restarted. Backups go on meanwhile.
         if (++made % UPKEEP_BACKUPS === 10) {
@@ -51,13 +60,18 @@ export async function backUpContinuously(
       const leftMs = Math.max(0, beganMs + everyMs - env.clock.monotonicMs());
       if (manifest !== undefined && leftMs === 0 && made > 1)
         parts.warn('a backup took longer than --every, so a disaster would lose more than that');
-      const pauseMs = manifest === undefined ? Math.min(everyMs, RETRY_MS) : leftMs;
+      const pauseMs = manifest === undefined ? retryMs : leftMs;
       await delay(pauseMs, env.timers, signal).catch(() => {});
     }
   } finally {
     await upkeep;
   }
 }
+
+const isRefusal = (error: Error): boolean =>
+  error instanceof RefusedError ||
+  (error instanceof FileError && ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR'].includes(error.code)) ||
+  (VarveError.is(error) && !error.retriable);
 
 function withoutRepeats({ cluster, warn }: BackupParts): (text: string) => void {
   const toldMs = new Map<string, number>();

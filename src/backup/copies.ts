@@ -32,6 +32,8 @@ export interface Series {
   readonly everyMs: number;
   /** A backup whose files need no check. */
   trusted: Manifest | undefined;
+  /** The last backup that the run has made. */
+  lastId?: string;
   /** The files that a merge could not read. */
   readonly damaged: Set<string>;
 }

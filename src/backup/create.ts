@@ -1,13 +1,15 @@
 import { forEachLimited } from '../env/serial-lane.ts';
 import { imageRecords, topicsByName } from '../metadata/image.ts';
 import { encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
+import { nameList } from '../model/name-list.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import { type Archive, idOf, timeOf } from './archive.ts';
 import { isPassing } from './cluster.ts';
 import { type BackupParts, Copies, type Job, passOver, type Series } from './copies.ts';
 import { type Break, type CopyParts, copyPartition, endOf, resume } from './copy-partition.ts';
 import { type Cut, type CutPartition, takeCut } from './cut.ts';
-import { isPrune, LapsedError, Lease, type LeaseParts } from './lease.ts';
+import { isMakingRoom, isPrune, LapsedError, Lease, type LeaseParts } from './lease.ts';
+import { topicsWithGaps } from './losses.ts';
 import {
   filesOf,
   folderOf,
@@ -22,6 +24,8 @@ import { AT_A_TIME } from './transfer.ts';
 /** Each round copies only what the one before has left, so the rounds get short. */
 const MAX_ROUNDS = 20;
 const MAX_ATTEMPTS = 10;
+/** A backup that overtakes another has a later id, too, but not by so much. */
+const MAX_SKEW_MS = 30 * 60_000;
 const METADATA_TYPES = ['user', 'acl', 'quota', 'access-file', 'group-config', 'queue'];
 
 const BREAKS: { readonly [reason in Break]: string | undefined } = {
@@ -53,7 +57,7 @@ async function backUp(parts: BackupParts, how: Omit<Job, 'clusterId'>): Promise<
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
     const manifest = await underLease(parts, job).catch(async (error: unknown) => {
       if (error instanceof LapsedError && attempt < MAX_ATTEMPTS) return undefined;
-      const hasRoom = isOutOfSpace(error) && (await giveUpFull(parts));
+      const hasRoom = isOutOfSpace(error) && (await makeRoom(parts));
       if (!hasRoom || job.writer === 'full') throw error;
       return undefined;
     });
@@ -67,20 +71,26 @@ async function backUp(parts: BackupParts, how: Omit<Job, 'clusterId'>): Promise<
   throw new BackupError(`other backups in ${archive.store.location} keep overtaking this one`);
 }
 
-/** Frees the space that an unfinished `--full` takes. Returns whether that has helped. */
-async function giveUpFull(parts: BackupParts): Promise<boolean> {
+/**
+ * Removes what unfinished backups have copied. It may be of a topic that is deleted next, and would
+ * then block all backups. Returns whether a `--full` was in the way.
+ */
+async function makeRoom(parts: BackupParts): Promise<boolean> {
   const { archive, warn } = parts;
+  if ((await archive.ids()).length === 0) return false;
   const begun = (await archive.unfinished('full')) ?? (await archive.unfinished('create'));
-  if (!begun?.isFull || (await archive.ids()).length === 0) return false;
   const { freedBytes } = await pruneBackups(leaseParts(parts), {
     stays: () => true,
-    givesUpFull: true,
+    makesRoom: true,
   });
-  if (freedBytes > 0)
-    warn(
-      `a --full does not fit into ${archive.store.location}, so its files are removed; backups without --full go on`,
-    );
-  return freedBytes > 0;
+  if (freedBytes === 0) return false;
+  const { location } = archive.store;
+  warn(
+    begun?.isFull
+      ? `a --full does not fit into ${location}, so its files are removed; backups without --full go on`
+      : `the new records do not fit into ${location}, so their files are removed; add space, or run "varve backup prune"`,
+  );
+  return begun?.isFull === true;
 }
 
 /** Undefined if another backup came between, so that this one must begin again. */
@@ -88,13 +98,16 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
   const { archive } = parts;
   const { writer, clusterId, series } = job;
   const { manifest: base, lastId } = await newestOf(parts, job, series?.trusted);
+  if ((lastId ?? '') < (series?.lastId ?? ''))
+    parts.warn(
+      `backup ${series?.lastId} has vanished from ${archive.store.location}, so its records are copied again; check that the disk is still mounted, and who removes files there`,
+    );
   const lease = new Lease(leaseParts(parts), { kind: writer, clusterId, backup: base?.id });
   await lease.take();
   try {
+    const { live } = await lease.others();
     // Of two clusters that begin together, the one with the higher id gives way.
-    const rival = (await lease.others()).live.find(
-      (each) => (each.clusterId ?? clusterId) < clusterId,
-    );
+    const rival = live.find((each) => (each.clusterId ?? clusterId) < clusterId);
     if (rival !== undefined && base === undefined)
       throw otherCluster(archive, rival.clusterId!, clusterId);
     if (base === undefined)
@@ -102,7 +115,8 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
         'a backup of another cluster',
         (each) => (each.clusterId ?? clusterId) > clusterId,
       );
-    if (series === undefined) await lease.waitFor('a prune', isPrune);
+    const isInWay = series === undefined ? isPrune : isMakingRoom;
+    if (live.some(isInWay)) await lease.waitFor('a prune', isInWay);
     // A prune that has missed the lease spares only the newest backup.
     if ((await archive.ids()).at(-1) !== lastId && writer !== 'full') return undefined;
     return await copyAndComplete(parts, job, lease, { manifest: base, lastId });
@@ -162,13 +176,20 @@ async function copyAndComplete(
     if (generationOf(await newestOf(parts, job, manifest)) < generation) return undefined;
   }
   await copies.forget();
-  if (cut.whyLoose !== undefined)
-    parts.warn(
-      `this backup may have a record without an earlier one of another partition, as the brokers could not fix one moment: ${cut.whyLoose}`,
-    );
-  for (const { name, restore } of topicsByName(cut.image))
-    if (restore?.isRunning) parts.warn(`topic ${name} is left out, as it is being restored`);
+  for (const text of doubtsOf(cut, manifest, newest)) parts.warn(text);
   return manifest;
+}
+
+function* doubtsOf(cut: Cut, manifest: Manifest, before: Newest): Iterable<string> {
+  if (cut.whyLoose !== undefined)
+    yield `this backup may have a record without an earlier one of another partition, as the brokers could not fix one moment: ${cut.whyLoose}`;
+  for (const { name, restore } of topicsByName(cut.image))
+    if (restore?.isRunning) yield `topic ${name} is left out, as it is being restored`;
+  const gaps = topicsWithGaps(before.manifest, manifest);
+  if (gaps.length > 0)
+    yield `records of ${nameList(gaps)} were deleted before a backup had them; back up more often, or keep them longer`;
+  if (timeOf(manifest.id) - cut.timeMs > MAX_SKEW_MS)
+    yield 'the id of an earlier backup lies in the future, which misleads --until and --keep-for; correct the clock of this machine, or begin a new destination if it is right';
 }
 
 interface Newest {

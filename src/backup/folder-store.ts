@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { lchown, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { FileError, type Random } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
@@ -26,6 +26,7 @@ export class FolderStore implements Store {
       await this.#makeFolder(dirname(path));
       const file = await open(temporary, 'wx', FILE_MODE);
       try {
+        await this.#handOver((uid, gid) => file.chown(uid, gid));
         await file.writeFile(bytes);
         await file.datasync();
       } finally {
@@ -78,11 +79,19 @@ export class FolderStore implements Store {
     }
   }
 
+  /** One file of root would lock out the user who makes the other backups. */
+  async #handOver(chown: (uid: number, gid: number) => Promise<void>): Promise<void> {
+    const owner = await ifThere(join(this.location, 'backups'), (path) => stat(path));
+    // This fails for other users than root, and on some network file systems.
+    if (owner !== undefined && owner.uid !== 0) await chown(owner.uid, owner.gid).catch(() => {});
+  }
+
   #makeFolder(path: string): Promise<void> {
     const make = async (): Promise<void> => {
       if ((await ifThere(path, stat)) !== undefined) return;
       await this.#makeFolder(dirname(path));
       await mkdir(path, { recursive: true, mode: FOLDER_MODE });
+      await this.#handOver((uid, gid) => lchown(path, uid, gid));
       await syncFolder(dirname(path));
     };
     if (!this.#made.has(path)) this.#made.set(path, make());

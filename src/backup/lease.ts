@@ -149,6 +149,11 @@ function leasesAt(nowMs: number, files: Iterable<StoredObject>): Leases {
 
 export const isPrune = ({ kind }: Claim): boolean => kind === 'prune';
 
+/** A prune that gives up unfinished backups. Even a continuous backup waits for it. */
+export const MAKING_ROOM: Claim = { kind: 'prune', backup: 'unfinished' };
+
+export const isMakingRoom = ({ backup }: Claim): boolean => backup === MAKING_ROOM.backup;
+
 /** Lets all other backups go. These stay until a run for the same target succeeds, or for a day. */
 export type KeepOnly = (ids: readonly string[], target: string) => Promise<void>;
 

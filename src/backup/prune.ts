@@ -1,7 +1,8 @@
 import { delay } from '../env/abortable.ts';
 import { forEachLimited } from '../env/serial-lane.ts';
 import { type Archive, checkSizes, manifestName, unfinishedName } from './archive.ts';
-import { isPrune, Lease, type LeaseParts, type Leases } from './lease.ts';
+import { type Claim, isPrune, Lease, type LeaseParts, type Leases, MAKING_ROOM } from './lease.ts';
+import { Coverage, type TopicLoss } from './losses.ts';
 import { chunkName, filesOf, type Manifest, PACKS, WRITERS } from './manifest.ts';
 import type { Rule } from './prune-rules.ts';
 import { BackupError, DamageError, type StoredObject } from './store.ts';
@@ -16,14 +17,16 @@ const OWN_FILE =
 export interface PruneOptions {
   readonly stays: Rule;
   readonly isDryRun?: boolean;
-  /** Removes at once what an unfinished `--full` has copied. */
-  readonly givesUpFull?: boolean;
+  /** Removes at once what unfinished backups have copied, unless they are running. */
+  readonly makesRoom?: boolean;
 }
 
 export interface Pruned {
   readonly removed: readonly string[];
   readonly kept: readonly string[];
   readonly freedBytes: number;
+  /** The records that only the removed backups have. */
+  readonly lost: readonly TopicLoss[];
   /** The leases for whose sake backups or files stay. */
   readonly heldBy: readonly string[];
 }
@@ -33,7 +36,8 @@ export async function pruneBackups(parts: LeaseParts, options: PruneOptions): Pr
   const { archive } = parts;
   // A backup whose lease comes too late to be seen builds on this one, or on a newer one.
   const newest = (await archive.someIds()).at(-1)!;
-  const lease = options.isDryRun ? new Lease(parts, { kind: 'prune' }) : await soleLease(parts);
+  const claim: Claim = options.makesRoom ? MAKING_ROOM : { kind: 'prune' };
+  const lease = options.isDryRun ? new Lease(parts, claim) : await soleLease(parts, claim);
   try {
     const leases = await lease.others();
     const { lists, files, ...pruned } = await plan(archive, leases, newest, options);
@@ -53,10 +57,10 @@ export async function pruneBackups(parts: LeaseParts, options: PruneOptions): Pr
 }
 
 /** Of two prunes, each might rely on a backup that the other removes. */
-async function soleLease(parts: LeaseParts): Promise<Lease> {
+async function soleLease(parts: LeaseParts, claim: Claim): Promise<Lease> {
   const { env, signal, warn } = parts;
   for (let attempt = 1; ; attempt++) {
-    const lease = new Lease(parts, { kind: 'prune' });
+    const lease = new Lease(parts, claim);
     await lease.take().catch((error: Error) => {
       if (!isOutOfSpace(error)) throw error;
       warn(`there is no space for a lease, so start no restore during this prune`);
@@ -101,15 +105,14 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
     const unfinished = await archive.unfinished(writer).catch(orDamage);
     if (unfinished === undefined || unfinished instanceof DamageError) continue;
     const isOld = (lists.get(name)?.modifiedMs ?? leases.nowMs) < leases.nowMs - STRAY_MS;
-    const isStale = unfinished.isFull
-      ? isOld || options.givesUpFull
-      : (unfinished.base ?? newest) < newest;
+    const isStale =
+      options.makesRoom || (unfinished.isFull ? isOld : (unfinished.base ?? newest) < newest);
     const stays = !isStale || holds(({ kind }) => kind === writer);
     if (!stays) givenUp.push(name);
     for (const [folder, { chunks }] of Object.entries(unfinished.copies))
       for (const chunk of chunks) uses[stays ? 'needed' : 'released'].add(chunkName(folder, chunk));
   }
-  const { removed, kept } = await sortBackups(
+  const { removed, kept, lost } = await sortBackups(
     archive,
     uses,
     (each) =>
@@ -119,10 +122,12 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
   );
   const stored = await archive.files('data/');
   if (removed.length > 0) checkNewest(await archive.manifest(kept.at(-1)!), stored);
+  const isPacking = leases.live.some(({ kind }) => kind === 'continuous');
   const files = [...stored.values(), ...lists.values()].filter(({ name, modifiedMs }) => {
     const isPack = name.startsWith(PACKS);
     const isChunk = !isPack && name.startsWith('data/');
-    const isOld = modifiedMs < leases.nowMs - STRAY_MS || (isChunk && options.givesUpFull);
+    const isInWay = options.makesRoom && (isChunk || (isPack && !isPacking));
+    const isOld = isInWay || modifiedMs < leases.nowMs - STRAY_MS;
     if (uses.needed.has(name)) return false;
     if (!uses.released.has(name) && !(isOld && OWN_FILE.test(name))) return false;
     // Such a backup may write the same records again, under the same name.
@@ -131,6 +136,7 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
   return {
     removed,
     kept,
+    lost,
     freedBytes: files.reduce((sum, { bytes }) => sum + bytes, 0),
     heldBy: [...heldBy],
     lists: [...removed.map(manifestName), ...givenUp],
@@ -147,6 +153,7 @@ async function sortBackups(archive: Archive, uses: Uses, stays: Rule) {
     found instanceof DamageError ? undefined : found;
   const removed: string[] = [];
   const kept: string[] = [];
+  const [before, after] = [new Coverage(), new Coverage()];
   let newer: Manifest | undefined;
   let next = await read(ids[0]);
   for (const [at, id] of ids.entries()) {
@@ -159,11 +166,13 @@ async function sortBackups(archive: Archive, uses: Uses, stays: Rule) {
         `${found.message}, so nobody knows which files it needs; remove it, and prune again`,
       );
     if (isKept) newer = manifest;
+    before.add(manifest);
+    if (isKept) after.add(manifest);
     (isKept ? kept : removed).unshift(id);
     for (const { name } of filesOf(manifest?.topics ?? []).values())
       uses[isKept ? 'needed' : 'released'].add(name);
   }
-  return { removed, kept };
+  return { removed, kept, lost: before.beyond(after) };
 }
 
 function orDamage(error: unknown): DamageError {

@@ -6,15 +6,25 @@ import type { Http, HttpAnswer } from '../env/http-request.ts';
 import type { Random, Timers } from '../env/ports.ts';
 import { mapLimited } from '../env/serial-lane.ts';
 import { type CredentialSource, credentialSource } from './s3-credentials.ts';
-import { BackupError, type Store, type StoredObject } from './store.ts';
+import { BackupError, RefusedError, type Store, type StoredObject } from './store.ts';
 
 const ATTEMPTS = 8;
 const BETWEEN_ATTEMPTS = { firstMs: 100, mostMs: 10_000 };
 /** A request that was slow, or was damaged on its way. */
 const PASSING_CODES = ['RequestTimeout', 'BadDigest'];
 const EXPIRED_CODES = ['ExpiredToken', 'TokenRefreshRequired'];
+const REFUSING_CODES = [
+  'NoSuchBucket',
+  'AccessDenied',
+  'InvalidAccessKeyId',
+  'SignatureDoesNotMatch',
+  'PermanentRedirect',
+  'AuthorizationHeaderMalformed',
+];
 /** GLACIER_IR is not among them, as it is read at once. */
 const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
+/** After so long the operator hears what the command waits for. All attempts may take 8 minutes. */
+const SILENCE_MS = 30_000;
 const DAY_MS = 86_400_000;
 /** Intelligent-Tiering archives no object that is younger. */
 const TIERING_MS = 90 * DAY_MS;
@@ -27,6 +37,7 @@ export interface S3Parts {
   /** The environment variables. */
   readonly variables: Readonly<Record<string, string | undefined>>;
   readonly signal?: AbortSignal | undefined;
+  readonly warn?: (text: string) => void;
 }
 
 /** What this file uses of aws4fetch. */
@@ -48,6 +59,7 @@ export class S3Store implements Store {
   readonly #credentials: CredentialSource;
   /** Which old objects of Intelligent-Tiering are archived. A continuous backup asks once a day. */
   #tiers = { day: 0, isArchived: new Map<string, boolean>() };
+  #hasWarned = false;
 
   /** @param location `s3://BUCKET/PREFIX` */
   constructor(location: string, parts: S3Parts) {
@@ -146,8 +158,31 @@ export class S3Store implements Store {
     return (this.#prefix + name).split('/').map(encodeURIComponent).join('/');
   }
 
-  /** Every request may be repeated: it writes or removes a whole object, or only reads. */
   async #send(method: string, path: string, own = {}, body?: Uint8Array): Promise<HttpAnswer> {
+    const { timers, warn } = this.#parts;
+    let isLate = false;
+    const timer =
+      warn &&
+      timers.after(SILENCE_MS, () => {
+        if (!this.#hasWarned)
+          warn(
+            `${this.location} has not answered a request for ${SILENCE_MS / 1000} s; the command keeps trying`,
+          );
+        this.#hasWarned = true;
+        isLate = true;
+      });
+    const answer = await this.#persist(method, path, own, body).finally(() => timer?.cancel());
+    this.#hasWarned &&= isLate;
+    return answer;
+  }
+
+  /** Every request may be repeated: it writes or removes a whole object, or only reads. */
+  async #persist(
+    method: string,
+    path: string,
+    own: object,
+    body?: Uint8Array,
+  ): Promise<HttpAnswer> {
     const { http, timers, random, signal } = this.#parts;
     const request = {
       method,
@@ -191,9 +226,8 @@ export class S3Store implements Store {
     if (answer.status < 300) return answer.body;
     const message = field(textOf(answer.body), 'Message') ?? '';
     const reason = `${codeOf(answer) ?? `status ${answer.status}`} ${message}`.trim();
-    throw new BackupError(
-      `cannot ${action} ${name} in ${this.location}: ${reason}${adviceOn(answer)}`,
-    );
+    const Failure = REFUSING_CODES.includes(codeOf(answer) ?? '') ? RefusedError : BackupError;
+    throw new Failure(`cannot ${action} ${name} in ${this.location}: ${reason}${adviceOn(answer)}`);
   }
 }
 

@@ -44,3 +44,8 @@ export class DamageError extends BackupError {
 export class MismatchError extends BackupError {
   override readonly name = 'MismatchError';
 }
+
+/** The store has answered that the bucket, the credentials or their rights are wrong. */
+export class RefusedError extends BackupError {
+  override readonly name = 'RefusedError';
+}

@@ -18,6 +18,8 @@ spec:
   replicas: 1
   # A claim may fit only one pod. A bucket takes two runs, so an update leaves no gap there.
   strategy: {type: {{ empty $backup.claimName | ternary "RollingUpdate" "Recreate" }}}
+  # A pod with a wrong key or bucket exits sooner, so an update keeps the one that works.
+  minReadySeconds: 30
   selector:
     matchLabels: {{ $labels }}
   template:

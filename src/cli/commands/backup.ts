@@ -191,34 +191,41 @@ export async function prune(
     );
   const stays = keeping(keep, context.env.clock.wallMs() - keepMs);
   const pruned = await pruneBackups(await open(place, options, context), { stays, isDryRun });
-  const { removed, kept, freedBytes, heldBy } = pruned;
+  const { removed, kept, freedBytes, heldBy, lost } = pruned;
+  const losses = lost.map(
+    ({ topic, records }) => `no backup that stays has ${counted(records, 'record')} of ${topic}\n`,
+  );
   const held = heldBy.map(
     (name) =>
       `more stays for a command that runs or was interrupted, so prune again later: ${printable(name)}\n`,
   );
   await printResult(context, options, {
     json: pruned,
-    text: `${isDryRun ? 'would remove' : 'removed'} ${counted(removed.length, 'backup')} and ${formatBytes(freedBytes)}; the oldest that stays is ${kept[0]}\n${held.join('')}`,
+    text: `${isDryRun ? 'would remove' : 'removed'} ${counted(removed.length, 'backup')} and ${formatBytes(freedBytes)}; the oldest that stays is ${kept[0]}\n${[...losses, ...held].join('')}`,
   });
 }
 
 async function open(place: string, options: Options, context: CommandContext): Promise<LeaseParts> {
   const { env, errors, signal, variables } = context;
   const { keyFile = variables['VARVE_BACKUP_KEY_FILE'] || undefined } = options;
-  let store = storeAt(place, context);
+  // On a terminal a warning takes the place of the line of progress.
+  const warn = (text: string): void =>
+    errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
+  let store = storeAt(place, context, warn);
   if (keyFile !== undefined) {
     const text = new TextDecoder().decode(await env.files.readFile(keyFile));
     store = await (await encryption()).EncryptedStore.open(store, keyFile, text);
   }
-  // On a terminal a warning takes the place of the line of progress.
-  const warn = (text: string): void =>
-    errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
   return { archive: new Archive(store), env, signal, warn };
 }
 
-function storeAt(place: string, { env, variables, signal }: CommandContext): Store {
+function storeAt(
+  place: string,
+  { env, variables, signal }: CommandContext,
+  warn: LeaseParts['warn'],
+): Store {
   if (place.startsWith('s3://'))
-    return new S3Store(place, { ...env, http: nodeHttp, variables, signal });
+    return new S3Store(place, { ...env, http: nodeHttp, variables, signal, warn });
   // One letter is a drive of Windows.
   if (!/^\w{2,}:\//.test(place)) return new FolderStore(place, env.random);
   throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);

@@ -189,6 +189,27 @@ export const alertSuite: Suite<Scene> = {
       await recording.record(MINUTES);
       deepStrictEqual((await recording.fired()).includes('VarveBackupTooOld'), false);
     },
+    'frequent backups that stop, but not a few by hand': async ({ folder }) => {
+      const expr = 'count(ALERTS{alertname="VarveBackupTooOld",alertstate="firing"})';
+      const timeline = (values: string, firesByMinute: Record<number, boolean>) => ({
+        interval: '1m',
+        input_series: [
+          { series: 'varve_backup_last_timestamp_seconds{varve_cluster="main"}', values },
+        ],
+        promql_expr_test: Object.entries(firesByMinute).map(([minute, fires]) => ({
+          expr,
+          eval_time: `${minute}m`,
+          exp_samples: fires ? [{ labels: '{}', value: 1 }] : [],
+        })),
+      });
+      const tests = [
+        timeline('0+60x70 4200x1600', { 73: false, 76: true, 1500: true, 1632: true }),
+        timeline('0+60x5 300x1600', { 1500: false, 1570: true }),
+      ];
+      const rules = [deployPath('prometheus/alerts.yaml')];
+      writeFileSync(`${folder}/backups.json`, JSON.stringify({ rule_files: rules, tests }));
+      await promtool('test', 'rules', `${folder}/backups.json`);
+    },
     'a transaction whose coordinator has lost its state': async (scene) => {
       const admin = scene.client.admin();
       await admin.createTopic({ name: 'torn' });

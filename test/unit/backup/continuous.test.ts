@@ -4,17 +4,20 @@ import { Cluster } from '../../../src/backup/cluster.ts';
 import { backUpContinuously } from '../../../src/backup/continuous.ts';
 import { bytesOf, type Chunk, filesOf, type Manifest } from '../../../src/backup/manifest.ts';
 import { merge, mergesOf, Packer } from '../../../src/backup/packs.ts';
+import { pruneBackups } from '../../../src/backup/prune.ts';
 import { thinning } from '../../../src/backup/prune-rules.ts';
+import { RefusedError } from '../../../src/backup/store.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import { verifyBackups } from '../../../src/backup/upkeep.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { NodeRandom } from '../../../src/env/node-random.ts';
+import { FileError } from '../../../src/env/ports.ts';
 import { type BackupWorld, backupWorld, large, MemoryStore } from './backup-world.ts';
 
 const EVERY_MS = 30_000;
 const MONTH = 86_400;
 
-async function running(partitions = 1) {
+async function running(partitions = 1, everyMs = EVERY_MS) {
   const world = await backupWorld();
   await world.cluster.addTopic('t', partitions);
   world.store.nowMs = () => world.env.clock.wallMs();
@@ -24,7 +27,7 @@ async function running(partitions = 1) {
   const made: Manifest[] = [];
   const ending = backUpContinuously(
     { ...parts, cluster, archive: new Archive(world.store) },
-    EVERY_MS,
+    everyMs,
     async (each) => void made.push(each),
   );
   await world.pass(1_000);
@@ -37,7 +40,7 @@ async function running(partitions = 1) {
           world.producer.send({ topic: 't', partition, key: `${n}`, value }),
         );
         await world.run(Promise.all(sends));
-        await world.pass(EVERY_MS);
+        await world.pass(everyMs);
       }
     },
     stop() {
@@ -231,4 +234,73 @@ test('a run that overtakes a --full at its very end builds on it all the same', 
   await world.rounds(1);
   await world.stop();
   expect([generation, world.made.at(-1)!.generation]).toEqual([1, 1]);
+});
+
+test('backups go on when the topic that has filled the destination is deleted', async () => {
+  const world = await running();
+  const { store } = world;
+  store.before = (action, name) => {
+    if (action === 'put' && name.startsWith('data/') && store.dataFiles.length >= 3)
+      throw new FileError('ENOSPC', name, 'write');
+  };
+  await world.cluster.addTopic('junk', 20);
+  for (let partition = 0; partition < 20; partition++)
+    await world.send('junk', large(2), { partition });
+  await world.rounds(1);
+  expect(world.made).toHaveLength(1);
+  await world.run(world.admin.deleteTopic('junk'));
+  await world.rounds(1);
+  await world.stop();
+  await expectWhole(world);
+});
+
+test.for(['before', 'after'])('making room spares a backup that begins %s it', async (when) => {
+  const world = await running();
+  const { store, env } = world;
+  store.before = (action, name) => {
+    if (action === 'put' && /^backups\/\d/.test(name)) return delay(20_000, env.timers);
+  };
+  const list = store.list.bind(store);
+  store.list = async function* (folder) {
+    if (folder === 'data/') await delay(10_000, env.timers);
+    yield* list(folder);
+  };
+  await world.send('t', ['a=1']);
+  await world.pass(when === 'before' ? 32_000 : 25_000);
+  const parts = { ...world.partsOf(world.client), env };
+  await world.run(pruneBackups(parts, { stays: () => true, makesRoom: true }));
+  store.list = list;
+  store.heal();
+  await world.rounds(2);
+  await world.stop();
+  await expectWhole(world);
+});
+
+test.for([new RefusedError('no such bucket'), new FileError('EACCES', 'leases', 'write')])(
+  'only the first backup gives up at $message',
+  async (error) => {
+    const world = await running();
+    world.store.before = () => Promise.reject(error);
+    await world.rounds(1);
+    await world.stop();
+    const again = backUpContinuously(world.partsOf(world.client), EVERY_MS, async () => {});
+    await expect(world.run(again)).rejects.toBe(error);
+  },
+);
+
+test('it warns when its backups vanish', async () => {
+  const world = await running();
+  world.store.objects.clear();
+  await world.rounds(2);
+  await world.stop();
+  expect(world.warnings).toEqual([expect.stringContaining(`${world.made[0]!.id} has vanished`)]);
+});
+
+test('with a long interval, the next backup replaces a lost file', async () => {
+  const world = await running(1, 120_000);
+  await world.rounds(1, 'x'.repeat(140_000));
+  world.store.objects.delete(world.store.dataFiles[0]!);
+  await world.rounds(1);
+  await world.stop();
+  await expectWhole(world, [world.made.at(-1)!.id]);
 });

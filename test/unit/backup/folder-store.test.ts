@@ -52,3 +52,16 @@ test('a folder store makes bytes durable before their name, and names before it 
     'sync ./runs',
   ]);
 });
+
+test.runIf(process.geteuid?.() === 0)(
+  'root gives its files to the owner of the backups',
+  async () => {
+    using folder = new TemporaryFolder();
+    const store = new FolderStore(folder.path, new SimulatedRandom(1));
+    await store.put('backups/1.json', Buffer.from('{}'));
+    await fs.chown(`${folder.path}/backups`, 1234, 4321);
+    await store.put('data/t/1.log', Buffer.from('x'));
+    for (const name of ['data', 'data/t', 'data/t/1.log'])
+      expect(await fs.stat(`${folder.path}/${name}`)).toMatchObject({ uid: 1234, gid: 4321 });
+  },
+);

@@ -211,3 +211,22 @@ test('a wrong location, endpoint or missing credentials are refused by name', ()
     'AWS_ENDPOINT_URL',
   );
 });
+
+test.for([
+  [404, 'NoSuchBucket', 'RefusedError'],
+  [403, 'SignatureDoesNotMatch', 'RefusedError'],
+  [503, 'SlowDown', 'BackupError'],
+] as const)('%i %s is a %s', async ([status, code, name]) => {
+  const { store } = storeAt('s3://bucket', [error(status, code)]);
+  await expect(store.get('x')).rejects.toMatchObject({ name });
+});
+
+test('a bucket that hangs gets one warning, before its requests end', async () => {
+  const warned = Promise.withResolvers<void>();
+  const warn = vi.fn(() => warned.resolve());
+  const http = () => warned.promise.then(() => ({ status: 200, headers: {}, body: Buffer.of() }));
+  const parts = { http, timers, random: new NodeRandom(), variables: KEYS, warn };
+  const store = new S3Store('s3://bucket', parts);
+  await Promise.all([store.get('x'), store.get('y')]);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('s3://bucket has not answered')]]);
+});

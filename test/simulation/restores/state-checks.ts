@@ -166,8 +166,9 @@ async function drain(outcome: Outcome, name: string): Promise<Set<string | null>
   });
   await company.eventually(async () => {
     const { waiting, running, retrying, partitions } = await client.admin().describeQueue(name);
-    const isBusy =
-      waiting + running + retrying > 0 || partitions.some(({ startOffset }) => startOffset < 0);
+    // During a change of leader the description may lack a partition.
+    const known = partitions.filter((one) => one.topic === ORDERS && one.startOffset >= 0);
+    const isBusy = waiting + running + retrying > 0 || known.length < PARTITIONS[ORDERS];
     return isBusy
       ? [{ checker: 'a restored queue drains', problem: `${name}: ${JSON.stringify(partitions)}` }]
       : [];

@@ -49,3 +49,7 @@ export class MismatchError extends BackupError {
 export class RefusedError extends BackupError {
   override readonly name = 'RefusedError';
 }
+
+export function unlessDamaged(error: unknown): undefined {
+  if (!(error instanceof DamageError)) throw error;
+}

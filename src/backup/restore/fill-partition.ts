@@ -10,6 +10,8 @@ import { batchesOf, chunksWithin } from './history.ts';
 import { restoredBatch } from './restored-batches.ts';
 import type { SelectedTopic } from './selection.ts';
 
+/** Up to this size, the time goes into waiting for the brokers. */
+export const SMALL_BYTES: number = 256 * 1024;
 const NOTHING = new Uint8Array(0);
 
 /** A topic of a backup, and the new topic that gets its records. */
@@ -82,10 +84,10 @@ async function* piecesFrom(
   let to = first;
   // Also the markers behind the end: what was erased must not come back.
   const erasures = await findErasures(archive, history.folder, chunksOf(history));
+  let pending: Uint8Array[] = [];
+  let size = 0;
+  let unchecked = false;
   for await (const batches of batchesOf(archive, history, first, limit.end)) {
-    let pending: Uint8Array[] = [];
-    let size = 0;
-    let unchecked = false;
     for (const batch of batches) {
       const { baseOffset, nextOffset } = batch;
       if (baseOffset !== to) break;
@@ -99,8 +101,12 @@ async function* piecesFrom(
       unchecked ||= baseOffset < history.uncheckedBefore;
       to = Math.min(nextOffset, limit.end);
     }
-    if (size > 0) yield { batches: joined(pending), to, unchecked };
+    // Joining costs a copy, but each request costs an fsync.
+    if (size < SMALL_BYTES) continue;
+    yield { batches: joined(pending), to, unchecked };
+    [pending, size, unchecked] = [[], 0, false];
   }
+  if (size > 0) yield { batches: joined(pending), to, unchecked };
   if (to !== limit.end)
     throw new BackupError(
       `${name}-${index} ends at offset ${to}, where the backup has no batch; delete the topic, and restore it again`,

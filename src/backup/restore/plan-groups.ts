@@ -1,9 +1,10 @@
 import type { GroupOffsets } from '../../group/group-state.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { counted } from '../../model/quantities.ts';
+import { relativesOf } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, type SelectedTopic } from './selection.ts';
-import { type Facts, relativesOf, type Warn } from './survey.ts';
+import type { Facts, Warn } from './survey.ts';
 
 export interface PlannedOffset {
   readonly topic: string;

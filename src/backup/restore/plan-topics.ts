@@ -22,6 +22,8 @@ export interface TopicPlan {
   readonly laterRecords: number;
   /** Their events are left out. */
   readonly erasedKeys: number;
+  /** These were erased after the backup, so their events come back. */
+  readonly keysErasedSince: readonly string[];
   readonly replicationFactor: number;
   readonly configs: Configs;
   /** Set if an earlier run has begun the topic: the settings of that run which this one changes. */
@@ -52,6 +54,7 @@ export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): Topic
       0,
     ),
     erasedKeys: facts.erased.get(name)?.applied ?? 0,
+    keysErasedSince: facts.erased.get(name)?.later ?? [],
     replicationFactor: planReplicas(facts, topic, warn),
     configs,
     ...(begun !== undefined && { changedConfigs }),
@@ -121,11 +124,13 @@ function warnOfRecords(
     );
   if (limits.some(({ end, wholeTo }) => wholeTo < end))
     warn(`transactions that were open in ${name} at that moment are left out`);
-  const later = erased.get(name)?.later ?? 0;
-  if (later > 0)
+  const { later = [], isCurrent = true } = erased.get(name) ?? {};
+  if (later.length > 0)
     warn(
-      `${name} gets back the events of ${counted(later, 'key')} that the newest backup shows as erased; erase them again`,
+      `${name} gets back the events of ${counted(later.length, 'key')} erased since: ${nameList(later)}; erase them again`,
     );
+  if (!isCurrent)
+    warn(`${name} gets back the events of any key that was erased after the newest backup`);
   if (untilMs === undefined && cluster.image.topics.get(backup.topicId)?.deletion !== undefined)
     warn(
       `${name} will lack what was written after the backup; "varve topic undelete ${backup.name}" can still bring back all of it`,

@@ -53,6 +53,10 @@ export function planRestore(facts: Facts): Decision {
       `backup ${manifest.id} does not show one moment, so it may have a record without an earlier one of another partition`,
     );
   const topics = selection.topics.map((topic) => planTopic(facts, topic, warn));
+  for (const { topic, backup, records } of facts.lostEarlier)
+    warn(
+      `the older backup ${backup} has ${counted(records, 'record')} of ${topic} that this one lacks; --topic ${topic} --backup ${backup} restores those`,
+    );
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);
   const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;
@@ -93,6 +97,10 @@ function planSchedules({ schedules, options }: Facts, warn: Warn): Plan['schedul
     if (overdue > 0)
       warn(
         `${topic} gets ${counted(overdue, 'overdue scheduled record')} at once, which the original may have delivered or cancelled`,
+      );
+    if (records > overdue)
+      warn(
+        `${topic} gets ${counted(records - overdue, 'scheduled record')} that may have been cancelled or replaced since`,
       );
     if (uncertain > 0)
       warn(

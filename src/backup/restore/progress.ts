@@ -4,15 +4,12 @@ import { emptyGroupState, type GroupState, replayGroupRecord } from '../../group
 import { GROUPS_TOPIC, topicByName } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { type QueueStates, stateShard } from '../../queue/state-shard.ts';
-import { splitBatches } from '../../records/validate-batch.ts';
-import { backupMethods } from '../../rpc/api/services.ts';
 import type { Archive } from '../archive.ts';
-import { type Cluster, StaleError } from '../cluster.ts';
+import type { Cluster } from '../cluster.ts';
 import { chunksOf, type Manifest } from '../manifest.ts';
 import { historiesOf } from './history.ts';
+import { liveBatches } from './live-topics.ts';
 import { topicNamed } from './selection.ts';
-
-const READ_BYTES = 4 * 1024 * 1024;
 
 /** How far groups and queues have come, in a backup or in a cluster. */
 export interface Progress {
@@ -65,22 +62,8 @@ export const inCluster =
     await cluster.withImage(async (image) => {
       const topic = topicByName(image, name);
       for (; topic !== undefined && partition < topic.partitions.length; partition++) {
-        const { leader, leaderEpoch } = topic.partitions[partition]!;
-        if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
-        const place = { topicId: topic.topicId, partition, leaderEpoch };
-        const query = { partitions: [{ place, copiedTo: 0 }], cutId: '' };
-        const { partitions } = await cluster.call(leader, backupMethods.findEnds, query);
-        const { startOffset, endOffset, open } = partitions[0]!;
-        const opened = new Map(open.map((each) => [each.producerId, each.firstOffset]));
-        for (let fromOffset = startOffset; fromOffset < endOffset; ) {
-          const request = { place, fromOffset, endOffset, maxBytes: READ_BYTES };
-          const { batches } = await cluster.call(leader, backupMethods.readBatches, request);
-          for (const batch of splitBatches(batches)) {
-            if (batch.baseOffset < (opened.get(batch.producerId) ?? endOffset))
-              visitFrom(startOffset, batch.bytes, visit);
-            fromOffset = batch.nextOffset;
-          }
-        }
+        for await (const batch of liveBatches(cluster, topic, partition))
+          visitFrom(0, batch.bytes, visit);
       }
     });
   };

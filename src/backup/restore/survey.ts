@@ -1,28 +1,21 @@
 import type { Subject } from '../../access/decision.ts';
-import { mapLimited } from '../../env/serial-lane.ts';
-import {
-  COORDINATOR_TOPICS,
-  type MetadataImage,
-  type TopicImage,
-  topicByName,
-} from '../../metadata/image.ts';
+import { COORDINATOR_TOPICS, topicByName } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
-import type { Archive } from '../archive.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
-import { findErasures } from '../erasures.ts';
-import { chunksOf, filesOf, type TopicBackup } from '../manifest.ts';
+import { filesOf } from '../manifest.ts';
 import { DamageError } from '../store.ts';
-import { AT_A_TIME } from '../transfer.ts';
-import { type History, historiesOf } from './history.ts';
+import { type ErasedKeys, findErased } from './erased-keys.ts';
+import { relativesOf } from './live-topics.ts';
+import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
 import { topicsLeft } from './room.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
-import { readableIds, type SelectedTopic, type Selection, selectNewest } from './selection.ts';
+import { readableIds, type Selection, selectNewest } from './selection.ts';
 
 export interface Login extends Subject {
   readonly isSuperUser: boolean;
@@ -34,13 +27,6 @@ export interface ScheduleCount {
   overdue: number;
   /** The backups cannot tell if these waited at that time, or with which content. */
   uncertain: number;
-}
-
-export interface ErasedKeys {
-  /** The restore leaves out their events. */
-  readonly applied: number;
-  /** Only a newer backup has their markers. */
-  readonly later: number;
 }
 
 /** All that the plan of a restore is decided from. */
@@ -58,25 +44,11 @@ export interface Facts {
   /** By the new name of the topic, here and below. */
   readonly schedules: ReadonlyMap<string, ScheduleCount>;
   readonly erased: ReadonlyMap<string, ErasedKeys>;
+  readonly lostEarlier: readonly Loss[];
 }
 
 /** Adds a loss, a repeat or a doubt to the plan. */
 export type Warn = (text: string) => void;
-
-/** A topic of the cluster that has the records of a selected one, up to these offsets. */
-export interface Relative {
-  readonly topic: TopicImage;
-  readonly ends: readonly number[];
-}
-
-/** The original, deleted or not, and the topics that were restored from it. */
-export const relativesOf = (image: MetadataImage, { backup, limits }: SelectedTopic): Relative[] =>
-  [...image.topics.values()].flatMap((topic) => {
-    const origin = topic.restore?.origins.find(({ topicId }) => topicId === backup.topicId);
-    if (topic.restore?.isRunning || (topic.topicId !== backup.topicId && !origin)) return [];
-    const ends = limits.map(({ end }, at) => (origin ? Math.min(end, origin.ends[at] ?? 0) : end));
-    return { topic, ends };
-  });
 
 /** Reads the backups and the cluster, and changes nothing. */
 export async function survey(parts: BackupParts, options: RestoreOptions): Promise<Facts> {
@@ -113,6 +85,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     groups: (hasRelatives || (isResumed && topic !== undefined)) && keepsName(options),
     queues: isQueued || (isResumed && topic === undefined),
   });
+  const isNewest = options.backup === undefined && untilMs === undefined;
   const nowMs = cluster.env.clock.wallMs();
   const schedules = keepsName(options)
     ? await countSchedules(parts, selection, untilMs, nowMs).catch(unlessNeeded)
@@ -128,7 +101,8 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     login: await loginOf(cluster),
     metadata: manifest.metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64'))),
     schedules: schedules ?? new Map(),
-    erased: await countErased(archive, topics),
+    erased: await findErased(parts, image, topics),
+    lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic) : [],
   };
 }
 
@@ -158,41 +132,4 @@ async function countSchedules(
   // Only a restore to a time has such records, and that has one topic.
   for (const count of counts.values()) count.uncertain = uncertain;
   return counts;
-}
-
-async function countErased(
-  archive: Archive,
-  topics: readonly SelectedTopic[],
-): Promise<Map<string, ErasedKeys>> {
-  const stores = topics.filter(({ backup }) => backup.configs['key.index'] === 'events');
-  if (stores.length === 0) return new Map();
-  const markersOf = (history: History) => findErasures(archive, history.folder, chunksOf(history));
-  // A damaged newest backup may be the reason why an older one is restored.
-  const unlessDamaged = (error: unknown): undefined => {
-    if (!(error instanceof DamageError)) throw error;
-  };
-  const newest = await archive.manifest((await archive.someIds()).at(-1)!).catch(unlessDamaged);
-  const count = async ({
-    backup,
-    name,
-    histories,
-  }: SelectedTopic): Promise<[string, ErasedKeys]> => {
-    const isHeir = ({ topicId, origins }: TopicBackup): boolean =>
-      [{ topicId }, ...origins].some((each) => each.topicId === backup.topicId);
-    const heirs = newest?.topics.filter(isHeir).map(historiesOf) ?? [];
-    let [applied, later] = [0, 0];
-    for (const [index, history] of histories.entries()) {
-      const own = await markersOf(history);
-      const others = new Set<string>();
-      for (const heir of heirs.flatMap((each) => each[index] ?? [])) {
-        if (heir.folder === history.folder && heir.end === history.end) continue;
-        for (const [key, offset] of (await markersOf(heir).catch(unlessDamaged)) ?? [])
-          if (own.get(key) !== offset) others.add(key);
-      }
-      applied += own.size;
-      later += others.size;
-    }
-    return [name, { applied, later }];
-  };
-  return new Map(await mapLimited(stores, AT_A_TIME, count));
 }

@@ -34,6 +34,7 @@ test('a dry run changes nothing, and has the plan of the real run', async () => 
   expect(other.warnings).toEqual([
     'group g gets up to 1 record that it may have read after the backup',
     'queue q gets up to 1 job of t that it may have finished after the backup',
+    't gets 1 scheduled record that may have been cancelled or replaced since',
   ]);
   const lines = planText(plan, plan.asOfMs).replace(/ +/g, ' ').split('\n');
   expect(lines).toEqual(
@@ -215,4 +216,46 @@ test('a deleted record is no job, and the plan warns if it comes back without be
   expect((await planOf({ backup: first.id })).warnings.join()).not.toMatch('not as jobs');
   for (const options of [{ backup: first.id, keepsProgress: true }, { untilMs: first.timeMs }])
     expect((await planOf(options)).warnings.join()).toMatch(/before queue q .* not as jobs/);
+});
+
+test.for([
+  ['is in use', '1 key erased since: änn'],
+  ['is deleted', 'any key that was erased after the newest backup'],
+  ['is purged', 'any key that was erased after the newest backup'],
+])('a key was erased after the newest backup, and its store %s', async ([fate, warning]) => {
+  const world = await backupWorld();
+  await world.run(world.admin.createEventStore('e'));
+  const events = world.client.eventStore('e', { value: 'string' });
+  await world.run(events.append('änn', ['x'], { expected: 'any' }));
+  await world.backUp();
+  await world.run(events.erase('änn'));
+  if (fate !== 'is in use')
+    await world.run(world.admin.deleteTopic('e', { purge: fate === 'is purged' }));
+  await world.restore({ topic: 'e', as: 'copy', isDryRun: true });
+  expect(world.warnings).toContainEqual(expect.stringContaining(warning));
+});
+
+test.for([
+  ['deleted records', 2, (world) => world.cluster.deleteRecords('t', 0, 2)],
+  [
+    'a new topic',
+    3,
+    (world) => world.cluster.removeTopic('t').then(() => world.cluster.addTopic('t')),
+  ],
+])('after %s the plan names the last backup before the mistake', async ([_, lost, err]) => {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  await world.send('t', ['k=a', 'k=b', 'k=c']);
+  await world.backUp();
+  const { id } = await world.backUp();
+  await err(world);
+  await world.backUp();
+  await world.backUp();
+  const other = await world.another();
+  for (const options of [{}, { topic: 't' }]) {
+    const { plan } = await other.restore({ ...options, isDryRun: true });
+    expect(plan.warnings).toContainEqual(
+      expect.stringContaining(`backup ${id} has ${lost} records of t`),
+    );
+  }
 });

@@ -1,0 +1,76 @@
+import { VarveError } from '../../client/errors.ts';
+import { mapLimited } from '../../env/serial-lane.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import { markersIn } from '../../records/erase-marker.ts';
+import { bytesOf, textOf } from '../../schedule/stored-records.ts';
+import { type Cluster, StaleError } from '../cluster.ts';
+import type { BackupParts } from '../create.ts';
+import { findErasures } from '../erasures.ts';
+import { chunksOf, type TopicBackup } from '../manifest.ts';
+import { unlessDamaged } from '../store.ts';
+import { AT_A_TIME } from '../transfer.ts';
+import { type History, historiesOf } from './history.ts';
+import { liveBatches, type Relative, relativesOf } from './live-topics.ts';
+import type { SelectedTopic } from './selection.ts';
+
+export interface ErasedKeys {
+  /** The restore leaves out their events. */
+  readonly applied: number;
+  /** Only a newer backup or the cluster has their markers. */
+  readonly later: readonly string[];
+  /** False if the cluster cannot tell what was erased after the newest backup. */
+  readonly isCurrent: boolean;
+}
+
+/** By the new name of each event store. */
+export async function findErased(
+  { archive, cluster }: BackupParts,
+  image: MetadataImage,
+  topics: readonly SelectedTopic[],
+): Promise<Map<string, ErasedKeys>> {
+  const stores = topics.filter(({ backup }) => backup.configs['key.index'] === 'events');
+  if (stores.length === 0) return new Map();
+  const markersOf = (history: History) => findErasures(archive, history.folder, chunksOf(history));
+  // A damaged newest backup may be the reason why an older one is restored.
+  const newest = await archive.manifest((await archive.someIds()).at(-1)!).catch(unlessDamaged);
+  const find = async (store: SelectedTopic): Promise<[string, ErasedKeys]> => {
+    const { backup, name, histories } = store;
+    const isHeir = ({ topicId, origins }: TopicBackup): boolean =>
+      [{ topicId }, ...origins].some((each) => each.topicId === backup.topicId);
+    const heirs = newest?.topics.filter(isHeir).map(historiesOf) ?? [];
+    const relatives = relativesOf(image, store);
+    let isCurrent = relatives.some(({ topic }) => (topic.deletion ?? topic).name === backup.name);
+    let applied = 0;
+    const later = new Set<string>();
+    for (const [index, history] of histories.entries()) {
+      const own = await markersOf(history);
+      const add = (markers: Iterable<[string, number]> = []): void => {
+        for (const [key, offset] of markers) if (own.get(key) !== offset) later.add(key);
+      };
+      for (const heir of heirs.flatMap((each) => each[index] ?? []))
+        if (heir.folder !== history.folder || heir.end !== history.end)
+          add(await markersOf(heir).catch(unlessDamaged));
+      for (const relative of relatives) {
+        const markers = await liveMarkers(cluster, relative, index);
+        isCurrent &&= markers !== undefined;
+        add(markers);
+      }
+      applied += own.size;
+    }
+    return [name, { applied, later: Array.from(later, (key) => `${bytesOf(key)}`), isCurrent }];
+  };
+  return new Map(await mapLimited(stores, AT_A_TIME, find));
+}
+
+/** Undefined if the partition cannot be read, which may be the reason for the restore. */
+async function liveMarkers(cluster: Cluster, { topic, ends }: Relative, partition: number) {
+  const markers = new Map<string, number>();
+  try {
+    for await (const batch of liveBatches(cluster, topic, partition, ends[partition]))
+      for (const { key, offset } of markersIn(batch)) markers.set(textOf(key), offset);
+    return markers;
+  } catch (error) {
+    if (VarveError.is(error) || error instanceof StaleError) return undefined;
+    throw error;
+  }
+}

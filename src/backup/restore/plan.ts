@@ -90,8 +90,10 @@ function planSchedules({ schedules, options }: Facts, warn: Warn): Plan['schedul
   return [...schedules].flatMap(([topic, count]) => {
     const { records, overdue, uncertain } = count;
     if (!hasState(options)) {
-      if (records > 0)
-        warn(`the restore leaves out ${counted(records, 'scheduled record')} of ${topic}`);
+      if (records + uncertain > 0)
+        warn(
+          `the restore leaves out ${uncertain > 0 ? 'about ' : ''}${counted(records + uncertain, 'scheduled record')} of ${topic}`,
+        );
       return [];
     }
     if (overdue > 0)

@@ -191,4 +191,7 @@ test('the plan counts a record that was on its way at that time, and is compacte
   const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
   expect(plan.topics).toMatchObject([{ records: 0 }]);
   expect(plan.schedules).toMatchObject([{ records: 0, uncertain: 1 }]);
+  const other = await world.another();
+  await other.restore({ topic: 't', untilMs, recordsOnly: true });
+  expect(other.warnings).toContain('the restore leaves out about 1 scheduled record of t');
 });

@@ -331,12 +331,6 @@ function find(figure: Figure, rows: readonly Row[]): Row | undefined {
   );
 }
 
-/** For the newest run that holds all that an aim needs. */
-export function judgeNewest(aim: Aim, runs: readonly (readonly Row[])[]): Finding {
-  const findings = runs.toReversed().map((rows) => judge(aim, rows));
-  return findings.find(({ isMet }) => isMet !== undefined) ?? judge(aim, []);
-}
-
 export function renderFindings(findings: readonly Finding[]): string {
   return renderColumns([
     ['work', 'aim', 'measured', 'met?'],

@@ -46,8 +46,6 @@ interface ScenarioBase {
   readonly columns: readonly string[];
   /** How many of the columns have bars of their own in the chart; 1 if not given. */
   readonly chartedColumns?: number;
-  /** A bar is the median of so many of the newest runs; 1 if not given. */
-  readonly chartedRuns?: number;
 }
 
 /** What is sent: values of random bytes, to one topic on one broker, not compressed. */

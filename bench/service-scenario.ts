@@ -17,7 +17,6 @@ export const SERVICE: ServiceScenario = {
     ...['steady_rate', 'client_cpu_per_event', 'server_cpu_per_event'],
   ],
   chartedColumns: 4,
-  chartedRuns: 3,
   recordBytes: 300,
   partitions: 12,
   clients: 3,

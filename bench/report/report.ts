@@ -1,6 +1,5 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { aims, judgeNewest, verdict } from '../aims.ts';
 import type { Row } from '../rows.ts';
 import type { Mode, Scenario, SystemName } from '../scenario.ts';
 import { groups, scenarios } from '../scenarios.ts';
@@ -28,64 +27,42 @@ export function renderReport(rows: readonly Row[]): Map<string, string> {
       .map((scenario) => ({ scenario, rows: newestOf(scenario, rows) }))
       .filter((one) => one.rows.length > 0);
     if (measured.length === 0) continue;
-    files.set(
-      `${group}.svg`,
-      renderChart(measured.flatMap(({ scenario }) => panelsOf(scenario, rows))),
-    );
+    files.set(`${group}.svg`, renderChart(measured.flatMap(panelsOf)));
     sections.push(`## ${group}\n\n![${group}](${group}.svg)\n\n${table(measured)}`);
   }
-  files.set('summary.md', `${HEAD}\n\n${aimsTable(rows)}\n\n${sections.join('\n\n')}\n`);
+  files.set('summary.md', `${HEAD}\n\n${sections.join('\n\n')}\n`);
   return files;
 }
 
 const HEAD = `# What the bench measured
 
-Made by \`npm run bench -- --report\` from the rows beside it, of each scenario from the newest run; \`bench/README.md\`
+\`npm run bench -- --report\` makes this page from the rows beside it. Each figure is the median of the runs
+at the newest commit that has measured its scenario. [The method](../README.md)
 says what is measured and what the figures do not say. \`fsync\`: a record is acknowledged after an fsync; \`no-fsync\`:
 from the page cache; \`default\`: as each system comes.`;
 
 interface Measured {
   readonly scenario: Scenario;
-  /** Of one run. */
+  /** Of one commit. */
   readonly rows: readonly Row[];
 }
 
-/** Figures of different runs must not stand side by side. */
+/** Figures of different commits must not stand side by side. */
 function newestOf({ name }: Scenario, rows: readonly Row[]): Row[] {
   const own = rows.filter(({ scenario }) => scenario === name);
-  const newest = own
-    .map(({ time }) => time)
-    .sort()
-    .at(-1);
-  return own.filter(({ time }) => time === newest);
+  const newest = own.toSorted((a, b) => a.time.localeCompare(b.time)).at(-1);
+  return own.filter(
+    ({ commit, machine }) => commit === newest!.commit && machine === newest!.machine,
+  );
 }
 
-/** The rows of each run, oldest first. */
-function runsOf(rows: readonly Row[]): Row[][] {
-  const times = [...new Set(rows.map(({ time }) => time))].sort();
-  return times.map((time) => rows.filter((row) => row.time === time));
-}
+const runsIn = (rows: readonly Row[]): number => new Set(rows.map(({ time }) => time)).size;
 
-function aimsTable(rows: readonly Row[]): string {
-  const runs = runsOf(rows);
-  const lines = aims
-    .map((aim) => judgeNewest(aim, runs))
-    .map(({ work, aim, measured, isMet, time = '' }) => [
-      work,
-      aim,
-      measured,
-      verdict(isMet),
-      time,
-    ]);
-  return `## aims\n\n${markdownTable([['work', 'aim', 'measured', 'met?', 'run'], ...lines])}`;
-}
-
-function panelsOf(scenario: Scenario, all: readonly Row[]): Panel[] {
-  const { name, columns, chartedColumns = 1, chartedRuns = 1 } = scenario;
-  const runs = runsOf(all.filter((row) => row.scenario === name)).slice(-chartedRuns);
-  const extent = runs.length > 1 ? `, median of ${runs.length} runs` : '';
+function panelsOf({ scenario, rows: all }: Measured): Panel[] {
+  const { name, columns, chartedColumns = 1 } = scenario;
   return columns.slice(0, chartedColumns).flatMap((metric) => {
-    const own = runs.flat().filter((row) => row.metric === metric);
+    const own = all.filter((row) => row.metric === metric);
+    const extent = runsIn(own) > 1 ? `, median of ${runsIn(own)} runs` : '';
     const labelOf = ({ system, mode }: Row): string =>
       mode === 'default' ? titles[system] : `${titles[system]}, ${mode}`;
     const sorted = own.toSorted((a, b) => order(a.system) - order(b.system));
@@ -151,8 +128,8 @@ function line(
   if (first === undefined) return undefined;
   const name = `${metric.replaceAll('_', ' ')}, ${first.unit}`;
   const cells = systems.map((system) => {
-    const row = own.find((one) => one.system === system);
-    return row === undefined ? '' : formatNumber(row.value);
+    const values = own.filter((one) => one.system === system).map(({ value }) => value);
+    return values.length === 0 ? '' : formatNumber(median(values));
   });
   return [first.scenario, mode, name, ...cells];
 }
@@ -161,7 +138,7 @@ function noteOf(rows: readonly Row[]): string {
   const { time, commit, machine } = rows[0]!;
   const loads = rows.flatMap(({ load }) => (load === undefined ? [] : [load[0]]));
   const least = loads.length === 0 ? '' : `, load average from ${Math.min(...loads)} at a start`;
-  return `- ${time}, commit ${commit}, ${machine}${least}`;
+  return `- ${time}, ${runsIn(rows) === 1 ? 'one run' : `up to ${runsIn(rows)} runs`}, commit ${commit}, ${machine}${least}`;
 }
 
 function markdownTable([header, ...rows]: readonly (readonly string[])[]): string {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type Aim, aims, judge, judgeNewest, renderFindings } from '../../../bench/aims.ts';
+import { type Aim, aims, judge, renderFindings } from '../../../bench/aims.ts';
 import { row } from './rows.ts';
 
 const aim: Aim = {
@@ -45,12 +45,6 @@ describe('aims', () => {
       const finding = judge(aim, rows(1, 1, 1).toSpliced(missing, 1));
       expect(finding).toMatchObject({ isMet: undefined, measured: 'not measured' });
     }
-  });
-
-  test('figures of different runs are not compared; the newest run that has all counts', () => {
-    const runs = [rows(1, 1_000, 1_000), rows(900, 1_000, 1_000), [row({ value: 5 })]];
-    expect(judgeNewest(aim, runs).isMet).toBe(true);
-    expect(judgeNewest(aim, [[row({ value: 5 })]]).isMet).toBeUndefined();
   });
 
   test('what is set against each other has an aim each, to be no slower', () => {

@@ -23,15 +23,16 @@ test('the table has a line for each figure and mode and a column for each system
   expect(lines).toContain('| produce-1k | fsync | bandwidth, MB/s | 150 |  | 300 |');
   expect(lines).toContain('| produce-1k | no-fsync | bandwidth, MB/s |  | 75.0 |  |');
   expect(lines).toContain(
-    '- 2026-11-21T00:00:00.000Z, commit abc, a machine, load average from 0.25 at a start',
+    '- 2026-11-21T00:00:00.000Z, one run, commit abc, a machine, load average from 0.25 at a start',
   );
 });
 
-test('only the newest run of a scenario is shown', () => {
+test('only the newest commit of a scenario is shown', () => {
   const newer = row({
     metric: 'bandwidth',
     unit: 'MB/s',
     value: 160,
+    commit: 'def',
     time: '2026-11-22T00:00:00.000Z',
   });
   const summary = renderReport([newer, ...rows]).get('summary.md')!;
@@ -39,18 +40,15 @@ test('only the newest run of a scenario is shown', () => {
   expect(summary).not.toContain('| 150 |');
 });
 
-test('the chart of the service has the median of its newest three runs', () => {
+test('chart and table have the median of the runs of a commit', () => {
   const service = { scenario: 'service', mode: 'default', metric: 'throughput' } as const;
-  const runs = [999, 444, 111, 555].map((value, day) =>
+  const runs = [444, 111, 555].map((value, day) =>
     row({ ...service, value, time: `2026-11-2${day}T00:00:00.000Z` }),
   );
   const chart = renderReport(runs).get('service.svg')!;
   expect(chart).toContain('median of 3 runs');
   expect(chart.match(/>\d+</g)).toEqual(['>444<']);
-});
-
-test('the aims stand in it, open where figures are missing', () => {
-  expect(renderReport(rows).get('summary.md')).toMatch(/\| not measured \| – \| {2}\|/);
+  expect(renderReport(runs).get('summary.md')).toContain('| 444 |');
 });
 
 test('rows of scenarios that are no longer there are left out', () => {

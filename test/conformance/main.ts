@@ -145,8 +145,14 @@ async function runSuites(ids: readonly string[]): Promise<Result[]> {
       throw new Error(`no suite ${id}; there are ${Object.keys(all).join(', ')}`);
     }
     const folder = mkdtempSync(join(tmpdir(), 'varve-conformance-'));
+    const beganMs = performance.now();
     try {
-      results.push(...(await suite(folder)));
+      const own = await suite(folder);
+      const failed = own.filter(({ verdict }) => verdict === 'failed');
+      const seconds = Math.round((performance.now() - beganMs) / 1000);
+      console.log(`${id}: ${own.length} checks in ${seconds} s, ${failed.length} failed`);
+      report(failed);
+      results.push(...own);
     } finally {
       rmSync(folder, { recursive: true, force: true });
     }

@@ -111,9 +111,12 @@ async function checkResults(
 ): Promise<number> {
   const admin = client.admin();
   const isDone = async () => {
-    const { waiting, running, retrying } = await admin.describeQueue('ticketing');
+    const { waiting, running, retrying, obstacles } = await admin.describeQueue('ticketing');
     const { partitions } = await admin.describeGroup('billing');
-    return waiting + running + retrying === 0 && partitions[0]?.offset === flights.length;
+    return (
+      waiting + running + retrying + obstacles.length === 0 &&
+      partitions[0]?.offset === flights.length
+    );
   };
   await until('the service has done all flights', isDone, WAIT_MS);
   await arrivalOf(client, 'bills', flights.length - 1);

@@ -17,6 +17,8 @@ interface Hold {
 export class CommitHold {
   readonly #timers: Timers;
   readonly #running = new Set<Promise<void>>();
+  /** The work that the last hold has waited for. */
+  #awaited: readonly Promise<void>[] = [];
   #hold: Hold | undefined;
 
   constructor(timers: Timers) {
@@ -47,6 +49,9 @@ export class CommitHold {
   /** Resolves when no work is half done. @throws ApiError, after which the backup tries again */
   async begin(id: string): Promise<void> {
     if (this.#hold !== undefined) throw notNow('another backup holds them');
+    // A backup keeps trying, so one stuck marker would hold up all other commits again and again.
+    if (this.#awaited.some((work) => this.#running.has(work))) throw notDrained();
+    this.#awaited = [...this.#running];
     const timer = this.#timers.after(HOLD_MS, () => this.release(id));
     const hold = { id, timer, over: Promise.withResolvers<void>() };
     this.#hold = hold;
@@ -56,7 +61,7 @@ export class CommitHold {
     );
     if (isDrained) return;
     this.release(id);
-    throw notNow('a transaction still waits for a marker');
+    throw notDrained();
   }
 
   /** False if the hold had ended before. */
@@ -69,6 +74,8 @@ export class CommitHold {
     return true;
   }
 }
+
+const notDrained = (): ApiError => notNow('a transaction still waits for a marker');
 
 const notNow = (reason: string): ApiError =>
   new ApiError(Errors.CONCURRENT_TRANSACTIONS, `commits cannot be held: ${reason}`);

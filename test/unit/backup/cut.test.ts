@@ -261,6 +261,34 @@ test('a void cut is taken again, and no producer waits for the link of the comma
   expect(world.warnings).toEqual([]);
 });
 
+test('a marker that cannot be written holds the commits of others only once', async () => {
+  const world = await backupWorld({ nodes: 3 });
+  const { cluster, run } = world;
+  for (const topic of ['stuck', 'free']) await cluster.addTopic(topic);
+  const commit = (topic: string) => {
+    const producer = world.client.producer({ ...strings, transactionalId: topic });
+    return (then = () => {}) =>
+      producer.transaction(async (tx) => void (await tx.send({ topic, value: 'x' }).then(then)));
+  };
+  await cluster.move('stuck', 0, 1);
+  await cluster.move('free', 0, 2);
+  const free = commit('free');
+  await run(free());
+  const { leader } = cluster.servers
+    .node(1)
+    .server!.broker.services.replicas.partition('stuck', 0)!;
+  // The marker never becomes safe, as in a partition with too few replicas.
+  commit('stuck')(() => leader!.holdHighWatermark()).catch(() => {});
+  await world.pass(1_000);
+  const backingUp = createBackup(world.partsOf(world.client));
+  await world.pass(4_000);
+  const stop = repeat(world, () => free().then(() => delay(200, world.env.timers)));
+  await world.pass(10_000);
+  expect(await stop()).toBeLessThan(500);
+  leader!.releaseHighWatermark();
+  expect((await run(backingUp)).isLoose).toBeUndefined();
+});
+
 async function storedOffset({ archive }: BackupWorld, id: string): Promise<number> {
   let offset = 0;
   await inBackup(archive, await archive.manifest(id))('__consumer_offsets', (bytes) => {

@@ -41,11 +41,12 @@ test('a hold that nobody releases ends, and then does not count', async () => {
 
 test('a hold fails if running work fails or does not end', async () => {
   const { hold, timeOut } = setUp();
-  const running = Promise.withResolvers<void>();
-  hold.run(() => running.promise).catch(() => {});
-  for (const end of [timeOut, () => running.reject(new Error('deposed'))]) {
+  for (const fails of [true, false]) {
+    const running = Promise.withResolvers<void>();
+    hold.run(() => running.promise).catch(() => {});
     const beginning = hold.begin('a');
-    end();
+    if (fails) running.reject(new Error('deposed'));
+    else timeOut();
     await expect(beginning).rejects.toThrow('still waits for a marker');
     expect(hold.over).toBeUndefined();
   }

@@ -1,4 +1,5 @@
 import { crc32c, useNativeCrc32c } from '../codec/crc32c.ts';
+import { FileError } from '../env/ports.ts';
 import {
   type Chunk,
   type ChunkFacts,
@@ -109,7 +110,10 @@ export class Archive {
   async readChunk(folder: string, chunk: Chunk): Promise<Uint8Array> {
     const name = chunkName(folder, chunk);
     const { shared } = chunk;
-    const file = await (shared ? this.#readPack(name) : this.#read(name));
+    const file = await (shared ? this.#readPack(name) : this.#read(name)).catch((error) => {
+      const isBadSector = error instanceof FileError && error.code === 'EIO';
+      throw isBadSector ? new DamageError(name, 'cannot be read from its disk (EIO)') : error;
+    });
     const problem = problemOf({ bytes: file.length }, chunk);
     if (problem !== undefined) throw new DamageError(name, problem);
     // A copy, as the caller may change the bytes.

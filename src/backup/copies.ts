@@ -155,6 +155,7 @@ export class Copies {
         await transfer.moved(merged.bytes, cluster.signal);
       }
       partitions.set(folder, { ...partition, chunks });
+      this.byFolder.set(folder, { ...this.byFolder.get(folder)!, chunks });
     });
     await packer.flush();
   }

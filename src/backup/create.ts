@@ -119,7 +119,15 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
     if (live.some(isInWay)) await lease.waitFor('a prune', isInWay);
     // A prune that has missed the lease spares only the newest backup.
     if ((await archive.ids()).at(-1) !== lastId && writer !== 'full') return undefined;
-    return await copyAndComplete(parts, job, lease, { manifest: base, lastId });
+    const copies = new Copies(parts, job, base);
+    await copies.load();
+    try {
+      return await copyAndComplete(parts, job, lease, copies, { manifest: base, lastId });
+    } catch (error) {
+      // Packs get new names, so each further attempt would add all these records again.
+      if (!(error instanceof MismatchError)) await copies.save().catch(() => {});
+      throw error;
+    }
   } finally {
     await lease.release();
   }
@@ -129,19 +137,14 @@ async function copyAndComplete(
   parts: BackupParts,
   job: Job,
   lease: Lease,
+  copies: Copies,
   base: Newest,
 ): Promise<Manifest | undefined> {
   const { archive, cluster } = parts;
   const { writer, series } = job;
-  const copies = new Copies(parts, job, base.manifest);
-  await copies.load();
   if (series === undefined) await copies.save();
   const isMerged = series !== undefined || base.manifest?.isContinuous === true;
-  const copy = () =>
-    copyCluster(parts, copies, isMerged).catch(async (error: unknown) => {
-      await copies.save().catch(() => {});
-      throw error;
-    });
+  const copy = () => copyCluster(parts, copies, isMerged);
   let { cut, partitions } = await copy();
   // This backup will be the newest, so it must not lag far behind those that have ended meanwhile.
   if (series === undefined && (await archive.ids()).at(-1) !== base.lastId)

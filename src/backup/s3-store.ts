@@ -107,6 +107,11 @@ export class S3Store implements Store {
       const entries: string[] = page.match(/<Contents>.*?<\/Contents>/gs) ?? [];
       yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) => this.#objectOf(entry, nowMs));
       const token = field(page, 'NextContinuationToken');
+      // A prune would remove the files of the backups that it has not seen.
+      if (!token && field(page, 'IsTruncated') === 'true')
+        throw new BackupError(
+          `cannot list all of ${this.location}: use a server that supports ListObjectsV2`,
+        );
       more = token ? `&continuation-token=${encodeURIComponent(token)}` : undefined;
     }
   }

@@ -304,3 +304,29 @@ test('with a long interval, the next backup replaces a lost file', async () => {
   await world.stop();
   await expectWhole(world, [world.made.at(-1)!.id]);
 });
+
+test('the records of a pack that the disk cannot read are copied again', async () => {
+  const world = await running();
+  await world.rounds(1);
+  const [file] = world.store.dataFiles;
+  world.store.before = (_, name) => {
+    if (name === file) throw new FileError('EIO', name, 'read');
+  };
+  await world.rounds(10);
+  await world.stop();
+  expect(world.made.length).toBeGreaterThan(10);
+  await expectWhole(world, [world.made.at(-1)!.id]);
+});
+
+test('backups that keep failing at their end write no record twice', async () => {
+  const world = await running();
+  world.store.before = (action, name) => {
+    if (action === 'put' && /^backups\/\d/.test(name)) throw new Error('the store has failed');
+  };
+  await world.rounds(5, 'x'.repeat(140_000));
+  expect(world.store.dataFiles).toHaveLength(5);
+  world.store.heal();
+  await world.rounds(1);
+  await world.stop();
+  await expectWhole(world);
+});

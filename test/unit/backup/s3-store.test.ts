@@ -230,3 +230,9 @@ test('a bucket that hangs gets one warning, before its requests end', async () =
   await Promise.all([store.get('x'), store.get('y')]);
   expect(warn.mock.calls).toEqual([[expect.stringContaining('s3://bucket has not answered')]]);
 });
+
+test('a list that cannot be continued is an error, and does not pass for all objects', async () => {
+  const page = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>';
+  const { store } = storeAt('s3://bucket', [[200, page]]);
+  await expect(Array.fromAsync(store.list('backups/'))).rejects.toThrow('ListObjectsV2');
+});

@@ -10,8 +10,8 @@ import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
 import { originAt } from '../queues/record-walk.ts';
 
-/** A purge follows its check within this time, or checks again. */
-const PURGE_MS = 15_000;
+/** After this broker's check a purge may wait 8 s for others, and then 30 s for the controller. */
+const PURGE_MS = 60_000;
 
 /**
  * A redrive has letters in its memory, where no pass finds them. This keeps it from returning them
@@ -64,7 +64,10 @@ export class RedriveFence {
     if (isClosed)
       return refuse('NOT_ENOUGH_REPLICAS', `the redrive waits for the purge of ${origin.topic}`);
     const isCurrent = `${Buffer.from(fence.value ?? [])}` === image.removedTopics.last;
-    return isCurrent || image.topics.has(origin.topicId as TopicId)
+    const topic = image.topics.get(origin.topicId as TopicId);
+    // While a topic was deleted, a restored one may have had its name, and the markers.
+    const wasNeverDeleted = topic !== undefined && topic.formerNames === undefined;
+    return isCurrent || wasNeverDeleted
       ? null
       : refuse(
           'POLICY_VIOLATION',

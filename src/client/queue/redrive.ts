@@ -6,6 +6,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import type { CallOptions, Outcome } from '../api/calls.ts';
 import type { ConsumerOptions } from '../api/consumer.ts';
 import type { ProducerOptions } from '../api/producer.ts';
+import type { ConsumerRecord } from '../api/records.ts';
 import type { Consumer } from '../consumer/consumer.ts';
 import { headerText } from '../consumer/record-headers.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
@@ -13,6 +14,10 @@ import type { Producer } from '../producer/producer.ts';
 
 const LATE_MARKERS =
   'the redrive returns erase markers, which may follow later events of their keys; a worker must delete only what came from offsets below that of the marker';
+
+type Letter = ConsumerRecord<Uint8Array, Uint8Array>;
+
+const placeOf = ({ partition, offset }: Letter): string => `${partition}/${offset}`;
 
 /** The parts of a client that a redrive uses. */
 export interface RedriveClient {
@@ -36,28 +41,7 @@ export async function redrive(
   call: CallOptions & { readonly timeoutMs: number },
   logger: Logger,
 ): Promise<number> {
-  const progress = { count: 0, limit };
-  for (let queue = await findQueue(); ; ) {
-    try {
-      await moveLetters(client, queue, progress, call, logger);
-      return progress.count;
-    } catch (error) {
-      if (!VarveError.is(error) || error.code !== 'POLICY_VIOLATION') throw error;
-      // A purge may have removed erased events from the letters, so they must be read again.
-      const { redriveFence } = queue;
-      queue = await findQueue();
-      if (queue.redriveFence === redriveFence) throw error;
-    }
-  }
-}
-
-async function moveLetters(
-  client: RedriveClient,
-  { name, deadLetters, redriveTopic, redriveFence }: Queue,
-  progress: { count: number; readonly limit: number },
-  call: CallOptions & { readonly timeoutMs: number },
-  logger: Logger,
-): Promise<void> {
+  let { name, deadLetters, redriveTopic, redriveFence } = await findQueue();
   // The end is fixed, so jobs that die again meanwhile stay dead.
   const consumer = client.consumer({
     topics: [deadLetters],
@@ -67,37 +51,54 @@ async function moveLetters(
     onOutOfRange: 'earliest',
   });
   const producer = client.producer({ deliveryTimeoutMs: call.timeoutMs });
-  const fence = { key: FENCE_HEADER, value: Buffer.from(redriveFence) };
+  /** The letters that are copied and not yet deleted. */
+  const copied = new Set<string>();
+  let count = 0;
   let hasWarned = false;
-  try {
+
+  async function copy(letter: Letter): Promise<void> {
+    if (copied.has(placeOf(letter))) return;
+    const { key, value, headers } = letter;
+    if (!hasWarned && value === null && headers.some(({ key }) => key === ERASE_HEADER)) {
+      hasWarned = true;
+      logger.warn({ queue: name }, LATE_MARKERS);
+    }
+    const fence = { key: FENCE_HEADER, value: Buffer.from(redriveFence) };
+    await producer.send({ topic: redriveTopic, key, value, headers: [...headers, fence] });
+    copied.add(placeOf(letter));
+  }
+
+  /** False if a purge may have removed erased events from the letters that were read so far. */
+  async function moveAll(): Promise<boolean> {
     for await (const { topic, partition, records } of consumer.batches()) {
       call.signal?.throwIfAborted();
-      const chosen = records.slice(0, progress.limit - progress.count);
+      const chosen = records.slice(0, limit - count);
       const foreign = chosen.find((record) => headerText(record, DeadLetterHeader.queue) !== name);
-      if (foreign !== undefined) throw foreignRecord(name, foreign, progress.count);
-      if (
-        !hasWarned &&
-        chosen.some(
-          ({ value, headers }) => value === null && headers.some(({ key }) => key === ERASE_HEADER),
-        )
-      ) {
-        hasWarned = true;
-        logger.warn({ queue: name }, LATE_MARKERS);
+      if (foreign !== undefined) throw foreignRecord(name, foreign, count);
+      const outcomes = await Promise.allSettled(chosen.map(copy));
+      const failed = outcomes.find((each) => each.status === 'rejected');
+      if (failed !== undefined) {
+        const { reason } = failed;
+        if (!VarveError.is(reason) || reason.code !== 'POLICY_VIOLATION') throw reason;
+        const queue = await findQueue();
+        if (queue.redriveFence === redriveFence) throw reason;
+        redriveFence = queue.redriveFence;
+        await consumer.seek({ topic, partition, offset: chosen[0]!.offset });
+        // Leaving the loop also drops what the consumer has fetched of other partitions.
+        return false;
       }
-      await producer.sendBatch(
-        chosen.map(({ key, value, headers }) => ({
-          topic: redriveTopic,
-          key,
-          value,
-          headers: [...headers, fence],
-        })),
-      );
-      const copied = { topic, partition, beforeOffset: chosen.at(-1)!.offset + 1 };
-      const { error } = (await client.admin().deleteRecords([copied], call))[0]!;
+      const moved = { topic, partition, beforeOffset: chosen.at(-1)!.offset + 1 };
+      const { error } = (await client.admin().deleteRecords([moved], call))[0]!;
       if (error !== undefined) throw error;
-      progress.count += chosen.length;
-      if (progress.count === progress.limit) break;
+      for (const letter of chosen) copied.delete(placeOf(letter));
+      count += chosen.length;
+      if (count === limit) break;
     }
+    return true;
+  }
+
+  try {
+    for (;;) if (await moveAll()) return count;
   } catch (cause) {
     if (!VarveError.is(cause) || cause.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw cause;
     const message = `${deadLetters} or ${redriveTopic} was deleted; create queue ${name} again, which creates them and keeps its jobs`;

@@ -1,10 +1,9 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Archive } from '../../../../src/backup/archive.ts';
 import { Cluster } from '../../../../src/backup/cluster.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
-import { Producer } from '../../../../src/client/producer/producer.ts';
 import { MemoryStore } from '../../backup/backup-world.ts';
 import { erasureWorld } from './erasure-world.ts';
 
@@ -285,35 +284,3 @@ test('a purge checks the jobs that a slow redrive has returned since the deletio
   await world.pass(1_000);
   expect(seen).toEqual(['other key#1']);
 });
-
-test.for(['the purge', 'its check'])(
-  'a redrive that stalls until after %s returns no erased event',
-  async (stall) => {
-    const world = await withDeadSecret();
-    const { run, admin } = world;
-    await world.erase('a');
-    const stalled = Promise.withResolvers();
-    using _ = vi
-      .spyOn(Producer.prototype, 'sendBatch')
-      .mockImplementationOnce(async function (records) {
-        expect(records).toHaveLength(2);
-        await stalled.promise;
-        return await this.sendBatch(records);
-      });
-    const redriving = admin.redrive('q');
-    await world.pass(100);
-    await run(admin.deleteTopic('s'));
-    const { controller } = world.cluster.servers.node(1).server.broker.services;
-    using _purge = vi.spyOn(controller, 'purgeTopics').mockImplementationOnce(async (...args) => {
-      if (stall === 'its check') stalled.resolve();
-      await new Promise((resolve) => world.env.timers.after(500, resolve));
-      return await controller.purgeTopics(...args);
-    });
-    await run(admin.purgeTopic('s'));
-    stalled.resolve();
-    expect(await run(redriving)).toBe(1);
-    const { seen } = world.work();
-    await world.pass(1_000);
-    expect(seen).toEqual(['other key#1']);
-  },
-);

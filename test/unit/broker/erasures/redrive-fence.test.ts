@@ -1,0 +1,101 @@
+import { expect, test, vi } from 'vitest';
+import { Archive } from '../../../../src/backup/archive.ts';
+import { Cluster } from '../../../../src/backup/cluster.ts';
+import { createBackup } from '../../../../src/backup/create.ts';
+import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { Transfer } from '../../../../src/backup/transfer.ts';
+import { Producer } from '../../../../src/client/producer/producer.ts';
+import { delay } from '../../../../src/env/abortable.ts';
+import { MemoryStore } from '../../backup/backup-world.ts';
+import { erasureWorld } from './erasure-world.ts';
+
+type World = Awaited<ReturnType<typeof erasureWorld>>;
+
+/** Begins a redrive that stalls after so many letters, until the result is called. */
+async function stalledRedrive(world: World, passed = 0): Promise<() => Promise<number>> {
+  const stalled = Promise.withResolvers<void>();
+  const { send } = Producer.prototype;
+  using spy = vi.spyOn(Producer.prototype, 'send').mockImplementation(async function (record) {
+    if (spy.mock.calls.length > passed) await stalled.promise;
+    return await send.call(this, record);
+  });
+  const redriving = world.admin.redrive('q', { timeoutMs: 60_000 });
+  await world.pass(100);
+  expect(spy.mock.calls.length).toBeGreaterThan(passed);
+  return () => {
+    stalled.resolve();
+    return redriving;
+  };
+}
+
+async function jobsOf(world: World): Promise<string[]> {
+  const { seen } = world.work();
+  await world.pass(1_000);
+  return seen;
+}
+
+test.for(['the purge', 'its check'])(
+  'a redrive that stalls until after %s returns no erased event, though the controller is slow',
+  async (stall) => {
+    const world = await erasureWorld();
+    const { run, admin } = world;
+    // Each of these becomes a batch of dead letters, and the redrive reads the second ahead.
+    for (const key of ['b', 'a']) {
+      await world.append(key, key);
+      await world.append('a', 'SECRET');
+      await world.rejectAll();
+    }
+    await world.erase('a');
+    const goOn = await stalledRedrive(world);
+    await run(admin.deleteTopic('s'));
+    const { controller } = world.cluster.servers.node(1).server.broker.services;
+    const purge = controller.purgeTopics.bind(controller);
+    using _ = vi.spyOn(controller, 'purgeTopics').mockImplementation(async (...args) => {
+      await delay(25_000, world.env.timers);
+      if (stall === 'its check') void goOn();
+      await delay(100, world.env.timers);
+      return await purge(...args);
+    });
+    const gone = new AbortController();
+    admin.purgeTopic('s', { signal: gone.signal }).catch(() => {});
+    await world.pass(2_000);
+    gone.abort();
+    await world.pass(25_000);
+    await run(goOn());
+    expect(await jobsOf(world)).toEqual(['b#1']);
+  },
+);
+
+test('the same holds for the purge of a restored store whose original is still there', async () => {
+  const world = await erasureWorld();
+  const { run, admin, client, env } = world;
+  const warn = () => {};
+  const parts = {
+    warn,
+    archive: new Archive(new MemoryStore()),
+    transfer: new Transfer(env),
+    cluster: new Cluster(client, env, undefined, warn),
+  };
+  await world.append('b', 'b');
+  await world.append('a', 'SECRET');
+  await run(createBackup(parts));
+  await run(admin.deleteTopic('s'));
+  await run(restoreBackup(parts, { topic: 's' }));
+  await world.rejectAll();
+  await world.erase('a');
+  const goOn = await stalledRedrive(world);
+  await run(admin.deleteTopic('s', { purge: true }));
+  await run(goOn());
+  expect(await jobsOf(world)).toEqual(['b#1']);
+});
+
+test('a redrive that reads its letters again moves each once, also one that has died again', async () => {
+  const world = await erasureWorld();
+  await world.append('a', 'first', 'second');
+  await world.rejectAll();
+  const goOn = await stalledRedrive(world, 1);
+  await world.rejectAll();
+  await world.run(world.admin.deleteTopic('s', { purge: true }));
+  const count = await world.run(goOn());
+  expect([count, await jobsOf(world), await world.letters()]).toEqual([2, ['second#1'], ['first']]);
+});

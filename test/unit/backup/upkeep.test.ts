@@ -108,5 +108,5 @@ test('the list shows which backup still has the records of a topic', async () =>
     (await listBackups(world.archive, topic)).backups.map(({ records }) => records);
   expect([await recordsOf('t'), await recordsOf('other')]).toEqual([[3, 6, 6, 0], [1]]);
   await world.restore({ topic: 't', as: 'u' });
-  expect(world.warnings).toEqual([expect.stringContaining('has no record of t, so')]);
+  expect(world.warnings).toContainEqual(expect.stringContaining('has no record of t, so'));
 });

@@ -1,6 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { Clock } from '../../env/ports.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
+import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { sourcesOf } from '../../queue/origin.ts';
@@ -21,9 +21,11 @@ export class RedriveFence {
   readonly #clock: Clock;
   /** Until when the purge of each store is expected. */
   readonly #closed = new Map<string, number>();
+  readonly #start: { readonly wallMs: number; readonly monotonicMs: number };
 
   constructor(clock: Clock) {
     this.#clock = clock;
+    this.#start = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
   }
 
   /** This broker has agreed to the purge of a store. */
@@ -50,19 +52,26 @@ export class RedriveFence {
     }
   }
 
+  #isClosed({ topicId, deletion }: TopicImage): boolean {
+    if (deletion === undefined) return false;
+    // The process before this one may have agreed to the purge.
+    const isOlder = deletion.deletedAtMs < this.#start.wallMs;
+    const untilMs = this.#closed.get(topicId) ?? (isOlder ? this.#start.monotonicMs + PURGE_MS : 0);
+    return untilMs > this.#clock.monotonicMs();
+  }
+
   #refusalAt(image: MetadataImage, cursor: RecordCursor): Refusal | null {
     const origin = originAt(cursor);
     const fence = origin && cursor.headers.findLast(({ key }) => key === FENCE_HEADER);
     // Earlier versions of the client send none.
     if (origin === undefined || fence === undefined) return null;
-    const isClosed = sourcesOf(image, origin).some(
-      ({ store }) =>
-        store.deletion !== undefined &&
-        (this.#closed.get(store.topicId) ?? 0) > this.#clock.monotonicMs(),
-    );
+    const isClosed = sourcesOf(image, origin).some(({ store }) => this.#isClosed(store));
     // The producer repeats a batch after this error.
     if (isClosed)
-      return refuse('NOT_ENOUGH_REPLICAS', `the redrive waits for the purge of ${origin.topic}`);
+      return refuse(
+        'NOT_ENOUGH_REPLICAS',
+        `the redrive waits, as ${origin.topic} may be about to be purged`,
+      );
     const isCurrent = `${Buffer.from(fence.value ?? [])}` === image.removedTopics.last;
     const topic = image.topics.get(origin.topicId as TopicId);
     // While a topic was deleted, a restored one may have had its name, and the markers.

@@ -284,3 +284,15 @@ test('a purge checks the jobs that a slow redrive has returned since the deletio
   await world.pass(1_000);
   expect(seen).toEqual(['other key#1']);
 });
+
+test('a broker that may have agreed to a purge before its restart holds a redrive back', async () => {
+  const world = await withDeadSecret();
+  const { run, admin, cluster } = world;
+  await run(admin.deleteTopic('s'));
+  await world.pass(1_000);
+  await cluster.killNode(1);
+  await cluster.startNode(1);
+  await expect(run(admin.redrive('q'))).rejects.toThrow('s may be about to be purged');
+  await world.pass(60_000);
+  expect(await run(admin.redrive('q'))).toBe(2);
+});

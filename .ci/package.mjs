@@ -10,10 +10,11 @@ import jest from './package/jest.mjs';
 import nodes from './package/nodes.mjs';
 import releases from './package/releases.mjs';
 import runtimes from './package/runtimes.mjs';
+import tutorial from './package/tutorial.mjs';
 import types from './package/types.mjs';
 import { counts, fail, work } from './package/workshop.mjs';
 
-const parts = { contents, examples, types, releases, nodes, jest, bundles, runtimes };
+const parts = { contents, tutorial, examples, types, releases, nodes, jest, bundles, runtimes };
 
 try {
   const { values, positionals } = parseArgs({

@@ -9,7 +9,7 @@ export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const work = mkdtempSync(join(tmpdir(), 'varve-package-'));
 export const counts = { passed: 0, failed: 0 };
 
-/** The versions of users' tools. The manual names them: src/client/runtimes.md. */
+/** The versions of users' tools. The manual names them: src/manual/reference/runtimes.md. */
 const TOOLS = {
   '@types/jest': '30.0.0',
   '@types/node': '22.20.8',

@@ -1,4 +1,4 @@
-# deploy/MONITORING.md says what to do about each alert.
+# src/manual/operating/alerts.md says what to do about each alert.
 groups:
   - name: varve-cluster
     rules:

@@ -112,7 +112,7 @@ export const pythonSuite: Suite<Prepared> = {
       await root.admin().createUser('root', 'the root password');
       await root.admin().createUser('ann', 'sécret:of ann');
       await root.admin().alterBrokerConfigs({ set: { 'access.mode': 'enforce' } });
-      const code = example('src/grpc/README.md', 'Log in')
+      const code = example('src/manual/guides/grpc.md', 'Log in')
         .replace('127.0.0.1:9095', broker.address)
         .replace('ca.crt', `${tls}ca.crt`);
       const runAs = (password: string) =>

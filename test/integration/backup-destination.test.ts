@@ -44,7 +44,10 @@ test("the manual's encrypted, continuous backup goes on after a kill, and ends a
   using folder = new TemporaryFolder();
   await using broker = await startBroker({ topics: { t: 1 } });
   const brokers = ['--brokers', broker.address];
-  const [keygen, create] = example('src/backup/README.md', 'Continuous backup')
+  const [keygen, create] = example(
+    'src/manual/operating/continuous-backup.md',
+    'Back up continuously',
+  )
     .trim()
     .split('\n')
     .map((line) =>

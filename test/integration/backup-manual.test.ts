@@ -28,25 +28,28 @@ test('the commands of the manual work as they stand there', async () => {
     original.address,
   );
   expect(
-    await enter(example('src/backup/README.md', 'Backup and restore'), original.address),
+    await enter(example('src/manual/operating/backup.md', 'Back up a cluster'), original.address),
   ).toMatch(
     /^backup (\S+) is complete: 1 topic.*\nBACKUP.*\n\1 .*\nall is whole.*\nremoved 0 backups/,
   );
-  await enter(example('src/backup/restore/README.md', 'Restore one topic'), original.address);
+  await enter(
+    example('src/manual/operating/restore-topic.md', 'Restore one topic'),
+    original.address,
+  );
   expect(await enter('varve consume orders-old --until-end', original.address)).toBe(
     'first\nsecond\n',
   );
 
   await using fresh = await startBroker();
-  await enter(example('src/backup/restore/README.md', 'Restore a cluster'), fresh.address);
+  await enter(example('src/manual/operating/restore.md', 'Restore a cluster'), fresh.address);
   expect(await enter('varve consume orders --group billing --max-records 1', fresh.address)).toBe(
     'second\n',
   );
 
   await using drill = await startBroker();
-  expect(await enter(example('deploy/DISASTERS.md', 'A restore drill'), drill.address)).toMatch(
-    /billing.*first\nsecond\n$/s,
-  );
+  expect(
+    await enter(example('src/manual/operating/drill.md', 'Practise a restore'), drill.address),
+  ).toMatch(/billing.*first\nsecond\n$/s);
 });
 
 test.for([

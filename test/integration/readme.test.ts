@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { until } from '../support/cluster-processes.ts';
@@ -21,6 +21,7 @@ function installSources(): void {
   mkdirSync(varve, { recursive: true });
   writeFileSync(`${folder.path}/package.json`, '{ "type": "module" }');
   writeFileSync(`${varve}/package.json`, '{ "type": "module", "exports": { "./*": "./*.js" } }');
+  symlinkSync(`${root}node_modules/valibot`, `${folder.path}/node_modules/valibot`);
   for (const entry of ['client', 'testing']) {
     const code = `export * from '${root}src/${entry}/main.ts';`;
     for (const extension of ['js', 'd.ts']) writeFileSync(`${varve}/${entry}.${extension}`, code);
@@ -60,6 +61,7 @@ async function run(code: string, lines?: number): Promise<string> {
 }
 
 test('all TypeScript compiles with `strict`', async () => {
+  writeFileSync(`${folder.path}/orders.ts`, example('src/manual/start/tutorial.md', 'Take orders'));
   const examples = usersPages().flatMap((page) => examplesOf(page));
   const files = examples.flatMap(({ language, code }) =>
     ['ts', 'typescript'].includes(language) ? save(code) : [],
@@ -81,12 +83,12 @@ test('a deleted topic comes back as the manual says, also when a producer has ta
     varve topic create orders
     echo old | varve produce orders
     varve topic delete orders
-    ${example('deploy/DISASTERS.md', 'A deleted topic')}
+    ${example('src/manual/operating/undelete.md', 'Undelete a topic')}
     varve topic delete orders
     OLD_ID=$(varve topic list --deleted | awk '$1 == "undone" { print $5 }')
     varve topic create orders
     echo new | varve produce orders
-    ${example('deploy/DISASTERS.md', 'A deleted topic', 2).replace('OLD_ID', '$OLD_ID')}
+    ${example('src/manual/operating/undelete.md', 'If the name is taken').replace('OLD_ID', '$OLD_ID')}
     varve consume orders --from earliest --until-end
     varve consume orders-new --from earliest --until-end`;
   const env = { ...process.env, VARVE_BROKERS: broker.address };
@@ -98,7 +100,7 @@ test('a deleted topic comes back as the manual says, also when a producer has ta
 });
 
 test('the commands can be typed one after another', async () => {
-  const commands = example('src/cli/README.md', 'The command line').replaceAll(
+  const commands = example('src/manual/guides/command-line.md', 'Use the command line').replaceAll(
     'varve-data/node-1',
     `${folder.path}/data`,
   );
@@ -124,7 +126,7 @@ test('the commands for events and tables do what their comments say', async () =
   const script = `
     set -euo pipefail
     varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
-    ${example('src/cli/README.md', 'Events and tables')}`;
+    ${example('src/manual/guides/command-line.md', 'Events and tables')}`;
 
   const env = { ...process.env, VARVE_BROKERS: broker.address };
   const { code, stdout, stderr } = await finished(
@@ -140,7 +142,7 @@ test('the commands for queues do what their comments say', async () => {
   const script = `
     set -euo pipefail
     varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
-    ${example('src/cli/README.md', 'Queues')}`;
+    ${example('src/manual/guides/command-line.md', 'Queues')}`;
   const env = { ...process.env, VARVE_BROKERS: broker.address };
   const { code, stdout, stderr } = await finished(
     spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
@@ -171,7 +173,10 @@ test.concurrent('a worker that is killed is followed by one that goes on, and no
       ),
     );
   await client.admin().createTopics([{ name: 'greetings', partitionCount: 3 }]);
-  const worker = example('README.md', 'Share the work');
+  const worker = example('src/manual/guides/groups.md', 'Share the work in a group').replace(
+    /group: .*'/,
+    "group: 'greeters', topics: ['greetings'], value: 'string'",
+  );
   await send(0, 100);
   const first = start(worker);
   await first.output.reached(50);
@@ -181,7 +186,7 @@ test.concurrent('a worker that is killed is followed by one that goes on, and no
   await send(100, 200);
   const greeted = () => new Set(`${first.output.text}${second.output.text}`.match(/no\. \d+/g));
   await until('all are greeted', async () => greeted().size === 200);
-  second.child.kill('SIGTERM');
+  second.child.kill('SIGINT');
   const [code] = await second.closed;
   expect({ code, errors: second.errors.text }).toEqual({ code: 0, errors: '' });
 });
@@ -189,18 +194,21 @@ test.concurrent('a worker that is killed is followed by one that goes on, and no
 // These run while the group waits for the session of the killed worker to end.
 
 test.concurrent('the programs of the page on event stores run in their order', async () => {
-  await run(example('src/client/event-store.md', 'Create the topics'));
-  expect(await run(example('src/client/event-store.md', 'Append and read'))).toBe(
+  await run(example('src/manual/guides/event-store.md', 'Create the topics'));
+  expect(await run(example('src/manual/guides/event-store.md', 'Append and read'))).toBe(
     "[ { key: 'ann', expected: 0, actual: 1 } ]\n0 { amount: 100 }\n1 { amount: -30 }\n",
   );
+  expect(await run(example('src/manual/guides/schemas.md', 'Validate records with a schema'))).toBe(
+    'SERIALIZATION_FAILED\n',
+  );
   const printed = await Promise.all([
-    run(example('src/client/event-store.md', 'Commands')),
-    run(example('src/client/event-store.md', 'Tables')),
+    run(example('src/manual/guides/commands.md', 'Handle commands')),
+    run(example('src/manual/guides/tables.md', 'Keep values in a table')),
   ]);
   expect(printed).toEqual(['true { balance: 20 }\n', '{ value: 4, version: 1 }\n']);
 
-  const total = example('src/client/event-store.md', 'Read your own write');
-  const database = example('src/client/event-store.md', 'Project into a database');
+  const total = example('src/manual/guides/read-your-write.md', 'Read your own write');
+  const database = example('src/manual/guides/database.md', 'Project into a database');
   const balances = async (code: string) =>
     JSON.parse(await run(code)).map(({ balance }) => balance);
   const killedAt = (code: string, line: string) =>
@@ -212,34 +220,34 @@ test.concurrent('the programs of the page on event stores run in their order', a
   expect([await run(total), await balances(database)]).toEqual(['65\n', [20, 45]]);
   const doubled = database.replace('version: 1', 'version: 2').replace('value.amount', '2 * $&');
   expect(await balances(doubled)).toEqual([40, 90]);
-  expect(await run(example('src/client/event-store.md', 'Erase a key'))).toBe('');
+  expect(await run(example('src/manual/guides/erase.md', 'Erase a key'))).toBe('');
   expect(await balances(doubled)).toEqual([40]);
-  expect(await run(example('src/client/event-store.md', 'Find a key in any topic'))).toBe(
+  expect(await run(example('src/manual/guides/find-a-key.md', 'Find a key in any topic'))).toBe(
     "[ '/cart', '/home' ]\n",
   );
 });
 
 test.concurrent('the programs of the page on queues run in their order', async () => {
-  await run(example('src/client/queues.md', 'Create a queue'));
-  expect(await run(example('src/client/queues.md', 'Work on jobs'))).toBe(
+  await run(example('src/manual/guides/queues.md', 'Create a queue'));
+  expect(await run(example('src/manual/guides/queues.md', 'Work on jobs'))).toBe(
     'mailed ann@example.com at attempt 2\n',
   );
-  expect(await run(example('src/client/queues.md', 'Keep the order of a key'))).toBe(
+  expect(await run(example('src/manual/guides/job-order.md', 'Keep the order of a key'))).toBe(
     'packed\nsent\ndelivered\n',
   );
-  expect(await run(example('src/client/queues.md', 'Route jobs'))).toBe('Ann\n');
-  expect(await run(example('src/client/queues.md', 'Dead letters'))).toBe(
+  expect(await run(example('src/manual/guides/route-jobs.md', 'Route jobs'))).toBe('Ann\n');
+  expect(await run(example('src/manual/guides/dead-letters.md', 'Retry dead letters'))).toBe(
     '{ waiting: 0, running: 0, retrying: 0, dead: 1 }\n{"to":"nobody"} no address\n1 redriven\n',
   );
 });
 
 test.concurrent('the program of the page on delayed delivery runs', async () => {
-  expect(await run(example('src/client/schedules.md', 'Schedule, replace, cancel'))).toBe(
+  expect(await run(example('src/manual/guides/schedules.md', 'Schedule, replace, cancel'))).toBe(
     'your cart waits\n',
   );
 });
 
-test.concurrent('the programs on transactions run, and their pipelines stop at Ctrl-C', async () => {
+test.concurrent('the programs on transactions run, and the pipeline stops at Ctrl-C', async () => {
   await using client = await connect({ brokers: [broker.address] });
   const resultOf = async (code: string, topic: string): Promise<string | null> => {
     const { child, errors, closed } = start(code);
@@ -252,22 +260,27 @@ test.concurrent('the programs on transactions run, and their pipelines stop at C
     expect([await closed, errors.text]).toEqual([[0, null], '']);
     return first!.value;
   };
-  await run(example('src/client/transactions.md', 'Write all or nothing'));
+  await run(example('src/manual/guides/transactions.md', 'Write all or nothing'));
   expect(
-    await resultOf(example('src/client/transactions.md', 'Read, transform, write'), 'billed'),
+    await resultOf(
+      example('src/manual/guides/pipelines.md', 'Transform records exactly once'),
+      'billed',
+    ),
   ).toBe('{"total":5}');
-  expect(await resultOf(example('README.md', 'Exactly once'), 'shouts')).toMatch(/.!$/);
 });
 
-test.concurrent("the programs of the client's page run in their order", async () => {
-  await run(example('src/client/README.md', 'The TypeScript client'));
-  expect(await run(example('src/client/README.md', 'Send records'))).toMatch(/at offset 0\n$/);
+test.concurrent('the programs of the guides on records run in their order', async () => {
+  await run(example('src/manual/guides/connect.md', 'Connect to a cluster'));
+  expect(await run(example('src/manual/guides/send.md', 'Send records'))).toMatch(/at offset 0\n$/);
+  expect(await run(example('src/manual/guides/schemas.md', 'Validate records with a schema'))).toBe(
+    'SERIALIZATION_FAILED\n',
+  );
   const printed = await Promise.all([
-    run(example('src/client/README.md', 'Read records')),
-    run(example('src/client/README.md', 'Share the work in a group'), 1),
-    run(example('src/client/README.md', 'Three ways to read'), 1),
-    run(example('src/client/README.md', 'Replay a topic'), 2),
-    run(example('src/client/README.md', 'Keep a state')),
+    run(example('src/manual/guides/read.md', 'Read records')),
+    run(example('src/manual/guides/groups.md', 'Share the work in a group'), 1),
+    run(example('src/manual/guides/groups.md', 'Work on many records at a time'), 1),
+    run(example('src/manual/guides/replay.md', 'Replay a topic'), 2),
+    run(example('src/manual/guides/projections.md', 'Keep a state')),
   ]);
   expect(printed).toEqual([
     expect.stringMatching(/^\d 0 \{ total: 12 \}\n$/),
@@ -276,15 +289,20 @@ test.concurrent("the programs of the client's page run in their order", async ()
     '{ total: 12 }\nup to date\n',
     "Map(1) { 'o-17' => 1 }\n",
   ]);
-  expect(await run(example('src/client/README.md', 'Manage the cluster'))).toMatch(
+  expect(await run(example('src/manual/guides/admin.md', 'Manage a cluster from code'))).toMatch(
     /^orders \d 0$/m,
   );
 });
 
 test.concurrent('the examples of tests pass, and leave nothing that keeps the process', async () => {
-  await run(example('README.md', 'In a test'));
-  expect(await run(example('README.md', 'Event sourcing'))).toMatch(/pass 1\n/);
-  expect(await run(example('src/testing/README.md', 'One broker'))).toMatch(/pass 1\n/);
-  expect(await run(example('src/testing/README.md', 'A cluster'))).toMatch(/pass 1\n/);
-  expect(await run(example('src/testing/README.md', 'Users and rights'))).toMatch(/pass 1\n/);
+  expect(
+    await run(example('src/manual/guides/test-a-race.md', 'Test a race of two commands')),
+  ).toMatch(/pass 1\n/);
+  expect(await run(example('src/manual/guides/test.md', 'Test with a broker'))).toMatch(/pass 1\n/);
+  expect(
+    await run(example('src/manual/guides/test-failures.md', 'Test failures of nodes')),
+  ).toMatch(/pass 1\n/);
+  expect(await run(example('src/manual/guides/test-rights.md', 'Test your rights'))).toMatch(
+    /pass 1\n/,
+  );
 });

@@ -79,7 +79,7 @@ describe('a data directory in which something rots', () => {
 
   /** `npx vitest -u` on this file writes the page anew. */
   it('is documented by the table', async () => {
-    await expect(document()).toMatchFileSnapshot('../../src/log/BIT-ROT.md');
+    await expect(document()).toMatchFileSnapshot('../../src/manual/reference/bit-rot.md');
   });
 });
 

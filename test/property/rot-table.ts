@@ -49,7 +49,7 @@ const headerFields = [7, 11, 15, 16, 20, 22, 26, 34, 42, 50, 52, 56, 60];
 /** The id in a `partition.metadata`. */
 const topicIdBytes = Array.from({ length: 22 }, (_, i) => 21 + i);
 
-/** Documentation and test: `src/log/BIT-ROT.md` is made of it. */
+/** Documentation and test: `src/manual/reference/bit-rot.md` is made of it. */
 export const rotRows: readonly RotRow[] = [
   {
     what: 'closed segment, `.log`',

@@ -16,18 +16,14 @@ export interface Example {
   readonly code: string;
 }
 
-const read = (page: string): string => readFileSync(root + page, 'utf8');
+export const readPage = (page: string): string => readFileSync(root + page, 'utf8');
 
-/** These pages are for people who work on Varve itself. */
-const FOR_DEVELOPERS = /^(?:src\/README\.md$|test\/|bench\/)/;
-
-/** The front page, and all users' pages that links lead to from there. */
+/** The front page, and all pages that links lead to from there. */
 export function usersPages(): string[] {
   const pages = new Set(['README.md']);
   for (const page of pages) {
-    for (const [, link] of read(page).matchAll(/\]\(([^):#]+\.md)[#)]/g)) {
-      const target = posix.join(posix.dirname(page), link!);
-      if (!FOR_DEVELOPERS.test(target)) pages.add(target);
+    for (const [, link] of readPage(page).matchAll(/\]\(([^):#]+\.md)[#)]/g)) {
+      pages.add(posix.join(posix.dirname(page), link!));
     }
   }
   return [...pages];
@@ -36,7 +32,7 @@ export function usersPages(): string[] {
 /** A heading, a fenced block, or an indented one. */
 const PART = /^#+ (.*)|^ *(```|~~~)(\S*).*\n([\s\S]*?)^ *\2 *$|(?<=\n\n)((?: {4}.*\n)+)/gm;
 
-export function examplesOf(page: string, text: string = read(page)): Example[] {
+export function examplesOf(page: string, text: string = readPage(page)): Example[] {
   const examples: Example[] = [];
   let section = '';
   for (const [, heading, , language = '', fenced, indented] of text.matchAll(PART)) {

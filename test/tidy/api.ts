@@ -8,6 +8,8 @@ export interface Declaration {
   readonly path: string;
   /** Without comments. */
   readonly text: string;
+  /** With its own comment, and those of its members. */
+  readonly commented: string;
   readonly isConstant: boolean;
   /** The types and constants that it names. */
   readonly uses: readonly string[];
@@ -79,6 +81,10 @@ function parseModule(path: string, source: string): Module {
         .slice(node.start, node.end)
         .replace(/\s*\/\*\*.*?\*\//gs, '')
         .replaceAll('\t', '  '),
+      commented: code.slice(
+        lacksComment(statement) ? statement.start : code.lastIndexOf('/**', statement.start),
+        statement.end,
+      ),
       isConstant: node.type === 'VariableDeclaration',
       uses: namesIn(node),
       uncommented: [statement, ...members]
@@ -89,7 +95,7 @@ function parseModule(path: string, source: string): Module {
   return module;
 }
 
-function namesIn(node): string[] {
+export function namesIn(node): string[] {
   if (typeof node !== 'object' || node === null) return [];
   const named = node.typeName ?? node.exprName ?? node.expression;
   return [named?.name ?? [], ...Object.values(node).map(namesIn)].flat();

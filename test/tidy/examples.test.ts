@@ -7,9 +7,15 @@ import { filesUnder, withoutComments } from './source-files.ts';
  * test/conformance/deploy/README.md says what is tested of them.
  */
 const notRun: ReadonlyMap<string, string> = new Map([
-  ['deploy/README.md, Docker Compose, 1', 'needs a container engine'],
-  ['deploy/README.md, systemd, 2', 'adds a user and a service to the machine'],
-  ['deploy/README.md, Kubernetes, 1', 'needs a container engine, a registry and machines for pods'],
+  ['src/manual/operating/docker.md, Run with Docker Compose, 1', 'needs a container engine'],
+  [
+    'src/manual/operating/systemd.md, Run with systemd, 2',
+    'adds a user and a service to the machine',
+  ],
+  [
+    'src/manual/operating/kubernetes.md, Run on Kubernetes, 1',
+    'needs a container engine, a registry and machines for pods',
+  ],
 ]);
 
 const nameOf = ({ page, section, number }: Example): string => `${page}, ${section}, ${number}`;
@@ -17,7 +23,7 @@ const nameOf = ({ page, section, number }: Example): string => `${page}, ${secti
 const CALL = /\bexample\(\s*'([^']+)',\s*'([^']+)'(?:,\s*(\d+))?,?\s*\)/g;
 
 test("a test runs each code block of the users' pages", () => {
-  const calls = [...filesUnder('test', ['.ts']), ...filesUnder('.ci', ['.mjs'])].flatMap(
+  const calls = [...filesUnder('test', ['.ts']), ...filesUnder('.ci/package', ['.mjs'])].flatMap(
     ({ text }) => [...withoutComments(text).matchAll(CALL)],
   );
   const run = calls.map(([, page, section, number = 1]) => `${page}, ${section}, ${number}`);
@@ -25,9 +31,9 @@ test("a test runs each code block of the users' pages", () => {
   expect([...new Set(run), ...notRun.keys()].sort()).toEqual(all.sort());
 });
 
-test('pages that only other pages link to count, too', () => {
-  expect(usersPages()).toContain('deploy/DISASTERS.md');
-  expect(usersPages()).not.toContain('test/README.md');
+test('links lead from the front page to each page of the manual, and to no other', () => {
+  const manual = filesUnder('src/manual', ['.md']).map(({ path }) => path);
+  expect(usersPages().sort()).toEqual(['README.md', ...manual]);
 });
 
 test('blocks of every form are found', () => {

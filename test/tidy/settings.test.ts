@@ -8,7 +8,7 @@ import { topicLogSettings } from '../../src/log/topic-config.ts';
 import { allSettings } from '../../src/server/all-settings.ts';
 import { filesUnder, root } from './source-files.ts';
 
-const PAGE = 'deploy/SETTINGS.md';
+const PAGE = 'src/manual/reference/settings.md';
 
 /** Every exported group of settings of `src/`, by the name of its constant. */
 async function settingGroups(): Promise<Map<string, AnySettingGroup>> {
@@ -48,7 +48,7 @@ test('every group is one of a node or of a topic', () => {
   expect([...groups.values()].filter((group) => !known.includes(group))).toEqual([]);
 });
 
-/** `npx vitest -u` on this file rewrites the tables. */
+/** `npm run api-report` rewrites the tables. */
 test('the manual lists every setting', async () => {
   const page = readFileSync(root + PAGE, 'utf8');
   const ofNodes = documentSettings(Object.values(allSettings));

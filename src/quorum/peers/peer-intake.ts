@@ -175,7 +175,7 @@ export class PeerIntake {
       return [Refusal.COPY_IN_USE, detail];
     }
     if (this.#owner.hasForgotten(hello)) {
-      const detail = `${who} has lost what it had stored: its folder is an older copy; ${lostDisk(from.id)}; if a backup has served in its place, see deploy/DISASTERS.md`;
+      const detail = `${who} has lost what it had stored: its folder is an older copy; ${lostDisk(from.id)}; if a backup has served in its place, see src/manual/operating/copies.md`;
       return [Refusal.OLDER_COPY, detail];
     }
     return undefined;

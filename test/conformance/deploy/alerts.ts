@@ -20,6 +20,7 @@ import {
 import { parseAddress } from '../../../src/rpc/address.ts';
 import { backupMethods } from '../../../src/rpc/api/services.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
+import { readPage } from '../../support/examples.ts';
 import { metricsOf } from '../../support/processes.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
 import { execute } from '../command.ts';
@@ -338,7 +339,8 @@ export const alertSuite: Suite<Scene> = {
     ) => {
       const alerts = deployFile('prometheus/alerts.yaml').match(/(?<=alert: )\w+/g)!;
       deepStrictEqual(scene.proven, new Set(alerts));
-      const manual = deployFile('MONITORING.md');
+      const manual =
+        readPage('src/manual/operating/alerts.md') + readPage('src/manual/reference/metrics.md');
       deepStrictEqual(new Set(manual.match(/(?<=^\| `)Varve\w+/gm)), new Set(alerts));
       const metrics = await metricsOf(scene.cluster.node(1));
       const named = manual.match(/varve_(?!cluster)\w+/g)!;

@@ -2,12 +2,12 @@ import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import type { Client } from '../../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
-import { example } from '../../support/examples.ts';
+import { example, readPage } from '../../support/examples.ts';
 import { run } from '../../support/processes.ts';
 import { releasedProgram } from '../../support/released-program.ts';
 import type { Suite } from '../check.ts';
 import { SteadyLoad } from '../outages/steady-load.ts';
-import { deployFile, get, owning, succeeds } from './tools.ts';
+import { get, owning, succeeds } from './tools.ts';
 
 const FIRST = [1, 2, 3];
 
@@ -32,7 +32,10 @@ async function prepare(folder: string): Promise<Site> {
 
 /** Runs a command that the text of the manual must show. */
 function enterShown(site: Site, command: string): Promise<void> {
-  ok(deployFile('README.md').includes(command), `the manual lacks "${command}"`);
+  ok(
+    readPage('src/manual/operating/upgrade.md').includes(command),
+    `the manual lacks "${command}"`,
+  );
   return enter(site, command);
 }
 
@@ -63,7 +66,7 @@ async function voters({ client }: Site): Promise<number[]> {
   return members.flatMap(({ role, nodeId }) => (role === 'voter' ? [nodeId] : [])).sort();
 }
 
-/** Follows deploy/README.md on one machine. Each check goes on where the last one ended. */
+/** Follows the manual on one machine. Each check goes on where the last one ended. */
 export const manualSuite: Suite<Site> = {
   name: 'operations manual',
   prepare,
@@ -81,7 +84,7 @@ export const manualSuite: Suite<Site> = {
     'replace a disk': async (site) => {
       await site.cluster.node(3).kill();
       rmSync(site.cluster.dataDir(3), { recursive: true });
-      await enter(site, example('deploy/DISASTERS.md', 'A lost disk'));
+      await enter(site, example('src/manual/operating/disasters.md', 'A lost disk'));
       await start(site, 3);
       deepStrictEqual(await voters(site), FIRST);
     },
@@ -89,7 +92,7 @@ export const manualSuite: Suite<Site> = {
       const { cluster, client } = site;
       const admin = client.admin();
       const expectEven = async (ids: readonly number[]) => {
-        const steps = example('deploy/README.md', 'Use a new broker');
+        const steps = example('src/manual/operating/rebalance.md', 'Use a new broker');
         for (const line of steps.trim().split('\n')) await enter(site, line);
         const all = (await admin.describeTopics([])).flatMap(({ partitions }) => partitions);
         for (const held of [
@@ -119,7 +122,7 @@ export const manualSuite: Suite<Site> = {
         const fresh = old + FIRST.length;
         await cluster.add(fresh, ...LONG_SESSIONS);
         await start(site, fresh);
-        const steps = example('deploy/README.md', 'Move to other machines');
+        const steps = example('src/manual/operating/move.md', 'Move to other machines');
         for (const line of steps.trim().split('\n')) {
           const step = line.replace(/\b[14]\b/g, (id) => `${id === '1' ? old : fresh}`);
           if (step === `# stop node ${old}`) strictEqual(await cluster.node(old).stop(), 0);

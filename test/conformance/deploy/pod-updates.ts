@@ -74,7 +74,10 @@ export const podUpdateSuite: Suite<ControlPlane> = {
     'update-pods.sh never does, and begins with the pod that is down': async (plane) => {
       const { tags, setReady, become } = await install(plane, 'safe', CHART);
       await plane.run('helm', 'upgrade', 'safe', CHART, '--set', 'image.tag=new');
-      const update = example('deploy/README.md', 'Updates').replace(' varve', ' safe');
+      const update = example('src/manual/operating/kubernetes.md', 'Updates').replace(
+        ' varve',
+        ' safe',
+      );
       const updated = plane.run('sh', '-c', `cd "$0" && ${update}`, PROJECT);
       updated.catch(() => {});
       await become('new,old,old');
@@ -102,7 +105,7 @@ export const podUpdateSuite: Suite<ControlPlane> = {
         readFileSync(file, 'utf8').replace(/ {2}updateStrategy:\n( {4}.*\n)+/, ''),
       );
       const { tags } = await install(plane, 'older', older);
-      const patch = example('deploy/README.md', 'Updates', 2);
+      const patch = example('src/manual/operating/kubernetes.md', 'Updates', 2);
       await plane.run('sh', '-c', patch.replace('varve', 'older'));
       await plane.run('helm', 'upgrade', 'older', CHART, '--set', 'image.tag=new');
       const type = 'jsonpath={.spec.updateStrategy.type}';

@@ -27,9 +27,9 @@ async function serving(site: Site, script: string): Promise<Terminal> {
 
 async function startSecured(outer: Site): Promise<void> {
   const site = project(outer, 'new');
-  const start = example('deploy/SECURITY.md', 'Start a secured node');
-  const commands = example('deploy/SECURITY.md', 'Start a secured node', 2);
-  const program = example('deploy/SECURITY.md', 'Start a secured node', 3);
+  const start = example('src/manual/operating/security.md', 'Start a secured node');
+  const commands = example('src/manual/operating/security.md', 'Start a secured node', 2);
+  const program = example('src/manual/operating/security.md', 'Start a secured node', 3);
   const login = commands.split('\n\n')[0]!;
   const secrets: string[] = [];
   {
@@ -113,9 +113,16 @@ async function secureRunning(outer: Site): Promise<void> {
     }
   };
 
-  await restartWith(example('deploy/SECURITY.md', 'Secure a running cluster'));
-  await restartWith(example('deploy/SECURITY.md', 'Secure a running cluster', 2));
-  await type(here, example('deploy/SECURITY.md', 'Secure a running cluster', 3));
+  await restartWith(
+    example('src/manual/operating/secure-a-running-cluster.md', 'Secure a running cluster'),
+  );
+  await restartWith(
+    example('src/manual/operating/secure-a-running-cluster.md', 'Secure a running cluster', 2),
+  );
+  await type(
+    here,
+    example('src/manual/operating/secure-a-running-cluster.md', 'Secure a running cluster', 3),
+  );
   await load.goOn(100);
   ok(
     [...nodes.values()].some(({ text }) => /User:ANONYMOUS.*would be denied/.test(text)),
@@ -131,8 +138,13 @@ async function secureRunning(outer: Site): Promise<void> {
   await load.goOn(100);
   await before.end();
   await open.close();
-  await restartWith(example('deploy/SECURITY.md', 'Secure a running cluster', 4));
-  await type(here, example('deploy/SECURITY.md', 'Secure a running cluster', 5));
+  await restartWith(
+    example('src/manual/operating/secure-a-running-cluster.md', 'Secure a running cluster', 4),
+  );
+  await type(
+    here,
+    example('src/manual/operating/secure-a-running-cluster.md', 'Secure a running cluster', 5),
+  );
   await load.goOn(1_000);
   await load.end();
 
@@ -142,7 +154,7 @@ async function secureRunning(outer: Site): Promise<void> {
   strictEqual(await succeeds(connect({ brokers, requestTimeoutMs: 1_000 })), false);
 }
 
-/** Follows deploy/SECURITY.md on one machine. */
+/** Follows the manual's pages on security on one machine. */
 export const securitySuite: Suite<Site> = {
   name: 'security manual',
   prepare,

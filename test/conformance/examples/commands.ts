@@ -2,7 +2,7 @@ import { deepStrictEqual, match, ok, strictEqual } from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { platform } from 'node:os';
 import { freePort, isFree } from '../../support/cluster-processes.ts';
-import { example, root } from '../../support/examples.ts';
+import { example, readPage, root } from '../../support/examples.ts';
 import { BrokerProcess } from '../../support/processes.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
 import { execute } from '../command.ts';
@@ -19,8 +19,16 @@ export interface Site extends AsyncDisposable {
 
 const PORTS = [9092, 9093, 9094, 9095, 9644].flatMap((port) => [port, port + 10, port + 20]);
 
+/** Spells out the usual ports of `varve local`, so that they can be moved. */
+export const LOCAL_LISTENERS = [
+  '--set peer.listener=127.0.0.1:9093',
+  '--set grpc.listener=127.0.0.1:9095',
+  '--set kafka.listeners=127.0.0.1:9092',
+  '--set http.listener=127.0.0.1:9644',
+].join(' ');
+
 /** By how much the ports of the manual must be raised to be free. */
-async function freeShift(): Promise<number> {
+export async function freeShift(): Promise<number> {
   for (;;) {
     const shift = (await freePort()) - PORTS[0]!;
     if ((await Promise.all(PORTS.map((port) => isFree(port + shift)))).every(Boolean)) return shift;
@@ -74,15 +82,11 @@ export const exampleSuite: Suite<Site> = {
       const [start, test, ...rest] = lines.map((line) => line.replace(/ *#.*/, ''));
       deepStrictEqual(rest, []);
       ok(readFileSync(`${root}.ci/run`, 'utf8').includes(` ${test}\n`), `.ci/run lacks ${test}`);
-      const listeners = [
-        ...['peer.listener=127.0.0.1:9093', 'grpc.listener=127.0.0.1:9095'],
-        ...['kafka.listeners=127.0.0.1:9092', 'http.listener=127.0.0.1:9644'],
-      ];
-      const options = `--data-dir ${site.folder}/varve-data --set ${listeners.join(' --set ')}`;
+      const options = `--data-dir ${site.folder}/varve-data ${LOCAL_LISTENERS}`;
       await using cluster = new Terminal(site.moved(`${start} -- ${options}`), root);
       await cluster.shows(/varve is ready: 3 nodes/);
 
-      const program = example('README.md', 'From Kafka clients');
+      const program = example('src/manual/guides/kafka.md', 'Use Kafka clients');
       writeFileSync(`${site.folder}/greet.mjs`, site.moved(program));
       await type(site, 'npm install --no-audit --no-fund kafkajs && node greet.mjs');
       const read = 'varve consume greetings --from earliest --until-end --brokers 127.0.0.1:9095';
@@ -90,14 +94,14 @@ export const exampleSuite: Suite<Site> = {
     },
 
     'three nodes on one machine are healthy, and take settings': async (site) => {
-      const [voters, ...nodes] = example('deploy/README.md', 'Start three nodes')
+      const [voters, ...nodes] = example('src/manual/operating/start.md', 'Start three nodes')
         .trim()
         .split(/\n+/);
       const scripts = nodes.map((node) => `${voters}\n${node}`);
       await using _nodes = await serve(site, 'one-machine', scripts);
       const script = [
-        example('deploy/README.md', 'Start three nodes', 2),
-        example('deploy/README.md', 'Settings'),
+        example('src/manual/operating/start.md', 'Start three nodes', 2),
+        example('src/manual/operating/settings.md', 'Change settings'),
         'varve config show --brokers 127.0.0.1:9105',
       ];
       match(await type(site, script.join('\n')), /leader\.replication\.throttled\.rate.*50000000/);
@@ -107,7 +111,10 @@ export const exampleSuite: Suite<Site> = {
       if (platform() !== 'linux') {
         throw new MissingToolchainError('only Linux has more than one loopback address');
       }
-      const script = example('README.md', 'On three machines').replaceAll('192.0.2.', '127.0.0.');
+      const script = example('src/manual/operating/start.md', 'On three machines').replaceAll(
+        '192.0.2.',
+        '127.0.0.',
+      );
       const scripts = [1, 2, 3].map((id) =>
         script.replace(/^.*/, (own) => own.replace(/1\b/g, `${id}`)),
       );
@@ -122,11 +129,15 @@ export const exampleSuite: Suite<Site> = {
       const local = (script: string): string =>
         script.replaceAll('~/', `${folder}/`).replaceAll('varve-1.example.com', 'localhost');
       const env = { npm_config_pack_destination: folder };
-      await execute('bash', [...BASH, local(example('deploy/README.md', 'systemd'))], {
-        cwd: root,
-        env,
-      });
-      const [tarball] = /varve-[\d.]+tgz/.exec(readFileSync(`${root}deploy/README.md`, 'utf8'))!;
+      await execute(
+        'bash',
+        [...BASH, local(example('src/manual/operating/systemd.md', 'Run with systemd'))],
+        {
+          cwd: root,
+          env,
+        },
+      );
+      const [tarball] = /varve-[\d.]+tgz/.exec(readPage('src/manual/operating/systemd.md'))!;
       ok(existsSync(`${folder}/${tarball}`), `npm pack has not made ${tarball}`);
 
       const files = { 'cert.file': 'tls.crt', 'key.file': 'tls.key', 'client.ca.file': 'ca.crt' };
@@ -139,7 +150,7 @@ export const exampleSuite: Suite<Site> = {
       );
       broker.address = site.moved('localhost:9095');
       await broker.start();
-      await type(site, local(example('deploy/README.md', 'Certificates')));
+      await type(site, local(example('src/manual/operating/certificates.md', 'Use certificates')));
     },
   },
 };

@@ -26,10 +26,14 @@ async function prepare(folder: string): Promise<Site> {
   );
   const env = { PATH: pathWith(python), PIP_REQUIRE_VIRTUALENV: '1', GRPC_VERBOSITY: 'ERROR' };
   symlinkSync(`${root}proto`, `${folder}/proto`);
-  await execute('bash', [...BASH, example('src/grpc/README.md', 'The gRPC API')], {
-    cwd: folder,
-    env,
-  });
+  await execute(
+    'bash',
+    [...BASH, example('src/manual/guides/grpc.md', 'Use gRPC from any language')],
+    {
+      cwd: folder,
+      env,
+    },
+  );
   await using stack = new AsyncDisposableStack();
   const cluster = stack.use(
     await startCluster({ settings: { 'broker.session.timeout.ms': '20000' } }),
@@ -51,7 +55,11 @@ export const pythonExampleSuite: Suite<Site> = {
   checks: {
     'the first one produces and reads, whichever node it asks': async (site) => {
       for (const node of [1, 2, 3]) {
-        const program = save(site, example('src/grpc/README.md', 'The gRPC API', 2), node);
+        const program = save(
+          site,
+          example('src/manual/guides/grpc.md', 'Use gRPC from any language', 2),
+          node,
+        );
         const printed = await execute('python', [program], { cwd: site.folder, env: site.env });
         const [stored, read] = printed.split('\n');
         strictEqual(stored, `stored at offset ${2 * (node - 1)}`);
@@ -60,7 +68,7 @@ export const pythonExampleSuite: Suite<Site> = {
     },
 
     'the event store keeps one of two withdrawals, also in a second run': async (site) => {
-      const code = example('src/grpc/README.md', 'An event store in Python');
+      const code = example('src/manual/guides/python-events.md', 'An event store in Python');
       const run = (node: number): Promise<string> =>
         execute('python', [save(site, code, node)], { cwd: site.folder, env: site.env });
       const conflict = 'conflict: the version is 1\n';
@@ -73,7 +81,11 @@ export const pythonExampleSuite: Suite<Site> = {
       site,
     ) => {
       const { cluster, client, folder, env } = site;
-      const program = save(site, example('src/grpc/README.md', 'A group in Python'), 1);
+      const program = save(
+        site,
+        example('src/manual/guides/python-group.md', 'A group in Python'),
+        1,
+      );
       const producer = client.producer({ value: 'string' });
       const send = async (value: string): Promise<void> => {
         await producer.sendBatch([0, 1].map((partition) => ({ topic: TOPIC, partition, value })));
@@ -105,7 +117,11 @@ export const pythonExampleSuite: Suite<Site> = {
 
     'a worker accepts jobs, makes a dead letter, and outlives two nodes': async (site) => {
       const { cluster, client, folder, env } = site;
-      const program = save(site, example('src/grpc/README.md', 'A worker in Python'), 1);
+      const program = save(
+        site,
+        example('src/manual/guides/python-worker.md', 'A worker in Python'),
+        1,
+      );
       const admin = client.admin();
       const producer = client.producer({ value: 'string' });
       const send = async (...values: string[]): Promise<void> => {

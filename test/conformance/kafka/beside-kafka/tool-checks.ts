@@ -102,7 +102,7 @@ export const toolChecks: Suite<Prepared>['checks'] = {
     const ofKafka = new Map(Array.from(pairs, ([, key, value]) => [key!, value!]));
     ok(ofKafka.size > 100);
     const manual = readFileSync(
-      new URL('../../../../src/kafka/README.md', import.meta.url),
+      new URL('../../../../src/manual/reference/kafka.md', import.meta.url),
       'utf8',
     );
     const missing = Object.values(allSettings)

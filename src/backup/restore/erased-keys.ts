@@ -3,15 +3,16 @@ import { mapLimited } from '../../env/serial-lane.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { markersIn } from '../../records/erase-marker.ts';
 import { bytesOf, textOf } from '../../schedule/stored-records.ts';
+import type { Archive } from '../archive.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
 import { findErasures } from '../erasures.ts';
-import { chunksOf, type TopicBackup } from '../manifest.ts';
+import { chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
 import { unlessDamaged } from '../store.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { type History, historiesOf } from './history.ts';
 import { liveBatches, type Relative, relativesOf } from './live-topics.ts';
-import type { SelectedTopic } from './selection.ts';
+import type { SelectedTopic, Selection } from './selection.ts';
 
 export interface ErasedKeys {
   /** The restore leaves out their events. */
@@ -26,20 +27,20 @@ export interface ErasedKeys {
 export async function findErased(
   { archive, cluster }: BackupParts,
   image: MetadataImage,
-  topics: readonly SelectedTopic[],
+  { manifest, topics }: Selection,
 ): Promise<Map<string, ErasedKeys>> {
   const stores = topics.filter(({ backup }) => backup.configs['key.index'] === 'events');
   if (stores.length === 0) return new Map();
   const markersOf = (history: History) => findErasures(archive, history.folder, chunksOf(history));
-  // A damaged newest backup may be the reason why an older one is restored.
-  const newest = await archive.manifest((await archive.someIds()).at(-1)!).catch(unlessDamaged);
+  const newest = await lastStates(archive, manifest);
   const find = async (store: SelectedTopic): Promise<[string, ErasedKeys]> => {
     const { backup, name, histories } = store;
     const isHeir = ({ topicId, origins }: TopicBackup): boolean =>
       [{ topicId }, ...origins].some((each) => each.topicId === backup.topicId);
-    const heirs = newest?.topics.filter(isHeir).map(historiesOf) ?? [];
+    const heirs = newest.filter(isHeir).map(historiesOf);
     const relatives = relativesOf(image, store);
-    let isCurrent = relatives.some(({ topic }) => (topic.deletion ?? topic).name === backup.name);
+    // A restored store lacks the last markers of its original.
+    let isCurrent = image.topics.has(backup.topicId);
     let applied = 0;
     const later = new Set<string>();
     for (const [index, history] of histories.entries()) {
@@ -60,6 +61,17 @@ export async function findErased(
     return [name, { applied, later: Array.from(later, (key) => `${bytesOf(key)}`), isCurrent }];
   };
   return new Map(await mapLimited(stores, AT_A_TIME, find));
+}
+
+/** Each topic as its last backup has it. The newest one lacks a store that was deleted before. */
+async function lastStates(archive: Archive, chosen: Manifest): Promise<TopicBackup[]> {
+  const states = new Map(chosen.topics.map((topic) => [topic.topicId, topic]));
+  for (const id of (await archive.someIds()).filter((each) => each > chosen.id)) {
+    // A damaged backup may be the reason why an older one is restored.
+    const manifest = await archive.manifest(id).catch(unlessDamaged);
+    for (const topic of manifest?.topics ?? []) states.set(topic.topicId, topic);
+  }
+  return [...states.values()];
 }
 
 /** Undefined if the partition cannot be read, which may be the reason for the restore. */

@@ -1,5 +1,6 @@
 import { isInternalTopic } from '../../metadata/image.ts';
 import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
+import { promisesOf } from '../../operations/harm.ts';
 import type { Archive } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
 import { unlessDamaged } from '../store.ts';
@@ -11,15 +12,16 @@ const MAX_BACKUPS = 300;
 export interface Loss {
   readonly topic: string;
   readonly backup: string;
-  readonly records: number;
+  /** Missing if compaction was switched on after that backup, which changes no offset. */
+  readonly records?: number;
 }
 
 /**
  * Backups go on after a mistake, so the newest may show its result. This finds the largest loss of
  * each topic between two older backups.
  *
- * @param topic undefined for a whole cluster. Then only the loss of most records counts, as
- *   retention and redrives delete some all the time.
+ * @param topic undefined for a whole cluster. Then a topic that has always had its retention must
+ *   lose most of its records, as it deletes some all the time.
  */
 export async function findLosses(
   archive: Archive,
@@ -28,6 +30,11 @@ export async function findLosses(
   topic: string | undefined,
 ): Promise<Loss[]> {
   const losses = new Map<string, Loss>();
+  const compactions = new Map<string, Loss>();
+  const present = new Map(chosen.topics.map((each) => [each.topicId, promisesIn(chosen, each)]));
+  /** The topics that kept their records for ever, or longer than now. */
+  const keepers = new Set<string>();
+  const large = new Map<string, Loss>();
   // The nearest later state of each topic. One that is missing in between was undeleted.
   const later = new Map<string, TopicBackup>();
   const note = ({ topics }: Manifest): void => {
@@ -45,13 +52,29 @@ export async function findLosses(
       const isRoutine = isInternalTopic(name) || configs[DEAD_LETTERS_SETTING] === 'true';
       if (topic === undefined ? isRoutine : name !== topic) continue;
       const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`));
-      const counts = topic !== undefined || 2 * records > lostRecords(older, undefined);
-      if (counts && records > (losses.get(name)?.records ?? 0))
-        losses.set(name, { topic: name, backup: id, records });
+      const loss = { topic: name, backup: id, records };
+      keepLargest(losses, loss);
+      if (2 * records > lostRecords(older, undefined)) keepLargest(large, loss);
+      const was = promisesIn(manifest, older);
+      const is = present.get(topicId) ?? was;
+      const isEndless = !Number.isFinite(Math.min(was.keptMs, was.keptBytes));
+      if (isEndless || was.keptMs > is.keptMs || was.keptBytes > is.keptBytes) keepers.add(name);
+      if (is.isCompacted && !was.isCompacted && !compactions.has(name))
+        compactions.set(name, { topic: name, backup: id });
     }
     note(manifest);
   }
-  return [...losses.values()];
+  const named = [...losses].flatMap(([name, loss]) =>
+    topic !== undefined || keepers.has(name) ? loss : (large.get(name) ?? []),
+  );
+  return [...named, ...compactions.values()];
+}
+
+const promisesIn = ({ topicDefaults }: Manifest, { configs }: TopicBackup) =>
+  promisesOf(new Map(Object.entries({ ...topicDefaults, ...configs })));
+
+function keepLargest(losses: Map<string, Loss>, loss: Required<Loss>): void {
+  if (loss.records > (losses.get(loss.topic)?.records ?? 0)) losses.set(loss.topic, loss);
 }
 
 function lostRecords(older: TopicBackup, newer: TopicBackup | undefined): number {

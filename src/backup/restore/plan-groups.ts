@@ -44,6 +44,11 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     for (const { topic: other, ends } of options.topic ? relativesOf(cluster.image, topic) : [])
       if (other.deletion?.name === topic.name) inCluster.set(other.topicId, { topic, ends });
   }
+  // A purge takes the offsets with it, so nothing is left that could name those groups.
+  if (options.topic !== undefined && inCluster.size === 0)
+    warn(
+      `the cluster does not know how far groups were in ${options.topic}, so one that began to read it after the backup reads the restored records again or skips them, as its programs say`,
+    );
   const lagOf = (offsets: ReadonlyMap<string, PlannedOffset>): number => {
     let lag = 0;
     for (const name of new Set(Array.from(offsets.values(), ({ topic }) => topic))) {

@@ -6,6 +6,7 @@ import { harmsOfSettings, promisesOf } from '../../operations/harm.ts';
 import { bytesOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';
 import { chunksWithin } from './history.ts';
+import { keepsName } from './options.ts';
 import { recordsOf, type SelectedTopic } from './selection.ts';
 import type { Facts, Warn } from './survey.ts';
 
@@ -43,7 +44,10 @@ export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): Topic
       `an earlier run gave topic ${name} another ${nameList(changedConfigs)}; the options of this run count`,
     );
   warnOfRecords(facts, topic, warn);
-  if (facts.options.topic !== undefined) warnOfDeadLetters(facts, topic, warn);
+  if (facts.options.topic !== undefined) {
+    warnOfDeleted(facts, topic, warn);
+    warnOfDeadLetters(facts, topic, warn);
+  }
   return {
     name,
     partitions: limits.map(({ end }, at) => ({ start: Math.min(histories[at]!.start, end), end })),
@@ -111,12 +115,8 @@ function planConfigs(
   return configs;
 }
 
-function warnOfRecords(
-  { options, erased, cluster }: Facts,
-  topic: SelectedTopic,
-  warn: Warn,
-): void {
-  const { backup, name, limits } = topic;
+function warnOfRecords({ options, erased }: Facts, topic: SelectedTopic, warn: Warn): void {
+  const { name, limits } = topic;
   const { topic: chosen, untilMs } = options;
   if (chosen !== undefined && recordsOf(topic) === 0)
     warn(
@@ -130,10 +130,31 @@ function warnOfRecords(
       `${name} gets back the events of ${counted(later.length, 'key')} erased since: ${nameList(later)}; erase them again`,
     );
   if (!isCurrent)
-    warn(`${name} gets back the events of any key that was erased after the newest backup`);
-  if (untilMs === undefined && cluster.image.topics.get(backup.topicId)?.deletion !== undefined)
     warn(
-      `${name} will lack what was written after the backup; "varve topic undelete ${backup.name}" can still bring back all of it`,
+      `${name} gets back the events of any key that was erased after the newest backup of the original`,
+    );
+}
+
+/** An earlier restore or a program may have given the name to another topic than the original. */
+function warnOfDeleted(
+  { options, cluster }: Facts,
+  { backup, name, limits }: SelectedTopic,
+  warn: Warn,
+): void {
+  const deleted = [...cluster.image.topics.values()].filter(
+    ({ topicId, deletion }) =>
+      deletion && (topicId === backup.topicId || deletion.name === backup.name),
+  );
+  const lack = `${name} will lack what was written after the backup`;
+  if (options.untilMs === undefined && deleted.length > 0)
+    warn(
+      `${lack}; "varve topic undelete ${deleted[0]!.deletion!.name}" can still bring back what the deleted topic has`,
+    );
+  else if (options.untilMs === undefined && keepsName(options)) warn(lack);
+  const most = Math.max(0, ...deleted.map(({ partitions }) => partitions.length));
+  if (keepsName(options) && most > limits.length)
+    warn(
+      `${name} gets ${counted(limits.length, 'partition')}, and had ${most} at its deletion; "varve topic alter ${name} --partitions ${most}" adds the others`,
     );
 }
 

@@ -55,7 +55,9 @@ export function planRestore(facts: Facts): Decision {
   const topics = selection.topics.map((topic) => planTopic(facts, topic, warn));
   for (const { topic, backup, records } of facts.lostEarlier)
     warn(
-      `the older backup ${backup} has ${counted(records, 'record')} of ${topic} that this one lacks; --topic ${topic} --backup ${backup} restores those`,
+      records === undefined
+        ? `${topic} was not compacted up to backup ${backup}, and with the settings of this one it keeps only the newest record of each key; --topic ${topic} --backup ${backup} restores it as it was`
+        : `the older backup ${backup} has ${counted(records, 'record')} of ${topic} that this one lacks; --topic ${topic} --backup ${backup} restores those`,
     );
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);

@@ -101,7 +101,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     login: await loginOf(cluster),
     metadata: manifest.metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64'))),
     schedules: schedules ?? new Map(),
-    erased: await findErased(parts, image, topics),
+    erased: await findErased(parts, image, selection),
     lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic) : [],
   };
 }

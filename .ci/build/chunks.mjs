@@ -4,8 +4,6 @@ import { firstChunk } from './portable.mjs';
 
 // The parts that a process may load without the others, by their first modules.
 const CLI = /\/src\/cli\/run-process\.ts$/;
-/** Not those that run a node or read its files: they may load the whole server. */
-const COMMANDS = /\/cli\/commands\/(?!start|local|backup|log-|snapshot-|quorum-re[cj]|config-docs)/;
 const CLIENT = /\/src\/client\/main\.ts$/;
 const NODE = /\/src\/server\/server\.ts$/;
 /** The embedded broker is the server without the libraries for logs and metrics. */
@@ -20,9 +18,9 @@ function chunkOf(id, graph) {
   const importers = importersOf(id, graph);
   const isIn = (part) => importers.some((importer) => part.test(importer));
   if (!isIn(CLIENT) && !isIn(SERVER)) return null;
-  if (isIn(CLI)) return 'base';
+  if (isIn(CLI)) return isIn(CLIENT) ? 'base' : 'settings';
   if (isIn(CLIENT)) return isIn(NODE) ? 'protocol' : 'client';
-  return isIn(COMMANDS) ? 'settings' : 'server';
+  return 'server';
 }
 
 /** The module itself, and all that load it through static imports. */

@@ -1,4 +1,4 @@
-import type { Command, Option } from 'commander';
+import type { CommandUnknownOpts as Command, Option } from 'commander';
 
 export type Shell = 'bash' | 'zsh' | 'fish';
 

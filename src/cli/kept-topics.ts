@@ -1,4 +1,5 @@
-import { type Admin, VarveError } from '../client/main.ts';
+import { VarveError } from '../client/errors.ts';
+import type { Admin } from '../client/main.ts';
 import { utcText } from '../model/quantities.ts';
 import type { CommandContext } from './command-context.ts';
 

@@ -1,8 +1,11 @@
+import { type Command, InvalidArgumentError, Option, type OptionValues } from 'commander';
 import { VarveError } from '../client/errors.ts';
 import type { Client, Expected, Version, WriteOptions, Written } from '../client/main.ts';
 import type { CommandContext } from './command-context.ts';
 import { type ConnectionOptions, withClient } from './connection.ts';
+import { addAdminOptions } from './declare.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
+import { anyNumber, duration, someText } from './option-values.ts';
 
 /** The `key.index` of a topic, and the command that works on such topics. */
 export type KeyIndex = 'events' | 'table';
@@ -19,6 +22,34 @@ export interface KeyPlace {
   readonly topic: string;
   readonly key: string;
 }
+
+export const addKeyed = (
+  noun: Command,
+  name: string,
+  description: string,
+): Command<[topic: string, key: string]> =>
+  noun.command(name).description(description).argument('<TOPIC>').argument('<KEY>');
+
+export function addWriting<Args extends unknown[], Options extends OptionValues>(
+  command: Command<Args, Options>,
+): Command<Args, Options & Omit<KeyWriteOptions, 'expected'>> {
+  command
+    .option('--id <ID>', 'names the write, so that a repeat stores nothing', someText)
+    .addOption(
+      new Option('--timeout <T>', 'how long to retry').argParser(duration).default(30_000, '30s'),
+    );
+  return addAdminOptions(command) as Command<Args, Options & Omit<KeyWriteOptions, 'expected'>>;
+}
+
+export const expectedOption = (): Option<'--expected <VERSION>', undefined, undefined, Expected> =>
+  new Option(
+    '--expected <VERSION>',
+    'the version that the key must have: a number, none for a new key, or any',
+  ).argParser<Expected>((text) => {
+    if (text === 'none' || text === 'any') return text;
+    if (/^\d+$/.test(text)) return anyNumber(text);
+    throw new InvalidArgumentError('it must be a version such as 0, none for a new key, or any');
+  });
 
 /** Like `withClient`. The client's errors advise a program, so this says what to type instead. */
 export async function withKeyedTopic(

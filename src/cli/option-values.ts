@@ -17,6 +17,8 @@ export const wholeNumber =
     throw new InvalidArgumentError(`it must be a whole number from ${min} to ${max}`);
   };
 
+export const anyNumber: (text: string) => number = wholeNumber(0, Number.MAX_SAFE_INTEGER);
+
 /** Adds one `key=value` to those before. */
 export function addKeyValue(text: string, before: KeyValues | undefined): KeyValues {
   const equals = text.indexOf('=');

@@ -1,4 +1,5 @@
-import { type Admin, type CallOptions, VarveError } from '../client/main.ts';
+import { VarveError } from '../client/errors.ts';
+import type { Admin, CallOptions } from '../client/main.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 
 /** Long enough for an election. */

@@ -1,4 +1,5 @@
-import { type Admin, VarveError } from '../client/main.ts';
+import { VarveError } from '../client/errors.ts';
+import type { Admin } from '../client/main.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import type { CommandContext } from './command-context.ts';

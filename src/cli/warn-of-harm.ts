@@ -1,6 +1,6 @@
-import { endOfHoldText } from '../client/admin/access-methods.ts';
 import type { RevokeOptions } from '../client/api/admin-access.ts';
 import type { Admin } from '../client/main.ts';
+import { endOfHoldText } from '../client/warnings.ts';
 import { delay } from '../env/abortable.ts';
 import { printable } from '../model/printable.ts';
 import type { Harm } from '../operations/harm.ts';

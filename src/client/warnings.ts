@@ -1,3 +1,4 @@
+import type { RetentionHold } from '../rpc/generated/varve/v1/admin.ts';
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
 
 export const LEADERLESS_WARNING = 'partitions without a leader are read as soon as they have one';
@@ -12,3 +13,6 @@ export function warningLogger(write: (line: string) => void): Logger {
   const logger: Logger = { ...silentLogger, warn, error: warn, child: () => logger };
   return logger;
 }
+
+export const endOfHoldText = ({ queue, topic }: RetentionHold): string =>
+  `queue ${queue} loses the last user who may work on ${topic}, so retention may delete its unfinished jobs there`;

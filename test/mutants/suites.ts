@@ -198,7 +198,7 @@ const all: readonly Suite[] = [
   whole,
   restores,
   moves,
-  vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster-rebalance']),
+  vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster/rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-shards', ['test/unit/broker/transactions']),
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),

@@ -130,7 +130,8 @@ export function checkLayers(files: readonly SourceFile[]): string[] {
 
 /** Packages and modules of Node imported by modules that may not. */
 export function checkPackages(files: readonly SourceFile[]): string[] {
-  return files.flatMap((file) =>
+  const code = files.filter(({ path }) => !path.endsWith('.d.ts'));
+  return code.flatMap((file) =>
     importsOf(file)
       .filter((imported) => !imported.isRelative && !imported.isTypeOnly)
       .filter((imported) => !isAllowed(moduleOf(file.path) ?? '', imported))
@@ -169,12 +170,16 @@ export function checkCircles(files: readonly SourceFile[]): string[] {
 }
 
 /** Packages and modules of Node that importing `entry` loads, directly or not. */
-export function loadedPackages(files: readonly SourceFile[], entry: string): Set<string> {
+export const loadedPackages = (files: readonly SourceFile[], entry: string): Set<string> =>
+  new Set([...loadedBy(files, entry)].filter((target) => !target.startsWith('src/')));
+
+/** The same, and the source files too. */
+export function loadedBy(files: readonly SourceFile[], entry: string): Set<string> {
   const graph = importGraph(files, ({ isTypeOnly, isLazy }) => !isTypeOnly && !isLazy);
   const reached = new Set([entry]);
   // A set hands out what is added to it during the walk.
   for (const path of reached) for (const target of graph.get(path) ?? []) reached.add(target);
-  return new Set([...reached].filter((target) => !target.startsWith('src/')));
+  return reached;
 }
 
 function importGraph(

@@ -1,3 +1,4 @@
+import type { Command } from 'commander';
 import type { AccessQuestion, Acl, Grant } from '../../client/main.ts';
 import { checkTopicName } from '../../controller/topics/topic-name.ts';
 import { OPERATIONS_ON, WILDCARD } from '../../model/acl.ts';
@@ -5,11 +6,11 @@ import { aclsOf } from '../../model/grants.ts';
 import { printable } from '../../model/printable.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { type HarmOptions, revokeOptions } from '../warn-of-harm.ts';
-import { type AdminOptions, withAdmin } from '../with-admin.ts';
-
-type GrantOptions = AdminOptions & HarmOptions & Omit<Grant, 'user'>;
+import { addItem, someText } from '../option-values.ts';
+import { revokeOptions } from '../warn-of-harm.ts';
+import { withAdmin } from '../with-admin.ts';
 
 const RESOURCES = ['topic', 'group', 'transactionalId', 'cluster'] as const;
 const GRANT_FIELDS = [
@@ -21,6 +22,137 @@ const GRANT_FIELDS = [
   'deny',
   ...RESOURCES,
 ] as const;
+
+const GRANT_HELP = `
+NAME is a user, the subject of a certificate, oidc:SUBJECT for a token, or * for everybody.
+A topic or group that ends with * is a prefix. Each option with a value may be repeated.
+
+Examples:
+  varve acl grant shop --producer orders
+  varve acl grant billing --consumer 'orders.*' --group billing
+  varve acl grant ops --admin
+  varve acl grant monitor --operation Describe --topic '*' --group '*' --cluster
+  varve acl grant intern --deny --consumer salaries`;
+
+export function addAcl(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'acl', 'grant, revoke and explain rights');
+  const withGrant = (name: string, description: string) =>
+    noun
+      .command(name)
+      .description(description)
+      .argument('<NAME>')
+      .option('--producer <TOPIC>', 'to write, describe and create it', addItem)
+      .option('--consumer <TOPIC>', 'to read and describe it', addItem)
+      .option('--group <GROUP>', 'to be a member of this group, or a worker of this queue', addItem)
+      .option('--transactional-id <ID>', 'to write with it', addItem)
+      .option('--yes', 'do not wait after a warning')
+      .option('--admin', 'to do everything')
+      .option('--operation <OPERATION>', 'such as Read or Alter, in place of a role', addItem)
+      .option('--topic <TOPIC>', 'what the operation is on', addItem)
+      .option('--cluster', 'the operation is on the cluster')
+      .option('--host <IP>', 'only from this address', addItem)
+      .option('--deny', 'a denial, which wins over every grant');
+  const grant = withGrant('grant', 'give rights').addHelpText('after', GRANT_HELP);
+  addAdminOptions(grant).action((user, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const { mode } = await admin.describeCaller(call);
+      const acls = await admin.grant(
+        { user, ...grantFields(options) },
+        revokeOptions(options, context),
+      );
+      for (const doubt of new Set(acls.map(doubtAbout)))
+        if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
+      if (mode !== 'enforce')
+        context.errors.tell(`access.mode is ${mode}, so no ACL is enforced yet\n`);
+      // The names of certificates and tokens have = or :, and no list of them exists.
+      const isPlain = !/[=:*]|^ANONYMOUS$/.test(user);
+      if (isPlain && !(await admin.listUsers(call)).some(({ name }) => name === user))
+        context.errors.tell(`note: no user with a password is named ${printable(user)}\n`);
+      return { json: acls, text: table(acls) };
+    }),
+  );
+
+  const revoke = withGrant('revoke', 'take back what grant with the same options gave').option(
+    '--all',
+    'all ACLs of the user',
+  );
+  addAdminOptions(revoke).action(async (user, options) => {
+    const fields = grantFields(options);
+    if (options.all && Object.keys(fields).length > 0)
+      throw new CommandError(ExitCode.usage, '--all goes with no other option that names a right');
+    await withAdmin(context, options, async (admin) => {
+      const call = revokeOptions(options, context);
+      const acls = options.all
+        ? await admin.deleteAcls({ principal: user }, call)
+        : await admin.revoke({ user, ...fields }, call);
+      // The user may still have the right through a prefix or a wildcard, so silence would mislead.
+      if (acls.length === 0)
+        throw new CommandError(
+          ExitCode.notFound,
+          `${user} has no such ACL; "varve acl list" shows those that there are`,
+        );
+      if (!options.all && acls.length < aclsOf({ user, ...fields }).length)
+        context.errors.tell(
+          `warning: ${printable(user)} had only some of these ACLs; "varve acl list" shows what it still has\n`,
+        );
+      return { json: acls, text: table(acls) };
+    });
+  });
+
+  const list = noun
+    .command('list')
+    .description('list ACLs')
+    .argument('[NAME]', 'only those of this user')
+    .option('--topic <TOPIC>', 'only those that apply to it', someText)
+    .option('--group <GROUP>', 'only those that apply to it', someText);
+  addAdminOptions(list).action(async (principal, options) => {
+    const { topic, group } = options;
+    if (topic !== undefined && group !== undefined)
+      throw new CommandError(ExitCode.usage, 'give --topic or --group, not both');
+    const name = topic ?? group;
+    const on =
+      name === undefined
+        ? {}
+        : { resource: topic === undefined ? 'group' : 'topic', name, pattern: 'match' };
+    await withAdmin(context, options, async (admin, call) => {
+      const acls = await admin.listAcls({ principal, ...on }, call);
+      return { json: acls, text: table(acls) };
+    });
+  });
+
+  const explain = noun
+    .command('explain')
+    .description('say whether a user has a right, and why; exits with 4 if not')
+    .argument('[NAME]', 'by default you')
+    .requiredOption('--operation <OPERATION>', 'such as Read or Write', someText)
+    .option('--topic <TOPIC>', 'on this topic', someText)
+    .option('--group <GROUP>', 'on this group or queue', someText)
+    .option('--transactional-id <ID>', 'on this transactional id', someText)
+    .option('--cluster', 'on the cluster')
+    .option('--host <IP>', 'from this address', someText);
+  addAdminOptions(explain).action(async (user, options) => {
+    let isAllowed = false;
+    await withAdmin(context, options, async (admin, call) => {
+      const answer = await admin.explainAccess(
+        { user, ...pick(options, ['operation', 'host', ...RESOURCES]) } as AccessQuestion,
+        call,
+      );
+      const { allowed, reason, mode } = answer;
+      isAllowed = allowed;
+      const note =
+        allowed || mode === 'enforce' ? '' : `\naccess.mode is ${mode}, so it is not refused yet`;
+      return {
+        json: answer,
+        text: `${allowed ? 'allowed' : 'denied'}: ${printable(reason)}${note}\n`,
+      };
+    });
+    if (!isAllowed) throw new CommandError(ExitCode.refused, 'the right is missing');
+  });
+}
+
+/** The client checks the names of the operations. */
+const grantFields = (options: { [field in keyof Grant]?: unknown }) =>
+  pick(options, GRANT_FIELDS) as Omit<Grant, 'user'>;
 
 const pick = <T extends object, Key extends keyof T>(
   options: T,
@@ -60,95 +192,4 @@ function doubtAbout({ operation, resource, name, pattern }: Acl): string | undef
   const wrong = checkTopicName(pattern === 'prefixed' && /^\.\.?$/.test(name) ? `${name}x` : name);
   const advice = name.includes(',') ? '; repeat the option for each topic' : '';
   return wrong === null ? undefined : `${shown} matches no topic: ${wrong.detail}${advice}`;
-}
-
-export const grant = (
-  context: CommandContext,
-  user: string,
-  options: GrantOptions,
-): Promise<void> =>
-  withAdmin(context, options, async (admin, limits) => {
-    const { mode } = await admin.describeCaller(limits);
-    const acls = await admin.grant(
-      { user, ...pick(options, GRANT_FIELDS) },
-      revokeOptions(options, context),
-    );
-    for (const doubt of new Set(acls.map(doubtAbout)))
-      if (doubt !== undefined) context.errors.tell(`warning: ${printable(doubt)}\n`);
-    if (mode !== 'enforce')
-      context.errors.tell(`access.mode is ${mode}, so no ACL is enforced yet\n`);
-    // The names of certificates and tokens have = or :, and no list of them exists.
-    const isPlain = !/[=:*]|^ANONYMOUS$/.test(user);
-    if (isPlain && !(await admin.listUsers(limits)).some(({ name }) => name === user))
-      context.errors.tell(`note: no user with a password is named ${printable(user)}\n`);
-    return { json: acls, text: table(acls) };
-  });
-
-export async function revoke(
-  context: CommandContext,
-  user: string,
-  options: GrantOptions & { readonly all?: boolean },
-): Promise<void> {
-  const fields = pick(options, GRANT_FIELDS);
-  if (options.all && Object.keys(fields).length > 0)
-    throw new CommandError(ExitCode.usage, '--all goes with no other option that names a right');
-  await withAdmin(context, options, async (admin) => {
-    const limits = revokeOptions(options, context);
-    const acls = options.all
-      ? await admin.deleteAcls({ principal: user }, limits)
-      : await admin.revoke({ user, ...fields }, limits);
-    // The user may still have the right through a prefix or a wildcard, so silence would mislead.
-    if (acls.length === 0)
-      throw new CommandError(
-        ExitCode.notFound,
-        `${user} has no such ACL; "varve acl list" shows those that there are`,
-      );
-    if (!options.all && acls.length < aclsOf({ user, ...fields }).length)
-      context.errors.tell(
-        `warning: ${printable(user)} had only some of these ACLs; "varve acl list" shows what it still has\n`,
-      );
-    return { json: acls, text: table(acls) };
-  });
-}
-
-export async function listAcls(
-  context: CommandContext,
-  principal: string | undefined,
-  options: AdminOptions & { readonly topic?: string; readonly group?: string },
-): Promise<void> {
-  const { topic, group } = options;
-  if (topic !== undefined && group !== undefined)
-    throw new CommandError(ExitCode.usage, 'give --topic or --group, not both');
-  const name = topic ?? group;
-  const on =
-    name === undefined
-      ? {}
-      : { resource: topic === undefined ? 'group' : 'topic', name, pattern: 'match' };
-  await withAdmin(context, options, async (admin, limits) => {
-    const acls = await admin.listAcls({ principal, ...on }, limits);
-    return { json: acls, text: table(acls) };
-  });
-}
-
-export async function explain(
-  context: CommandContext,
-  user: string | undefined,
-  options: AdminOptions & AccessQuestion,
-): Promise<void> {
-  let isAllowed = false;
-  await withAdmin(context, options, async (admin, limits) => {
-    const answer = await admin.explainAccess(
-      { user, ...pick(options, ['operation', 'host', ...RESOURCES]) },
-      limits,
-    );
-    const { allowed, reason, mode } = answer;
-    isAllowed = allowed;
-    const note =
-      allowed || mode === 'enforce' ? '' : `\naccess.mode is ${mode}, so it is not refused yet`;
-    return {
-      json: answer,
-      text: `${allowed ? 'allowed' : 'denied'}: ${printable(reason)}${note}\n`,
-    };
-  });
-  if (!isAllowed) throw new CommandError(ExitCode.refused, 'the right is missing');
 }

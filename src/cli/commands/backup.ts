@@ -1,266 +1,148 @@
-import { writeFile } from 'node:fs/promises';
-import { Archive } from '../../backup/archive.ts';
-import { Cluster, isPassing } from '../../backup/cluster.ts';
-import { backUpContinuously, RETRY_MS } from '../../backup/continuous.ts';
-import { type BackupParts, createBackup } from '../../backup/create.ts';
-import { FolderStore } from '../../backup/folder-store.ts';
-import { type LeaseParts, whileReading } from '../../backup/lease.ts';
-import type { Manifest } from '../../backup/manifest.ts';
-import { pruneBackups } from '../../backup/prune.ts';
-import { keeping } from '../../backup/prune-rules.ts';
-import { S3Store } from '../../backup/s3-store.ts';
-import type { Store } from '../../backup/store.ts';
-import { Transfer } from '../../backup/transfer.ts';
-import { type Damage, listBackups, summaryOf, verifyBackups } from '../../backup/upkeep.ts';
-import { delay } from '../../env/abortable.ts';
-import { nodeHttp } from '../../env/http-request.ts';
-import { FileError } from '../../env/ports.ts';
-import { nameList } from '../../model/name-list.ts';
-import { printable } from '../../model/printable.ts';
-import { counted } from '../../model/quantities.ts';
-import { formatColumns } from '../columns.ts';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { byteUnits, parseQuantity } from '../../config/units.ts';
 import type { CommandContext } from '../command-context.ts';
-import { type ConnectionOptions, withClient } from '../connection.ts';
-import { CommandError, ExitCode } from '../exit-code.ts';
-import { formatAge, formatBar, formatBytes, Progress } from '../progress.ts';
-import { type CommandResult, printResult } from '../with-admin.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
+import { addKeyValue, duration, someText, wholeNumber } from '../option-values.ts';
+import { parseTime } from '../start-position.ts';
 
-export interface Options {
-  readonly json?: boolean;
-  readonly rate?: number;
-  readonly keyFile?: string;
+const PLACE_HELP = `
+A destination is a folder or s3://BUCKET/PREFIX. S3 takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
+and if needed AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL. In place of keys it takes
+AWS_PROFILE, the role of a pod, or with AWS_EC2_METADATA_DISABLED=false that of the instance.
+A backup has all records, and the hashes of passwords. Only --key-file encrypts it.`;
+
+const RESTORE_HELP = `
+The command prints its plan, and warns of each loss and repeat, before it changes anything.
+Topics refuse all clients until they are whole. After an interruption, run the same command again.
+A topic that keeps its name gets back its groups' offsets, its queues' progress and its scheduled records.
+
+Examples:
+  varve backup restore /mnt/backups
+  varve backup restore s3://backups/varve --topic orders --as orders-monday --until 2026-01-26T18:00:00Z`;
+
+function rate(text: string): number {
+  const bytes = parseQuantity(text.replace(/\/s$/, ''), byteUnits);
+  if (bytes !== undefined && bytes > 0) return bytes;
+  throw new InvalidArgumentError('it must be bytes a second, such as 50MiB');
 }
 
-export interface CreateOptions extends Options, ConnectionOptions {
-  readonly full?: boolean;
-  readonly every?: number;
+/** A bare number would be milliseconds, and prune all but the newest backup. */
+function age(text: string): number {
+  if (/[a-z]/.test(text)) return duration(text);
+  throw new InvalidArgumentError('it must have a unit, such as 30d or 12h');
 }
 
-export interface ListOptions extends Options {
-  readonly topic?: string;
+function interval(text: string): number {
+  const ms = /[a-z]/.test(text) ? duration(text) : 0;
+  if (ms >= 1_000 && ms <= 86_400_000) return ms;
+  throw new InvalidArgumentError('it must be from 1s to 1d, with its unit, such as 30s');
 }
 
-export interface VerifyOptions extends Options {
-  readonly backup?: string;
+function oneTopic(text: string, before: string | undefined): string {
+  if (before === undefined) return someText(text);
+  throw new InvalidArgumentError('give one topic, and run the command again for each other');
 }
 
-export interface PruneOptions extends Options {
-  readonly keep?: number;
-  readonly keepFor?: number;
-  readonly dryRun?: boolean;
+function time(text: string): number {
+  const parsed = parseTime(text);
+  if (parsed !== undefined) return parsed.timestampMs;
+  throw new InvalidArgumentError('it must be a time with its zone, such as 2026-01-31T12:00:00Z');
 }
 
-/** `varve backup create` */
-export function create(
-  place: string,
-  options: CreateOptions,
-  context: CommandContext,
-): Promise<void> {
-  if (options.every !== undefined) return createEvery(options.every, place, options, context);
-  return withCluster(place, options, context, async (parts) =>
-    created(await createBackup(parts, options.full), parts.transfer.doneBytes),
-  );
-}
+const rateOption = () =>
+  new Option('--rate <BYTES>', 'most bytes a second, such as 50MiB').argParser(rate);
 
-function created(manifest: Manifest, copiedBytes: number) {
-  const summary = summaryOf(manifest);
-  return {
-    json: { ...summary, copiedBytes },
-    text: `backup ${summary.id} is complete: ${counted(summary.topics.length, 'topic')}, ${formatBytes(summary.bytes)}; this run copied ${formatBytes(copiedBytes)}\n`,
-  };
-}
+const keyFileOption = () =>
+  new Option(
+    '--key-file <FILE>',
+    'the key of encrypted backups (or VARVE_BACKUP_KEY_FILE)',
+  ).argParser(someText);
 
-/** A signal is its ordinary end. */
-async function createEvery(
-  everyMs: number,
-  place: string,
-  options: CreateOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { env, signal } = context;
-  const { archive, warn } = await open(place, options, context);
-  const transfer = new Transfer(env, options.rate);
-  const print = (manifest: Manifest): Promise<void> => {
-    const { json, text } = created(manifest, transfer.doneBytes);
-    transfer.doneBytes = 0;
-    return printResult(
-      context,
-      {},
-      { json, text: options.json ? `${JSON.stringify(json)}\n` : text },
+const load = () => import('./lazy/backup.ts');
+
+export function addBackup(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'backup', 'back up a running cluster, and restore it or one topic');
+  noun.addHelpText('after', PLACE_HELP);
+  const create = noun
+    .command('create')
+    .description('copy what is new since the last backup; it goes on after an interruption')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--full', 'copy everything again, and rely on no file of earlier backups')
+    .addOption(
+      new Option('--every <DURATION>', 'back up so often until stopped, such as 30s')
+        .argParser(interval)
+        .conflicts('full'),
+    )
+    .addOption(rateOption())
+    .addHelpText('after', PLACE_HELP);
+  addAdminOptions(create)
+    .addOption(keyFileOption())
+    .action(async (place, options) => (await load()).create(place, options, context));
+
+  noun
+    .command('list')
+    .description('list the complete backups, the oldest first')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--topic <TOPIC>', 'only this topic, in the backups that have it', oneTopic)
+    .option('--json', 'print JSON')
+    .addOption(keyFileOption())
+    .action(async (place, options) => (await load()).list(place, options, context));
+
+  noun
+    .command('verify')
+    .description('read all files, and name those that are missing or damaged')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--backup <ID>', 'only this backup', someText)
+    .addOption(rateOption())
+    .option('--json', 'print JSON')
+    .addOption(keyFileOption())
+    .action(async (place, options) => (await load()).verify(place, options, context));
+
+  noun
+    .command('prune')
+    .description('remove old backups, and the files that no other needs; the newest always stays')
+    .argument('<DESTINATION>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option(
+      '--keep <N>',
+      'keep the newest N, and the newest N made without --every',
+      wholeNumber(1),
+    )
+    .option('--keep-for <DURATION>', 'keep all that are younger, such as 30d', age)
+    .option('--dry-run', 'only say what would be removed')
+    .option('--json', 'print JSON')
+    .addOption(keyFileOption())
+    .action(async (place, options) => (await load()).prune(place, options, context));
+
+  const restore = noun
+    .command('restore')
+    .description('fill an empty cluster, or bring one topic back')
+    .argument('<SOURCE>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .option('--backup <ID>', 'which backup (default: the newest)', someText)
+    .option('--topic <TOPIC>', 'only this topic; the cluster may be in use', oneTopic)
+    .option('--as <NAME>', 'with --topic: its new name', someText)
+    .option('--until <TIME>', 'with --topic: as it was at this time', time)
+    .option('--strict', 'with --until: end each partition before its first later timestamp')
+    .option('--keep-progress', 'with --topic: groups and queues stay as far as they are now')
+    .option('--config <KEY=VALUE>', 'a setting for the restored topics; repeatable', addKeyValue)
+    .option(
+      '--replication-factor <N>',
+      'copies of each partition (default: as before)',
+      wholeNumber(1),
+    )
+    .option('--records-only', 'no offsets of groups, and no scheduled records')
+    .option('--dry-run', 'only print the plan')
+    .option('--keep-access-mode', 'do not switch on the access control that the original had')
+    .addOption(rateOption())
+    .addHelpText('after', RESTORE_HELP);
+  addAdminOptions(restore)
+    .addOption(keyFileOption())
+    .action(async (place, options) =>
+      (await import('./lazy/backup-restore.ts')).restore(place, options, context),
     );
-  };
-  while (!signal.aborted) {
-    await withClient(context, options, (client) => {
-      const cluster = new Cluster(client, env, signal, warn);
-      return backUpContinuously({ cluster, archive, transfer, warn }, everyMs, print);
-    }).catch(async (error: Error) => {
-      if (signal.aborted) return;
-      if (!isPassing(error)) throw error;
-      warn(`${error.message}; the command keeps trying`);
-      await delay(RETRY_MS, env.timers, signal).catch(() => {});
-    });
-  }
-}
 
-const encryption = () => import('../../backup/encrypted-store.ts');
-
-/** `varve backup keygen` */
-export async function keygen(file: string, context: CommandContext): Promise<void> {
-  const key = await (await encryption()).newKey();
-  await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
-    if (cause.code !== 'EEXIST') throw new FileError(cause.code, file, 'write', { cause });
-    throw new CommandError(
-      ExitCode.failure,
-      `${file} exists, and backups may need it; name a new file`,
-    );
-  });
-  const text = `${file} has a new key; keep a copy at another site, as nobody can read the backups without it\n`;
-  await printResult(context, {}, { json: {}, text });
-}
-
-/** `varve backup list` */
-export async function list(
-  place: string,
-  options: ListOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { topic } = options;
-  const { archive } = await open(place, options, context);
-  const { backups, damage } = await listBackups(archive, topic);
-  const nowMs = context.env.clock.wallMs();
-  const rows = backups.map(({ id, timeMs, topics, records, bytes }) => [
-    ...[id, formatAge(Math.max(0, nowMs - timeMs)), topics.length, records, formatBytes(bytes)],
-  ]);
-  await printResult(context, options, {
-    json: backups,
-    text: formatColumns(['BACKUP', 'AGE', 'TOPICS', 'RECORDS', 'SIZE'], rows),
-  });
-  if (damage.length > 0) throw new CommandError(ExitCode.failure, damage.map(describe).join('; '));
-  // A disk that is not mounted looks like this.
-  if (backups.length === 0)
-    throw new CommandError(
-      ExitCode.failure,
-      `${place} has no complete backup${topic === undefined ? '' : ` with topic ${topic}`}`,
-    );
-}
-
-/** `varve backup verify` */
-export async function verify(
-  place: string,
-  options: VerifyOptions,
-  context: CommandContext,
-): Promise<void> {
-  const parts = await open(place, options, context);
-  const transfer = new Transfer(context.env, options.rate);
-  const { ids, damage } = await whileReading(parts, async () => {
-    const ids = await parts.archive.someIds(options.backup);
-    const read = () => verifyBackups(parts.archive, ids, transfer, context.signal);
-    return { ids, damage: await showing(transfer, context, read) };
-  });
-  const whole = ids.filter((id) => !damage.some(({ backups }) => backups.includes(id)));
-  const read = `${counted(ids.length, 'backup')}, ${formatBytes(transfer.doneBytes)}`;
-  await printResult(context, options, {
-    json: { whole, damage },
-    text: damage.map((each) => `${describe(each)}\n`).join('') || `all is whole: ${read}\n`,
-  });
-  if (damage.length === 0) return;
-  const rest =
-    whole.length > 0
-      ? `the newest whole backup is ${whole.at(-1)}`
-      : 'no backup that was read is whole';
-  throw new CommandError(
-    ExitCode.failure,
-    `${counted(new Set(damage.map(({ file }) => file)).size, 'file')} cannot be used; ${rest}; make a new one with "varve backup create --full"`,
-  );
-}
-
-const describe = ({ file, problem, records, backups }: Damage): string =>
-  `${file} ${problem}${records === undefined ? '' : `: ${records}, in ${nameList(backups)}`}`;
-
-/** `varve backup prune` */
-export async function prune(
-  place: string,
-  options: PruneOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { keep, keepFor: keepMs = 0, dryRun: isDryRun = false } = options;
-  if ((options.keep ?? options.keepFor) === undefined)
-    throw new CommandError(
-      ExitCode.usage,
-      'say what stays: --keep N, --keep-for DURATION, or both',
-    );
-  const stays = keeping(keep, context.env.clock.wallMs() - keepMs);
-  const pruned = await pruneBackups(await open(place, options, context), { stays, isDryRun });
-  const { removed, kept, freedBytes, heldBy, lost } = pruned;
-  const losses = lost.map(
-    ({ topic, records }) => `no backup that stays has ${counted(records, 'record')} of ${topic}\n`,
-  );
-  const held = heldBy.map(
-    (name) =>
-      `more stays for a command that runs or was interrupted, so prune again later: ${printable(name)}\n`,
-  );
-  await printResult(context, options, {
-    json: pruned,
-    text: `${isDryRun ? 'would remove' : 'removed'} ${counted(removed.length, 'backup')} and ${formatBytes(freedBytes)}; the oldest that stays is ${kept[0]}\n${[...losses, ...held].join('')}`,
-  });
-}
-
-async function open(place: string, options: Options, context: CommandContext): Promise<LeaseParts> {
-  const { env, errors, signal, variables } = context;
-  const { keyFile = variables['VARVE_BACKUP_KEY_FILE'] || undefined } = options;
-  // On a terminal a warning takes the place of the line of progress.
-  const warn = (text: string): void =>
-    errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
-  let store = storeAt(place, context, warn);
-  if (keyFile !== undefined) {
-    const text = new TextDecoder().decode(await env.files.readFile(keyFile));
-    store = await (await encryption()).EncryptedStore.open(store, keyFile, text);
-  }
-  return { archive: new Archive(store), env, signal, warn };
-}
-
-function storeAt(
-  place: string,
-  { env, variables, signal }: CommandContext,
-  warn: LeaseParts['warn'],
-): Store {
-  if (place.startsWith('s3://'))
-    return new S3Store(place, { ...env, http: nodeHttp, variables, signal, warn });
-  // One letter is a drive of Windows.
-  if (!/^\w{2,}:\//.test(place)) return new FolderStore(place, env.random);
-  throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
-}
-
-export async function withCluster(
-  place: string,
-  options: Options & ConnectionOptions,
-  context: CommandContext,
-  work: (parts: BackupParts) => Promise<CommandResult>,
-): Promise<void> {
-  const { env, signal } = context;
-  const { archive, warn } = await open(place, options, context);
-  const transfer = new Transfer(env, options.rate);
-  await withClient(context, options, async (client) => {
-    const parts = { cluster: new Cluster(client, env, signal, warn), archive, transfer, warn };
-    await printResult(context, options, await showing(transfer, context, () => work(parts)));
-  });
-}
-
-async function showing<T>(
-  transfer: Transfer,
-  { env, errors }: CommandContext,
-  work: () => Promise<T>,
-): Promise<T> {
-  const progress = new Progress(env, errors, (elapsedMs) => {
-    const { doneBytes, totalBytes } = transfer;
-    const speed = formatBytes(Math.round((1000 * doneBytes) / Math.max(1, elapsedMs)));
-    return `${formatBar(doneBytes, totalBytes || 1)}  ${formatBytes(doneBytes)}  ${speed}/s`;
-  });
-  try {
-    const result = await work();
-    transfer.totalBytes = transfer.doneBytes;
-    return result;
-  } finally {
-    progress.stop();
-  }
+  noun
+    .command('keygen')
+    .description('make a key for encrypted backups')
+    .argument('<FILE>', 'a new file', someText)
+    .action(async (file) => (await load()).keygen(file, context));
 }

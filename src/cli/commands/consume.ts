@@ -1,40 +1,62 @@
+import { type Command, Option } from 'commander';
 import type { Client } from '../../client/main.ts';
 import type { Timer } from '../../env/ports.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
-import { type ConnectionOptions, withClient } from '../connection.ts';
+import { withClient } from '../connection.ts';
+import { addConnection, addLineFormat, type OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { tellOffline } from '../offline-notice.ts';
-import { addLine, type LineFormat } from '../record-lines.ts';
-import { clientPosition, type StartPosition } from '../start-position.ts';
+import { anyNumber, someText, startPosition, wholeNumber } from '../option-values.ts';
+import { addLine } from '../record-lines.ts';
+import { clientPosition, START_POSITION_FORMS } from '../start-position.ts';
 import { LEADERS_TIMEOUT_MS } from '../topic-offsets.ts';
 import { tellOpenTransactions } from '../transaction-notice.ts';
 
-export interface ConsumeOptions extends ConnectionOptions, LineFormat {
-  /** Reads as a member of this group, from its committed offsets. */
-  readonly group?: string;
-  readonly partition?: number;
-  /** `latest` if not given, or `earliest` with `untilEnd`. */
-  readonly from?: StartPosition;
-  /** Begins this many records before the end of each partition. */
-  readonly last?: number;
-  readonly untilEnd?: boolean;
-  readonly rack?: string;
-  readonly maxRecords?: number;
+const QUIET_MS = 1_000;
+
+function consumeCommand(program: Command) {
+  const command = program
+    .command('consume')
+    .description('print records as they arrive')
+    .argument('<TOPIC>')
+    .addOption(
+      new Option('--group <GROUP>', 'go on where this consumer group is, and share its work')
+        .argParser(someText)
+        .conflicts(['partition', 'last', 'untilEnd']),
+    )
+    .option('--partition <P>', 'read this partition only', wholeNumber(0))
+    .option(
+      '--from <WHERE>',
+      `${START_POSITION_FORMS} (default: latest, or earliest with --until-end or --group)`,
+      startPosition,
+    )
+    .addOption(
+      new Option('--last <N>', 'begin so many records before the end of each partition')
+        .argParser(anyNumber)
+        .conflicts('from'),
+    )
+    .option('--until-end', 'stop after the last record that was there at the start')
+    .option(
+      '--rack <NAME>',
+      'read from replicas in this rack (see replica.selector.class)',
+      someText,
+    )
+    .option('--max-records <N>', 'stop after so many', anyNumber);
+  return addConnection(addLineFormat(command));
 }
 
-/** `varve consume`: writes records, in order within each partition, until it is told to stop. */
-export async function consume(
-  topic: string,
-  options: ConsumeOptions,
-  context: CommandContext,
-): Promise<void> {
-  const membership = membershipOf(options);
-  if (options.maxRecords === 0) return;
-  await withClient(context, options, async (client) => {
-    await tellOffline(client, context, topic, options.partition);
-    if (membership === undefined) await copyRecords(topic, options, context, client);
-    else await copyShare(topic, membership, options, context, client);
+type ConsumeOptions = OptionsOf<typeof consumeCommand>;
+
+export function addConsume(program: Command, context: CommandContext): void {
+  consumeCommand(program).action(async (topic, options) => {
+    const membership = membershipOf(options);
+    if (options.maxRecords === 0) return;
+    await withClient(context, options, async (client) => {
+      await tellOffline(client, context, topic, options.partition);
+      if (membership === undefined) await copyRecords(topic, options, context, client);
+      else await copyShare(topic, membership, options, context, client);
+    });
   });
 }
 
@@ -131,8 +153,6 @@ async function copyRecords(
     await consumer.close();
   }
 }
-
-const QUIET_MS = 1_000;
 
 /** Says once, on a terminal, that a command without output is waiting and not stuck. */
 class WaitingNotice {

@@ -1,16 +1,12 @@
 import { join, resolve } from 'node:path';
+import type { Command } from 'commander';
 import { VarveError } from '../../client/errors.ts';
 import { IDENTITY_FILE } from '../../log/format/file-names.ts';
 import type { CommandContext, NodeProcess } from '../command-context.ts';
 import { DEFAULT_BROKERS, withClient } from '../connection.ts';
+import type { OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-
-export interface LocalCommandOptions {
-  readonly dataDir: string;
-  readonly nodes: number;
-  readonly set?: readonly string[];
-  readonly config?: string;
-}
+import { addItem, someText, wholeNumber } from '../option-values.ts';
 
 /**
  * The listeners of node 1 if the settings say nothing else; those of the next node have ports ten
@@ -24,62 +20,80 @@ const LISTENERS = {
 } as const;
 const STEP = 10;
 
+const localCommand = (program: Command) =>
+  program
+    .command('local')
+    .description('run a cluster on this machine until it is told to stop, for trying it out')
+    .option('--nodes <N>', 'number of nodes', wholeNumber(1, 9), 3)
+    .option('--data-dir <DIR>', 'folder of all their data', someText, 'varve-data')
+    .option('--config <FILE>', 'settings of all of them, as YAML or JSON')
+    .option(
+      '--set <KEY=VALUE>',
+      'a setting of all of them, or a listener of the first; may be repeated',
+      addItem,
+    );
+
+type LocalOptions = OptionsOf<typeof localCommand>;
+
+export function addLocal(program: Command, context: CommandContext): void {
+  // Each node is a process of its own with its own folder, so that one can be killed and started
+  // again.
+  localCommand(program).action(async (options) => {
+    const { output, errors, signal } = context;
+    const nodes = await planNodes(options, context);
+    const running = new Map<number, NodeProcess>();
+    let isStopping = false;
+    const stop = (): void => {
+      isStopping = true;
+      for (const node of running.values()) node.stop();
+    };
+    const count = nodes.length === 1 ? 'a node' : `${nodes.length} nodes`;
+    errors.tell(`starting ${count} with data in ${options.dataDir}\n`);
+    try {
+      for (const node of nodes) {
+        const args = startArguments(node, nodes, options);
+        running.set(node.id, await context.spawnNode(args, node.logFile));
+      }
+      const processes = [...running.values()];
+      for (const [id, { ended }] of running) {
+        void ended.then((how) => {
+          running.delete(id);
+          if (isStopping) return;
+          errors.tell(`node ${id} has ended with ${how}; its log is ${nodes[id - 1]!.logFile}\n`);
+        });
+      }
+      signal.addEventListener('abort', stop, { once: true });
+      context.onHangup(stop);
+      // The signal may have fired already.
+      if (signal.aborted) stop();
+      // Does not wait for all nodes to be ready: they may be waiting for one that did not start.
+      await Promise.all(
+        processes.map(async (process, at) => {
+          if ((await process.ready) || signal.aborted) return;
+          const reason = await reasonOf(process);
+          throw new CommandError(
+            ExitCode.failure,
+            `node ${nodes[at]!.id} did not start: ${reason}`,
+          );
+        }),
+      );
+      if (signal.aborted) return;
+      const { needsLogin } = await upgrade(nodes, context);
+      const { consoleUrl } = processes[0]!;
+      await output.write(summary(nodes, resolve(options.dataDir), needsLogin, consoleUrl));
+      await Promise.all(processes.map(({ ended }) => ended));
+    } finally {
+      stop();
+      await Promise.all(Array.from(running.values(), ({ ended }) => ended));
+    }
+  });
+}
+
 interface LocalNode {
   readonly id: number;
   readonly dataDir: string;
   readonly logFile: string;
   readonly addresses: Readonly<Record<keyof typeof LISTENERS, string>>;
-}
-
-/**
- * `varve local`: a cluster on this machine, for trying and developing. Each node is a process of
- * its own with its own folder, so that one can be killed and started again.
- */
-export async function local(options: LocalCommandOptions, context: CommandContext): Promise<void> {
-  const { output, errors, signal } = context;
-  const nodes = await planNodes(options, context);
-  const running = new Map<number, NodeProcess>();
-  let isStopping = false;
-  const stop = (): void => {
-    isStopping = true;
-    for (const node of running.values()) node.stop();
-  };
-  const count = nodes.length === 1 ? 'a node' : `${nodes.length} nodes`;
-  errors.tell(`starting ${count} with data in ${options.dataDir}\n`);
-  try {
-    for (const node of nodes) {
-      const args = startArguments(node, nodes, options);
-      running.set(node.id, await context.spawnNode(args, node.logFile));
-    }
-    const processes = [...running.values()];
-    for (const [id, { ended }] of running) {
-      void ended.then((how) => {
-        running.delete(id);
-        if (isStopping) return;
-        errors.tell(`node ${id} has ended with ${how}; its log is ${nodes[id - 1]!.logFile}\n`);
-      });
-    }
-    signal.addEventListener('abort', stop, { once: true });
-    context.onHangup(stop);
-    // The signal may have fired already.
-    if (signal.aborted) stop();
-    // Does not wait for all nodes to be ready: they may be waiting for one that did not start.
-    await Promise.all(
-      processes.map(async (process, at) => {
-        if ((await process.ready) || signal.aborted) return;
-        const reason = await reasonOf(process);
-        throw new CommandError(ExitCode.failure, `node ${nodes[at]!.id} did not start: ${reason}`);
-      }),
-    );
-    if (signal.aborted) return;
-    const { needsLogin } = await upgrade(nodes, context);
-    const { consoleUrl } = processes[0]!;
-    await output.write(summary(nodes, resolve(options.dataDir), needsLogin, consoleUrl));
-    await Promise.all(processes.map(({ ended }) => ended));
-  } finally {
-    stop();
-    await Promise.all(Array.from(running.values(), ({ ended }) => ended));
-  }
 }
 
 /** Why a node has ended. A killed node could not log the reason, so its last line is unrelated. */
@@ -119,7 +133,7 @@ async function upgrade(
 }
 
 async function planNodes(
-  { nodes: count, dataDir, set = [] }: LocalCommandOptions,
+  { nodes: count, dataDir, set = [] }: LocalOptions,
   { env }: CommandContext,
 ): Promise<LocalNode[]> {
   const isLone = (await env.files.stat(join(dataDir, IDENTITY_FILE))) !== undefined;
@@ -163,7 +177,7 @@ const withPortsRaised = (listeners: string, by: number): string =>
 function startArguments(
   { id, dataDir, addresses }: LocalNode,
   nodes: readonly LocalNode[],
-  { set = [], config }: LocalCommandOptions,
+  { set = [], config }: LocalOptions,
 ): string[] {
   const keys = Object.values(LISTENERS).map(({ key }) => key);
   const others = set.filter((item) => !keys.some((key) => item.startsWith(`${key}=`)));

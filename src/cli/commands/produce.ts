@@ -1,33 +1,22 @@
 import { open } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
+import { type Command, Option } from 'commander';
 import type { Producer, ProducerRecord, RecordMetadata, Scheduled } from '../../client/main.ts';
-import type { CompressionName } from '../../codec/compression.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { ErrorName } from '../../model/errors.ts';
 import { counted } from '../../model/quantities.ts';
 import { AcknowledgementReport } from '../acknowledgement-report.ts';
 import { withoutMark } from '../byte-order-mark.ts';
 import type { CommandContext } from '../command-context.ts';
-import { type ConnectionOptions, withClient } from '../connection.ts';
+import { withClient } from '../connection.ts';
+import { addConnection, type OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode, exitCodeOf } from '../exit-code.ts';
 import { readChunks } from '../input.ts';
 import { parseJsonRecord } from '../json-record.ts';
 import { LineError, splitKey } from '../keyed-line.ts';
 import { LineReader } from '../line-reader.ts';
+import { duration, durationOrZero, separator, wholeNumber } from '../option-values.ts';
 import { formatBytes, formatCount, formatRate, Progress } from '../progress.ts';
-
-export interface ProduceOptions extends ConnectionOptions {
-  readonly file?: string;
-  readonly keySeparator?: string;
-  readonly format: 'value' | 'json';
-  readonly compression: CompressionName;
-  readonly acks: 'all' | 'leader';
-  readonly partition?: number;
-  readonly delay?: number;
-  readonly timeout: number;
-  readonly json?: boolean;
-  readonly raw?: boolean;
-}
 
 /** The largest message that a broker takes, unless its settings say otherwise. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;
@@ -42,33 +31,75 @@ const MAX_OPEN_BYTES = 16 * 1024 * 1024;
  */
 const LAST_LINES_MS = 5_000;
 
-/**
- * `varve produce`: one record per line. Resolves when all are acknowledged. An invalid line is
- * skipped, and reported at the end. After any other failure, or a signal, the command stops
- * reading, and still tries to deliver what it has read.
- */
-export async function produce(
-  topic: string,
-  options: ProduceOptions,
-  context: CommandContext,
-): Promise<void> {
-  if (options.format === 'json' && options.keySeparator !== undefined) {
-    throw new CommandError(ExitCode.usage, 'JSON names its key: leave out --key-separator');
-  }
-  const input = await openInput(options.file, context);
-  try {
-    await withClient(context, options, async (client) => {
-      const { compression, acks, timeout } = options;
-      const producer = client.producer({ compression, acks, deliveryTimeoutMs: timeout });
-      try {
-        await new ProduceRun(topic, options, context, producer).run(input);
-      } finally {
-        await producer.close();
-      }
-    });
-  } finally {
-    input.destroy();
-  }
+const PRODUCE_JSON_HELP =
+  'With --format json a line is {"key","value","headers","timestamp"}; only the value must be there, and null\n' +
+  'deletes the key. A key or value that is no text is stored as its JSON. Headers may be an object, and the\n' +
+  'timestamp a time such as 2026-01-31T12:00:00Z. What consume --format json prints can be written to another topic.';
+
+function produceCommand(program: Command) {
+  const command = program
+    .command('produce')
+    .description('write records, one a line of standard input')
+    .argument('<TOPIC>')
+    .option('--file <F>', 'read this file instead')
+    .option('--key-separator <S>', 'what stands between key and value in a line', separator)
+    .addOption(
+      new Option('--format <F>', 'a line is the value, or JSON as consume prints it')
+        .choices(['value', 'json'])
+        .default('value'),
+    )
+    .option('--raw', 'keep carriage returns at the ends of lines, and a byte order mark')
+    .addOption(
+      new Option('--compression <C>', 'how batches are compressed')
+        .choices(['none', 'gzip', 'snappy', 'lz4', 'zstd'])
+        .default('none'),
+    )
+    .addOption(
+      new Option('--acks <WHO>', 'who must have a record: all replicas in sync, or their leader')
+        .choices(['all', 'leader'])
+        .default('all'),
+    )
+    .option('--partition <P>', 'write to this partition only', wholeNumber(0))
+    .option(
+      '--delay <T>',
+      'let the cluster append each record after this time, with that timestamp',
+      durationOrZero,
+    )
+    .addOption(
+      new Option('--timeout <T>', 'how long to retry a record')
+        .argParser(duration)
+        .default(120_000, '120s'),
+    )
+    .option('--json', 'print {"line":…,"partition":…,"offset":…} per acknowledged record')
+    .addHelpText('after', `\n${PRODUCE_JSON_HELP}`);
+  return addConnection(command);
+}
+
+type ProduceOptions = OptionsOf<typeof produceCommand>;
+
+export function addProduce(program: Command, context: CommandContext): void {
+  // Resolves when all are acknowledged. An invalid line is skipped, and reported at the end. After
+  // any other failure, or a signal, the command stops reading, and still tries to deliver what it
+  // has read.
+  produceCommand(program).action(async (topic, options) => {
+    if (options.format === 'json' && options.keySeparator !== undefined) {
+      throw new CommandError(ExitCode.usage, 'JSON names its key: leave out --key-separator');
+    }
+    const input = await openInput(options.file, context);
+    try {
+      await withClient(context, options, async (client) => {
+        const { compression, acks, timeout } = options;
+        const producer = client.producer({ compression, acks, deliveryTimeoutMs: timeout });
+        try {
+          await new ProduceRun(topic, options, context, producer).run(input);
+        } finally {
+          await producer.close();
+        }
+      });
+    } finally {
+      input.destroy();
+    }
+  });
 }
 
 async function openInput(file: string | undefined, context: CommandContext): Promise<Readable> {

@@ -1,58 +1,77 @@
 import { resolve } from 'node:path';
+import type { Command } from 'commander';
 import { type GivenSetting, parseSettings } from '../../config/parse-settings.ts';
 import { SettingError } from '../../config/setting.ts';
 import { type CollectedSettings, collectSettings } from '../../config/sources.ts';
 import type { FileSystem } from '../../env/ports.ts';
 import { topicLogDefaultSettings } from '../../log/topic-config.ts';
-import { allSettings } from '../../server/all-settings.ts';
 import type { RunningServer } from '../../server/main.ts';
 import { SERVER_VERSION } from '../../server/version.ts';
 import type { CommandContext } from '../command-context.ts';
-import { commandLogger } from '../command-logger.ts';
+import type { OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { addItem, someText, wholeNumber } from '../option-values.ts';
 import { OutputClosedError } from '../output.ts';
 
-export interface StartCommandOptions {
-  readonly dataDir: string;
-  readonly grpc?: string;
-  readonly kafka?: string;
-  readonly http?: string;
-  readonly config?: string;
-  readonly set?: readonly string[];
-  readonly insecure?: boolean;
-  readonly nodeId?: number;
-  readonly voters?: string;
-  readonly peer?: string;
-  readonly rack?: string;
-  readonly json?: boolean;
-}
+/** Far more than all settings take, and little to read. */
+const MAX_CONFIG_BYTES = 1024 * 1024;
 
-/** `varve start`: runs a broker until the context's signal aborts, then shuts down gracefully. */
-export async function start(options: StartCommandOptions, context: CommandContext): Promise<void> {
-  const { signal } = context;
-  const logger = commandLogger(context, 'info', options.json);
-  const { given, warnings } = await orBadConfig(readSettings(options, context));
-  for (const warning of warnings) logger.warn({ warning }, 'a variable is ignored');
-  const { dataDir } = options;
-  const server = await orBadConfig(
-    context.startServer({ dataDir, settings: given, logger, signal }),
-  );
-  context.onHangup(() => void server.renewCertificates());
-  try {
-    await announce(server, { ...options, dataDir: resolve(dataDir) }, given, context);
-    // The signal may have fired while the server started.
-    if (!signal.aborted) {
-      await new Promise((stop) => signal.addEventListener('abort', stop, { once: true }));
+const startCommand = (program: Command) =>
+  program
+    .command('start')
+    .description('run a broker until it is told to stop')
+    .requiredOption('--data-dir <DIR>', 'folder of all its data; made if it is not there', someText)
+    .option('--grpc <HOST:PORT>', 'where to serve clients (default: 127.0.0.1:9095)')
+    .option(
+      '--kafka <HOST:PORT>',
+      'where to serve Kafka clients; empty for nowhere (default: 127.0.0.1:9092)',
+    )
+    .option('--http <HOST:PORT>', 'where to serve metrics and health (default: 127.0.0.1:9644)')
+    .option('--config <FILE>', 'settings as YAML or JSON (or VARVE_CONFIG)')
+    .option('--set <KEY=VALUE>', 'one setting (see: varve config docs); may be repeated', addItem)
+    .option('--insecure', 'allow everybody who reaches it to do anything')
+    .option('--node-id <N>', 'number of this node (default: 1)', wholeNumber(0))
+    .option(
+      '--voters <ID@HOST:PORT,...>',
+      'nodes that form the cluster, by their peer ports; the same on each',
+      // Without a parser, the types take the dots for a list of values.
+      String,
+    )
+    .option('--peer <HOST:PORT>', 'where to serve the other nodes (default: 127.0.0.1:9093)')
+    .option('--rack <NAME>', 'rack, zone or host of this node')
+    .option('--json', 'print one line of JSON when ready');
+
+type StartOptions = OptionsOf<typeof startCommand>;
+
+export function addStart(program: Command, context: CommandContext): void {
+  startCommand(program).action(async (options) => {
+    const { signal } = context;
+    const { commandLogger } = await import('../command-logger.ts');
+    const logger = commandLogger(context, 'info', options.json);
+    const { given, warnings } = await orBadConfig(readSettings(options, context));
+    for (const warning of warnings) logger.warn({ warning }, 'a variable is ignored');
+    const { dataDir } = options;
+    const server = await orBadConfig(
+      context.startServer({ dataDir, settings: given, logger, signal }),
+    );
+    context.onHangup(() => void server.renewCertificates());
+    try {
+      await announce(server, { ...options, dataDir: resolve(dataDir) }, given, context);
+      // The signal may have fired while the server started.
+      if (!signal.aborted) {
+        await new Promise((stop) => signal.addEventListener('abort', stop, { once: true }));
+      }
+    } finally {
+      await server.close();
     }
-  } finally {
-    await server.close();
-  }
+  });
 }
 
 async function readSettings(
-  options: StartCommandOptions,
+  options: StartOptions,
   { variables, env }: CommandContext,
 ): Promise<CollectedSettings> {
+  const { allSettings } = await import('../../server/all-settings.ts');
   const path = options.config ?? variables['VARVE_CONFIG'];
   const collected = await collectSettings(
     {
@@ -64,9 +83,6 @@ async function readSettings(
   );
   return { ...collected, given: new Map([...collected.given, ...ownOptions(options)]) };
 }
-
-/** Far more than all settings take, and little to read. */
-const MAX_CONFIG_BYTES = 1024 * 1024;
 
 async function readConfigFile(path: string, files: FileSystem): Promise<string> {
   try {
@@ -93,7 +109,7 @@ function decode(path: string, bytes: Uint8Array): string {
 }
 
 /** The settings that have an option of their own. */
-function ownOptions(options: StartCommandOptions) {
+function ownOptions(options: StartOptions) {
   const { grpc, kafka, http, insecure, nodeId, voters, peer, rack } = options;
   const given: [key: string, value: GivenSetting][] = [];
   const add = (key: string, text: string | undefined, origin: string): void => {
@@ -129,7 +145,7 @@ async function announce(
     clusterId,
     nodeId,
   }: RunningServer,
-  { dataDir, json }: StartCommandOptions,
+  { dataDir, json }: StartOptions,
   settings: CollectedSettings['given'],
   { output }: CommandContext,
 ): Promise<void> {

@@ -1,13 +1,75 @@
+import type { Command } from 'commander';
 import type { Version } from '../../client/main.ts';
 import { textField } from '../../codec/record-text.ts';
 import type { CommandContext } from '../command-context.ts';
-import type { ConnectionOptions } from '../connection.ts';
+import { addAdminOptions, addConnection, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readChunks } from '../input.ts';
-import { type KeyWriteOptions, wholeInput, withKeyedTopic, writeKey } from '../keyed-topics.ts';
+import {
+  addKeyed,
+  addWriting,
+  expectedOption,
+  wholeInput,
+  withKeyedTopic,
+  writeKey,
+} from '../keyed-topics.ts';
+import { addKeyedCreate } from './topic/create.ts';
 
-export interface TableReadOptions extends ConnectionOptions {
-  readonly json?: boolean;
+export function addTable(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'table', 'get, set and watch the value of a key');
+  addKeyedCreate(noun, 'table', 'keeps the newest value of each key', context);
+
+  const get = addKeyed(noun, 'get', 'print the value of a key; exits with 3 if it has none');
+  addConnection(get.option('--json', 'print JSON, with the version')).action(
+    (topic, key, options) =>
+      withKeyedTopic({ kind: 'table', topic, key }, options, context, async (client) => {
+        const { output, signal } = context;
+        const entry = await client.table(topic).get(key, { signal });
+        if (entry.version === 'none')
+          throw new CommandError(ExitCode.notFound, `${topic} has no key ${JSON.stringify(key)}`);
+        if (options.json) await output.writeJson(fieldsOf(key, entry));
+        else await output.write(lineOf('', entry.value));
+      }),
+  );
+
+  const put = addKeyed(noun, 'put', 'set the value of a key, and print its new version')
+    .argument('[VALUE]', 'the value (default: all of standard input)')
+    .addOption(expectedOption().default('any'));
+  addWriting(put).action(async (topic, key, text, options) => {
+    const { input, signal } = context;
+    const value =
+      text === undefined ? await wholeInput(readChunks(input, signal), signal) : Buffer.from(text);
+    // A command that fails before a pipe gives no bytes, and must not wipe the value.
+    if (text === undefined && value.length === 0) {
+      const message =
+        "there is no value; give it on standard input or as an argument, '' for an empty one";
+      throw new CommandError(ExitCode.usage, message);
+    }
+    await writeKey({ kind: 'table', topic, key }, options, context, (client, write) =>
+      client.table(topic).put(key, value, write),
+    );
+  });
+
+  const remove = addKeyed(noun, 'delete', 'delete a key').addOption(
+    expectedOption().default('any'),
+  );
+  addWriting(remove).action((topic, key, options) =>
+    writeKey({ kind: 'table', topic, key }, options, context, (client, write) =>
+      client.table(topic).delete(key, write),
+    ),
+  );
+
+  const watch = addKeyed(noun, 'watch', 'print version and value of a key, now and as they change');
+  addAdminOptions(watch).action((topic, key, options) =>
+    withKeyedTopic({ kind: 'table', topic, key }, options, context, async (client) => {
+      const { output, signal } = context;
+      for await (const entry of client.table(topic).watch(key, { signal })) {
+        if (options.json) await output.writeJson(fieldsOf(key, entry));
+        else if (entry.version === 'none') await output.write('none\n');
+        else await output.write(lineOf(`${entry.version}\t`, entry.value));
+      }
+    }),
+  );
 }
 
 interface Entry {
@@ -23,67 +85,3 @@ const fieldsOf = (key: string, { version, value }: Entry): object => ({
 
 const lineOf = (prefix: string, value: Uint8Array): Uint8Array =>
   Buffer.concat([Buffer.from(prefix), value, Buffer.from('\n')]);
-
-export async function getValue(
-  topic: string,
-  key: string,
-  options: TableReadOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { output, signal } = context;
-  await withKeyedTopic({ kind: 'table', topic, key }, options, context, async (client) => {
-    const entry = await client.table(topic).get(key, { signal });
-    if (entry.version === 'none')
-      throw new CommandError(ExitCode.notFound, `${topic} has no key ${JSON.stringify(key)}`);
-    if (options.json) await output.writeJson(fieldsOf(key, entry));
-    else await output.write(lineOf('', entry.value));
-  });
-}
-
-export async function putValue(
-  topic: string,
-  key: string,
-  text: string | undefined,
-  options: KeyWriteOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { input, signal } = context;
-  const value =
-    text === undefined ? await wholeInput(readChunks(input, signal), signal) : Buffer.from(text);
-  // A command that fails before a pipe gives no bytes, and must not wipe the value.
-  if (text === undefined && value.length === 0) {
-    const message =
-      "there is no value; give it on standard input or as an argument, '' for an empty one";
-    throw new CommandError(ExitCode.usage, message);
-  }
-  await writeKey({ kind: 'table', topic, key }, options, context, (client, write) =>
-    client.table(topic).put(key, value, write),
-  );
-}
-
-export async function deleteValue(
-  topic: string,
-  key: string,
-  options: KeyWriteOptions,
-  context: CommandContext,
-): Promise<void> {
-  await writeKey({ kind: 'table', topic, key }, options, context, (client, write) =>
-    client.table(topic).delete(key, write),
-  );
-}
-
-export async function watchValue(
-  topic: string,
-  key: string,
-  options: TableReadOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { output, signal } = context;
-  await withKeyedTopic({ kind: 'table', topic, key }, options, context, async (client) => {
-    for await (const entry of client.table(topic).watch(key, { signal })) {
-      if (options.json) await output.writeJson(fieldsOf(key, entry));
-      else if (entry.version === 'none') await output.write('none\n');
-      else await output.write(lineOf(`${entry.version}\t`, entry.value));
-    }
-  });
-}

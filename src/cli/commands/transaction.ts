@@ -1,3 +1,4 @@
+import type { Command } from 'commander';
 import {
   hangingIn,
   type StrayTransaction,
@@ -9,44 +10,43 @@ import { printable } from '../../model/printable.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { withClient } from '../connection.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { anyNumber, someText, wholeNumber } from '../option-values.ts';
 import { throwIfAnyFailed } from '../outcomes.ts';
 import { formatAge } from '../progress.ts';
-import { type AdminOptions, withAdmin } from '../with-admin.ts';
-
-export interface TransactionListOptions extends AdminOptions {
-  readonly all?: boolean;
-}
-
-export interface TransactionAbortOptions extends AdminOptions {
-  readonly topic?: string;
-  readonly partition?: number;
-  readonly producerId?: number;
-}
+import { printResult, withAdmin } from '../with-admin.ts';
 
 const HEAD = ['ID', 'STATE', 'AGE', 'TIME-OUT', 'PARTITIONS', 'PRODUCER', 'COORDINATOR'];
 const STRAY_HEAD = ['TOPIC', 'PARTITION', 'STATE', 'AGE', 'FIRST-OFFSET', 'PRODUCER'];
 
-/**
- * `varve transaction list`: what the coordinators have open, and then what only partitions have.
- */
-export async function listTransactions(
-  options: TransactionListOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { output, errors: told, signal, env } = context;
-  await withClient(context, options, async (client) => {
-    const admin = client.admin();
-    const survey = await surveyTransactions(admin, env.clock.wallMs(), { signal });
-    const { coordinated, stray, doubt, errors } = survey;
-    const shown = new Set(coordinated.map(({ transactionalId }) => transactionalId));
-    const all = options.all ? (await admin.listTransactions({ signal })).transactions : [];
-    const idle = all
-      .filter(({ transactionalId }) => !shown.has(transactionalId))
-      .map((each) => ({ ...each, ageMs: null, partitions: [], isOverdue: false }));
-    const transactions = [...coordinated, ...idle];
-    if (options.json) await output.writeJson({ transactions, stray });
-    else {
+const ABORT_HELP = `
+With an ID, the coordinator aborts the whole transaction, as its time-out would.
+The other form is only for a transaction that \`varve transaction list\` shows as hanging.
+
+Examples:
+  varve transaction abort billing-1
+  varve transaction abort --topic orders --partition 3 --producer-id 4001`;
+
+export function addTransaction(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'transaction', 'show and abort open transactions');
+  const list = noun
+    .command('list')
+    .description('list the open transactions, the oldest first, and find those that hang')
+    .option('--all', 'also the transactional ids that have none open');
+  // Shows what the coordinators have open, and then what only partitions have.
+  addAdminOptions(list).action((options) =>
+    withClient(context, options, async (client) => {
+      const { errors: told, signal, env } = context;
+      const admin = client.admin();
+      const survey = await surveyTransactions(admin, env.clock.wallMs(), { signal });
+      const { coordinated, stray, doubt, errors } = survey;
+      const shown = new Set(coordinated.map(({ transactionalId }) => transactionalId));
+      const all = options.all ? (await admin.listTransactions({ signal })).transactions : [];
+      const idle = all
+        .filter(({ transactionalId }) => !shown.has(transactionalId))
+        .map((each) => ({ ...each, ageMs: null, partitions: [], isOverdue: false }));
+      const transactions = [...coordinated, ...idle];
       const rows = transactions.map((each) => [
         each.transactionalId,
         each.isOverdue ? `${each.state},overdue` : each.state,
@@ -56,14 +56,67 @@ export async function listTransactions(
         each.producerId,
         each.coordinatorId,
       ]);
-      await output.write(formatColumns(HEAD, rows) + formatStray(stray));
+      const text = formatColumns(HEAD, rows) + formatStray(stray);
+      await printResult(context, options, { json: { transactions, stray }, text });
+      if (doubt !== '')
+        told.tell(`warning: it is not known whether transactions hang: ${printable(doubt)}\n`);
+      throwIfAnyFailed(
+        errors.map((error) => ({ error })),
+        told,
+      );
+    }),
+  );
+
+  const describe = noun
+    .command('describe')
+    .description('show the state of a transactional id, and where it holds readers back')
+    .argument('<ID>');
+  addAdminOptions(describe).action((id, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const described = await admin.describeTransaction(id, call);
+      const { state, producerId, producerEpoch, timeoutMs, startedMs, coordinatorId } = described;
+      const open = described.partitions.length === 0 ? [] : await openOf(admin, described, call);
+      const offsets = new Map(open.map((each) => [partitionName(each), each.firstOffset]));
+      const partitions = described.partitions.map((each) => ({
+        ...each,
+        firstOffset: offsets.get(partitionName(each)) ?? null,
+      }));
+      const rows = partitions.map((each) => [each.topic, each.partition, each.firstOffset ?? '-']);
+      const text = [
+        `${printable(id)}: ${state}, producer ${producerId} in epoch ${producerEpoch}, time-out ${formatAge(timeoutMs)}, coordinator ${coordinatorId}\n`,
+        startedMs < 0 ? '' : `its last transaction began at ${new Date(startedMs).toISOString()}\n`,
+        rows.length === 0 ? '' : `\n${formatColumns(['TOPIC', 'PARTITION', 'FIRST-OFFSET'], rows)}`,
+      ];
+      return { json: { ...described, partitions }, text: text.join('') };
+    }),
+  );
+
+  const abort = noun
+    .command('abort')
+    .description('abort the open transaction of an id, or one that hangs in a partition')
+    .argument('[ID]')
+    .option('--topic <TOPIC>', 'where it hangs', someText)
+    .option('--partition <N>', 'where it hangs', wholeNumber(0))
+    .option('--producer-id <N>', 'whose it is', anyNumber)
+    .addHelpText('after', ABORT_HELP);
+  addAdminOptions(abort).action(async (id, options) => {
+    const { topic, partition, producerId } = options;
+    if (id !== undefined && (topic ?? partition ?? producerId) === undefined)
+      return await withAdmin(context, options, (admin, call) => abortById(admin, id, call));
+    const isWhole = topic !== undefined && partition !== undefined && producerId !== undefined;
+    if (id !== undefined || !isWhole) {
+      const detail = 'give either a transactional id, or --topic, --partition and --producer-id';
+      throw new CommandError(ExitCode.usage, detail);
     }
-    if (doubt !== '')
-      told.tell(`warning: it is not known whether transactions hang: ${printable(doubt)}\n`);
-    throwIfAnyFailed(
-      errors.map((error) => ({ error })),
-      told,
-    );
+    await withAdmin(context, options, async (admin, call) => {
+      const survey = await surveyTransactions(admin, context.env.clock.wallMs(), call);
+      const hanging = hangingIn(survey, { topic, partition, producerId });
+      await admin.abortHangingTransaction(hanging, call);
+      return {
+        json: { ...hanging, aborted: true },
+        text: `aborted the records of producer ${producerId} in ${partitionName(hanging)} from offset ${hanging.firstOffset} on; other partitions are unchanged\n`,
+      };
+    });
   });
 }
 
@@ -90,56 +143,9 @@ function formatStray(stray: readonly StrayTransaction[]): string {
   return `\n${formatColumns(STRAY_HEAD, rows)}${advice}`;
 }
 
-export const describeTransaction = (
-  id: string,
-  options: AdminOptions,
-  context: CommandContext,
-): Promise<void> =>
-  withAdmin(context, options, async (admin, call) => {
-    const described = await admin.describeTransaction(id, call);
-    const { state, producerId, producerEpoch, timeoutMs, startedMs, coordinatorId } = described;
-    const open = described.partitions.length === 0 ? [] : await openOf(admin, described, call);
-    const offsets = new Map(open.map((each) => [partitionName(each), each.firstOffset]));
-    const partitions = described.partitions.map((each) => ({
-      ...each,
-      firstOffset: offsets.get(partitionName(each)) ?? null,
-    }));
-    const rows = partitions.map((each) => [each.topic, each.partition, each.firstOffset ?? '-']);
-    const text = [
-      `${printable(id)}: ${state}, producer ${producerId} in epoch ${producerEpoch}, time-out ${formatAge(timeoutMs)}, coordinator ${coordinatorId}\n`,
-      startedMs < 0 ? '' : `its last transaction began at ${new Date(startedMs).toISOString()}\n`,
-      rows.length === 0 ? '' : `\n${formatColumns(['TOPIC', 'PARTITION', 'FIRST-OFFSET'], rows)}`,
-    ];
-    return { json: { ...described, partitions }, text: text.join('') };
-  });
-
 async function openOf(admin: Admin, { producerId }: TransactionListing, call: CallOptions) {
   const { transactions } = await admin.listOpenTransactions(call);
   return transactions.filter((each) => each.producerId === producerId);
-}
-
-export async function abortTransaction(
-  id: string | undefined,
-  options: TransactionAbortOptions,
-  context: CommandContext,
-): Promise<void> {
-  const { topic, partition, producerId } = options;
-  if (id !== undefined && (topic ?? partition ?? producerId) === undefined)
-    return await withAdmin(context, options, (admin, call) => abortById(admin, id, call));
-  const isWhole = topic !== undefined && partition !== undefined && producerId !== undefined;
-  if (id !== undefined || !isWhole) {
-    const detail = 'give either a transactional id, or --topic, --partition and --producer-id';
-    throw new CommandError(ExitCode.usage, detail);
-  }
-  await withAdmin(context, options, async (admin, call) => {
-    const survey = await surveyTransactions(admin, context.env.clock.wallMs(), call);
-    const hanging = hangingIn(survey, { topic, partition, producerId });
-    await admin.abortHangingTransaction(hanging, call);
-    return {
-      json: { ...hanging, aborted: true },
-      text: `aborted the records of producer ${producerId} in ${partitionName(hanging)} from offset ${hanging.firstOffset} on; other partitions are unchanged\n`,
-    };
-  });
 }
 
 async function abortById(admin: Admin, transactionalId: string, call: CallOptions) {

@@ -1,38 +1,100 @@
+import type { Command } from 'commander';
 import { principalOf } from '../../model/acl.ts';
 import { printable } from '../../model/printable.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { readChunks } from '../input.ts';
 import { revokeOptions } from '../warn-of-harm.ts';
-import { type AdminOptions, withAdmin } from '../with-admin.ts';
-
-interface PasswordOptions extends AdminOptions {
-  readonly passwordStdin?: boolean;
-  readonly generate?: boolean;
-}
+import { withAdmin } from '../with-admin.ts';
 
 const MAX_INPUT_BYTES = 8 * 1024;
 
-const withPassword =
-  (call: 'createUser' | 'setPassword', done: string) =>
-  async (context: CommandContext, name: string, options: PasswordOptions): Promise<void> => {
+const USER_HELP = `
+Examples:
+  varve user create alice --password-stdin <alice.password
+  varve user create billing --generate`;
+
+export function addUser(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'user', 'make and show users that have a password');
+  const create = noun.command('create').description('make a user, without rights');
+  addPassword(create.addHelpText('after', USER_HELP), 'createUser', 'created user', context);
+
+  const password = noun.command('password').description('give a user another password');
+  addPassword(password, 'setPassword', 'changed the password of', context);
+
+  const list = noun.command('list').description('list the users');
+  addAdminOptions(list).action((options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const users = await admin.listUsers(call);
+      const rows = users.map(({ name, passwords }) => [
+        name,
+        passwords.map(({ mechanism }) => mechanism).join(','),
+      ]);
+      return { json: users, text: formatColumns(['USER', 'MECHANISMS'], rows) };
+    }),
+  );
+
+  const remove = noun
+    .command('delete')
+    .description('delete a user, and close its connections')
+    .argument('<NAME>')
+    .option('--yes', 'also if you are logged in as this user; do not wait after a warning');
+  addAdminOptions(remove).action((name, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      // Whoever deletes another user can still manage users, so only this can lock everybody out.
+      if (!options.yes && (await admin.describeCaller(call)).principal === principalOf(name))
+        throw usage(
+          `you are logged in as ${name}, and may be the last one who can manage users; delete it as another user, or give --yes`,
+        );
+      // First, as people may delete the user that they are logged in as.
+      const { length } = await admin.listAcls({ principal: principalOf(name) }, call);
+      await admin.deleteUser(name, revokeOptions(options, context));
+      const left = `; its ACLs stay for a user of that name, until "varve acl revoke --all" deletes them`;
+      return { json: { name }, text: `deleted user ${printable(name)}${length > 0 ? left : ''}\n` };
+    }),
+  );
+
+  const whoami = noun
+    .command('whoami')
+    .description('show as whom the cluster knows you, and its access.mode');
+  addAdminOptions(whoami).action((options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const caller = await admin.describeCaller(call);
+      const { principal, host, mode } = caller;
+      return {
+        json: caller,
+        text: `${printable(principal)} from ${host}; access.mode is ${mode}\n`,
+      };
+    }),
+  );
+}
+
+function addPassword(
+  command: Command,
+  method: 'createUser' | 'setPassword',
+  done: string,
+  context: CommandContext,
+): void {
+  const withPassword = command
+    .argument('<NAME>')
+    .option('--password-stdin', 'read the password from standard input')
+    .option('--generate', 'make a random password, and print it');
+  addAdminOptions(withPassword).action(async (name, options) => {
     const { passwordStdin = false, generate = false } = options;
     if (passwordStdin === generate) throw usage('give either --password-stdin or --generate');
     const password = generate
       ? Buffer.from(context.env.random.bytes(18)).toString('hex')
       : await readPassword(context);
-    await withAdmin(context, options, async (admin, limits) => {
-      await admin[call](name, password, limits);
+    await withAdmin(context, options, async (admin, call) => {
+      await admin[method](name, password, call);
       // Alone on its line, so that a script can keep it.
       if (generate) return { json: { name, password }, text: `${password}\n` };
       return { json: { name }, text: `${done} ${printable(name)}\n` };
     });
-  };
-
-type PasswordCommand = ReturnType<typeof withPassword>;
-export const createUser: PasswordCommand = withPassword('createUser', 'created user');
-export const setPassword: PasswordCommand = withPassword('setPassword', 'changed the password of');
+  });
+}
 
 async function readPassword({ input, signal }: CommandContext): Promise<string> {
   if ('isTTY' in input && input.isTTY)
@@ -47,40 +109,5 @@ async function readPassword({ input, signal }: CommandContext): Promise<string> 
   if (/^[^\r\n\ufffd]+$/.test(password) && bytes.length <= MAX_INPUT_BYTES) return password;
   throw usage('standard input must have one line of UTF-8: the password');
 }
-
-export const listUsers = (context: CommandContext, options: AdminOptions): Promise<void> =>
-  withAdmin(context, options, async (admin, limits) => {
-    const users = await admin.listUsers(limits);
-    const rows = users.map(({ name, passwords }) => [
-      name,
-      passwords.map(({ mechanism }) => mechanism).join(','),
-    ]);
-    return { json: users, text: formatColumns(['USER', 'MECHANISMS'], rows) };
-  });
-
-export const deleteUser = (
-  context: CommandContext,
-  name: string,
-  options: AdminOptions & { readonly yes?: boolean },
-): Promise<void> =>
-  withAdmin(context, options, async (admin, limits) => {
-    // Whoever deletes another user can still manage users, so only this can lock everybody out.
-    if (!options.yes && (await admin.describeCaller(limits)).principal === principalOf(name))
-      throw usage(
-        `you are logged in as ${name}, and may be the last one who can manage users; delete it as another user, or give --yes`,
-      );
-    // First, as people may delete the user that they are logged in as.
-    const { length } = await admin.listAcls({ principal: principalOf(name) }, limits);
-    await admin.deleteUser(name, revokeOptions(options, context));
-    const left = `; its ACLs stay for a user of that name, until "varve acl revoke --all" deletes them`;
-    return { json: { name }, text: `deleted user ${printable(name)}${length > 0 ? left : ''}\n` };
-  });
-
-export const describeCaller = (context: CommandContext, options: AdminOptions): Promise<void> =>
-  withAdmin(context, options, async (admin, limits) => {
-    const caller = await admin.describeCaller(limits);
-    const { principal, host, mode } = caller;
-    return { json: caller, text: `${printable(principal)} from ${host}; access.mode is ${mode}\n` };
-  });
 
 const usage = (message: string): CommandError => new CommandError(ExitCode.usage, message);

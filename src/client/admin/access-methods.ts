@@ -5,7 +5,7 @@ import { aclsOf, type Grant, operationOf } from '../../model/grants.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type * as messages from '../../rpc/generated/varve/v1/access.ts';
-import type { AccessChange, RetentionHold } from '../../rpc/generated/varve/v1/admin.ts';
+import type { AccessChange } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Admin } from '../api/admin.ts';
 import type {
   AccessExplanation,
@@ -18,11 +18,9 @@ import type {
 import type { CallOptions } from '../api/calls.ts';
 import { argumentError, varveErrorOf } from '../errors.ts';
 import { onlyKnown, text, topicName, wholeNumber } from '../options.ts';
+import { endOfHoldText } from '../warnings.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
-
-export const endOfHoldText = ({ queue, topic }: RetentionHold): string =>
-  `queue ${queue} loses the last user who may work on ${topic}, so retention may delete its unfinished jobs there`;
 
 const RATE_KEYS: { readonly [name in keyof QuotaRates]-?: string } = {
   producerByteRate: 'producer_byte_rate',

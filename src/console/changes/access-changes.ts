@@ -1,8 +1,8 @@
 import * as v from 'valibot';
-import { endOfHoldText } from '../../client/admin/access-methods.ts';
 import { orNothing } from '../../client/admin/briefly.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { RetentionHoldOptions } from '../../client/api/admin-access.ts';
+import { endOfHoldText } from '../../client/warnings.ts';
 import {
   type Acl,
   aclText,

@@ -3,14 +3,6 @@ import { Interrupted } from '../../../src/cli/exit-code.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { Captured, type RunOptions, varve } from './run-varve.ts';
-// A command is loaded when it first runs, and the scheduler does not wait for that.
-import '../../../src/cli/commands/broker-list.ts';
-import '../../../src/cli/commands/cluster-health.ts';
-import '../../../src/cli/commands/partition-describe.ts';
-import '../../../src/cli/commands/partition-reassign.ts';
-import '../../../src/cli/commands/queue-describe.ts';
-import '../../../src/cli/commands/topic-describe.ts';
-import '../../../src/cli/commands/topic-list.ts';
 
 /** Three nodes. Each leads a partition of `t`, which has a record. */
 async function world() {

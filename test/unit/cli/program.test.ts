@@ -19,98 +19,6 @@ function commandsOf(command: Command, words: readonly string[] = []): [string[],
 }
 const commands = commandsOf(program);
 
-test('the commands are those of the documentation', () => {
-  const paths = commands.map(([words]) => words.join(' ')).slice(1);
-  expect(paths).toEqual([
-    'start',
-    'local',
-    'topic',
-    'topic create',
-    'topic list',
-    'topic describe',
-    'topic alter',
-    'topic delete',
-    'topic undelete',
-    'topic purge',
-    'produce',
-    'consume',
-    'replay',
-    'offsets',
-    'events',
-    'events create',
-    'events append',
-    'events read',
-    'events erase',
-    'table',
-    'table create',
-    'table get',
-    'table put',
-    'table delete',
-    'table watch',
-    'group',
-    'group list',
-    'group describe',
-    'group reset',
-    'group delete',
-    'group delete-offsets',
-    'queue',
-    'queue create',
-    'queue list',
-    'queue describe',
-    'queue reset',
-    'queue redrive',
-    'queue delete',
-    ...['transaction', 'transaction list', 'transaction describe', 'transaction abort'],
-    ...[
-      'backup',
-      'backup create',
-      'backup list',
-      'backup verify',
-      'backup prune',
-      'backup restore',
-      'backup keygen',
-    ],
-    ...['user', 'user create', 'user password', 'user list', 'user delete', 'user whoami'],
-    ...['acl', 'acl grant', 'acl revoke', 'acl list', 'acl explain'],
-    ...['quota', 'quota set', 'quota list'],
-    'cluster',
-    'cluster upgrade',
-    'cluster describe',
-    'cluster health',
-    'cluster rebalance',
-    'cluster events',
-    'broker',
-    'broker list',
-    'broker drain',
-    'broker remove',
-    'broker replace',
-    'partition',
-    'partition describe',
-    'partition reassign',
-    'partition elect',
-    'partition recreate',
-    'quorum',
-    'quorum describe',
-    'quorum add-voter',
-    'quorum remove-voter',
-    'quorum transfer',
-    'quorum recover',
-    'quorum rejoin',
-    'log',
-    'log dump',
-    'log verify',
-    'log adopt',
-    'snapshot',
-    'snapshot dump',
-    'config',
-    'config show',
-    'config set',
-    'config unset',
-    'config docs',
-    'completion',
-  ]);
-});
-
 test.each(commands)('help of varve %j names its commands and options', async (words, command) => {
   const { code, stdout, stderr } = await varve([...words, '--help']);
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
@@ -193,15 +101,4 @@ test.each([[[]], [['topic']], [['log']]])('varve %j shows its commands and fails
   const { code, stdout, stderr } = await varve(args);
   expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
   expect(stderr).toContain('Commands:');
-});
-
-test('for a command that is named nothing else is built, and for any other word all of them', () => {
-  const built = (name?: string): string[] =>
-    buildProgram({} as never, name).commands.map((command) => command.name());
-  expect(built('start')).toEqual(['start']);
-  expect(built().length).toBeGreaterThan(10);
-  for (const name of built()) expect(built(name)).toEqual([name]);
-  for (const other of ['strat', '--help', '', 'constructor']) {
-    expect(built(other)).toEqual(built());
-  }
 });

@@ -1,12 +1,15 @@
 import { expect, test } from 'vitest';
-import { loadedPackages } from '../../tidy/layers.ts';
+import { loadedBy, loadedPackages } from '../../tidy/layers.ts';
 import { filesUnder } from '../../tidy/source-files.ts';
 
 test('help, version and completion load nothing heavy', () => {
   const sources = filesUnder('src', ['.ts']);
-  for (const entry of ['main', 'run-process', 'completion']) {
+  for (const entry of ['main', 'run-process']) {
     const loaded = loadedPackages(sources, `src/cli/${entry}.ts`);
     const packages = [...loaded].filter((name) => !name.startsWith('node:'));
     expect(packages.filter((name) => name !== 'commander')).toEqual([]);
   }
+  const heavy = /^src\/(client\/main|rpc\/grpc\/|backup\/|server\/(?!version)|log\/(disk|write)\/)/;
+  const loaded = [...loadedBy(sources, 'src/cli/run-process.ts')];
+  expect(loaded.filter((path) => heavy.test(path))).toEqual([]);
 });

@@ -14,19 +14,6 @@ async function world() {
     openClient({ brokers: [`${hostOf(1)}:9095`] }, { env, transport: cluster.transport });
   const run = (line: string, options: RunOptions = {}) =>
     cluster.run(varve(line.split(' '), { env, connect, ...options }));
-  // A command is loaded when it first runs, and the scheduler does not wait for that.
-  for (const name of [
-    'topic-alter',
-    'topic-delete',
-    'queue',
-    'config-alter',
-    'partition-reassign',
-    'cluster-health',
-    'broker-list',
-    'broker-drain',
-    'partition-elect',
-  ])
-    await import(`../../../src/cli/commands/${name}.ts`);
   const client = await cluster.run(connect());
   const admin = client.admin();
   await cluster.run(admin.createTopic({ name: 't', partitionCount: 1 }));

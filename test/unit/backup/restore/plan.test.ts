@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { planText } from '../../../../src/cli/commands/restore-plan-text.ts';
+import { planText } from '../../../../src/cli/commands/lazy/restore-plan-text.ts';
 import { type BackupWorld, backupWorld, large } from '../backup-world.ts';
 import { drain, offsetsOf } from './readers.ts';
 

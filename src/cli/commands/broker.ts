@@ -1,0 +1,143 @@
+import type { Command } from 'commander';
+import { type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
+import { unfinishedUpgrade } from '../../model/features.ts';
+import { moveHarms } from '../../operations/harm-survey.ts';
+import { observer, STALE, stateOf } from '../../operations/observed.ts';
+import { formatAddress } from '../../rpc/address.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
+import { wholeNumber } from '../option-values.ts';
+import { successes, throwIfAnyFailed } from '../outcomes.ts';
+import { untilMoved } from '../until-moved.ts';
+import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
+import { withAdmin } from '../with-admin.ts';
+
+const BROKER_HELP = `
+To take a broker out for good: drain it, stop its node, take the node out of the quorum (varve quorum
+remove-voter), and remove the broker. A drained broker gets no new replicas until
+"varve config unset cordoned.log.dirs --node NODE-ID".`;
+
+const REPLACE_HELP = `
+For a node that is stopped and whose data directory is gone for good. Start it afterwards as before, with
+an empty one: it gets its place in the quorum back, and its partitions from the other brokers.`;
+
+export function addBroker(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'broker', 'show, empty and remove brokers');
+  noun.addHelpText('after', BROKER_HELP);
+  const list = noun
+    .command('list')
+    .description('show all brokers, and how many partitions each holds and leads');
+  addAdminOptions(list).action((options) =>
+    withAdmin(context, options, async (admin, { signal }) => {
+      const { errors } = context;
+      const survey = await admin.surveyCluster({ signal });
+      const known = await listPartitions(admin, { signal, withHidden: true });
+      const partitions = known.map(observer(survey));
+      const rows = survey.brokers.map((broker) => {
+        const { nodeId, rack, isInService, isSilent, version = null, maxLevel = null } = broker;
+        const replicas = partitions.filter(({ replicaIds }) => replicaIds.includes(nodeId)).length;
+        const leads = partitions.filter(({ leaderId }) => leaderId === nodeId).length;
+        // A controller would have fenced a silent broker, unless it still hears it.
+        const inService = isInService && !(survey.isStale && isSilent);
+        return {
+          nodeId,
+          address: formatAddress(broker),
+          rack,
+          inService,
+          replicas,
+          leads,
+          state: stateOf(survey, broker, replicas),
+          stale: survey.isStale,
+          version,
+          maxLevel,
+          metadataVersion: survey.metadataVersion ?? null,
+        };
+      });
+      if (survey.isStale) errors.tell(`warning: ${STALE}; see varve cluster health\n`);
+      const unfinished = unfinishedUpgrade(survey.metadataVersion, survey.brokers);
+      if (unfinished !== undefined) errors.tell(`warning: ${unfinished}\n`);
+      const cells = rows.map(
+        ({ nodeId, address, rack, state, replicas, leads, version, maxLevel }) => [
+          nodeId,
+          address,
+          state,
+          replicas,
+          leads,
+          rack || '-',
+          version ?? '-',
+          maxLevel === null ? '-' : `${survey.metadataVersion} of ${maxLevel}`,
+        ],
+      );
+      const head = ['BROKER', 'ADDRESS', 'STATE', 'REPLICAS', 'LEADS', 'RACK', 'VERSION', 'LEVEL'];
+      return { json: rows, text: formatColumns(head, cells) };
+    }),
+  );
+
+  const drain = noun
+    .command('drain')
+    .description('move all partitions of a broker to others, and wait for that')
+    .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
+    .option('--no-wait', 'end when the moves have begun')
+    .option('--dry-run', 'only show what would move')
+    .option('--yes', 'do not wait after a warning');
+  addAdminOptions(drain).action((nodeId, options) =>
+    withAdmin(context, options, async (admin, { signal }) => {
+      const { wait, dryRun = false } = options;
+      const { errors } = context;
+      const drained = { drainedIds: [nodeId] };
+      // Validated first: if one partition has nowhere to go, none is moved.
+      const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
+      throwIfAnyFailed(planned, errors);
+      const harms = await moveHarms(askingOf(admin, context), planned);
+      const warned = await warnOfHarm(harms, options, context);
+      if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);
+      const isWaited = wait && !dryRun;
+      const isHeld = ({ replicaIds }: ListedPartition): boolean => replicaIds.includes(nodeId);
+      if (isWaited) {
+        await untilMoved(
+          admin,
+          isHeld,
+          (left, progress) => `broker ${nodeId} still holds ${left} partitions${progress}`,
+          context,
+        );
+      }
+      // The plan lacks the partitions that an earlier drain has begun to move.
+      const stored = isWaited ? [] : await listPartitions(admin, { signal, withHidden: true });
+      const left = stored.filter(isHeld).length;
+      const moves = successes(planned);
+      const lines = moves.map((move) => `${move.topic}-${move.partition} to ${move.replicaIds}\n`);
+      const end = left > 0 ? `has ${left} partitions to move` : 'holds no partition';
+      return {
+        json: { nodeId, left, moves, ...warned },
+        text: `${lines.join('')}broker ${nodeId} ${end}\n`,
+      };
+    }),
+  );
+
+  const remove = noun
+    .command('remove')
+    .description('forget a broker that is stopped and holds nothing')
+    .argument('<NODE-ID>', 'number of the node', wholeNumber(0));
+  addAdminOptions(remove).action((nodeId, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      await admin.unregisterBroker(nodeId, call);
+      return { json: { nodeId }, text: `broker ${nodeId} is removed\n` };
+    }),
+  );
+
+  const replace = noun
+    .command('replace')
+    .description('let a node begin again whose data directory is lost')
+    .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
+    .addHelpText('after', REPLACE_HELP);
+  addAdminOptions(replace).action((nodeId, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      await admin.replaceBroker(nodeId, call);
+      return {
+        json: { nodeId },
+        text: `node ${nodeId} can be started with an empty data directory now\n`,
+      };
+    }),
+  );
+}

@@ -1,0 +1,97 @@
+import type { Command } from 'commander';
+import { listPartitions } from '../../client/admin/partitions.ts';
+import { changesText, headlineOf } from '../../model/event-text.ts';
+import { printable } from '../../model/printable.ts';
+import { stateOf } from '../../operations/observed.ts';
+import { formatAddress } from '../../rpc/address.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { withClient } from '../connection.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
+import { tellIfStale } from '../stale-notice.ts';
+import { withAdmin } from '../with-admin.ts';
+import { addHealth } from './cluster/health.ts';
+import { addRebalance } from './cluster/rebalance.ts';
+
+const UPGRADE_HELP = `
+To upgrade, stop, update and start one node after the other, then run this once. After that no older
+version can join. Topics keep the replicas that they have.`;
+
+export function addCluster(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'cluster', 'about the cluster');
+  const upgrade = noun
+    .command('upgrade')
+    .description('use what this version can do, when all nodes have it')
+    .option('--dry-run', 'only check whether it is possible')
+    .addHelpText('after', UPGRADE_HELP);
+  addAdminOptions(upgrade).action(async (options) => {
+    const validateOnly = options.dryRun ?? false;
+    await withAdmin(context, options, async (admin, { signal }) => {
+      const upgraded = await admin.upgradeCluster({ signal, validateOnly });
+      const { previousVersion: from, metadataVersion: to } = upgraded;
+      const done = validateOnly ? 'could be upgraded' : 'is upgraded';
+      return {
+        json: upgraded,
+        text:
+          from === to
+            ? `the cluster is up to date: metadata version ${to}\n`
+            : `the cluster ${done} from metadata version ${from} to ${to}\n`,
+      };
+    });
+  });
+
+  const describe = noun.command('describe').description('show its id, controller and brokers');
+  addAdminOptions(describe).action((options) =>
+    withClient(context, options, async (client) => {
+      const { output, signal } = context;
+      const admin = client.admin();
+      if (options.json) {
+        const { clusterId, controllerId, brokers, fencedBrokers } = await admin.describeCluster({
+          signal,
+        });
+        await output.writeJson({ clusterId, controllerId, brokers, fencedBrokers });
+        return;
+      }
+      const survey = await admin.surveyCluster({ signal });
+      const isAnyCordoned = survey.brokers.some(({ isCordoned }) => isCordoned);
+      const partitions = isAnyCordoned
+        ? await listPartitions(admin, { signal, withHidden: true })
+        : [];
+      const rows = survey.brokers.map((broker) => {
+        const held = partitions.filter(({ replicaIds }) => replicaIds.includes(broker.nodeId));
+        return [
+          broker.nodeId,
+          formatAddress(broker),
+          stateOf(survey, broker, held.length),
+          broker.rack,
+        ];
+      });
+      const controller = survey.isStale
+        ? 'no controller: a majority of the voters has to run (varve quorum describe)'
+        : `controller ${survey.controllerId}`;
+      const table = formatColumns(['BROKER', 'ADDRESS', 'STATE', 'RACK'], rows);
+      await output.write(`cluster ${survey.clusterId}, ${controller}\n${table}`);
+    }),
+  );
+
+  addHealth(noun, context);
+  addRebalance(noun, context);
+
+  const listEvents = noun
+    .command('events')
+    .description(
+      'show the latest fences, changes of leaders and changes of settings, with reasons',
+    );
+  addAdminOptions(listEvents).action((options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const events = await admin.listClusterEvents(call);
+      await tellIfStale(admin, context);
+      const lines = events.map((event) => {
+        const changes = event.changes.length === 0 ? '' : ` (${changesText(event)})`;
+        const line = `${new Date(event.timeMs).toISOString()}  ${headlineOf(event)}${changes}; reason: ${event.reason}`;
+        return `${printable(line)}\n`;
+      });
+      return { json: events, text: lines.join('') };
+    }),
+  );
+}

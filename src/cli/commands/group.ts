@@ -1,0 +1,75 @@
+import type { Command } from 'commander';
+import { partitionName } from '../../model/ids.ts';
+import { printable } from '../../model/printable.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { addPartitions } from '../option-values.ts';
+import { successes } from '../outcomes.ts';
+import { withAdmin } from '../with-admin.ts';
+import { addDescribe } from './group/describe.ts';
+import { addReset } from './group/reset.ts';
+
+export function addGroup(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'group', 'show consumer groups, and say where they go on');
+  const list = noun.command('list').description('list all consumer groups');
+  addAdminOptions(list).action((options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const { groups, errors } = await admin.listGroups(call);
+      const rows = groups.map(({ groupId, state, type, coordinatorId }) => ({
+        groupId,
+        state,
+        type,
+        coordinatorId,
+      }));
+      const cells = rows.map((each) => [each.groupId, each.state, each.type, each.coordinatorId]);
+      return {
+        json: rows,
+        text: formatColumns(['GROUP', 'STATE', 'TYPE', 'COORDINATOR'], cells),
+        outcomes: errors.map((error) => ({ error })),
+      };
+    }),
+  );
+
+  addDescribe(noun, context);
+  addReset(noun, context);
+
+  const remove = noun
+    .command('delete')
+    .description('delete a group without members, with its offsets')
+    .argument('<GROUP>');
+  addAdminOptions(remove).action((groupId, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      await admin.deleteGroup(groupId, call);
+      return { json: { groupId }, text: `deleted ${printable(groupId)}\n` };
+    }),
+  );
+
+  const forget = noun
+    .command('delete-offsets')
+    .description('forget how far a group was in topics that no member reads')
+    .argument('<GROUP>')
+    .requiredOption(
+      '--topic <T[:PARTITIONS]>',
+      'a topic, as orders or orders:0,2; may be repeated',
+      addPartitions,
+    );
+  addAdminOptions(forget).action((groupId, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const outcomes = await admin.deleteGroupOffsets(groupId, options.topic, call);
+      if (outcomes.length === 0) {
+        const topics = options.topic.map(({ topic }) => topic).join(', ');
+        const message = `group ${JSON.stringify(groupId)} has no offsets of ${topics}`;
+        throw new CommandError(ExitCode.notFound, message);
+      }
+      const deleted = successes(outcomes);
+      const text = `deleted the offsets of ${deleted.map(partitionName).join(', ')}\n`;
+      return {
+        json: deleted.map(({ topic, partition }) => ({ topic, partition })),
+        text: deleted.length > 0 ? text : '',
+        outcomes,
+      };
+    }),
+  );
+}

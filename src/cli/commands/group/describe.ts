@@ -1,0 +1,103 @@
+import type { Command } from 'commander';
+import { describesAll } from '../../../client/admin/describes-all.ts';
+import type { GroupDescription, GroupMember } from '../../../client/main.ts';
+import { printable } from '../../../model/printable.ts';
+import { formatColumns } from '../../columns.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { withClient } from '../../connection.ts';
+import { addAdminOptions } from '../../declare.ts';
+import { formatCount } from '../../progress.ts';
+import { tellOpenTransactions } from '../../transaction-notice.ts';
+import { showOrWatch } from '../../watch.ts';
+
+export function addDescribe(noun: Command, context: CommandContext): void {
+  const describe = noun
+    .command('describe')
+    .description('show who reads which partition, and how many records it is behind')
+    .argument('<GROUP>')
+    .option('--watch', 'show it again every two seconds');
+  addAdminOptions(describe).action((groupId, options) =>
+    withClient(context, options, async (client) => {
+      const { output, signal } = context;
+      if (!(await describesAll(client.admin(), 'topic', { signal })))
+        context.errors.tell('note: the lag leaves out topics that you may not describe\n');
+      await showOrWatch(options, context, async () => {
+        const group = await client.admin().describeGroup(groupId, { signal });
+        if (options.json) await output.writeJson(groupJson(group));
+        else await output.write(groupText(group));
+        const topics = new Set(group.partitions.map(({ topic }) => topic));
+        if (topics.size > 0)
+          await tellOpenTransactions(client.admin(), context, ({ topic }) => topics.has(topic));
+      });
+    }),
+  );
+}
+
+/** The sum over all partitions where it is known. */
+const lagOf = ({ partitions }: GroupDescription): number =>
+  partitions.reduce((sum, { lag }) => sum + Math.max(0, lag), 0);
+
+/** Numbers that are not known are null. */
+const groupJson = (group: GroupDescription) => ({
+  groupId: group.groupId,
+  state: group.state,
+  type: group.type,
+  lag: lagOf(group),
+  members: group.members.map(({ memberId, instanceId, clientId, host, partitions }) => ({
+    memberId,
+    instanceId,
+    clientId,
+    host,
+    partitions: partitions.map(({ topic, partition }) => ({ topic, partition })),
+  })),
+  partitions: group.partitions.map((each) => ({
+    topic: each.topic,
+    partition: each.partition,
+    offset: orNull(each.offset),
+    endOffset: orNull(each.endOffset),
+    lag: orNull(each.lag),
+    memberId: each.memberId === '' ? null : each.memberId,
+    metadata: each.metadata,
+    committedMs: orNull(each.committedMs),
+  })),
+});
+
+const orNull = (value: number): number | null => (value < 0 ? null : value);
+
+function groupText(group: GroupDescription): string {
+  const { groupId, state, members, partitions } = group;
+  const known = partitions.filter(({ lag }) => lag >= 0).length;
+  const where =
+    known === partitions.length ? '' : ` in ${known} of ${partitions.length} partitions`;
+  const rows = partitions.map((each) => [
+    each.topic,
+    each.partition,
+    orDash(each.offset),
+    orDash(each.endOffset),
+    orDash(each.lag),
+    each.memberId || '-',
+  ]);
+  const head = ['TOPIC', 'PARTITION', 'OFFSET', 'END', 'LAG', 'MEMBER'];
+  return [
+    `${printable(groupId)}: ${state}, lag ${formatCount(lagOf(group))}${where}\n`,
+    formatColumns(head, rows),
+    members.length === 0
+      ? 'no members\n'
+      : formatColumns(['MEMBER', 'CLIENT', 'HOST', 'READS'], members.map(memberRow)),
+  ].join('');
+}
+
+const orDash = (value: number): number | string => (value < 0 ? '-' : value);
+
+const memberRow = ({ memberId, clientId, host, partitions }: GroupMember): string[] => [
+  memberId,
+  clientId,
+  host,
+  choiceOf(partitions),
+];
+
+/** `orders:0,2 returns:1`: as `--topic` takes it. */
+const choiceOf = (partitions: GroupMember['partitions']): string =>
+  [...Map.groupBy(partitions, ({ topic }) => topic)]
+    .map(([topic, some]) => `${topic}:${some.map(({ partition }) => partition).join(',')}`)
+    .join(' ') || '-';

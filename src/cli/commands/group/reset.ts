@@ -1,0 +1,119 @@
+import { type Command, Option } from 'commander';
+import type { Admin, OffsetReset } from '../../../client/main.ts';
+import { printable } from '../../../model/printable.ts';
+import { formatColumns } from '../../columns.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { addAdminOptions } from '../../declare.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import {
+  addPartitions,
+  type PartitionChoice,
+  someText,
+  startPosition,
+} from '../../option-values.ts';
+import { successes } from '../../outcomes.ts';
+import { clientPosition, START_POSITION_FORMS, type StartPosition } from '../../start-position.ts';
+import { withAdmin } from '../../with-admin.ts';
+
+const RESET_HELP = `
+Stop the members of the group first. Without --topic it is all topics that the group has read.
+
+Examples:
+  varve group reset billing --to earliest --dry-run
+  varve group reset billing --topic orders:0,2 --to -1h
+  varve group describe billing --json > before.json
+  varve group reset billing --from-file before.json`;
+
+export function addReset(noun: Command, context: CommandContext): void {
+  const reset = noun
+    .command('reset')
+    .description('say where a group without members goes on')
+    .argument('<GROUP>')
+    .option(
+      '--topic <T[:PARTITIONS]>',
+      'only this, as orders or orders:0,2; may be repeated',
+      addPartitions,
+    )
+    .option('--to <WHERE>', START_POSITION_FORMS, startPosition)
+    .addOption(
+      new Option('--from-file <FILE>', 'as the group was when describe --json printed this')
+        .argParser(someText)
+        .conflicts(['to', 'topic']),
+    )
+    .option('--dry-run', 'only show what would change')
+    .addHelpText('after', RESET_HELP);
+  addAdminOptions(reset).action(async (groupId, options) => {
+    const { dryRun = false, fromFile } = options;
+    const stored = fromFile === undefined ? undefined : await readOffsets(fromFile, context);
+    if (stored === undefined && options.to === undefined) {
+      const message = `give --to with ${START_POSITION_FORMS}, or --from-file`;
+      throw new CommandError(ExitCode.usage, message);
+    }
+    await withAdmin(context, options, async (admin, { signal }) => {
+      const resets = stored ?? (await chosen(admin, groupId, options.topic, options.to!, context));
+      const outcomes = await admin.resetGroupOffsets(groupId, resets, {
+        signal,
+        validateOnly: dryRun,
+      });
+      const done = successes(outcomes).map(({ topic, partition, offset, previousOffset }) => ({
+        topic,
+        partition,
+        offset,
+        previousOffset: previousOffset < 0 ? null : previousOffset,
+      }));
+      const rows = done.map((each) => [
+        each.topic,
+        each.partition,
+        each.offset,
+        each.previousOffset ?? '-',
+      ]);
+      const table = formatColumns(['TOPIC', 'PARTITION', 'OFFSET', 'BEFORE'], rows);
+      const text = `${printable(groupId)} ${dryRun ? 'would go' : 'goes'} on at these offsets\n${table}`;
+      return { json: done, text: done.length > 0 ? text : '', outcomes };
+    });
+  });
+}
+
+async function chosen(
+  admin: Admin,
+  groupId: string,
+  choices: readonly PartitionChoice[] | undefined,
+  to: StartPosition,
+  { env, signal }: CommandContext,
+): Promise<OffsetReset[]> {
+  const position = clientPosition(to, env.clock.wallMs());
+  const topics = choices ?? (await admin.describeGroup(groupId, { signal })).partitions;
+  if (topics.length === 0) {
+    const message = `group ${JSON.stringify(groupId)} has read nothing yet; say with --topic what it is to read`;
+    throw new CommandError(ExitCode.refused, message);
+  }
+  if (choices !== undefined) return choices.map((each) => ({ ...each, to: position }));
+  // Includes partitions that the group has not read yet.
+  const names = new Set(topics.map(({ topic }) => topic));
+  return [...names].map((topic) => ({ topic, to: position }));
+}
+
+/** The offsets in what `varve group describe --json` has printed. */
+async function readOffsets(path: string, { env }: CommandContext): Promise<OffsetReset[]> {
+  const bytes = await env.files.readFile(path);
+  try {
+    const printed = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
+    if (!Array.isArray(printed?.partitions)) throw new Error('it has no partitions');
+    const committed = (printed.partitions as Printed[]).filter(({ offset }) => offset !== null);
+    return committed.map(({ topic, partition, offset, metadata = '' }) => {
+      if (typeof topic !== 'string' || !isIndex(partition) || !isIndex(offset)) {
+        throw new Error('a partition lacks its topic, index or offset');
+      }
+      return { topic, partition, to: { offset }, metadata: String(metadata) };
+    });
+  } catch (cause) {
+    const message = `${path} is not what \`varve group describe GROUP --json\` prints: ${(cause as Error).message}`;
+    throw new CommandError(ExitCode.usage, message, { cause });
+  }
+}
+
+/** A partition entry of that JSON, not validated yet. */
+type Printed = Readonly<Record<'topic' | 'partition' | 'offset' | 'metadata', unknown>>;
+
+const isIndex = (value: unknown): value is number =>
+  Number.isSafeInteger(value) && Number(value) >= 0;

@@ -1,0 +1,89 @@
+import { type Plan, restoreBackup } from '../../../backup/restore.ts';
+import { DamageError } from '../../../backup/store.ts';
+import { counted } from '../../../model/quantities.ts';
+import type { CommandContext } from '../../command-context.ts';
+import type { ConnectionOptions } from '../../connection.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import type { KeyValues } from '../../option-values.ts';
+import { formatBytes } from '../../progress.ts';
+import { type Options, withCluster } from './backup.ts';
+import { planText } from './restore-plan-text.ts';
+
+export interface RestoreOptions extends Options, ConnectionOptions {
+  readonly backup?: string;
+  readonly topic?: string;
+  readonly as?: string;
+  readonly until?: number;
+  readonly config?: KeyValues;
+  readonly replicationFactor?: number;
+  readonly recordsOnly?: boolean;
+  readonly keepAccessMode?: boolean;
+  readonly keepProgress?: boolean;
+  readonly strict?: boolean;
+  readonly dryRun?: boolean;
+}
+
+const INTERRUPTED =
+  'the topics that this restore has begun refuse all clients; run the same command again to complete them';
+
+/** `varve backup restore` */
+export function restore(
+  place: string,
+  options: RestoreOptions,
+  context: CommandContext,
+): Promise<void> {
+  checkFlags(options);
+  const { topic, as, dryRun = false } = options;
+  const wanted = {
+    ...options,
+    untilMs: options.until,
+    isStrict: options.strict,
+    configs: options.config,
+    keepsAccessMode: options.keepAccessMode,
+    keepsProgress: options.keepProgress,
+    isDryRun: dryRun,
+  };
+  return withCluster(place, options, context, async (parts) => {
+    let hasBegun = false;
+    const show = async (plan: Plan): Promise<void> => {
+      hasBegun = !dryRun;
+      if (context.errors.isTerminal) context.errors.tell('\r\u001b[K');
+      if (!options.json) await context.output.write(planText(plan, context.env.clock.wallMs()));
+    };
+    const { manifest, topics, plan } = await restoreBackup(parts, wanted, show).catch(
+      (error: unknown) => {
+        if (hasBegun && context.signal.aborted) parts.warn(INTERRUPTED);
+        return explainDamage(error);
+      },
+    );
+    const { id, timeMs } = manifest;
+    const copiedBytes = parts.transfer.doneBytes;
+    const json = { id, timeMs, topics, copiedBytes, dryRun, plan };
+    if (dryRun) return { json, text: 'this was a dry run, and nothing is changed\n' };
+    const what = topic === undefined ? 'the cluster' : `topic ${as ?? topic}`;
+    if (topic === undefined)
+      parts.warn(`this is a new cluster, so its backups need another destination than ${place}`);
+    const asOf = new Date(plan.asOfMs).toISOString();
+    return {
+      json,
+      text: `${what} is restored from backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
+    };
+  });
+}
+
+function checkFlags({ topic, as, until, strict, keepProgress, recordsOnly }: RestoreOptions): void {
+  const usage = (text: string) => new CommandError(ExitCode.usage, text);
+  if (topic === undefined && (as ?? until) !== undefined)
+    throw usage('--as and --until need --topic; --backup takes a whole cluster to an earlier time');
+  if (strict && until === undefined) throw usage('--strict needs --until');
+  if (keepProgress && (topic === undefined || (as ?? topic) !== topic || recordsOnly))
+    throw usage('--keep-progress needs --topic, without --as and --records-only');
+}
+
+function explainDamage(error: unknown): never {
+  if (!(error instanceof DamageError)) throw error;
+  throw new CommandError(
+    ExitCode.failure,
+    `${error.message}, so the restore has stopped, and has opened no topic; "varve backup verify" shows which backups are whole`,
+  );
+}

@@ -1,0 +1,262 @@
+import { writeFile } from 'node:fs/promises';
+import { Archive } from '../../../backup/archive.ts';
+import { Cluster, isPassing } from '../../../backup/cluster.ts';
+import { backUpContinuously, RETRY_MS } from '../../../backup/continuous.ts';
+import { type BackupParts, createBackup } from '../../../backup/create.ts';
+import { FolderStore } from '../../../backup/folder-store.ts';
+import { type LeaseParts, whileReading } from '../../../backup/lease.ts';
+import type { Manifest } from '../../../backup/manifest.ts';
+import { pruneBackups } from '../../../backup/prune.ts';
+import { keeping } from '../../../backup/prune-rules.ts';
+import { S3Store } from '../../../backup/s3-store.ts';
+import type { Store } from '../../../backup/store.ts';
+import { Transfer } from '../../../backup/transfer.ts';
+import { type Damage, listBackups, summaryOf, verifyBackups } from '../../../backup/upkeep.ts';
+import { delay } from '../../../env/abortable.ts';
+import { nodeHttp } from '../../../env/http-request.ts';
+import { FileError } from '../../../env/ports.ts';
+import { nameList } from '../../../model/name-list.ts';
+import { printable } from '../../../model/printable.ts';
+import { counted } from '../../../model/quantities.ts';
+import { formatColumns } from '../../columns.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { type ConnectionOptions, withClient } from '../../connection.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import { formatAge, formatBar, formatBytes, Progress } from '../../progress.ts';
+import { type CommandResult, printResult } from '../../with-admin.ts';
+
+export interface Options {
+  readonly json?: boolean;
+  readonly rate?: number;
+  readonly keyFile?: string;
+}
+
+export interface CreateOptions extends Options, ConnectionOptions {
+  readonly full?: boolean;
+  readonly every?: number;
+}
+
+export interface ListOptions extends Options {
+  readonly topic?: string;
+}
+
+export interface VerifyOptions extends Options {
+  readonly backup?: string;
+}
+
+export interface PruneOptions extends Options {
+  readonly keep?: number;
+  readonly keepFor?: number;
+  readonly dryRun?: boolean;
+}
+
+/** `varve backup create` */
+export function create(
+  place: string,
+  options: CreateOptions,
+  context: CommandContext,
+): Promise<void> {
+  if (options.every !== undefined) return createEvery(options.every, place, options, context);
+  return withCluster(place, options, context, async (parts) =>
+    created(await createBackup(parts, options.full), parts.transfer.doneBytes),
+  );
+}
+
+function created(manifest: Manifest, copiedBytes: number) {
+  const summary = summaryOf(manifest);
+  return {
+    json: { ...summary, copiedBytes },
+    text: `backup ${summary.id} is complete: ${counted(summary.topics.length, 'topic')}, ${formatBytes(summary.bytes)}; this run copied ${formatBytes(copiedBytes)}\n`,
+  };
+}
+
+/** A signal is its ordinary end. */
+async function createEvery(
+  everyMs: number,
+  place: string,
+  options: CreateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { env, signal } = context;
+  const { archive, warn } = await open(place, options, context);
+  const transfer = new Transfer(env, options.rate);
+  const print = (manifest: Manifest): Promise<void> => {
+    const { json, text } = created(manifest, transfer.doneBytes);
+    transfer.doneBytes = 0;
+    return context.output.write(options.json ? `${JSON.stringify(json)}\n` : text);
+  };
+  while (!signal.aborted) {
+    await withClient(context, options, (client) => {
+      const cluster = new Cluster(client, env, signal, warn);
+      return backUpContinuously({ cluster, archive, transfer, warn }, everyMs, print);
+    }).catch(async (error: Error) => {
+      if (signal.aborted) return;
+      if (!isPassing(error)) throw error;
+      warn(`${error.message}; the command keeps trying`);
+      await delay(RETRY_MS, env.timers, signal).catch(() => {});
+    });
+  }
+}
+
+const encryption = () => import('../../../backup/encrypted-store.ts');
+
+/** `varve backup keygen` */
+export async function keygen(file: string, context: CommandContext): Promise<void> {
+  const key = await (await encryption()).newKey();
+  await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
+    if (cause.code !== 'EEXIST') throw new FileError(cause.code, file, 'write', { cause });
+    throw new CommandError(
+      ExitCode.failure,
+      `${file} exists, and backups may need it; name a new file`,
+    );
+  });
+  const text = `${file} has a new key; keep a copy at another site, as nobody can read the backups without it\n`;
+  await context.output.write(text);
+}
+
+/** `varve backup list` */
+export async function list(
+  place: string,
+  options: ListOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { topic } = options;
+  const { archive } = await open(place, options, context);
+  const { backups, damage } = await listBackups(archive, topic);
+  const nowMs = context.env.clock.wallMs();
+  const rows = backups.map(({ id, timeMs, topics, records, bytes }) => [
+    ...[id, formatAge(Math.max(0, nowMs - timeMs)), topics.length, records, formatBytes(bytes)],
+  ]);
+  await printResult(context, options, {
+    json: backups,
+    text: formatColumns(['BACKUP', 'AGE', 'TOPICS', 'RECORDS', 'SIZE'], rows),
+  });
+  if (damage.length > 0) throw new CommandError(ExitCode.failure, damage.map(describe).join('; '));
+  // A disk that is not mounted looks like this.
+  if (backups.length === 0)
+    throw new CommandError(
+      ExitCode.failure,
+      `${place} has no complete backup${topic === undefined ? '' : ` with topic ${topic}`}`,
+    );
+}
+
+/** `varve backup verify` */
+export async function verify(
+  place: string,
+  options: VerifyOptions,
+  context: CommandContext,
+): Promise<void> {
+  const parts = await open(place, options, context);
+  const transfer = new Transfer(context.env, options.rate);
+  const { ids, damage } = await whileReading(parts, async () => {
+    const ids = await parts.archive.someIds(options.backup);
+    const read = () => verifyBackups(parts.archive, ids, transfer, context.signal);
+    return { ids, damage: await showing(transfer, context, read) };
+  });
+  const whole = ids.filter((id) => !damage.some(({ backups }) => backups.includes(id)));
+  const read = `${counted(ids.length, 'backup')}, ${formatBytes(transfer.doneBytes)}`;
+  await printResult(context, options, {
+    json: { whole, damage },
+    text: damage.map((each) => `${describe(each)}\n`).join('') || `all is whole: ${read}\n`,
+  });
+  if (damage.length === 0) return;
+  const rest =
+    whole.length > 0
+      ? `the newest whole backup is ${whole.at(-1)}`
+      : 'no backup that was read is whole';
+  throw new CommandError(
+    ExitCode.failure,
+    `${counted(new Set(damage.map(({ file }) => file)).size, 'file')} cannot be used; ${rest}; make a new one with "varve backup create --full"`,
+  );
+}
+
+const describe = ({ file, problem, records, backups }: Damage): string =>
+  `${file} ${problem}${records === undefined ? '' : `: ${records}, in ${nameList(backups)}`}`;
+
+/** `varve backup prune` */
+export async function prune(
+  place: string,
+  options: PruneOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { keep, keepFor: keepMs = 0, dryRun: isDryRun = false } = options;
+  if ((options.keep ?? options.keepFor) === undefined)
+    throw new CommandError(
+      ExitCode.usage,
+      'say what stays: --keep N, --keep-for DURATION, or both',
+    );
+  const stays = keeping(keep, context.env.clock.wallMs() - keepMs);
+  const pruned = await pruneBackups(await open(place, options, context), { stays, isDryRun });
+  const { removed, kept, freedBytes, heldBy, lost } = pruned;
+  const losses = lost.map(
+    ({ topic, records }) => `no backup that stays has ${counted(records, 'record')} of ${topic}\n`,
+  );
+  const held = heldBy.map(
+    (name) =>
+      `more stays for a command that runs or was interrupted, so prune again later: ${printable(name)}\n`,
+  );
+  await printResult(context, options, {
+    json: pruned,
+    text: `${isDryRun ? 'would remove' : 'removed'} ${counted(removed.length, 'backup')} and ${formatBytes(freedBytes)}; the oldest that stays is ${kept[0]}\n${[...losses, ...held].join('')}`,
+  });
+}
+
+async function open(place: string, options: Options, context: CommandContext): Promise<LeaseParts> {
+  const { env, errors, signal, variables } = context;
+  const { keyFile = variables['VARVE_BACKUP_KEY_FILE'] || undefined } = options;
+  // On a terminal a warning takes the place of the line of progress.
+  const warn = (text: string): void =>
+    errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
+  let store = storeAt(place, context, warn);
+  if (keyFile !== undefined) {
+    const text = new TextDecoder().decode(await env.files.readFile(keyFile));
+    store = await (await encryption()).EncryptedStore.open(store, keyFile, text);
+  }
+  return { archive: new Archive(store), env, signal, warn };
+}
+
+function storeAt(
+  place: string,
+  { env, variables, signal }: CommandContext,
+  warn: LeaseParts['warn'],
+): Store {
+  if (place.startsWith('s3://'))
+    return new S3Store(place, { ...env, http: nodeHttp, variables, signal, warn });
+  // One letter is a drive of Windows.
+  if (!/^\w{2,}:\//.test(place)) return new FolderStore(place, env.random);
+  throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
+}
+
+export async function withCluster(
+  place: string,
+  options: Options & ConnectionOptions,
+  context: CommandContext,
+  work: (parts: BackupParts) => Promise<CommandResult>,
+): Promise<void> {
+  const { env, signal } = context;
+  const { archive, warn } = await open(place, options, context);
+  const transfer = new Transfer(env, options.rate);
+  await withClient(context, options, async (client) => {
+    const parts = { cluster: new Cluster(client, env, signal, warn), archive, transfer, warn };
+    await printResult(context, options, await showing(transfer, context, () => work(parts)));
+  });
+}
+
+async function showing<T>(
+  transfer: Transfer,
+  { env, errors }: CommandContext,
+  work: () => Promise<T>,
+): Promise<T> {
+  const progress = new Progress(env, errors, (elapsedMs) => {
+    const { doneBytes, totalBytes } = transfer;
+    const speed = formatBytes(Math.round((1000 * doneBytes) / Math.max(1, elapsedMs)));
+    return `${formatBar(doneBytes, totalBytes || 1)}  ${formatBytes(doneBytes)}  ${speed}/s`;
+  });
+  try {
+    const result = await work();
+    transfer.totalBytes = transfer.doneBytes;
+    return result;
+  } finally {
+    progress.stop();
+  }
+}

@@ -1,0 +1,80 @@
+import type { FileSystem } from '../../../env/ports.ts';
+import { StorageError } from '../../../log/disk/disk-health.ts';
+import { verifyFolder } from '../../../log/recovery/inspect.ts';
+import { readJournal } from '../../../log/recovery/journal-replay.ts';
+import { readCheckpoints } from '../../../log/write/checkpoint-file.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { countReads } from '../../counted-files.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import { findPartitionFolders, listDataDirectory, warnOfJournal } from '../../partition-folders.ts';
+import { formatBar, formatBytes, formatCount, Progress } from '../../progress.ts';
+
+export interface LogVerifyOptions {
+  readonly json?: boolean;
+}
+
+/**
+ * `varve log verify`: checks every batch, every index entry, every snapshot and the journal,
+ * offline. What is wrong goes to the output, a line each; anything wrong is a failure.
+ */
+export async function verifyLog(
+  path: string,
+  options: LogVerifyOptions,
+  context: CommandContext,
+): Promise<void> {
+  const { env, output, errors, signal } = context;
+  const folders = await findPartitionFolders(env.files, path);
+  const directory = await listDataDirectory(env.files, folders[0]!);
+  warnOfJournal(directory, context);
+  const totalBytes = folders.reduce((sum, { bytes }) => sum + bytes, 0);
+  let readBytes = 0;
+  const files = countReads(env.files, (bytes) => {
+    readBytes += bytes;
+    // Checked at every read, since a folder without findings yields nothing until its end.
+    signal.throwIfAborted();
+  });
+  const progress = new Progress(
+    env,
+    errors,
+    () => `${formatBar(readBytes, totalBytes)}  ${formatBytes(Math.min(readBytes, totalBytes))}`,
+  );
+  let findings = 0;
+  const report = async (file: string, position: number, problem: string): Promise<void> => {
+    findings++;
+    const where = { file, position: position < 0 ? null : position };
+    if (options.json) await output.writeJson({ ...where, problem });
+    else await output.write(`${describePlace(where)}: ${problem}\n`);
+  };
+  try {
+    const ofJournal = directory && (await problemOfJournal(env.files, directory.path));
+    if (ofJournal) await report(directory.path, -1, ofJournal);
+    for (const folder of folders) {
+      for await (const { file, position, problem } of verifyFolder(files, folder.path)) {
+        await report(`${folder.path}/${file}`, position, problem);
+      }
+    }
+  } finally {
+    progress.stop();
+  }
+  const checked = `${formatCount(folders.length)} partition${folders.length === 1 ? '' : 's'}, ${formatBytes(totalBytes)}`;
+  if (findings > 0) {
+    const problems = findings === 1 ? 'one problem' : `${formatCount(findings)} problems`;
+    throw new CommandError(ExitCode.failure, `${path}: ${problems} in ${checked}`);
+  }
+  if (options.json) return;
+  await output.write(`${path}: nothing wrong in ${checked}\n`);
+}
+
+/** Why the node would refuse to start with its journal. */
+async function problemOfJournal(files: FileSystem, directory: string): Promise<string | undefined> {
+  try {
+    await readJournal(files, directory, (await readCheckpoints(files, directory)).journal);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof StorageError)) throw error;
+    return error.message;
+  }
+}
+
+const describePlace = (place: { readonly file: string; readonly position: number | null }) =>
+  place.position === null ? place.file : `${place.file}:${place.position}`;

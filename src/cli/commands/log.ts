@@ -1,0 +1,71 @@
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { nodeId } from '../../model/ids.ts';
+import type { CommandContext } from '../command-context.ts';
+import { addNoun } from '../declare.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { wholeNumber } from '../option-values.ts';
+import { formatCount } from '../progress.ts';
+
+const ADOPT_HELP = `
+Stop the Kafka. Make the topic here with as many partitions and its retention (varve topic
+create), and stop the node. Copy each partition (cp -r KAFKA-LOG-DIR/TOPIC-0 DIR/), then run
+this, and start the node. Topics that Kafka has compacted, and logs with a
+transaction that is still open, cannot be adopted; records that were deleted
+(kafka-delete-records) and share a segment with later ones are there again.`;
+
+export function addLog(program: Command, context: CommandContext): void {
+  const noun = addNoun(
+    program,
+    'log',
+    "look into partitions' folders without a broker; also Kafka's",
+  );
+  noun
+    .command('dump')
+    .description('show the batches')
+    .argument('<DIR>', 'folder of a partition, or data directory')
+    .option('--records', 'show the records of each batch, too')
+    .option('--json', 'print JSON')
+    .action(async (path, options) => {
+      const { dumpLog } = await import('./lazy/log-dump.ts');
+      await dumpLog(path, options, context);
+    });
+
+  noun
+    .command('verify')
+    .description('check batches, indexes and snapshots')
+    .argument('<DIR>', 'folder of a partition, or data directory')
+    .option('--json', 'print JSON')
+    .action(async (path, options) => {
+      const { verifyLog } = await import('./lazy/log-verify.ts');
+      await verifyLog(path, options, context);
+    });
+
+  noun
+    .command('adopt')
+    .description("make partitions of a Kafka this node's, after their folders were copied in")
+    .argument('<DIR>', 'data directory of a node that is stopped')
+    .option('--node-id <N>', 'number of the node (default: 1)', wholeNumber(0))
+    .option('--json', 'print JSON')
+    .addHelpText('after', ADOPT_HELP)
+    .action(async (path, options) => {
+      const { env, output } = context;
+      const { adoptLogs } = await import('../../server/storage/adopt-logs.ts');
+      const { commandLogger } = await import('../command-logger.ts');
+      const logger = commandLogger(context, 'warn', options.json);
+      const node = nodeId(options.nodeId ?? 1);
+      const adopted = await adoptLogs({ dataDir: resolve(path), nodeId: node }, env, logger);
+      for (const { partition, logStartOffset, logEndOffset } of adopted) {
+        const count = formatCount(logEndOffset - logStartOffset);
+        if (options.json) await output.writeJson({ partition, logStartOffset, logEndOffset });
+        else
+          await output.write(`${partition}: ${count} records, from offset ${logStartOffset} on\n`);
+      }
+      if (adopted.length === 0) {
+        throw new CommandError(
+          ExitCode.failure,
+          `${path}: nothing to adopt; copy the folders of partitions (TOPIC-N) into it first, in the place of those of a topic of that name`,
+        );
+      }
+    });
+}

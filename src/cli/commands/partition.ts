@@ -1,0 +1,193 @@
+import type { Command } from 'commander';
+import { isMoving } from '../../client/admin/partitions.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { type CopyingReplica, measureCopies } from '../../operations/copy-progress.ts';
+import { UNCLEAN_ELECTION } from '../../operations/harm.ts';
+import { moveHarms } from '../../operations/harm-survey.ts';
+import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { nodeList, wholeNumber } from '../option-values.ts';
+import { successes, throwIfAnyFailed } from '../outcomes.ts';
+import { formatCount } from '../progress.ts';
+import { tellIfStale } from '../stale-notice.ts';
+import { heldStableOffsets } from '../topic-offsets.ts';
+import { awaiting, untilMoved } from '../until-moved.ts';
+import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
+import { withAdmin } from '../with-admin.ts';
+
+export function addPartition(program: Command, context: CommandContext): void {
+  const noun = addNoun(program, 'partition', 'show and move the replicas of partitions');
+  const describe = noun
+    .command('describe')
+    .description('show leaders, replicas, and how far those are that copy records')
+    .argument('[TOPIC...]', 'topics; all of them if there are none')
+    .option('--moving', 'only partitions that move');
+  addAdminOptions(describe).action((topics, options) =>
+    withAdmin(context, options, async (admin, { signal }) => {
+      const described = await admin.describeTopics(topics, { signal });
+      await tellIfStale(admin, context);
+      const partitions = successes(described).flatMap(({ name, partitions }) =>
+        partitions.map((partition) => ({ topic: name, ...partition })),
+      );
+      const shown = partitions.filter((each) => !options.moving || isMoving(each));
+      const { replicas: copying } = await measureCopies(admin, shown, { signal });
+      const copyingOf = (each: TopicPartition) => copying.get(partitionName(each)) ?? [];
+      const held = await heldStableOffsets(admin, signal);
+      const stableOf = (each: TopicPartition) => held.get(partitionName(each));
+      const isHeld = shown.some((each) => stableOf(each) !== undefined);
+      const rows = shown.map((each) => [
+        each.topic,
+        each.partition,
+        each.leaderId < 0 ? 'none' : each.leaderId,
+        each.replicaIds.join(','),
+        each.isrIds.join(','),
+        moveOf(each),
+        copyingOf(each).map(formatCopying).join('; '),
+        ...(isHeld ? [stableOf(each) ?? '-'] : []),
+      ]);
+      const head = ['TOPIC', 'PARTITION', 'LEADER', 'REPLICAS', 'IN-SYNC', 'MOVE', 'COPIED'];
+      return {
+        json: shown.map((each) => ({ ...each, copying: copyingOf(each), stable: stableOf(each) })),
+        text: formatColumns(isHeld ? [...head, 'STABLE'] : head, rows),
+        outcomes: described,
+      };
+    }),
+  );
+
+  const reassign = noun
+    .command('reassign')
+    .description('move a partition to other brokers while it is in use')
+    .argument('<TOPIC>')
+    .argument('<PARTITION>', 'its number', wholeNumber(0))
+    .argument('[NODE-IDS]', 'where its replicas are to be, the preferred leader first', nodeList)
+    .option('--cancel', 'take back a move that is not finished')
+    .option('--wait', 'end when it has moved, and tell how far it is')
+    .option('--dry-run', 'only check it')
+    .option('--yes', 'do not wait after a warning')
+    .addHelpText('after', '\nExample:\n  varve partition reassign orders 0 2,3,4');
+  addAdminOptions(reassign).action(async (topic, partition, nodeIds, options) => {
+    const { cancel = false, dryRun = false, wait = false } = options;
+    if ((nodeIds === undefined) !== cancel) {
+      const message = 'give the node ids where the replicas are to be, such as 1,2,3, or --cancel';
+      throw new CommandError(ExitCode.usage, message);
+    }
+    const { errors } = context;
+    await withAdmin(context, options, async (admin, { signal }) => {
+      const moves = [{ topic, partition, replicaIds: nodeIds ?? [] }];
+      const move = async (validateOnly: boolean) => {
+        const answer = await admin.reassignPartitions(
+          { partitions: moves },
+          { signal, validateOnly },
+        );
+        throwIfAnyFailed(answer, errors);
+        return answer;
+      };
+      const planned = await move(true);
+      const harms = await moveHarms(askingOf(admin, context), planned);
+      const warned = await warnOfHarm(harms, options, context);
+      const moved = dryRun ? planned : await move(false);
+      const isWaited = wait && !dryRun;
+      if (isWaited) {
+        await untilMoved(
+          admin,
+          awaiting(moved),
+          (_, progress) => `${topic}-${partition} still moves${progress}`,
+          context,
+        );
+      }
+      const { replicaIds } = moved[0]!;
+      const verb = dryRun ? 'can move' : isWaited ? 'has moved' : 'moves';
+      return {
+        json: { topic, partition, replicaIds, ...warned },
+        text: `${topic}-${partition} ${verb} to ${replicaIds.join(', ')}\n`,
+      };
+    });
+  });
+
+  const elect = noun
+    .command('elect')
+    .description('give partitions their preferred leaders')
+    .argument('[TOPIC]', 'a topic; all if there is none')
+    .argument('[PARTITION]', 'its number; all of the topic if there is none', wholeNumber(0))
+    .option(
+      '--unclean',
+      'give a leader to those that have none: records that only others have are lost',
+    )
+    .option('--yes', 'do not wait after a warning');
+  addAdminOptions(elect).action((topic, partition, options) =>
+    withAdmin(context, options, async (admin, { signal }) => {
+      const { unclean = false } = options;
+      const ofTopic = async (name: string) =>
+        (await admin.describeTopic(name, { signal })).partitions.map((each) => ({
+          topic: name,
+          partition: each.partition,
+        }));
+      const named = topic === undefined ? [] : [{ topic, partition: partition ?? 0 }];
+      const asked = topic !== undefined && partition === undefined ? await ofTopic(topic) : named;
+      if (unclean) await warnOfHarm([UNCLEAN_ELECTION], options, context);
+      const outcomes = await admin.electLeaders(asked, { signal, unclean });
+      // Partitions that have the right leader already are no failure.
+      const elected = outcomes.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED');
+      const leaders = successes(elected);
+      const lines = leaders.map(
+        (each) => `${each.topic}-${each.partition} is led by ${each.leaderId}\n`,
+      );
+      const isWell = elected.length === 0;
+      return {
+        json: leaders,
+        text: isWell ? 'all have the leader that they should have\n' : lines.join(''),
+        outcomes: elected,
+      };
+    }),
+  );
+
+  addRecreate(noun.command('recreate'), context);
+  // Scripts may use the name that the command had before.
+  addRecreate(noun.command('begin-anew', { hidden: true }), context);
+}
+
+function addRecreate(command: Command, context: CommandContext): void {
+  const recreate = command
+    .description('give up the records of a partition whose brokers are gone for good')
+    .argument('<TOPIC>')
+    .argument('<PARTITION>', 'its number', wholeNumber(0))
+    .option('--yes', 'do it; otherwise it only says what is lost');
+  addAdminOptions(recreate).action(async (topic, partition, options) => {
+    const { yes = false } = options;
+    const name = partitionName({ topic, partition });
+    await withAdmin(context, options, async (admin, { signal }) => {
+      // The client takes an unknown partition for one that is new, and would keep asking.
+      const { partitions } = await admin.describeTopic(topic, { signal });
+      if (partition >= partitions.length) {
+        const detail = `topic ${topic} has partitions 0 to ${partitions.length - 1}, not ${partition}`;
+        throw new CommandError(ExitCode.notFound, detail);
+      }
+      const { replicaIds, lostIds } = await admin.recreatePartition(
+        { topic, partition },
+        { signal, validateOnly: !yes },
+      );
+      const lost = `all records of ${name}, which only broker ${lostIds.join(', ')} had`;
+      if (!yes) {
+        const detail = `this gives up ${lost}, also if that comes back; add --yes to do it`;
+        throw new CommandError(ExitCode.refused, detail);
+      }
+      return {
+        json: { topic, partition, replicaIds, lostIds },
+        text: `${name} was recreated on broker ${replicaIds.join(', ')}; given up: ${lost}\n`,
+      };
+    });
+  });
+}
+
+/** `4: 1,200 of 5,000 records, 24 %` */
+function formatCopying({ nodeId, copiedRecords, totalRecords }: CopyingReplica): string {
+  const percent = totalRecords === 0 ? 100 : Math.floor((copiedRecords * 100) / totalRecords);
+  return `${nodeId}: ${formatCount(copiedRecords)} of ${formatCount(totalRecords)} records, ${percent} %`;
+}
+
+/** `+4 -1`: the replicas that a move adds and removes. */
+const moveOf = ({ addingIds, removingIds }: PartitionDescription): string =>
+  [...addingIds.map((id) => `+${id}`), ...removingIds.map((id) => `-${id}`)].join(' ');

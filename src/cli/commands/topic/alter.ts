@@ -1,0 +1,74 @@
+import type { Command } from 'commander';
+import { moveHarms, topicSettingHarms } from '../../../operations/harm-survey.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { addAdminOptions } from '../../declare.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import { addItem, addKeyValue, wholeNumber } from '../../option-values.ts';
+import { throwIfAnyFailed } from '../../outcomes.ts';
+import { askingOf, warnOfHarm } from '../../warn-of-harm.ts';
+import { withAdmin } from '../../with-admin.ts';
+
+export function addAlter(noun: Command, context: CommandContext): void {
+  const alter = noun
+    .command('alter')
+    .description('change a topic')
+    .argument('<NAME>')
+    .option('--partitions <N>', 'number of partitions, more than now', wholeNumber(1))
+    .option('--replication-factor <N>', 'copies of each partition', wholeNumber(1, 32_767))
+    .option('--config <KEY=VALUE>', 'a setting to set; may be repeated', addKeyValue)
+    .option('--unset <KEY>', 'a setting to put back to its default; may be repeated', addItem)
+    .option('--dry-run', 'only check it, and say what it would delete or weaken')
+    .option('--yes', 'do not wait after a warning');
+  addAdminOptions(alter).action(async (name, options) => {
+    const { partitions, replicationFactor, config = {}, unset = [], dryRun } = options;
+    const hasConfigs = Object.keys(config).length + unset.length > 0;
+    if (partitions === undefined && replicationFactor === undefined && !hasConfigs) {
+      throw new CommandError(
+        ExitCode.usage,
+        'there is nothing to change: give --partitions, --replication-factor, --config or --unset',
+      );
+    }
+    const { errors } = context;
+    await withAdmin(context, options, async (admin, { signal }) => {
+      const more = partitions === undefined ? [] : [{ name, totalCount: partitions }];
+      // Checked first, so that what is refused changes nothing at all.
+      await addPartitions(true);
+      const planned = await changeReplicas(true);
+      await changeSettings(true);
+      const asking = askingOf(admin, context);
+      const harms = [
+        ...(await topicSettingHarms(asking, name, { set: config, unset })),
+        ...(await moveHarms(asking, planned)),
+      ];
+      const warned = await warnOfHarm(harms, options, context);
+      if (!dryRun) {
+        await changeSettings(false);
+        await addPartitions(false);
+        await changeReplicas(false);
+      }
+      return {
+        json: { name, ...warned },
+        text: `${dryRun ? 'can alter' : 'altered'} topic ${name}\n`,
+      };
+
+      async function changeSettings(validateOnly: boolean): Promise<void> {
+        if (!hasConfigs) return;
+        const changes = [{ name, set: config, unset }];
+        throwIfAnyFailed(await admin.alterConfigs(changes, { signal, validateOnly }), errors);
+      }
+
+      async function addPartitions(validateOnly: boolean): Promise<void> {
+        if (more.length === 0) return;
+        throwIfAnyFailed(await admin.createPartitions(more, { signal, validateOnly }), errors);
+      }
+
+      async function changeReplicas(validateOnly: boolean) {
+        if (replicationFactor === undefined) return [];
+        const topics = [{ topic: name, replicationFactor }];
+        const moves = await admin.reassignPartitions({ topics }, { signal, validateOnly });
+        throwIfAnyFailed(moves, errors);
+        return moves;
+      }
+    });
+  });
+}

@@ -1,0 +1,75 @@
+import type { Command } from 'commander';
+import type { CreatedTopic } from '../../../client/main.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { addAdminOptions, type OptionsOf } from '../../declare.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import type { KeyIndex } from '../../keyed-topics.ts';
+import { addKeyValue, wholeNumber } from '../../option-values.ts';
+import { type CommandResult, withAdmin } from '../../with-admin.ts';
+
+const createCommand = (noun: Command, description: string, partitionsHelp: string) =>
+  noun
+    .command('create')
+    .description(description)
+    .argument('<NAME>')
+    .option('--partitions <N>', partitionsHelp, wholeNumber(1))
+    .option('--replication-factor <N>', "copies (default: the broker's)", wholeNumber(1, 32_767))
+    .option('--config <KEY=VALUE>', 'a setting of the topic; may be repeated', addKeyValue);
+
+type CreateOptions = OptionsOf<typeof createCommand>;
+
+export function addCreate(noun: Command, context: CommandContext): void {
+  const create = createCommand(
+    noun,
+    'make a topic',
+    "number of partitions (default: the broker's)",
+  );
+  addAdminOptions(create).action((name, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const topic = await admin.createTopic({ name, ...specOf(options) }, call);
+      return resultOf(`created topic ${name}`, topic);
+    }),
+  );
+}
+
+/** `varve events create` and `varve table create`. */
+export function addKeyedCreate(
+  noun: Command,
+  kind: KeyIndex,
+  what: string,
+  context: CommandContext,
+): void {
+  const create: Command<[string], CreateOptions & { snapshots?: true }> = createCommand(
+    noun,
+    `make a topic that ${what}, unless it exists`,
+    'number of partitions, for good (default: 1)',
+  );
+  if (kind === 'events')
+    create.option('--snapshots', 'also make the table in which entities keep their snapshots');
+  addAdminOptions(create).action(async (name, options) => {
+    const { config, snapshots = false } = options;
+    if ((config?.['key.index'] ?? kind) !== kind)
+      throw new CommandError(ExitCode.usage, `this command sets key.index=${kind}; leave that out`);
+    await withAdmin(context, options, async (admin, call) => {
+      const spec = { ...specOf(options), ...call };
+      const topic = await (kind === 'events'
+        ? admin.createEventStore(name, { ...spec, snapshots })
+        : admin.createTable(name, spec));
+      return resultOf(`topic ${name} is ready`, topic);
+    });
+  });
+}
+
+const specOf = ({ partitions, replicationFactor, config = {} }: CreateOptions) => ({
+  ...(partitions === undefined ? {} : { partitionCount: partitions }),
+  ...(replicationFactor === undefined ? {} : { replicationFactor }),
+  configs: config,
+});
+
+function resultOf(text: string, topic: CreatedTopic): CommandResult {
+  const { name, topicId, partitionCount, replicationFactor } = topic;
+  return {
+    json: { name, topicId, partitionCount, replicationFactor },
+    text: `${text} (partitions: ${partitionCount}, replication factor: ${replicationFactor})\n`,
+  };
+}

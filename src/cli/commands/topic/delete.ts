@@ -1,0 +1,138 @@
+import type { Command } from 'commander';
+import { errorText } from '../../../client/error-text.ts';
+import { VarveError } from '../../../client/errors.ts';
+import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../../metadata/image.ts';
+import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../../metadata/queues.ts';
+import { printable } from '../../../model/printable.ts';
+import { counted, utcText } from '../../../model/quantities.ts';
+import { harmsOfUndeleting } from '../../../operations/harm.ts';
+import { deletionHarms } from '../../../operations/harm-survey.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { withClient } from '../../connection.ts';
+import { addAdminOptions } from '../../declare.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import { isMeant, noteKept } from '../../kept-topics.ts';
+import { addKeyValue, someText } from '../../option-values.ts';
+import { successes, throwIfAnyFailed } from '../../outcomes.ts';
+import { askingOf, warnOfHarm } from '../../warn-of-harm.ts';
+import { printResult, withAdmin } from '../../with-admin.ts';
+
+export function addDeletion(noun: Command, context: CommandContext): void {
+  const remove = noun
+    .command('delete')
+    .description('delete topics; by default they can be undeleted for a day')
+    .argument('<NAME...>')
+    .option('--purge', 'remove their records at once and for good')
+    .option('--yes', 'at a terminal, delete also internal topics, and do not wait before a purge');
+  addAdminOptions(remove).action(async (names, options) => {
+    const { errors, signal } = context;
+    const internal = names.find((name) => contentOf(name) !== undefined);
+    // Scripts that delete every topic of a test cluster keep working.
+    if (internal !== undefined && errors.isTerminal && !options.yes) {
+      const detail = `${internal} holds ${contentOf(internal)}; add --yes to delete them`;
+      throw new CommandError(ExitCode.refused, printable(detail));
+    }
+    await withClient(context, options, async (client) => {
+      const { purge = false } = options;
+      const harms = await deletionHarms(askingOf(client.admin(), context), names, purge);
+      await warnOfHarm(harms, options, context);
+      const topics = await client.admin().deleteTopics(names, { signal, purge });
+      const deleted = successes(topics);
+      const shown = [
+        ...new Set(deleted.flatMap(({ name, snapshots }) => [name, snapshots ?? name])),
+      ].join(', ');
+      const text = deleted.length > 0 ? `deleted ${shown}\n` : '';
+      await printResult(context, options, { json: deleted, text });
+      const kept = deleted.filter(({ purgeAtMs }) => purgeAtMs !== undefined);
+      if (kept.length > 0 && errors.isTerminal) {
+        const name = deleted.length === 1 ? deleted[0]!.name : 'NAME';
+        errors.tell(
+          `the records stay on disk until ${utcText(kept[0]!.purgeAtMs!)}: "varve topic undelete ${name}" brings them back, and "varve topic purge ${name}" removes them now\n`,
+        );
+      }
+      const gone = deleted
+        .filter(({ purgeAtMs }) => purgeAtMs === undefined)
+        .map(({ name }) => name);
+      // An older broker cannot say so beforehand.
+      if (!purge && gone.length > 0)
+        errors.tell(`the cluster has kept nothing of ${gone.join(', ')}\n`);
+      if (purge) await noteKept(client.admin(), names, context);
+      throwIfAnyFailed(topics, errors);
+    });
+  });
+
+  const undelete = noun
+    .command('undelete')
+    .description('bring a deleted topic back, with the offsets of its groups')
+    .argument('<NAME>')
+    .option('--as <NAME>', 'give it another name', someText)
+    .option('--id <ID>', 'which topic of that name (default: the one deleted last)', someText)
+    .option(
+      '--config <KEY=VALUE>',
+      'change a setting before retention goes on; repeatable',
+      addKeyValue,
+    )
+    .option('--yes', 'do not wait after a warning');
+  addAdminOptions(undelete).action((name, options) =>
+    withAdmin(context, options, async (admin, { signal }) => {
+      const { as: newName, id: topicId, config: configs = {} } = options;
+      const { env } = context;
+      const deleted = (await admin.listDeletedTopics({ signal })).findLast(isMeant(name, topicId));
+      const isAtRisk = deleted !== undefined && configs['retention.ms'] === undefined;
+      const harms = isAtRisk ? harmsOfUndeleting(deleted, env.clock.wallMs()) : [];
+      const warned = await warnOfHarm(harms, options, context);
+      const topic = await admin
+        .undeleteTopic(name, {
+          signal,
+          configs,
+          ...(newName && { newName }),
+          ...(topicId && { topicId }),
+        })
+        .catch((error: unknown) => {
+          if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+          throw new CommandError(ExitCode.refused, `${errorText(error)}, with --as NAME`);
+        });
+      const along = topic.snapshots === undefined ? '' : `, with ${topic.snapshots}`;
+      return {
+        json: { ...topic, ...warned },
+        text: `undeleted ${name}${topic.name === name ? '' : ` as ${topic.name}`}${along}\n`,
+      };
+    }),
+  );
+
+  const purge = noun
+    .command('purge')
+    .description('remove a deleted topic for good')
+    .argument('<NAME>')
+    .option('--id <ID>', 'which topic of that name (default: all deleted ones)', someText)
+    .option('--yes', 'do not wait after the warning');
+  addAdminOptions(purge).action((name, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const { id } = options;
+      const harms = (await admin.listDeletedTopics(call))
+        .filter(isMeant(name, id))
+        .map(({ partitionCount, deletedAtMs, snapshots }) => ({
+          text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good${snapshots ? `, and ${snapshots} goes with it` : ''}`,
+          deletes: true,
+        }));
+      await warnOfHarm(harms, options, context);
+      const ids = await admin.purgeTopic(name, { ...call, ...(id && { topicId: id }) });
+      return {
+        json: ids.map((topicId) => ({ name, topicId })),
+        text: ids.map((topicId) => `purged ${name} (${topicId})\n`).join(''),
+      };
+    }),
+  );
+}
+
+/** What is lost with an internal topic. Undefined for any other. */
+function contentOf(topic: string): string | undefined {
+  if (topic === GROUPS_TOPIC) return 'the offsets of all consumer groups';
+  if (topic === QUEUE_STATE_TOPIC) return 'the marks by which all queues know their finished jobs';
+  if (topic === SCHEDULED_TOPIC) return 'all scheduled records that still wait';
+  if (topic === TRANSACTIONS_TOPIC)
+    return 'all transactional ids, whose open transactions would hang';
+  const prefix = redriveTopicOf('');
+  if (!topic.startsWith(prefix)) return undefined;
+  return `the only copies of the redriven jobs of queue ${topic.slice(prefix.length)}`;
+}

@@ -1,0 +1,132 @@
+import type { Command } from 'commander';
+import { orNothing } from '../../../client/admin/briefly.ts';
+import type { Admin, ConfigEntry, TopicDescription } from '../../../client/main.ts';
+import { hasNoEffect } from '../../../log/inert-settings.ts';
+import { formatColumns } from '../../columns.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { addAdminOptions } from '../../declare.ts';
+import { successes } from '../../outcomes.ts';
+import { tellIfStale } from '../../stale-notice.ts';
+import { withAdmin } from '../../with-admin.ts';
+
+export function addDescribe(noun: Command, context: CommandContext): void {
+  const describe = noun
+    .command('describe')
+    .description('show partitions and settings of topics')
+    .argument('<NAME...>');
+  // Shows partitions, and the settings that are not built in; all of them in JSON.
+  addAdminOptions(describe).action((names, options) =>
+    withAdmin(context, options, async (admin, { signal }) => {
+      const { errors } = context;
+      const topics = await admin.describeTopics(names, { signal });
+      await tellIfStale(admin, context);
+      const found = successes(topics);
+      const readable = await withReadableSettings(
+        admin,
+        found.map(({ name }) => name),
+        signal,
+      );
+      if (readable.length < found.length)
+        errors.tell(
+          'note: this leaves out the settings of topics on which you lack the right DescribeConfigs\n',
+        );
+      // Settings of topics that went away in between are left out; the topics are still shown.
+      const configs = successes(
+        readable.length === 0 ? [] : await admin.describeConfigs(readable, { signal }),
+      );
+      const entriesOf = new Map(configs.map(({ name, entries }) => [name, entries]));
+      // An older broker does not know this call.
+      const holds = await orNothing(admin.listRetentionHolds({ topics: readable, signal }));
+      const holdsOf = Map.groupBy(holds ?? [], ({ topic }) => topic);
+      const described = found.map((topic) => ({
+        topic,
+        entries: entriesOf.get(topic.name) ?? [],
+        heldBy: holdsOf.get(topic.name)?.map(({ queue }) => queue),
+      }));
+      return {
+        json: described.map(topicJson),
+        text: described.map(topicText).join('\n'),
+        outcomes: topics,
+      };
+    }),
+  );
+}
+
+/** To ask for the settings of the others would put a denial into the audit log. */
+async function withReadableSettings(
+  admin: Admin,
+  topics: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  // An older broker knows neither this call nor rights.
+  const caller = await admin.describeCaller({ signal }).catch(() => undefined);
+  if (caller?.mode !== 'enforce') return topics;
+  const readable: string[] = [];
+  for (const topic of topics) {
+    const question = { operation: 'DescribeConfigs', topic } as const;
+    if ((await admin.explainAccess(question, { signal })).allowed) readable.push(topic);
+  }
+  return readable;
+}
+
+interface Described {
+  readonly topic: TopicDescription;
+  readonly entries: readonly ConfigEntry[];
+  /** The queues for whose jobs retention waits. */
+  readonly heldBy: readonly string[] | undefined;
+}
+
+const topicJson = ({ topic, entries, heldBy }: Described) => ({
+  name: topic.name,
+  topicId: topic.topicId,
+  internal: topic.internal,
+  restore: topic.restore,
+  heldBy,
+  partitions: topic.partitions.map(
+    ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => ({
+      partition,
+      leaderId,
+      leaderEpoch,
+      replicaIds,
+      isrIds,
+      offlineIds,
+    }),
+  ),
+  configs: entries.map(({ name, value, source }) => ({
+    name,
+    value,
+    source,
+    ...(hasNoEffect(name, value) ? { noEffect: true } : {}),
+  })),
+});
+
+function topicText({ topic, entries, heldBy }: Described): string {
+  const settings = entries
+    .filter(({ source }) => source !== 'default')
+    .map(({ name, value, source }) => [
+      name,
+      value,
+      hasNoEffect(name, value) ? `${source} (no effect)` : source,
+    ]);
+  const partitions = topic.partitions.map(
+    ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => [
+      partition,
+      leaderId < 0 ? 'none' : String(leaderId),
+      leaderEpoch,
+      replicaIds.join(','),
+      isrIds.join(','),
+      offlineIds.join(','),
+    ],
+  );
+  return [
+    `${topic.name} (${topic.topicId})\n`,
+    topic.restore?.isRunning
+      ? 'it is being restored from a backup, and serves no client yet\n'
+      : '',
+    heldBy
+      ? `retention waits for the unfinished jobs of queue ${heldBy.join(', ')}; the setting retention.ignored.queues lifts that\n`
+      : '',
+    formatColumns(['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN-SYNC', 'OFFLINE'], partitions),
+    settings.length === 0 ? '' : formatColumns(['SETTING', 'VALUE', 'SOURCE'], settings),
+  ].join('');
+}

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest';
+import { varveAtBroker } from '../../at-broker.ts';
+
+const { run } = await varveAtBroker();
+
+test('a cluster that lacks nothing is told so', async () => {
+  await run(['topic', 'create', 't', '--partitions', '2']);
+  expect(await run(['cluster', 'health'])).toEqual({
+    code: 0,
+    stdout: 'all is well with 2 partitions\n',
+    stderr: '',
+  });
+  expect(JSON.parse((await run(['cluster', 'health', '--json'])).stdout)).toEqual({
+    healthy: true,
+    controllerId: 1,
+    partitionCount: 2,
+    offlineCount: 0,
+    belowMinimumCount: 0,
+    underReplicatedCount: 0,
+    partitions: [],
+    queues: [],
+    oldestTransaction: null,
+    warnings: [],
+    metadataVersion: 6,
+    nodes: [{ nodeId: 1, version: expect.any(String), maxLevel: 6 }],
+    stale: false,
+    silentBrokers: [],
+    blockedCount: 0,
+    fewCopies: [],
+  });
+});
+
+test('a queue with an obstacle is named, and fails nothing', async () => {
+  for (const name of ['sound', 'stuck']) {
+    await run(['queue', 'create', name, '--topic', 't']);
+    await run(['queue', 'describe', name]);
+  }
+  await run(['topic', 'delete', 'stuck.dead-letters']);
+  const { code, stdout, stderr } = await run(['cluster', 'health', '--json']);
+  expect(code).toBe(0);
+  expect(stderr).toMatch(/^warning: queue stuck is held up: .*stuck\.dead-letters.*\n$/);
+  expect(JSON.parse(stdout).queues).toEqual([
+    { name: 'stuck', heldTopics: [], obstacles: [expect.any(String)] },
+  ]);
+});

@@ -1,0 +1,14 @@
+import { expect, test } from 'vitest';
+import { varveAtBroker } from '../../at-broker.ts';
+
+const { run } = await varveAtBroker();
+
+test('a new cluster is up to date', async () => {
+  const { code, stdout } = await run(['cluster', 'upgrade']);
+  expect({ code, stdout }).toEqual({
+    code: 0,
+    stdout: 'the cluster is up to date: metadata version 6\n',
+  });
+  const checked = await run(['cluster', 'upgrade', '--dry-run', '--json']);
+  expect(JSON.parse(checked.stdout)).toEqual({ previousVersion: 6, metadataVersion: 6 });
+});

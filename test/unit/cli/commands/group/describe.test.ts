@@ -1,0 +1,99 @@
+import { afterAll, expect, test } from 'vitest';
+import { Interrupted } from '../../../../../src/cli/exit-code.ts';
+import { memoryEnv } from '../../../../../src/env/memory-env.ts';
+import { HeldTimers } from '../../../../support/held-timers.ts';
+import { varveAtBroker } from '../../at-broker.ts';
+import { Captured, varve } from '../../run-varve.ts';
+
+const { broker, run } = await varveAtBroker();
+const client = await broker.connect();
+afterAll(() => client.close());
+await run(['topic', 'create', 'orders', '--partitions', '2']);
+await run(['topic', 'create', 'empty', '--partitions', '1']);
+await run(['produce', 'orders', '--partition', '0'], { input: 'a\nb\nc\n' });
+await run(['produce', 'orders', '--partition', '1'], { input: 'd\n' });
+
+test('a group is shown with its members and how far each partition is behind', async () => {
+  await run(['group', 'reset', 'g', '--topic', 'orders:0', '--to', '1']);
+  // Its first periodic commit would store where it begins in orders-1, whose lag would then be
+  // known.
+  const silent = { commit: 'manual', commitIntervalMs: 3_600_000 } as const;
+  const consumer = client.consumer({ group: 'g', topics: ['orders', 'empty'], ...silent });
+  for await (const _ of consumer) break;
+  const { code, stdout } = await run(['group', 'describe', 'g']);
+  expect(code).toBe(0);
+  const [member] = /varve-[\w-]{22}/.exec(stdout);
+  const lines = stdout.split('\n');
+  expect(lines.slice(0, 6)).toEqual([
+    'g: Stable, lag 2 in 2 of 3 partitions',
+    'TOPIC   PARTITION  OFFSET  END  LAG  MEMBER',
+    `empty           0       -    0    0  ${member}`,
+    `orders          0       1    3    2  ${member}`,
+    `orders          1       -    1    -  ${member}`,
+    'MEMBER                        CLIENT  HOST             READS',
+  ]);
+  expect(lines[6]).toMatch(
+    new RegExp(
+      `^${member}  varve   127\\.0\\.0\\.1:\\d+ +(orders:0,1 empty:0|empty:0 orders:0,1)$`,
+    ),
+  );
+  const json = JSON.parse((await run(['group', 'describe', 'g', '--json'])).stdout);
+  expect(json).toMatchObject({ groupId: 'g', state: 'Stable', type: 'consumer', lag: 2 });
+  expect(json.members).toMatchObject([{ memberId: member, partitions: { length: 3 } }]);
+  expect(json.partitions.slice(1)).toEqual([
+    {
+      topic: 'orders',
+      partition: 0,
+      offset: 1,
+      endOffset: 3,
+      lag: 2,
+      memberId: member,
+      metadata: '',
+      committedMs: expect.any(Number),
+    },
+    {
+      topic: 'orders',
+      partition: 1,
+      offset: null,
+      endOffset: 1,
+      lag: null,
+      memberId: member,
+      metadata: '',
+      committedMs: null,
+    },
+  ]);
+  await consumer.close();
+  expect((await run(['group', 'describe', 'g'])).stdout).toMatch(/ -\nno members\n$/);
+});
+
+test('a group that is not there is not found', async () => {
+  const { code, stdout, stderr } = await run(['group', 'describe', 'no']);
+  expect({ code, stdout }).toEqual({ code: 3, stdout: '' });
+  expect(stderr).toContain('there is no group "no"');
+});
+
+test('--watch shows it again and again until a signal', async () => {
+  let looks = 0;
+  const group = { groupId: 'g', type: 'classic', members: [], partitions: [] };
+  const admin = {
+    describeGroup: async () => ({ ...group, state: `look ${++looks}` }),
+    explainAccess: async () => ({ mode: 'off' }),
+  };
+  const timers = new HeldTimers(2_000);
+  const stdout = new Captured();
+  const controller = new AbortController();
+  const finished = varve(['group', 'describe', 'g', '--watch'], {
+    connect: async () => ({ admin: () => admin, close: async () => {} }),
+    signal: controller.signal,
+    stdout,
+    env: { ...memoryEnv(), timers },
+  });
+  for (const look of [1, 2, 3]) {
+    await stdout.until(`g: look ${look}, lag 0\n`);
+    while (timers.waiting === 0) await new Promise(setImmediate);
+    expect(looks).toBe(look);
+    timers.fire();
+  }
+  controller.abort(new Interrupted('SIGINT'));
+  expect((await finished).code).toBe(130);
+});

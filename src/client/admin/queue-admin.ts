@@ -95,7 +95,11 @@ export class QueueAdmin {
     });
     const starts = await this.#startsOf(positions, call);
     const request = { name: text('the name of a queue', name), starts, validateOnly };
-    await this.#channels.callAny(adminMethods.resetQueue, request, this.#limits(call));
+    // The controller answers, so no other broker would know better.
+    await this.#channels.callAny(adminMethods.resetQueue, request, {
+      ...this.#limits(call),
+      final: 'UNKNOWN_TOPIC_OR_PARTITION',
+    });
     return starts;
   }
 

@@ -233,6 +233,14 @@ export class Log {
     return isCompacted(this.#state.config) ? this.#state.compactingTo : 0;
   }
 
+  /** How far compaction had come when it was switched off. The records stay lost. */
+  get formerlyCompactedTo(): number {
+    const { config, firstDirtyOffset, compactingTo } = this.#state;
+    // In an event store those offsets tell how far erasure has come.
+    if (isCompacted(config) || config.keyIndex === 'events') return 0;
+    return Math.max(firstDirtyOffset, compactingTo);
+  }
+
   /** How often compaction has dropped tombstones since the log was opened. */
   get tombstoneDrops(): number {
     return this.#state.tombstoneDrops;

@@ -31,8 +31,8 @@ export async function findLosses(
 ): Promise<Loss[]> {
   const losses = new Map<string, Loss>();
   const compactions = new Map<string, Loss>();
-  const present = new Map(chosen.topics.map((each) => [each.topicId, promisesIn(chosen, each)]));
-  /** The topics that kept their records for ever, or longer than now. */
+  const present = new Map(chosen.topics.map((each) => [each.topicId, each]));
+  /** The topics that kept their records for ever, or have had another retention than now. */
   const keepers = new Set<string>();
   const large = new Map<string, Loss>();
   // The nearest later state of each topic. One that is missing in between was undeleted.
@@ -56,10 +56,16 @@ export async function findLosses(
       keepLargest(losses, loss);
       if (2 * records > lostRecords(older, undefined)) keepLargest(large, loss);
       const was = promisesIn(manifest, older);
-      const is = present.get(topicId) ?? was;
+      const now = present.get(topicId);
+      const is = now === undefined ? was : promisesIn(chosen, now);
       const isEndless = !Number.isFinite(Math.min(was.keptMs, was.keptBytes));
-      if (isEndless || was.keptMs > is.keptMs || was.keptBytes > is.keptBytes) keepers.add(name);
-      if (is.isCompacted && !was.isCompacted && !compactions.has(name))
+      if (isEndless || was.keptMs !== is.keptMs || was.keptBytes !== is.keptBytes)
+        keepers.add(name);
+      if (
+        (is.isCompacted || wasCompactedSince(older, now)) &&
+        !was.isCompacted &&
+        !compactions.has(name)
+      )
         compactions.set(name, { topic: name, backup: id });
     }
     note(manifest);
@@ -72,6 +78,15 @@ export async function findLosses(
 
 const promisesIn = ({ topicDefaults }: Manifest, { configs }: TopicBackup) =>
   promisesOf(new Map(Object.entries({ ...topicDefaults, ...configs })));
+
+/** The settings no longer show a mistake that was taken back. */
+const wasCompactedSince = (older: TopicBackup, newer: TopicBackup | undefined): boolean =>
+  older.partitions.some(({ end, compactedTo }, at) => {
+    const now = newer?.partitions[at];
+    return (
+      now !== undefined && now.start < end && now.compactedTo > Math.max(compactedTo, now.start)
+    );
+  });
 
 function keepLargest(losses: Map<string, Loss>, loss: Required<Loss>): void {
   if (loss.records > (losses.get(loss.topic)?.records ?? 0)) losses.set(loss.topic, loss);

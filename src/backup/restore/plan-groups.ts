@@ -84,6 +84,17 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     if (repeated > 0) warn(`group ${group} goes back by ${counted(repeated, 'record')}${advice}`);
     if (skipped > 0) warn(`group ${group} goes forward by ${counted(skipped, 'record')}${advice}`);
     const offsets = [...chosen.values()];
+    const mayHaveMissed = [...chosen].some(([place, { topic, partition, offset }]) => {
+      const { histories, backup } = inBackup.get(`/${topic}`)!.topic;
+      const { start } = histories[partition]!;
+      // A group passes over deleted records. Only a backup that has them rules that out.
+      const certain = start < backup.partitions[partition]!.start ? undefined : before.get(place);
+      return offset > Math.max(start, certain?.offset ?? 0);
+    });
+    if (mayHaveMissed)
+      warn(
+        `if records of ${options.topic} were deleted before group ${group} had read them, they come back, but it stays past them; "varve group reset" takes it back`,
+      );
     const lag = lagOf(chosen);
     if (now.size === 0 && lag > 0)
       warn(

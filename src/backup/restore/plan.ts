@@ -56,7 +56,7 @@ export function planRestore(facts: Facts): Decision {
   for (const { topic, backup, records } of facts.lostEarlier)
     warn(
       records === undefined
-        ? `${topic} was not compacted up to backup ${backup}, and with the settings of this one it keeps only the newest record of each key; --topic ${topic} --backup ${backup} restores it as it was`
+        ? `${topic} was not compacted up to backup ${backup}, and from this one it may keep only the newest record of each key; --topic ${topic} --backup ${backup} restores it as it was`
         : `the older backup ${backup} has ${counted(records, 'record')} of ${topic} that this one lacks; --topic ${topic} --backup ${backup} restores those`,
     );
   const groups = planGroups(facts, warn);

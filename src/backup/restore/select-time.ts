@@ -2,7 +2,7 @@ import { nameList } from '../../model/name-list.ts';
 import { counted, utcText } from '../../model/quantities.ts';
 import { type Archive, timeOf } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
-import { type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
+import { batchesOf, type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
 import { limitsAt } from './limits.ts';
 import type { RestoreOptions } from './options.ts';
 import {
@@ -69,6 +69,11 @@ async function topicAt(
     (key) => configs[key] !== newest.configs[key],
   );
   const warnings = [...doubtsOf(topic, partitions, around)];
+  const backdated = after === undefined ? 0 : await countAfter(archive, after, partitions);
+  if (backdated > 0)
+    warnings.push(
+      `${topic} keeps ${counted(backdated, 'record')} written after that time with an earlier timestamp, as from an import; --backup ${around.after!.id} leaves those out`,
+    );
   if (mayBeTorn)
     warnings.push(
       `a transaction of Kafka's first protocol that was open at that time may be restored in some partitions of ${topic} and not in others`,
@@ -83,6 +88,23 @@ async function topicAt(
     );
   const topics = [{ backup: { ...newest, configs }, name, histories, limits }];
   return { manifest, topics, around, warnings };
+}
+
+/** Counts the restored records that were written after a backup. */
+async function countAfter(
+  archive: Archive,
+  backup: TopicBackup,
+  partitions: readonly PartitionAt[],
+): Promise<number> {
+  let count = 0;
+  for (const [index, { history, end }] of partitions.entries()) {
+    const from = backup.partitions[index]?.end ?? 0;
+    if (from >= end.offset) continue;
+    for await (const batches of batchesOf(archive, history, from, end.offset))
+      for (const { isControl, recordCount, baseOffset } of batches)
+        if (!isControl) count += Math.min(recordCount, end.offset - baseOffset);
+  }
+  return count;
 }
 
 export interface PartitionAt {

@@ -3,10 +3,11 @@ import { COORDINATOR_TOPICS, topicByName } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
+import type { Archive } from '../archive.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
-import { filesOf } from '../manifest.ts';
-import { DamageError } from '../store.ts';
+import { filesOf, type Manifest } from '../manifest.ts';
+import { DamageError, unlessDamaged } from '../store.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
 import { relativesOf } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
@@ -38,6 +39,8 @@ export interface Facts {
   /** Without the topics that an earlier run has completed. */
   readonly selection: Selection;
   readonly metadata: readonly MetadataRecord[];
+  /** That of the newest backup, if a whole cluster is restored from an older one. */
+  readonly newerMetadata: readonly MetadataRecord[] | undefined;
   /** Undefined if its files are damaged. */
   readonly saved: Progress | undefined;
   readonly live: Progress;
@@ -99,11 +102,23 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     // A purge during the read may have taken a part of the progress. Then this lacks the topic.
     cluster: await cluster.snapshot(),
     login: await loginOf(cluster),
-    metadata: manifest.metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64'))),
+    metadata: metadataOf(manifest),
+    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest) : undefined,
     schedules: schedules ?? new Map(),
     erased: await findErased(parts, image, selection),
     lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic) : [],
   };
+}
+
+const metadataOf = ({ metadata }: Manifest): MetadataRecord[] =>
+  metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64')));
+
+async function metadataAfter(archive: Archive, chosen: Manifest): Promise<Facts['newerMetadata']> {
+  for (const id of (await archive.someIds()).filter((each) => each > chosen.id).reverse()) {
+    const manifest = await archive.manifest(id).catch(unlessDamaged);
+    if (manifest !== undefined) return metadataOf(manifest);
+  }
+  return undefined;
 }
 
 async function loginOf({ client }: Cluster): Promise<Login> {

@@ -115,7 +115,8 @@ export async function readBatches(
     }
     // Another leader epoch may have begun meanwhile, with other records.
     ledPartition(replicas, place);
-    const { tombstonesFrom, compactingTo } = log;
+    const { tombstonesFrom } = log;
+    const compactingTo = Math.max(log.compactingTo, log.formerlyCompactedTo);
     return { batches: Buffer.concat(pieces), tombstonesFrom, compactingTo };
   } finally {
     for (const release of releases) release();

@@ -105,3 +105,22 @@ test('a login that the ACLs of the backup would stop is refused before the first
   await expect(other.restore({ auth })).rejects.toThrow(/Read on group "?g"? under the ACLs/);
   expect(await other.run(newRoot.listUsers())).toHaveLength(4);
 });
+
+test('the plan of an older backup names the access that was taken away since', async () => {
+  const world = await backupWorld();
+  const root = await seed(world);
+  const { id } = await world.backUp({ auth });
+  await world.run(root.setPassword('shop', secondPassword.password));
+  await world.run(root.revoke({ user: 'revoked', producer: 't' }));
+  await world.run(root.deleteUser('dismissed'));
+  await world.backUp({ auth });
+  const other = await world.another();
+  const warningsOf = async (backup?: string) =>
+    (await other.restore({ backup, isDryRun: true })).plan.warnings.join('\n');
+  const warnings = await warningsOf(id);
+  expect(warnings).toMatch('user dismissed comes back');
+  expect(warnings).toMatch('user shop gets back a password');
+  expect(warnings).toMatch(/ACL ".*revoked.*" comes back/);
+  expect(warnings).not.toMatch('root');
+  expect(await warningsOf()).not.toMatch('since');
+});

@@ -75,3 +75,74 @@ test('an erased key is named though the newest backup lacks its marker', async (
   await world.backUp();
   expect(await warningsOf(world, { ...options, as: 'copy' })).toMatch(/since: ann.*\n.*any key/);
 });
+
+test('the plan names compaction that was switched on and off again', async () => {
+  const { world, id } = await backedUp({ 'segment.ms': '1000', 'min.cleanable.dirty.ratio': '0' });
+  const setPolicy = (policy: string) =>
+    world.run(world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': policy } }]));
+  const untilMs = world.env.clock.wallMs();
+  await world.pass(2_000);
+  await setPolicy('compact');
+  for (const text of ['k=d', 'k=e', 'k=f']) {
+    await world.send('t', [text]);
+    await world.pass(60_000);
+  }
+  await setPolicy('delete');
+  await world.backUp();
+  await world.backUp();
+  const other = await world.another();
+  await world.restore({ topic: 't', as: 'u', untilMs });
+  expect(await world.read('u'), world.warnings.join()).toEqual(['0:k=a', '1:k=b', '2:k=c']);
+  await other.restore();
+  expect(await other.read('t')).not.toContain('0:k=a');
+  expect(other.warnings.join()).toMatch(`t was not compacted up to backup ${id}`);
+});
+
+test('a small loss is named though the short retention was taken back', async () => {
+  const { world } = await backedUp({ 'retention.ms': '9000000' });
+  for (const ms of ['8000000', '9000000']) {
+    await world.run(world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': ms } }]));
+    await world.cluster.deleteRecords('t', 0, 1);
+    await world.backUp();
+  }
+  expect(await warningsOf(await world.another())).toMatch('has 1 record of t');
+});
+
+test.for([false, true])('a later import has old timestamps, strict %s', async (isStrict) => {
+  const { world } = await backedUp();
+  const untilMs = world.env.clock.wallMs();
+  await world.pass(2_000);
+  const { id } = await world.backUp();
+  await world.send('t', ['k=x', 'k=y'], { timestampMs: untilMs - 1 });
+  await world.backUp();
+  const options = { topic: 't', untilMs, isStrict };
+  await world.restore({ ...options, as: 'u' });
+  expect(await world.read('u')).toHaveLength(5);
+  expect(world.warnings.join()).toMatch(
+    new RegExp(`keeps 2 records written after.*--backup ${id}`),
+  );
+  await world.restore({ ...options, as: 'v', backup: id });
+  expect(await world.read('v')).toHaveLength(3);
+});
+
+test.for([
+  ['a time', true],
+  ['a time', false],
+  ['a backup', true],
+] as const)('a group has gone on since %s, past deleted records: %s', async ([mode, isDeleted]) => {
+  const { world } = await backedUp();
+  const moveTo = (to: 'earliest' | 'latest') =>
+    world.run(world.admin.resetGroupOffsets('g', [{ topic: 't', to }]));
+  await moveTo('earliest');
+  const { id } = await world.backUp();
+  const untilMs = world.env.clock.wallMs();
+  await world.pass(2_000);
+  if (isDeleted) await world.cluster.deleteRecords('t', 0, 3);
+  await moveTo('latest');
+  if (mode === 'a time') await world.backUp();
+  await world.run(world.admin.deleteTopic('t'));
+  const options = mode === 'a time' ? { untilMs } : { backup: id, keepsProgress: true };
+  const { plan } = await world.restore({ topic: 't', ...options });
+  expect(plan.groups).toMatchObject([{ offsets: [{ offset: 3 }] }]);
+  expect(plan.warnings.join().includes('deleted before group g had read')).toBe(isDeleted);
+});

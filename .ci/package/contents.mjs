@@ -1,6 +1,6 @@
 // What is in the package, and the ways to get it.
 import assert from 'node:assert';
-import { readdirSync } from 'node:fs';
+import { globSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { app, check, project, root, run, work } from './workshop.mjs';
 
@@ -8,6 +8,16 @@ export default async function contents() {
   await check('the package has the types of the API, and not those of the broker', () => {
     const folders = readdirSync(join(app(), 'node_modules/varve/dist/types'));
     assert(folders.includes('client') && !folders.includes('broker'), folders.join(' '));
+  });
+
+  await check('the package has no pages for contributors, whose links would be dead there', () => {
+    const cwd = join(app(), 'node_modules/varve');
+    const pages = globSync('{src,test,bench}/**/*.md', { cwd });
+    assert(pages.includes('src/manual/README.md'));
+    assert.deepStrictEqual(
+      pages.filter((page) => !page.startsWith('src/manual/')),
+      [],
+    );
   });
 
   await check('an embedded broker loads few files', () => {

@@ -43,7 +43,7 @@ test('each link leads to a file and a heading that exist', () => {
 function isPacked(path: string): boolean {
   const { files } = JSON.parse(readPage('package.json')) as { files: string[] };
   const fits = (pattern: string): boolean => posix.matchesGlob(path, `${pattern}{,/**}`);
-  const last = files.findLast((pattern) => fits(pattern.replace(/^!/, '')));
+  const last = files.findLast((pattern) => fits(pattern.replace(/^[!/]/, '')));
   return last !== undefined && !last.startsWith('!');
 }
 

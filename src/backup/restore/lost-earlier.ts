@@ -1,5 +1,6 @@
 import { isInternalTopic } from '../../metadata/image.ts';
 import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
+import { counted } from '../../model/quantities.ts';
 import { promisesOf } from '../../operations/harm.ts';
 import type { Archive } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
@@ -14,14 +15,18 @@ export interface Loss {
   readonly backup: string;
   /** Missing if compaction was switched on after that backup, which changes no offset. */
   readonly records?: number;
+  /** With those that were lost between other backups. */
+  readonly total?: number;
+  /** Retention probably explains it. */
+  readonly isUsual?: boolean;
 }
 
 /**
  * Backups go on after a mistake, so the newest may show its result. This finds the largest loss of
  * each topic between two older backups.
  *
- * @param topic undefined for a whole cluster. Then a topic that has always had its retention must
- *   lose most of its records, as it deletes some all the time.
+ * @param topic undefined for a whole cluster. Then a loss is usual if its topic has always had its
+ *   retention, and has kept most of its records.
  */
 export async function findLosses(
   archive: Archive,
@@ -30,6 +35,7 @@ export async function findLosses(
   topic: string | undefined,
 ): Promise<Loss[]> {
   const losses = new Map<string, Loss>();
+  const totals = new Map<string, number>();
   const compactions = new Map<string, Loss>();
   const present = new Map(chosen.topics.map((each) => [each.topicId, each]));
   /** The topics that kept their records for ever, or have had another retention than now. */
@@ -54,6 +60,7 @@ export async function findLosses(
       const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`));
       const loss = { topic: name, backup: id, records };
       keepLargest(losses, loss);
+      totals.set(name, (totals.get(name) ?? 0) + records);
       if (2 * records > lostRecords(older, undefined)) keepLargest(large, loss);
       const was = promisesIn(manifest, older);
       const now = present.get(topicId);
@@ -70,9 +77,10 @@ export async function findLosses(
     }
     note(manifest);
   }
-  const named = [...losses].flatMap(([name, loss]) =>
-    topic !== undefined || keepers.has(name) ? loss : (large.get(name) ?? []),
-  );
+  const named = Array.from(losses, ([name, loss]) => {
+    const unusual = topic !== undefined || keepers.has(name) ? loss : large.get(name);
+    return { ...(unusual ?? loss), total: totals.get(name)!, isUsual: unusual === undefined };
+  });
   return [...named, ...compactions.values()];
 }
 
@@ -88,7 +96,7 @@ const wasCompactedSince = (older: TopicBackup, newer: TopicBackup | undefined): 
     );
   });
 
-function keepLargest(losses: Map<string, Loss>, loss: Required<Loss>): void {
+function keepLargest(losses: Map<string, Loss>, loss: Loss & { records: number }): void {
   if (loss.records > (losses.get(loss.topic)?.records ?? 0)) losses.set(loss.topic, loss);
 }
 
@@ -102,4 +110,21 @@ function lostRecords(older: TopicBackup, newer: TopicBackup | undefined): number
       Math.min(end, ends?.[at] ?? 0) - Math.max(start, newer?.partitions[at]?.start ?? 0);
     return sum + end - start - Math.max(0, kept);
   }, 0);
+}
+
+/** Each topic with a loss is named. The usual ones share a warning, so that they hide no other. */
+export function* lossWarnings(losses: readonly Loss[]): Iterable<string> {
+  for (const { topic, backup, records, total = 0, isUsual } of losses) {
+    const flags = `--topic ${topic} --backup ${backup}`;
+    const more = total > (records ?? 0) ? `, and other backups ${total - records!} more` : '';
+    if (records === undefined)
+      yield `${topic} was not compacted up to backup ${backup}, and from this one it may keep only the newest record of each key; ${flags} restores it as it was`;
+    else if (!isUsual)
+      yield `the older backup ${backup} has ${counted(records, 'record')} of ${topic} that this one lacks${more}; ${flags} restores those`;
+  }
+  const usual = losses
+    .filter(({ isUsual }) => isUsual)
+    .map(({ topic, total }) => `${topic} (${total})`);
+  if (usual.length > 0)
+    yield `older backups have records that were deleted before this one, probably by retention: ${usual.join(', ')}`;
 }

@@ -151,6 +151,14 @@ function warnOfDeleted(
       `${lack}; "varve topic undelete ${deleted[0]!.deletion!.name}" can still bring back what the deleted topic has`,
     );
   else if (options.untilMs === undefined && keepsName(options)) warn(lack);
+  const configs = { ...backup.configs, ...options.configs };
+  const changed = deleted.flatMap((topic) =>
+    [...topic.configs.keys(), ...Object.keys(configs)].filter(
+      (key) => topic.configs.get(key) !== configs[key],
+    ),
+  );
+  if (keepsName(options) && changed.length > 0)
+    warn(`${name} gets another ${nameList([...new Set(changed)])} than it had at its deletion`);
   const most = Math.max(0, ...deleted.map(({ partitions }) => partitions.length));
   if (keepsName(options) && most > limits.length)
     warn(

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { entityKey } from '../../metadata/access.ts';
 import { ANONYMOUS } from '../../model/caller.ts';
 import { counted } from '../../model/quantities.ts';
+import { lossWarnings } from './lost-earlier.ts';
 import { hasState, keepsName } from './options.ts';
 import { type AccessPlan, type AccessStep, NO_ACCESS_STEP, planAccess } from './plan-access.ts';
 import { type GroupPlan, planGroups } from './plan-groups.ts';
@@ -53,12 +54,7 @@ export function planRestore(facts: Facts): Decision {
       `backup ${manifest.id} does not show one moment, so it may have a record without an earlier one of another partition`,
     );
   const topics = selection.topics.map((topic) => planTopic(facts, topic, warn));
-  for (const { topic, backup, records } of facts.lostEarlier)
-    warn(
-      records === undefined
-        ? `${topic} was not compacted up to backup ${backup}, and from this one it may keep only the newest record of each key; --topic ${topic} --backup ${backup} restores it as it was`
-        : `the older backup ${backup} has ${counted(records, 'record')} of ${topic} that this one lacks; --topic ${topic} --backup ${backup} restores those`,
-    );
+  for (const text of lossWarnings(facts.lostEarlier)) warn(text);
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);
   const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;

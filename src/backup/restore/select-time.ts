@@ -69,6 +69,14 @@ async function topicAt(
     (key) => configs[key] !== newest.configs[key],
   );
   const warnings = [...doubtsOf(topic, partitions, around)];
+  const unproven = histories.reduce(
+    (sum, { start }, at) => sum + Math.max(0, ends[at]! - (before?.partitions[at]?.end ?? start)),
+    0,
+  );
+  if (unproven > 0)
+    warnings.push(
+      `for the last ${counted(unproven, 'record')} of ${topic}, only timestamps tell that they were written by that time`,
+    );
   const backdated = after === undefined ? 0 : await countAfter(archive, after, partitions);
   if (backdated > 0)
     warnings.push(

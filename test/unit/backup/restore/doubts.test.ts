@@ -146,3 +146,20 @@ test.for([
   expect(plan.groups).toMatchObject([{ offsets: [{ offset: 3 }] }]);
   expect(plan.warnings.join().includes('deleted before group g had read')).toBe(isDeleted);
 });
+
+test('losses that look like retention are named, too, and so is a later setting', async () => {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  await world.send('t', Array(9).fill('k=v'));
+  for (const offset of [0, 2, 3]) {
+    await world.cluster.deleteRecords('t', 0, offset);
+    await world.backUp();
+  }
+  const other = await world.another();
+  await other.restore({ isDryRun: true });
+  expect(other.warnings).toEqual([expect.stringContaining('probably by retention: t (3)')]);
+  await world.run(world.admin.alterConfigs([{ name: 't', set: { 'retention.ms': '-1' } }]));
+  await world.run(world.admin.deleteTopic('t'));
+  await world.restore({ topic: 't', isDryRun: true });
+  expect(world.warnings.join()).toMatch(/another retention.ms.*2 records.*other backups 1 more/);
+});

@@ -46,6 +46,7 @@ test('a fast clock cuts nothing off, and old timestamps from after a later backu
   expect(world.warnings).toEqual([
     expect.stringContaining('t-0: the restore keeps 1 record with a later timestamp'),
     expect.stringContaining('t-0: the restore leaves out 2 records'),
+    expect.stringContaining('the last 4 records of t, only timestamps tell'),
   ]);
   await world.restore({ topic: 't', as: 'v', untilMs, isStrict: true });
   expect(await world.read('v')).toEqual(['0:k=0']);
@@ -90,7 +91,8 @@ test('values that compaction has removed come from the backup of that time', asy
   expect(await world.read('t')).not.toContain('0:a=1');
   await world.backUp({ full: true });
   await world.restore({ topic: 't', as: 'u', untilMs });
-  expect([await world.read('u'), world.warnings]).toEqual([['0:a=1', '1:b=1'], []]);
+  expect(await world.read('u')).toEqual(['0:a=1', '1:b=1']);
+  expect(world.warnings.join()).not.toContain('compacted');
 });
 
 test('the topic of that time comes back, and not a later one of its name', async () => {

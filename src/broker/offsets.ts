@@ -219,7 +219,7 @@ export async function deleteRecords(
   if (!isRepair && !log.config.cleanupPolicy.includes('delete')) {
     return refusedOffset(Errors.POLICY_VIOLATION, `topic ${topic} has no cleanup.policy=delete`);
   }
-  const isAtEnd = beforeOffset === -1 || beforeOffset > offsets.highWatermark;
+  const isAtEnd = beforeOffset === -1 || beforeOffset > offsets.lastStableOffset;
   if (isAtEnd && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
   const before = beforeOffset === -1 ? offsets.lastStableOffset : beforeOffset;
   if (before < 0 || before > offsets.highWatermark) {

@@ -13,7 +13,10 @@ const TOPIC = 'old';
 const PARTITIONS = 6;
 const RECORD_BYTES = 1024;
 
-/** Backs up one node and restores it, beside a plain copy of its segments. Every source is read from the disk. */
+/**
+ * Backs up one node and restores it, beside a plain copy of its segments. Every source is read from
+ * the disk.
+ */
 export async function runBackup(folder: string, gib: number): Promise<void> {
   const [data, backups] = [join(folder, 'original'), join(folder, 'backups')];
   await using original = await startNode(data);

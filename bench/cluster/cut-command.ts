@@ -37,7 +37,7 @@ cluster.call = async (...args) => {
 process.send!('ready');
 await once(process, 'message');
 if (kind !== 'none') {
-  const { whyLoose } = await cluster.persist(() => takeCut(cluster, () => 0));
+  const { whyLoose } = await cluster.retry(() => takeCut(cluster, () => 0));
   if (whyLoose !== undefined) throw new Error(whyLoose);
 }
 process.exit(0);

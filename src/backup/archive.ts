@@ -33,7 +33,10 @@ export const idOf = (timeMs: number): string => new Date(timeMs).toISOString().r
 export const timeOf = (id: string): number =>
   Date.parse(id.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)/, '$1-$2-$3:$4:'));
 
-/** The backups in a store. Whatever it reads, it checks: a method throws `DamageError` rather than return other bytes. */
+/**
+ * The backups in a store. Whatever it reads, it checks: a method throws `DamageError` rather than
+ * return other bytes.
+ */
 export class Archive {
   readonly store: Store;
   /** By name, the least recently used first. */

@@ -15,11 +15,11 @@ import { BackupError } from './store.ts';
 import type { BackupEnv } from './transfer.ts';
 
 /** How long a command waits for a cluster that cannot serve it. A failover takes a few seconds. */
-const PATIENCE_MS = 60_000;
+const MAX_WAIT_MS = 60_000;
 /** After so long the operator hears what it waits for. */
 const SILENCE_MS = 5_000;
 const CALL_MS = 30_000;
-const BETWEEN_ATTEMPTS = { firstMs: 50, mostMs: 5_000 };
+const BETWEEN_ATTEMPTS = { firstMs: 50, maxMs: 5_000 };
 
 /** The cluster has changed under the work, which must be done again. */
 export class StaleError extends BackupError {
@@ -87,17 +87,20 @@ export class Cluster {
     });
   }
 
-  /** Like `persist`, with metadata that are fetched anew after a failure. Calls that fail together share them. */
+  /**
+   * Like `retry`, with metadata that are fetched anew after a failure. Calls that fail together
+   * share them.
+   */
   withImage<T>(attempt: (image: MetadataImage) => Promise<T>): Promise<T> {
     let failed: Promise<Snapshot> | undefined;
-    return this.persist(async () => {
+    return this.retry(async () => {
       failed = failed === this.#snapshot ? this.snapshot() : this.#snapshot!;
       return await attempt((await failed).image);
     });
   }
 
   /** Repeats an attempt while its failures may pass. */
-  async persist<T>(attempt: () => Promise<T>): Promise<T> {
+  async retry<T>(attempt: () => Promise<T>): Promise<T> {
     const { clock, timers, random } = this.env;
     const beganMs = clock.monotonicMs();
     for (let failures = 0; ; failures++) {
@@ -105,17 +108,17 @@ export class Cluster {
         return await attempt();
       } catch (error) {
         const waitedMs = clock.monotonicMs() - beganMs;
-        if (!isPassing(error) || waitedMs >= PATIENCE_MS) throw error;
+        if (!isPassing(error) || waitedMs >= MAX_WAIT_MS) throw error;
         if (waitedMs >= SILENCE_MS) this.#tell((error as Error).message);
       }
       await delay(backoffMs(BETWEEN_ATTEMPTS, failures, random), timers, this.signal);
     }
   }
 
-  #tell(obstacle: string): void {
-    if (!this.#told.has(obstacle))
-      this.#warn(`${obstacle}; the command tries again for up to a minute`);
-    this.#told.add(obstacle);
+  #tell(lastError: string): void {
+    if (!this.#told.has(lastError))
+      this.#warn(`${lastError}; the command tries again for up to a minute`);
+    this.#told.add(lastError);
   }
 
   async #dump(): Promise<Snapshot> {

@@ -17,7 +17,10 @@ import {
 } from './manifest.ts';
 import type { Transfer } from './transfer.ts';
 
-/** A last chunk below this size is read again with what follows it. Frequent backups would otherwise pile up files. */
+/**
+ * A last chunk below this size is read again with what follows it. Frequent backups would otherwise
+ * pile up files.
+ */
 const SMALL_BYTES = 256 * 1024;
 
 export const endOf = (copy: PartitionCopy | undefined): number => copy?.chunks.at(-1)?.to ?? 0;
@@ -52,7 +55,8 @@ export function resume(
   const last = chunks.at(-1)!;
   const isPrefix = last.lastEpoch === log.copiedEpoch && copiedTo <= stableOffset;
   if (!isPrefix || chunks[0]!.from > startOffset) return { copy: fresh, broken: 'diverged' };
-  // Each replica compacts for itself, so another leader may have records that the last one had removed.
+  // Each replica compacts for itself, so another leader may have records that the last one had
+  // removed.
   const seenTo = known.leaderEpoch === leaderEpoch ? known.tombstonesSeenTo : 0;
   if (tombstonesFrom > Math.max(copiedTo, seenTo)) return { copy: fresh, broken: 'tombstones' };
   if (log.compacted && bytesOf(chunks) > 2 * log.sizeBytes + CHUNK_BYTES)
@@ -64,7 +68,9 @@ export function resume(
     last.from >= Math.max(startOffset, tombstonesFrom);
   return {
     copy: {
-      ...{ leaderEpoch, tombstonesSeenTo: seenTo, compactedTo: known.compactedTo },
+      leaderEpoch,
+      tombstonesSeenTo: seenTo,
+      compactedTo: known.compactedTo,
       chunks: isReadAgain ? chunks.slice(0, -1) : chunks,
       uncheckedBefore: Math.max(uncheckedBefore, known.uncheckedBefore),
     },
@@ -79,7 +85,11 @@ export interface CopyParts {
   onCopied(copy: PartitionCopy): Promise<void>;
 }
 
-/** Continues a copy up to the cut. @throws an error that `isPassing` if the log is no longer as it was at the cut */
+/**
+ * Continues a copy up to the cut.
+ *
+ * @throws an error that `isPassing` if the log is no longer as it was at the cut
+ */
 export async function copyPartition(
   log: CutPartition,
   begun: PartitionCopy,

@@ -227,11 +227,14 @@ const otherCluster = ({ store }: Archive, owner: string, clusterId: string): Err
     `${store.location} has backups of cluster ${owner}, and this is cluster ${clusterId}; give each cluster a destination of its own`,
   );
 
-/** Takes a cut and copies up to it. If a log has changed under the copy, the next round takes a new cut. */
+/**
+ * Takes a cut and copies up to it. If a log has changed under the copy, the next round takes a new
+ * cut.
+ */
 async function copyCluster(parts: BackupParts, copies: Copies, isMerged: boolean) {
   const { cluster, transfer } = parts;
   for (let round = 1; ; round++) {
-    const cut = await cluster.persist(() =>
+    const cut = await cluster.retry(() =>
       takeCut(cluster, ({ folder }) => endOf(copies.byFolder.get(folder))),
     );
     transfer.totalBytes = transfer.doneBytes;
@@ -244,7 +247,7 @@ async function copyCluster(parts: BackupParts, copies: Copies, isMerged: boolean
       transfer.totalBytes += bytesLeft(log, copy);
     }
     const partitions = new Map<string, PartitionBackup>();
-    let obstacle: unknown;
+    let lastError: unknown;
     let failure: unknown;
     // Compaction spoils a cut after a while, so its partitions come first.
     const inOrder = cut.partitions.toSorted((a, b) => Number(b.compacted) - Number(a.compacted));
@@ -259,12 +262,12 @@ async function copyCluster(parts: BackupParts, copies: Copies, isMerged: boolean
         partitions.set(folder, await copyPartition(log, begun, { ...parts, write, onCopied }));
       } catch (error) {
         if (!isPassing(error) || round === MAX_ROUNDS) failure ??= error;
-        obstacle = error;
+        lastError = error;
       }
     });
     // Only now, as no file may be written after the lease has ended.
     if (failure !== undefined) throw failure;
-    if (obstacle === undefined) return { cut, partitions };
+    if (lastError === undefined) return { cut, partitions };
   }
 }
 
@@ -294,7 +297,10 @@ function manifestOf(
       .map((record) => Buffer.from(encodeMetadataRecord(record)).toString('base64')),
     topics: topics.map(({ name, topicId, nameAtUpgrade, configs, restore, partitions }) => ({
       nameAtUpgrade,
-      ...{ name, topicId, configs: Object.fromEntries(configs), origins: restore?.origins ?? [] },
+      name,
+      topicId,
+      configs: Object.fromEntries(configs),
+      origins: restore?.origins ?? [],
       replicationFactor: Math.max(
         ...partitions.map(({ replicas, removing }) => replicas.length - removing.length),
       ),

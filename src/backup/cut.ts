@@ -20,7 +20,7 @@ import { folderOf } from './manifest.ts';
 /** A hold is over by then. */
 const CALL_MS = 5_000;
 const MAX_VOID_CUTS = 5;
-const BETWEEN_CUTS = { firstMs: 250, mostMs: 2_000 };
+const BETWEEN_CUTS = { firstMs: 250, maxMs: 2_000 };
 
 /** A partition and its leader. */
 export interface Place {

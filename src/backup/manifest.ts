@@ -30,7 +30,9 @@ export interface Chunk {
   readonly erases?: true;
   /** The id of its file, if a continuous backup wrote it. */
   readonly pack?: string;
-  /** If that file has other chunks, too: where it begins, how often it was merged, and when next. */
+  /**
+   * If that file has other chunks, too: where it begins, how often it was merged, and when next.
+   */
   readonly shared?: { readonly at: number; readonly level: number; readonly dueMs: number };
 }
 
@@ -44,7 +46,10 @@ export interface PartitionCopy {
   readonly leaderEpoch: number;
   /** The chunks need no tombstone before this offset that they lack. */
   readonly tombstonesSeenTo: number;
-  /** The chunks may lack records that compaction had removed in favour of records before this offset. */
+  /**
+   * The chunks may lack records that compaction had removed in favour of records before this
+   * offset.
+   */
   readonly compactedTo: number;
   /** Batches before this offset may have other times in their headers than in their records. */
   readonly uncheckedBefore: number;

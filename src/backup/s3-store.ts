@@ -9,7 +9,7 @@ import { type CredentialSource, credentialSource } from './s3-credentials.ts';
 import { BackupError, RefusedError, type Store, type StoredObject } from './store.ts';
 
 const ATTEMPTS = 8;
-const BETWEEN_ATTEMPTS = { firstMs: 100, mostMs: 10_000 };
+const BETWEEN_ATTEMPTS = { firstMs: 100, maxMs: 10_000 };
 /** A request that was slow, or was damaged on its way. */
 const PASSING_CODES = ['RequestTimeout', 'BadDigest'];
 const EXPIRED_CODES = ['ExpiredToken', 'TokenRefreshRequired'];
@@ -176,18 +176,13 @@ export class S3Store implements Store {
         this.#hasWarned = true;
         isLate = true;
       });
-    const answer = await this.#persist(method, path, own, body).finally(() => timer?.cancel());
+    const answer = await this.#retry(method, path, own, body).finally(() => timer?.cancel());
     this.#hasWarned &&= isLate;
     return answer;
   }
 
   /** Every request may be repeated: it writes or removes a whole object, or only reads. */
-  async #persist(
-    method: string,
-    path: string,
-    own: object,
-    body?: Uint8Array,
-  ): Promise<HttpAnswer> {
+  async #retry(method: string, path: string, own: object, body?: Uint8Array): Promise<HttpAnswer> {
     const { http, timers, random, signal } = this.#parts;
     const request = {
       method,
@@ -197,12 +192,12 @@ export class S3Store implements Store {
       service: 's3',
     };
     for (let attempt = 1; ; attempt++) {
-      let obstacle = `cannot get credentials for ${this.location}`;
+      let lastError = `cannot get credentials for ${this.location}`;
       try {
         const credentials = await this.#credentials.get();
         const signer = new this.#library.AwsV4Signer({ ...credentials, ...request });
         const { url, headers } = await signer.sign();
-        obstacle = `${url.origin} does not answer`;
+        lastError = `${url.origin} does not answer`;
         const answer = await http({
           method,
           url,
@@ -221,7 +216,7 @@ export class S3Store implements Store {
         if (cause instanceof BackupError) throw cause;
         const { message, code } = cause as Error & { code?: string };
         if (attempt === ATTEMPTS)
-          throw new BackupError(`${obstacle}: ${message || code}`, { cause });
+          throw new BackupError(`${lastError}: ${message || code}`, { cause });
       }
       await delay(backoffMs(BETWEEN_ATTEMPTS, attempt - 1, random), timers, signal);
     }
@@ -252,7 +247,9 @@ function domainOf(region: string): string {
   return region.startsWith('eusc-') ? 'amazonaws.eu' : 'amazonaws.com';
 }
 
-/** Amazon's certificate does not cover a bucket with a dot, and a host name has no `_` or capitals. */
+/**
+ * Amazon's certificate does not cover a bucket with a dot, and a host name has no `_` or capitals.
+ */
 function addressOf(bucket: string, region: string, endpoint: string | undefined): string {
   if (endpoint !== undefined) return `${endpoint.replace(/\/+$/, '')}/${bucket}/`;
   const host = `s3.${region}.${domainOf(region)}`;

@@ -1,4 +1,7 @@
-/** Where backups are kept: named objects, each written as a whole. Names have `/` between their parts. */
+/**
+ * Where backups are kept: named objects, each written as a whole. Names have `/` between their
+ * parts.
+ */
 export interface Store {
   /** As the user named it. */
   readonly location: string;

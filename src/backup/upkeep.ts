@@ -20,7 +20,10 @@ export interface BackupSummary {
 export function summaryOf({ id, timeMs, clusterId, topics }: Manifest): BackupSummary {
   const own = topics.filter(({ name }) => !COORDINATOR_TOPICS.has(name));
   return {
-    ...{ id, timeMs, clusterId, topics: own.map(({ name }) => name) },
+    id,
+    timeMs,
+    clusterId,
+    topics: own.map(({ name }) => name),
     bytes: bytesOf(Array.from(filesOf(topics).values(), ({ chunk }) => chunk)),
     records: own
       .flatMap(({ partitions }) => partitions)
@@ -37,7 +40,10 @@ export interface Damage {
   readonly backups: readonly string[];
 }
 
-/** The oldest first, and the manifests that cannot be read. With a `topic`, a summary counts only that one. */
+/**
+ * The oldest first, and the manifests that cannot be read. With a `topic`, a summary counts only
+ * that one.
+ */
 export async function listBackups(
   archive: Archive,
   topic?: string,

@@ -102,7 +102,10 @@ interface Life {
   controllerHeardMs(): number;
 }
 
-/** The long-lived objects of a broker. `Broker` starts and stops them, and the use cases work with them. */
+/**
+ * The long-lived objects of a broker. `Broker` starts and stops them, and the use cases work with
+ * them.
+ */
 export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly access: AccessControl;
   readonly logins: Logins;

@@ -28,7 +28,7 @@ function endCalls(this: AbortSignal): void {
  */
 export class Deadline {
   /** Why the last attempt has failed. A time-out reports it. */
-  obstacle: VarveError | undefined;
+  lastError: VarveError | undefined;
   readonly #timers: Timers;
   readonly #timer: Timer;
   readonly #signal: AbortSignal | undefined;
@@ -40,7 +40,7 @@ export class Deadline {
     this.#timers = timers;
     this.#signal = signal;
     this.#timer = timers.after(timeoutMs, () => {
-      const cause = this.obstacle;
+      const cause = this.lastError;
       const why = cause === undefined ? '' : `; the last error was: ${cause.message}`;
       const message = `${subject} has not succeeded within ${timeoutMs} ms${why}`;
       this.end(new VarveError('REQUEST_TIMED_OUT', message, { cause, retriable: true }));

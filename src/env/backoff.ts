@@ -5,7 +5,7 @@ export interface Backoff {
   /** The pause before the second attempt. */
   readonly firstMs: number;
   /** The longest pause. */
-  readonly mostMs: number;
+  readonly maxMs: number;
   /** The growth from one pause to the next; 2 by default. */
   readonly factor?: number;
 }
@@ -18,7 +18,7 @@ const MAX_EXPONENT = 20;
  * by up to a half, so that clients that failed together do not retry together.
  */
 export function backoffMs(backoff: Backoff, attempt: number, random: Random): number {
-  const { firstMs, mostMs, factor = 2 } = backoff;
-  const full = Math.min(firstMs * factor ** Math.min(attempt, MAX_EXPONENT), mostMs);
+  const { firstMs, maxMs, factor = 2 } = backoff;
+  const full = Math.min(firstMs * factor ** Math.min(attempt, MAX_EXPONENT), maxMs);
   return full * (1 - random.uint32() / 2 ** 33);
 }

@@ -38,7 +38,7 @@ export interface IsrChangesParts {
 
 /** The most changes in one request. Every node applies them in one turn of the event loop. */
 const CHANGES_MAX = 2_000;
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 500 };
+const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, maxMs: 500 };
 
 interface Asked {
   readonly partition: Partition;

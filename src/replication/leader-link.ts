@@ -21,7 +21,7 @@ import type {
 
 /** Bytes of records that a leader may have sent and this broker has not flushed. */
 const WINDOW_BYTES = 16 * 1024 * 1024;
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 1_000 };
+const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, maxMs: 1_000 };
 /**
  * How often the link checks that the leader is alive, and how many checks in a row may find no
  * message.

@@ -54,8 +54,12 @@ async function prepare(folder: string): Promise<Minio> {
   return owning(stack, {
     destination(location: string, more = {}) {
       const variables = {
-        ...{ AWS_ACCESS_KEY_ID: USER, AWS_SECRET_ACCESS_KEY: PASSWORD, AWS_SESSION_TOKEN: '' },
-        ...{ AWS_ENDPOINT_URL_S3: `http://${address}`, AWS_REGION: 'us-east-1', ...more },
+        AWS_ACCESS_KEY_ID: USER,
+        AWS_SECRET_ACCESS_KEY: PASSWORD,
+        AWS_SESSION_TOKEN: '',
+        AWS_ENDPOINT_URL_S3: `http://${address}`,
+        AWS_REGION: 'us-east-1',
+        ...more,
       };
       const env = { timers: new NodeTimers({ keepProcess: true }), random: new NodeRandom() };
       return { variables, store: new S3Store(location, { ...env, http: nodeHttp, variables }) };

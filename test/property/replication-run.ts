@@ -448,9 +448,9 @@ export class ReplicationRun {
   }
 
   /** An answer, or a question, takes a while. */
-  #late(mostMs: number): Promise<void> {
+  #late(maxMs: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#scheduler.after(this.#random.below(mostMs), resolve);
+      this.#scheduler.after(this.#random.below(maxMs), resolve);
     });
   }
 

@@ -23,8 +23,8 @@ export interface Destination {
 }
 
 /**
- * Backs up a cluster under load, destroys it, restores it, and compares all. The commands are processes, and the first
- * backup and the first restore are killed halfway.
+ * Backs up a cluster under load, destroys it, restores it, and compares all. The commands are
+ * processes, and the first backup and the first restore are killed halfway.
  */
 export async function backupDrill({ store, variables }: Destination): Promise<void> {
   const start = (verb: string, ...args: readonly string[]) =>

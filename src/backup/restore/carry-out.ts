@@ -59,7 +59,10 @@ export async function carryOut(
     });
 }
 
-/** Rights hold before the first record is there, or a restore would open a secured cluster to everybody. */
+/**
+ * Rights hold before the first record is there, or a restore would open a secured cluster to
+ * everybody.
+ */
 async function prepareCluster(
   cluster: Cluster,
   { selection: { manifest }, metadata }: Facts,

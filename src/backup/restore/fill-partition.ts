@@ -31,8 +31,9 @@ export const bytesToRestore = ({ histories, limits }: SelectedTopic): number =>
   bytesOf(histories.flatMap((history, at) => chunksWithin(history, 0, limits[at]!.end)));
 
 /**
- * Fills a partition from wherever its log ends, and then deletes what lies before the start of the original. The same
- * backup always gives the same batches, so it goes on after an interruption or a failover.
+ * Fills a partition from wherever its log ends, and then deletes what lies before the start of the
+ * original. The same backup always gives the same batches, so it goes on after an interruption or a
+ * failover.
  */
 export async function restorePartition(
   parts: BackupParts,

@@ -83,8 +83,8 @@ export const chunksWithin = (history: History, from: number, end: number): Chunk
   chunksOf(history).filter((chunk) => chunk.to > from && chunk.from < end);
 
 /**
- * The batches from `from` to `end`, a chunk at a time, with empty ones for the offsets that no chunk
- * has. The first and the last may reach beyond.
+ * The batches from `from` to `end`, a chunk at a time, with empty ones for the offsets that no
+ * chunk has. The first and the last may reach beyond.
  */
 export async function* batchesOf(
   archive: Archive,

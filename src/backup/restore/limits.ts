@@ -7,7 +7,10 @@ export interface Limit {
   readonly end: number;
   /** Before this offset the partition gets every committed record of the original. */
   readonly wholeTo: number;
-  /** For each producer, the offset from which its transactions are left out, as they go on behind an end. */
+  /**
+   * For each producer, the offset from which its transactions are left out, as they go on behind an
+   * end.
+   */
   readonly leftOut: ReadonlyMap<number, number>;
 }
 
@@ -24,7 +27,10 @@ interface Part {
   readonly firstOffset: number;
   /** Whether one of them lies at or behind the end. */
   readonly isLate: boolean;
-  /** In Kafka's first protocol the transactions of a producer share an epoch. In the second, each marker raises it. */
+  /**
+   * In Kafka's first protocol the transactions of a producer share an epoch. In the second, each
+   * marker raises it.
+   */
   readonly sharesEpoch: boolean;
 }
 

@@ -10,7 +10,9 @@ import {
 import { type Acl, aclText } from '../../model/acl.ts';
 import type { Facts, Warn } from './survey.ts';
 
-/** What becomes of a user or a right. One that is `kept` differs from the backup, or is not in it. */
+/**
+ * What becomes of a user or a right. One that is `kept` differs from the backup, or is not in it.
+ */
 export type Fate = 'restored' | 'replaced' | 'removed' | 'kept';
 
 export interface AccessPlan {

@@ -110,7 +110,9 @@ function choose(
   return choiceOf(isSkipped ? 'end' : 'start', topic, partitions);
 }
 
-/** The progress in the topic of the cluster in which the queue has finished most of these records. */
+/**
+ * The progress in the topic of the cluster in which the queue has finished most of these records.
+ */
 function liveChoice(
   { cluster, live }: Facts,
   queue: QueueImage,

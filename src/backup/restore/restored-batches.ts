@@ -12,8 +12,9 @@ import type { Limit } from './limits.ts';
 /**
  * What a restore stores for a batch before the end. It may change the bytes of `batch`.
  *
- * The result names no producer: the new cluster gives the same ids to other producers, whose first batches would pass
- * for repeats. A backup has only committed transactions, so their batches become plain ones.
+ * The result names no producer: the new cluster gives the same ids to other producers, whose first
+ * batches would pass for repeats. A backup has only committed transactions, so their batches become
+ * plain ones.
  */
 export function restoredBatch(batch: BatchView, limit: Limit, erasures: Erasures): Uint8Array {
   const { baseOffset, nextOffset, producerId, recordCount } = batch;

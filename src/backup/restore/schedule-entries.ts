@@ -24,7 +24,8 @@ export function waitingEntry(
   value: Uint8Array,
 ): ScheduleEntry {
   const body = readBody(new ByteReader(value.subarray(value.length - bodyBytesIn(value))));
-  // An entry from before its topic was undeleted under another name may share its id with a later one.
+  // An entry from before its topic was undeleted under another name may share its id with a later
+  // one.
   const id = isKeyOf(topic, key)
     ? Buffer.from(key.subarray(prefixIn(key).length + 1)).toString()
     : `varve-restored-${hash('sha256', key)}`;

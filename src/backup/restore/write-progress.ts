@@ -82,7 +82,7 @@ export async function writeJobs(
   });
   await forEachLimited(places, 4 * AT_A_TIME, async (place) => {
     for (const some of inRequests(place.chunks))
-      await cluster.persist(() =>
+      await cluster.retry(() =>
         cluster.callAny(backupMethods.restoreJobs, { ...place, chunks: some }),
       );
   });

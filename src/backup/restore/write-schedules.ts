@@ -4,7 +4,9 @@ import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import type { BackupParts } from '../create.ts';
 import type { Target } from './fill-partition.ts';
 
-/** With one more entry of the largest size, a request stays within the limits of `schedule.proto`. */
+/**
+ * With one more entry of the largest size, a request stays within the limits of `schedule.proto`.
+ */
 const REQUEST_BYTES = 512 * 1024;
 const REQUEST_ITEMS = 2_000;
 /** The original would have kept postponing such a record. */
@@ -40,7 +42,7 @@ async function send(
   const request = { topic, topicId: Buffer.from(topicId, 'base64url'), serial: 0 };
   for (let entries = all; entries.length > 0; ) {
     const sent = entries;
-    const refusals = await cluster.persist(async () => {
+    const refusals = await cluster.retry(async () => {
       const answer = await cluster.callAny(scheduleMethod, { ...request, entries: sent });
       const { error } =
         answer.refusals.find((each) => !NOT_TAKEN.includes(each.error!.name)) ?? answer;

@@ -11,8 +11,8 @@ interface Hold {
 }
 
 /**
- * Holds back the work that changes several partitions as one, while a backup notes where all partitions end. Every
- * transaction then has all its markers before those ends, or none.
+ * Holds back the work that changes several partitions as one, while a backup notes where all
+ * partitions end. Every transaction then has all its markers before those ends, or none.
  */
 export class CommitHold {
   readonly #timers: Timers;

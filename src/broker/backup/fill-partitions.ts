@@ -16,8 +16,9 @@ import type { BrokerServices } from '../broker-services.ts';
 const COMMIT_TIMEOUT_MS = 20_000;
 
 /**
- * Appends batches at the offsets that they have, under this leader's epoch. Batches that do not continue the log are a
- * repeat, or follow some that a failover has lost. The answer tells where to go on in both cases.
+ * Appends batches at the offsets that they have, under this leader's epoch. Batches that do not
+ * continue the log are a repeat, or follow some that a failover has lost. The answer tells where to
+ * go on in both cases.
  *
  * @throws ApiError here and below
  */

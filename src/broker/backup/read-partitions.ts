@@ -123,7 +123,9 @@ export async function readBatches(
   }
 }
 
-/** Compaction joins removed batches into an empty one, which may reach beyond both ends of a read. */
+/**
+ * Compaction joins removed batches into an empty one, which may reach beyond both ends of a read.
+ */
 function within(batch: BatchView, from: Offset, end: number, isAborted: boolean): Uint8Array {
   const isTooWide = batch.recordCount === 0 && (batch.baseOffset < from || batch.nextOffset > end);
   if (!isAborted && !isTooWide) return batch.bytes;

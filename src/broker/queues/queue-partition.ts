@@ -127,7 +127,7 @@ export class QueuePartition {
 
   /** @param onSaved is called when the outcome is stored */
   acknowledge(job: Job, { type, error, delayMs }: Acknowledgement, onSaved: () => void): void {
-    const { attempts, firstBackoffMs: firstMs, maxBackoffMs: mostMs } = this.#owner.queue;
+    const { attempts, firstBackoffMs: firstMs, maxBackoffMs: maxMs } = this.#owner.queue;
     const { clock, random, meters } = this.#parts;
     this.#count(job, -1);
     if (type === AcknowledgeType.accept) {
@@ -135,7 +135,7 @@ export class QueuePartition {
     } else if (type === AcknowledgeType.reject) {
       this.#jobs.reject(job, storableError(error));
     } else {
-      const waitMs = delayMs ?? backoffMs({ firstMs, mostMs }, job.failures, random);
+      const waitMs = delayMs ?? backoffMs({ firstMs, maxMs }, job.failures, random);
       this.#jobs.retry(job, storableError(error), attempts, Math.ceil(clock.wallMs() + waitMs));
     }
     if (type === AcknowledgeType.accept) meters.accepted(clock.wallMs() - job.timestampMs);

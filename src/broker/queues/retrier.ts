@@ -3,7 +3,7 @@ import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { QueueParts } from './queue-parts.ts';
 
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, mostMs: 500 };
+const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, maxMs: 500 };
 
 /** So many failures in a row take some seconds, which is longer than a failover. */
 const FAILURES_UNTIL_WARNING = 15;

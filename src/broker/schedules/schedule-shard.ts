@@ -49,7 +49,7 @@ const HELD_MS = 1_000;
 const COMMIT_TIMEOUT_MS = 4_000;
 /** When totals that may be too high are counted again. */
 const RECOUNT_MS = { usual: 300_000, full: 10_000 };
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, mostMs: 500 };
+const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, maxMs: 500 };
 /** So many failures in a row take some seconds, which is longer than a failover. */
 const FAILURES_UNTIL_WARNING = 15;
 

@@ -17,7 +17,10 @@ import type { UseCaseTable } from './use-case.ts';
 /** The use cases of backups and restores. `backup.proto` documents them. */
 export type BackupUseCases = BackupService;
 
-/** As in Kafka, ClusterAction is the right to copy every partition. Whoever has Alter could grant it. */
+/**
+ * As in Kafka, ClusterAction is the right to copy every partition. Whoever has Alter could grant
+ * it.
+ */
 const toBackUp = (): Need[] => [{ ...onCluster('ClusterAction'), or: onCluster('Alter') }];
 const toRestore = (): Need[] => [onCluster('Alter')];
 
@@ -32,7 +35,10 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
       return {
         clusterId: image.cluster?.clusterId ?? '',
         brokers: listedBrokers(image).map(({ nodeId, host, port, rack }) => ({
-          ...{ nodeId, host, port, rack },
+          nodeId,
+          host,
+          port,
+          rack,
         })),
         records: dumpMetadata(image, maxLevel),
         position: image.position,

@@ -12,7 +12,7 @@ import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 
-const AFTER_CONFLICT: Backoff = { firstMs: 2, mostMs: 100 };
+const AFTER_CONFLICT: Backoff = { firstMs: 2, maxMs: 100 };
 const names = {
   initial: true,
   apply: true,
@@ -96,7 +96,7 @@ export class Entity<State, KeyInput, EventInput, Event>
       const outcome = await this.#store(key, loaded, decision.events, options, deadline);
       if (!(outcome instanceof VarveError)) return outcome;
       if (++conflicts >= this.#maxAttempts) throw contended(key, outcome, conflicts);
-      deadline.obstacle = outcome;
+      deadline.lastError = outcome;
       loaded = await states.load(key, confirmed, deadline, loaded);
       if (loaded.hasId) break;
       // A busy key nearly always has an append under way, so a retry at a random moment would

@@ -66,13 +66,13 @@ export class KeyRouter {
       const outcome =
         stream instanceof KeyStream ? await attemptOn(stream, call, deadline) : stream;
       if (!(outcome instanceof VarveError)) {
-        deadline.obstacle = undefined;
+        deadline.lastError = undefined;
         return outcome as Answer;
       }
       retry ??= new Retry(this.#env);
       if (retry.staysUnknown(isGone(outcome)) || !(outcome.retriable || isGone(outcome)))
         throw outcome;
-      deadline.obstacle = outcome;
+      deadline.lastError = outcome;
       const asked = stream instanceof KeyStream ? stream.nodeId : undefined;
       if (asked === undefined) this.#metadata.skipBrokers(retry.attempt);
       const refreshed = this.#metadata.refresh(item.topic, asked);

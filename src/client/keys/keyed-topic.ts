@@ -76,17 +76,17 @@ export class KeyedTopic {
         this.#opening = undefined;
       });
       // `#describe` repeats its questions by itself, so the time may run out before it fails.
-      deadline.obstacle ??= unanswered(this.name);
+      deadline.lastError ??= unanswered(this.name);
       try {
         this.#opened = await deadline.race(this.#opening);
       } catch (error) {
         deadline.check();
         if (!isTransient(error)) throw error;
-        deadline.obstacle = error;
+        deadline.lastError = error;
         await deadline.pause(retry.next());
       }
     }
-    deadline.obstacle = undefined;
+    deadline.lastError = undefined;
     return this.#opened;
   }
 

@@ -170,12 +170,12 @@ export class ScheduleSender {
     const onUnsure = (): void => {
       isUnsure = true;
     };
-    let obstacle: VarveError | undefined;
+    let lastError: VarveError | undefined;
     for (const retry = new Retry(this.#env, { signal }); ; ) {
       const nowMs = clock.monotonicMs();
       calls = failing(calls, (call) =>
         signal.aborted || call.deadlineMs <= nowMs
-          ? this.#givenUp(topic, call, isSent, obstacle)
+          ? this.#givenUp(topic, call, isSent, lastError)
           : undefined,
       );
       if (calls.length === 0) break;
@@ -185,7 +185,7 @@ export class ScheduleSender {
         signal,
       };
       try {
-        const known = await this.#prepare(line, calls, obstacle !== undefined, options);
+        const known = await this.#prepare(line, calls, lastError !== undefined, options);
         if (!isSent) calls = failing(calls, (call) => this.#place(call, known));
         if (calls.length === 0) break;
         const { producerId, serial } = line;
@@ -208,12 +208,12 @@ export class ScheduleSender {
           return isUnsure && refusal.retriable ? unsure(topic, call, refusal) : refusal;
         });
         if (error === undefined) continue;
-        obstacle = errorOfMessage(error, topic);
+        lastError = errorOfMessage(error, topic);
       } catch (error) {
         if (signal.aborted) continue;
         const mayPass =
           VarveError.is(error) && error.retriable && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION';
-        if (mayPass) obstacle = error;
+        if (mayPass) lastError = error;
         else
           calls = failing(calls, (call) => {
             if (!VarveError.is(error) || error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return error;

@@ -47,7 +47,7 @@ const ATTEMPT_MS = 2_000;
  * it learns of that, so a live node has answered by then.
  */
 const LAST_WORD_MS = 500;
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, mostMs: 500 };
+const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, maxMs: 500 };
 
 /**
  * The outcome of an attempt: an answer; certainly no change, with the reason; or unknown. If it is

@@ -20,7 +20,7 @@ import {
   introduceMethod,
 } from './introduce-codec.ts';
 
-const BETWEEN_ROUNDS: Backoff = { firstMs: 100, mostMs: 1_000, factor: 1.2 };
+const BETWEEN_ROUNDS: Backoff = { firstMs: 100, maxMs: 1_000, factor: 1.2 };
 const ASK_TIMEOUT_MS = 2_000;
 /** Longer than `ASK_TIMEOUT_MS`, as joining takes a commit. */
 const JOIN_TIMEOUT_MS = 10_000;

@@ -9,7 +9,7 @@ import { PeerStream } from './peer-stream.ts';
 
 /** Most bytes queued for a slow peer. Beyond that the whole queue is dropped. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 50, mostMs: 2_000 };
+const BETWEEN_ATTEMPTS: Backoff = { firstMs: 50, maxMs: 2_000 };
 
 export interface LinkParts {
   readonly timers: Timers;

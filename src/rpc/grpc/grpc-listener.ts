@@ -283,7 +283,8 @@ class GrpcListener implements Listener {
       sendQueue.close();
       resetCall(call);
     };
-    // The send queue ends a call only if its client does not read, and then no status would reach it.
+    // The send queue ends a call only if its client does not read, and then no status would reach
+    // it.
     const sendQueue = new SendQueue(
       { peer: peerName(call.getPeer()), fail: cut, cut },
       this.#unsent,

@@ -113,10 +113,17 @@ export const kubernetesSuite: Suite<ApiServer> = {
     },
     'it accepts the chart with other values': async (api) => {
       const manifests = await renderChart({
-        ...{ replicas: 7, voters: 5, maintenance: true, onePerMachine: false },
-        ...{ tls: { enabled: false }, storage: { className: 'fast' }, priorityClassName: 'high' },
-        ...{ nodeSelector: { disk: 'ssd' }, tolerations: [{ operator: 'Exists' }] },
-        ...{ podAnnotations: { a: 'b' }, image: { tag: 'next', pullSecrets: [{ name: 'pull' }] } },
+        replicas: 7,
+        voters: 5,
+        maintenance: true,
+        onePerMachine: false,
+        tls: { enabled: false },
+        storage: { className: 'fast' },
+        priorityClassName: 'high',
+        nodeSelector: { disk: 'ssd' },
+        tolerations: [{ operator: 'Exists' }],
+        podAnnotations: { a: 'b' },
+        image: { tag: 'next', pullSecrets: [{ name: 'pull' }] },
         settings: { 'log.segment.bytes': 2 ** 30, 'log.cleanup.policy': ['compact', 'delete'] },
       });
       await api.validate(manifests);

@@ -1,6 +1,7 @@
 import { connect, json } from '../../../src/client/main.ts';
 
-// `service.ts BROKER…`: a queue and a pipeline each pass on the number of every flight in the store.
+// `service.ts BROKER…`: a queue and a pipeline each pass on the number of every flight in the
+// store.
 
 const client = await connect({ brokers: process.argv.slice(2) });
 const codecs = { key: 'string', value: json<{ number: number }>() } as const;

@@ -220,15 +220,15 @@ const isServing = ({ cluster, ids }: ClusterWorld): boolean =>
 
 async function within(
   { cluster }: ClusterWorld,
-  mostMs: number,
+  maxMs: number,
   complaint: string | (() => string),
   condition: () => boolean,
 ): Promise<void> {
-  const endMs = cluster.scheduler.nowMs + mostMs;
+  const endMs = cluster.scheduler.nowMs + maxMs;
   while (!condition()) {
     if (cluster.scheduler.nowMs > endMs) {
       const what = typeof complaint === 'string' ? complaint : complaint();
-      throw new Error(`${what} after ${mostMs} ms without a fault`);
+      throw new Error(`${what} after ${maxMs} ms without a fault`);
     }
     await cluster.pass(STEP_MS);
   }

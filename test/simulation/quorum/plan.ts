@@ -160,11 +160,11 @@ function drawCommands(random: SimulatedRandom, stormMs: number): PlannedCommand[
     'configure',
     ...['allocate', 'register', 'read', 'read', 'read elsewhere'],
   ] as CommandKind[];
-  const mostMs = Math.floor((1.6 * stormMs) / COMMANDS_PER_CLIENT);
+  const maxMs = Math.floor((1.6 * stormMs) / COMMANDS_PER_CLIENT);
   return Array.from({ length: CLIENTS * COMMANDS_PER_CLIENT }, (_, at) => ({
     client: at % CLIENTS,
     kind: random.pick(kinds),
-    pauseMs: random.chance(0.2) ? 0 : random.between(1, mostMs),
+    pauseMs: random.chance(0.2) ? 0 : random.between(1, maxMs),
     draw: random.uint32(),
   }));
 }

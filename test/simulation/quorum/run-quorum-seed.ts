@@ -89,11 +89,11 @@ const isFine = ({ violations }: QuorumCluster): boolean => violations.length ===
 /** Lets time pass until it holds or something is broken. */
 async function passUntil(
   cluster: QuorumCluster,
-  mostMs: number,
+  maxMs: number,
   condition: () => boolean,
 ): Promise<boolean> {
   const { scheduler } = cluster;
-  const endMs = scheduler.nowMs + mostMs;
+  const endMs = scheduler.nowMs + maxMs;
   while (scheduler.nowMs < endMs && isFine(cluster)) {
     if (condition()) return true;
     await cluster.pass(Math.min(STEP_MS, endMs - scheduler.nowMs));

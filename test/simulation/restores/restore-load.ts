@@ -143,7 +143,9 @@ export class RestoreLoad implements ClusterLoad {
     await this.#finish(outcome);
   }
 
-  /** Restores the orders and the cluster. One leap of the clocks then brings all that waits in both. */
+  /**
+   * Restores the orders and the cluster. One leap of the clocks then brings all that waits in both.
+   */
   async #restoreWithState(): Promise<void> {
     const company = this.#company;
     const { random, world } = company;

@@ -14,7 +14,7 @@ export const STRINGS = { key: 'string', value: 'string' } as const;
 /** Longer than all faults of a seed, so that the outcome of each write is known. */
 export const WRITE_MS = 100_000;
 /** How long the cluster may take for a duty when the storm is over. */
-const PATIENCE_MS = 40_000;
+const MAX_WAIT_MS = 40_000;
 /** A call that took longer may have been sent twice. */
 const PROMPT_MS = 900;
 
@@ -110,7 +110,7 @@ export class Company {
       }
       if (found.length === 0) return;
       if (!world.isHealed) sinceMs = world.nowMs;
-      if (world.nowMs - sinceMs > PATIENCE_MS) this.report(found);
+      if (world.nowMs - sinceMs > MAX_WAIT_MS) this.report(found);
       if (this.violations.length > 0) throw new Violated();
       await this.pause(waitMs);
     }

@@ -68,7 +68,9 @@ export class MemoryStore implements Store {
 
 export const strings = { key: 'string', value: 'string' } as const;
 
-/** Brokers on virtual time, with a store for their backups. Worlds that share it restore each other. */
+/**
+ * Brokers on virtual time, with a store for their backups. Worlds that share it restore each other.
+ */
 export async function backupWorld(options: ClusterOptions = {}, store = new MemoryStore()) {
   const settings = { 'offsets.topic.num.partitions': '2', ...options.settings };
   const world = await clientWorld({ ...options, settings });
@@ -78,7 +80,9 @@ export async function backupWorld(options: ClusterOptions = {}, store = new Memo
   const producer = client.producer(strings);
   const warn = (text: string) => void warnings.push(text);
   const partsOf = (own: Client, rate?: number) => ({
-    ...{ archive, warn, transfer: new Transfer(env, rate) },
+    archive,
+    warn,
+    transfer: new Transfer(env, rate),
     cluster: new Cluster(own, env, undefined, warn),
   });
   /** Each command has a client of its own, as on the command line. */
@@ -91,7 +95,13 @@ export async function backupWorld(options: ClusterOptions = {}, store = new Memo
     }
   };
   return {
-    ...{ ...world, store, archive, warnings, producer, partsOf, admin: client.admin() },
+    ...world,
+    store,
+    archive,
+    warnings,
+    producer,
+    partsOf,
+    admin: client.admin(),
     backUp: ({ full, rate, auth }: { full?: boolean; rate?: number; auth?: object } = {}) =>
       command(async (own) => {
         const parts = partsOf(own, rate);

@@ -157,8 +157,14 @@ test('the copy of a compacted partition does not grow for ever', () => {
   const chunk = { from: 0, to: 10, bytes: 30e6, crc: 0, lastEpoch: 0, latestMs: 0 };
   const facts = { leaderEpoch: 0, tombstonesSeenTo: 0, compactedTo: 0, uncheckedBefore: 0 };
   const log = {
-    ...{ ...facts, startOffset: 0, stableOffset: 10, endOffset: 10, open: [], copiedEpoch: 0 },
-    ...{ compacted: true, tombstonesFrom: 0 },
+    ...facts,
+    startOffset: 0,
+    stableOffset: 10,
+    endOffset: 10,
+    open: [],
+    copiedEpoch: 0,
+    compacted: true,
+    tombstonesFrom: 0,
   };
   const brokenAt = (sizeBytes: number) =>
     resume({ ...facts, chunks: [chunk] }, { ...log, sizeBytes }, 0).broken;

@@ -145,7 +145,7 @@ const sendInTurn = (world: BackupWorld) =>
 
 async function cutOf(world: BackupWorld) {
   const { cluster } = world.partsOf(world.client);
-  const cut = await world.run(cluster.persist(() => takeCut(cluster, () => 0)));
+  const cut = await world.run(cluster.retry(() => takeCut(cluster, () => 0)));
   expect(cut.whyLoose).toBeUndefined();
   return (name: string) => cut.partitions.find((each) => each.name === name)!;
 }

@@ -8,7 +8,10 @@ import type { HttpRequest } from '../../../src/env/http-request.ts';
 import { NodeRandom } from '../../../src/env/node-random.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
 
-/** Conformance has a real server. These answers are those that it does not give on demand. No request leaves the loopback. */
+/**
+ * Conformance has a real server. These answers are those that it does not give on demand. No
+ * request leaves the loopback.
+ */
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
 const timers = {
@@ -126,7 +129,9 @@ test('a list tells which objects are archived, and asks for an old tier once a d
   expect(requests[1]!.headers['x-amz-optional-object-attributes']).toBe('RestoreStatus');
 });
 
-/** Amazon's provider reads the variables of the process. They lead it to this mock and nowhere else. */
+/**
+ * Amazon's provider reads the variables of the process. They lead it to this mock and nowhere else.
+ */
 async function mockRole(kind: string) {
   const role = { issued: 0, isDown: false };
   const server = createServer((_, response) => {

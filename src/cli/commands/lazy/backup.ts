@@ -125,7 +125,11 @@ export async function list(
   const { backups, damage } = await listBackups(archive, topic);
   const nowMs = context.env.clock.wallMs();
   const rows = backups.map(({ id, timeMs, topics, records, bytes }) => [
-    ...[id, formatAge(Math.max(0, nowMs - timeMs)), topics.length, records, formatBytes(bytes)],
+    id,
+    formatAge(Math.max(0, nowMs - timeMs)),
+    topics.length,
+    records,
+    formatBytes(bytes),
   ]);
   await printResult(context, options, {
     json: backups,

@@ -3,7 +3,7 @@ import { counted, utcText } from '../../model/quantities.ts';
 import { type Archive, timeOf } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
 import { batchesOf, type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
-import { limitsAt } from './limits.ts';
+import { type Limit, limitsAt } from './limits.ts';
 import type { RestoreOptions } from './options.ts';
 import {
   type Around,
@@ -14,7 +14,7 @@ import {
   topicNamed,
   topicWithId,
 } from './selection.ts';
-import { findEnd, type TimeEnd } from './time-end.ts';
+import { type FoundEnd, findEnd } from './time-end.ts';
 
 type TimeOptions = RestoreOptions & { readonly topic: string; readonly untilMs: number };
 
@@ -68,7 +68,7 @@ async function topicAt(
   const changed = Object.keys({ ...configs, ...newest.configs }).filter(
     (key) => configs[key] !== newest.configs[key],
   );
-  const warnings = [...doubtsOf(topic, partitions, around)];
+  const warnings = [...doubtsOf(topic, partitions, limits, around, before?.partitions.length)];
   const unproven = histories.reduce(
     (sum, { start }, at) => sum + Math.max(0, ends[at]! - (before?.partitions[at]?.end ?? start)),
     0,
@@ -89,6 +89,11 @@ async function topicAt(
   if (changed.length > 0)
     warnings.push(
       `${topic} gets the settings of backup ${(around.before ?? around.after)!.id}, without the later change of ${nameList(changed)}`,
+    );
+  const had = (before ?? after ?? newest).partitions.length;
+  if (had < partitions.length)
+    warnings.push(
+      `${topic} gets ${partitions.length} partitions, and had ${had} in backup ${(around.before ?? around.after)!.id}, so new records of a key may go to another partition than its old ones`,
     );
   if (manifest.timeMs < untilMs)
     warnings.push(
@@ -117,7 +122,11 @@ async function countAfter(
 
 export interface PartitionAt {
   readonly history: History;
-  readonly end: TimeEnd;
+  readonly end: FoundEnd;
+  /** Set if the history begins with the backup before the time. */
+  readonly older?: History;
+  /** Transactions that were open at that backup had records deleted before the next one. */
+  readonly mayLackOpen?: boolean;
   /** The offsets that were deleted between the backups around the time, and come back. */
   readonly revived: number;
   /** The log has lost its last records between those backups. */
@@ -142,13 +151,14 @@ export async function partitionAt(
     : { min: (after && older?.end) ?? 0, max: (after ?? history).end };
   if (older === undefined || older.start >= history.start) {
     const end = await findEnd(archive, history, untilMs, bounds);
-    if (older === undefined || history.compactedTo <= end.offset)
+    if (older === undefined || history.compactedTo <= end.laterFrom)
       return { history, end, revived: 0, isDiverged };
   }
   const joined = join(older, history);
   const end = await findEnd(archive, joined, untilMs, bounds);
   const revived = Math.min(joined.hole?.from ?? history.start, end.offset) - older.start;
-  return { history: joined, end, revived, isDiverged };
+  const mayLackOpen = older.stable < Math.min(older.end, history.start);
+  return { history: joined, end, older, mayLackOpen, revived, isDiverged };
 }
 
 async function continued(archive: Archive, after: History, newest: History): Promise<History> {
@@ -162,9 +172,11 @@ async function continued(archive: Archive, after: History, newest: History): Pro
 function* doubtsOf(
   topic: string,
   partitions: readonly PartitionAt[],
+  limits: readonly Limit[],
   { before }: Around,
+  partitionsBefore = 0,
 ): Iterable<string> {
-  const doubts: [(partition: PartitionAt) => number, (records: string) => string][] = [
+  const doubts: [(partition: PartitionAt, at: number) => number, (records: string) => string][] = [
     [
       ({ end }) => end.laterKept,
       (records) =>
@@ -186,7 +198,7 @@ function* doubtsOf(
         `no backup has the ${records} that came and went between the backups around that time`,
     ],
     [
-      ({ history }) => (before === undefined ? history.start : 0),
+      ({ history }, at) => (at >= partitionsBefore ? history.start : 0),
       (records) =>
         `the first ${records} had been deleted before the backup, and may have been there at that time`,
     ],
@@ -196,7 +208,19 @@ function* doubtsOf(
         `the log has lost records of backup ${before?.id}; --backup ${before?.id} restores those`,
     ],
     [
-      ({ history, end }) => Number(history.compactedTo > end.offset),
+      ({ mayLackOpen = false }) => Number(mayLackOpen),
+      () =>
+        `transactions that were open at backup ${before?.id} may be restored only in part, as records were deleted before the next one`,
+    ],
+    [
+      ({ history, end, older }) =>
+        Number(older !== undefined && older.stable < Math.min(history.compactedTo, end.offset)),
+      () =>
+        `keys that were deleted between backup ${before?.id} and that time may come back, if compaction has removed their tombstones`,
+    ],
+    [
+      ({ history, end }, at) =>
+        Number(history.compactedTo > Math.min(end.laterFrom, limits[at]!.wholeTo)),
       () =>
         'the log was compacted beyond that time, so keys that changed later may have an older value or none',
     ],

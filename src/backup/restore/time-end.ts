@@ -13,6 +13,14 @@ export interface TimeEnd {
   readonly earlierLeftOut: number;
 }
 
+export interface FoundEnd extends TimeEnd {
+  /**
+   * The end, or a later marker of a transaction before it. Compaction beyond this offset may have
+   * removed values of that time, even if no later record is left.
+   */
+  readonly laterFrom: number;
+}
+
 /** What the backups around that time tell of the end, whatever the timestamps say. */
 export interface Bounds {
   /** The records before this offset were there at that time. */
@@ -66,16 +74,21 @@ export async function findEnd(
   history: History,
   untilMs: number,
   bounds: Bounds,
-): Promise<TimeEnd> {
+): Promise<FoundEnd> {
   const { start, end, uncheckedBefore } = history;
   const first = chunksOf(history).find(
     ({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore,
   );
   const finder = new EndFinder(bounds);
+  let laterFrom = end;
   for await (const batches of batchesOf(archive, history, first?.from ?? end)) {
     for (const batch of batches) {
       const { baseOffset, recordCount } = batch;
-      if (batch.isControl || recordCount === 0) continue;
+      if (batch.isControl || recordCount === 0) {
+        if (batch.maxTimestamp > untilMs && baseOffset >= bounds.min)
+          laterFrom = Math.min(laterFrom, baseOffset);
+        continue;
+      }
       if (batch.maxTimestamp <= untilMs && baseOffset >= uncheckedBefore) {
         finder.add(baseOffset, recordCount, false);
         continue;
@@ -85,5 +98,6 @@ export async function findEnd(
         if (cursor.offset >= start) finder.add(cursor.offset, 1, cursor.timestamp > untilMs);
     }
   }
-  return finder.result(end);
+  const found = finder.result(end);
+  return { ...found, laterFrom: Math.min(laterFrom, found.offset) };
 }

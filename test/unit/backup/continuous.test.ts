@@ -83,6 +83,39 @@ test('requests and files do not grow with the partitions, and a restore reads ea
   await expectWhole(world);
 });
 
+test('thinned backups give a compacted topic and an event store as they were at each time', async () => {
+  const world = await running();
+  const { run, admin } = world;
+  const configs = {
+    'cleanup.policy': 'compact',
+    'max.compaction.lag.ms': '60000',
+    'delete.retention.ms': '60000',
+  };
+  await run(admin.createTopic({ name: 'c', partitionCount: 1, configs }));
+  await run(admin.createEventStore('e', { partitionCount: 1 }));
+  const events = world.client.eventStore('e', { value: 'string' });
+  const [times, written]: [number[], string[]] = [[], []];
+  for (let n = 0; n < 70; n++) {
+    const [key, value] = [`k${n % 4}`, n % 3 === 0 ? null : `${n}`];
+    await run(world.producer.send({ topic: 'c', key, value }));
+    await run(events.append(key, [`${n}`], { expected: 'any' }));
+    if (n === 60) await run(events.erase('k0'));
+    written.push(`${n}:${key}=${value}`);
+    times.push(world.env.clock.wallMs() + 100);
+    await world.pass(EVERY_MS);
+  }
+  await world.stop();
+  expect((await world.archive.ids()).length).toBeLessThan(35);
+  expect((await world.read('c')).length).toBeLessThan(20);
+  for (const n of [5, 22, 47]) {
+    await world.restore({ topic: 'c', as: `c${n}`, untilMs: times[n]! });
+    expect(await world.read(`c${n}`)).toEqual(written.slice(0, n + 1));
+    await world.restore({ topic: 'e', as: `e${n}`, untilMs: times[n]! });
+    const all = Array.from({ length: n + 1 }, (_, at) => `${at}:k${at % 4}=${at}`);
+    expect(await world.read(`e${n}`)).toEqual(all.filter((text) => !text.includes('k0')));
+  }
+});
+
 test('a month leaves a partition few chunks, and writes each byte a few times', async () => {
   const store = new MemoryStore();
   const random = new NodeRandom();

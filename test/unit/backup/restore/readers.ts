@@ -16,3 +16,9 @@ export async function drain(world: BackupWorld, name: string, fails = (_: string
   await world.run(Promise.all([queue.close(), running]));
   return seen.sort();
 }
+
+/** A time at which nothing happens. */
+export async function moment(world: BackupWorld): Promise<number> {
+  await world.pass(200);
+  return world.env.clock.wallMs() - 100;
+}

@@ -1,19 +1,14 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { EndFinder } from '../../../../src/backup/restore/time-end.ts';
-import { type BackupWorld, backupWorld } from '../backup-world.ts';
+import { backupWorld } from '../backup-world.ts';
+import { moment } from './readers.ts';
 
 const COMPACTED = {
   'cleanup.policy': 'compact',
   'segment.ms': '1000',
   'min.cleanable.dirty.ratio': '0',
 };
-
-/** A time at which nothing happens. */
-async function moment(world: BackupWorld): Promise<number> {
-  await world.pass(200);
-  return world.env.clock.wallMs() - 100;
-}
 
 test('the end is the first that leaves the fewest records on the wrong side', () => {
   const property = fc.property(fc.array(fc.boolean()), (areLater) => {

@@ -1,0 +1,142 @@
+import { expect, test } from 'vitest';
+import { delay } from '../../../../src/env/abortable.ts';
+import { type BackupWorld, backupWorld, strings } from '../backup-world.ts';
+import { moment } from './readers.ts';
+
+async function backedUpTable(policy = 'compact') {
+  const world = await backupWorld();
+  const configs = {
+    'cleanup.policy': policy,
+    'segment.ms': '1000',
+    'min.cleanable.dirty.ratio': '0',
+    'max.compaction.lag.ms': '1000',
+    'delete.retention.ms': '1000',
+  };
+  await world.run(world.admin.createTopic({ name: 't', partitionCount: 2, configs }));
+  await world.send('t', ['a=1', 'b=1', 'c=1']);
+  await world.backUp();
+  return world;
+}
+
+/** Deletes the key b, and waits until its tombstone is gone, too. */
+async function forget(world: BackupWorld) {
+  await world.send('t', ['b']);
+  await world.pass(120_000);
+  // This makes compaction run again, and leaves no record.
+  const producer = world.client.producer({ transactionalId: 'x', ...strings });
+  await world.failure(
+    producer.transaction(async (tx) => {
+      await tx.send({ topic: 't', partition: 0, key: 'x', value: '' });
+      throw new Error('abort');
+    }),
+  );
+  await world.pass(1_200_000);
+  expect(await world.read('t')).toEqual(['0:a=1', '2:c=1']);
+}
+
+async function restoredAt(world: BackupWorld, untilMs: number) {
+  await world.backUp();
+  const { plan } = await world.restore({ topic: 't', as: 'u', untilMs });
+  return { records: await world.read('u'), warnings: plan.warnings.join('\n') };
+}
+
+test('a key comes back whose later tombstone no backup has seen', async () => {
+  const world = await backedUpTable();
+  const untilMs = await moment(world);
+  await forget(world);
+  const { records, warnings } = await restoredAt(world, untilMs);
+  expect(records, warnings).toEqual(['0:a=1', '1:b=1', '2:c=1']);
+});
+
+test.for(['compaction', 'deletion'])(
+  'the plan warns of a deleted key that comes back with what later %s took',
+  async (cause) => {
+    const world = await backedUpTable('compact,delete');
+    await forget(world);
+    await world.send('t', ['d=1']);
+    const untilMs = await moment(world);
+    if (cause === 'deletion') await world.cluster.deleteRecords('t', 0, 1);
+    for (const text of cause === 'compaction' ? ['a=2', 'e=1'] : []) {
+      await world.send('t', [text]);
+      await world.pass(60_000);
+    }
+    const { records, warnings } = await restoredAt(world, untilMs);
+    expect(records).toEqual(['0:a=1', '1:b=1', '2:c=1', '6:d=1']);
+    expect(warnings).toMatch('keys that were deleted');
+  },
+);
+
+test('the plan names a partition that was added between two backups, and what it lost', async () => {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  await world.backUp();
+  await world.run(world.admin.createPartitions([{ name: 't', totalCount: 2 }]));
+  await world.send('t', ['a=1', 'b=1', 'c=1'], { partition: 1 });
+  const untilMs = await moment(world);
+  await world.cluster.deleteRecords('t', 1, 2);
+  const { warnings } = await restoredAt(world, untilMs);
+  expect(await world.read('u', 1)).toEqual(['2:c=1']);
+  expect(warnings).toMatch('t-1: the first 2 records had been deleted');
+  expect(warnings).toMatch('t gets 2 partitions, and had 1');
+});
+
+/** Writes to partition 0 at once, and to partition 1 after five seconds. */
+const slowTransaction = ({ client, env }: BackupWorld) =>
+  client.producer({ transactionalId: 'x', ...strings }).transaction(async (tx) => {
+    await tx.send({ topic: 't', partition: 0, key: 'a', value: '2' });
+    await delay(5_000, env.timers);
+    await tx.send({ topic: 't', partition: 1, key: 'z', value: '2' });
+  });
+
+test.for([false, true])(
+  'a left-out transaction has displaced a value, pruned %s',
+  async (isPruned) => {
+    const world = await backedUpTable();
+    const slow = slowTransaction(world);
+    await world.pass(1_000);
+    const untilMs = await moment(world);
+    await world.run(slow);
+    await world.pass(120_000);
+    await world.backUp({ full: true });
+    if (isPruned) await world.prune();
+    const { records, warnings } = await restoredAt(world, untilMs);
+    expect(records).toEqual(['0:a=1', '1:b=1', '2:c=1'].slice(Number(isPruned)));
+    expect(warnings).toMatch(/t-0.*compacted beyond/);
+  },
+);
+
+test('the plan warns of a transaction that was open at one backup, and deleted at the next', async () => {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t', 2);
+  await world.send('t', ['a=1']);
+  const slow = slowTransaction(world);
+  await world.pass(1_000);
+  await world.backUp();
+  await world.run(slow);
+  const untilMs = await moment(world);
+  await world.cluster.deleteRecords('t', 0, 2);
+  const { records, warnings } = await restoredAt(world, untilMs);
+  expect([records, await world.read('u', 1)]).toEqual([['0:a=1'], ['0:z=2']]);
+  expect(warnings).toMatch(/t-0: .*transactions that were open at backup/);
+});
+
+test('the plan warns of a cancelled record whose tombstone no backup has seen', async () => {
+  const world = await backupWorld();
+  const { run, producer } = world;
+  const schedule = (topic: string, id: string) =>
+    run(producer.schedule({ topic, id, value: 'x', delayMs: 1e7 }));
+  for (const name of ['t', 'other']) await world.cluster.addTopic(name);
+  await schedule('t', 'cancelled');
+  await world.backUp();
+  await run(producer.cancel({ topic: 't', id: 'cancelled' }));
+  const untilMs = await moment(world);
+  const set = { 'max.compaction.lag.ms': 1_000, 'delete.retention.ms': 1_000 };
+  await run(world.admin.alterConfigs([{ name: '__scheduled', set }]));
+  for (let round = 0; round < 3; round++) {
+    for (let n = 0; n < 40; n++) await schedule('other', `${n}`);
+    await world.pass(120_000);
+  }
+  await world.backUp();
+  const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
+  expect(plan.warnings.join()).toMatch('1 scheduled record that may have been cancelled');
+});

@@ -14,8 +14,9 @@ const ownTopics = (manifest: Manifest | undefined): TopicBackup[] =>
 export function topicsWithGaps(older: Manifest | undefined, newer: Manifest): string[] {
   const known = partitionsOf(ownTopics(older));
   return ownTopics(newer)
+    .filter(({ topicId }) => known.has(folderOf(topicId, 0)))
     .filter(({ topicId, partitions }) =>
-      partitions.some(({ start }, at) => start > (known.get(folderOf(topicId, at))?.end ?? start)),
+      partitions.some(({ start }, at) => start > (known.get(folderOf(topicId, at))?.end ?? 0)),
     )
     .map(({ name }) => name);
 }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { entityKey } from '../../metadata/access.ts';
+import { SCHEDULED_TOPIC } from '../../metadata/image.ts';
 import { ANONYMOUS } from '../../model/caller.ts';
 import { counted } from '../../model/quantities.ts';
 import { lossWarnings } from './lost-earlier.ts';
@@ -9,6 +10,7 @@ import { type GroupPlan, planGroups } from './plan-groups.ts';
 import { planQueues, type QueuePlan, type QueueStep } from './plan-queues.ts';
 import { planTopic, type TopicPlan } from './plan-topics.ts';
 import { checkQueues } from './room.ts';
+import { topicNamed } from './selection.ts';
 import type { Facts, ScheduleCount, Warn } from './survey.ts';
 
 export const ACCESS_MODE = 'access.mode';
@@ -84,7 +86,20 @@ export function planRestore(facts: Facts): Decision {
   return { plan, access, queues };
 }
 
-function planSchedules({ schedules, options }: Facts, warn: Warn): Plan['schedules'] {
+function planSchedules(
+  { schedules, options, selection: { around } }: Facts,
+  warn: Warn,
+): Plan['schedules'] {
+  const [before, after] = [around?.before, around?.after].map(
+    (each) => topicNamed(each, SCHEDULED_TOPIC)?.partitions,
+  );
+  if (
+    hasState(options) &&
+    after?.some(({ compactedTo }, at) => compactedTo > (before?.[at]?.stable ?? 0))
+  )
+    warn(
+      `${SCHEDULED_TOPIC} was compacted before backup ${around!.after!.id}, so ${options.topic} may lack scheduled records of that time, or get some that had arrived or were cancelled`,
+    );
   return [...schedules].flatMap(([topic, count]) => {
     const { records, overdue, uncertain } = count;
     if (!hasState(options)) {

@@ -68,7 +68,7 @@ async function topicAt(
   const changed = Object.keys({ ...configs, ...newest.configs }).filter(
     (key) => configs[key] !== newest.configs[key],
   );
-  const warnings = [...doubtsOf(topic, partitions, limits, around, before?.partitions.length)];
+  const warnings = [...doubtsOf(topic, partitions, limits, around, before?.partitions)];
   const unproven = histories.reduce(
     (sum, { start }, at) => sum + Math.max(0, ends[at]! - (before?.partitions[at]?.end ?? start)),
     0,
@@ -174,7 +174,7 @@ function* doubtsOf(
   partitions: readonly PartitionAt[],
   limits: readonly Limit[],
   { before }: Around,
-  partitionsBefore = 0,
+  partitionsBefore: TopicBackup['partitions'] = [],
 ): Iterable<string> {
   const doubts: [(partition: PartitionAt, at: number) => number, (records: string) => string][] = [
     [
@@ -198,7 +198,7 @@ function* doubtsOf(
         `no backup has the ${records} that came and went between the backups around that time`,
     ],
     [
-      ({ history }, at) => (at >= partitionsBefore ? history.start : 0),
+      ({ history }, at) => (at >= partitionsBefore.length ? history.start : 0),
       (records) =>
         `the first ${records} had been deleted before the backup, and may have been there at that time`,
     ],
@@ -219,10 +219,14 @@ function* doubtsOf(
         `keys that were deleted between backup ${before?.id} and that time may come back, if compaction has removed their tombstones`,
     ],
     [
+      // What compaction has removed before any backup saw it may be from either side of the time.
       ({ history, end }, at) =>
-        Number(history.compactedTo > Math.min(end.laterFrom, limits[at]!.wholeTo)),
+        Number(
+          history.compactedTo >
+            Math.min(end.laterFrom, limits[at]!.wholeTo, partitionsBefore[at]?.stable ?? 0),
+        ),
       () =>
-        'the log was compacted beyond that time, so keys that changed later may have an older value or none',
+        'the log may have been compacted beyond that time, so keys that changed later may have an older value or none',
     ],
   ];
   for (const [countOf, textOf] of doubts) {

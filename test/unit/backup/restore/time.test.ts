@@ -148,6 +148,7 @@ test('the plan counts the scheduled records whose state of that time is compacte
   await world.backUp();
   const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
   expect(plan.schedules[0].uncertain).toBeGreaterThanOrEqual(3);
+  expect(plan.warnings).toContainEqual(expect.stringContaining('t may lack scheduled records'));
   expect(plan.warnings).toContainEqual(
     expect.stringContaining('the backups cannot tell what waited'),
   );

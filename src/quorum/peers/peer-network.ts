@@ -30,6 +30,12 @@ const SILENT_CHECKS = 4;
 /** Most announced addresses that are remembered. */
 const ADDRESSES_MAX = 1_024;
 
+interface Announcement {
+  readonly address: string;
+  /** The process that was registered under the node's id at that time. */
+  readonly registered: string | undefined;
+}
+
 export interface PeersOptions {
   readonly self: Member;
   /** Where this node listens for its peers, as it tells them; empty if nowhere. */
@@ -84,7 +90,7 @@ export class PeerLinks implements PeerNetwork {
   readonly #sender: SendInTurns;
   readonly #links = new Map<string, PeerLink>();
   /** The addresses that members have announced, the newest last. */
-  readonly #heard = new Map<NodeId, string>();
+  readonly #heard = new Map<NodeId, Announcement>();
   /** The last logged differences between the settings of a node and those of this one. */
   readonly #differing = new Map<NodeId, string>();
   #clusterId: string | undefined;
@@ -137,7 +143,7 @@ export class PeerLinks implements PeerNetwork {
     if (!this.#intake.expel(member)) return;
     // If the member was the leader, the broker must stop sending it requests.
     this.#receiver?.gone(member);
-    const address = this.#heard.get(member.id);
+    const address = this.#heard.get(member.id)?.address;
     this.#heard.delete(member.id);
     if (address !== undefined) this.#links.get(memberKey(member))?.leave(address);
   }
@@ -152,8 +158,12 @@ export class PeerLinks implements PeerNetwork {
   /** Where a node listens: the address at which it is connected, or else the first one to try. */
   addressOf(id: NodeId): string | undefined {
     const links = [...this.#links.values()].filter(({ peer }) => peer.id === id);
+    // A node that moves does not greet all others, so a later registration knows better.
+    const isOutdated = this.#heard.get(id)?.registered !== this.#parts.processInService(id);
     return (
-      links.find(({ reachedAt }) => reachedAt !== undefined)?.reachedAt ?? this.#address(id, 0)
+      links.find(({ reachedAt }) => reachedAt !== undefined)?.reachedAt ??
+      (isOutdated ? this.#parts.addressesOf(id)[0] : undefined) ??
+      this.#address(id, 0)
     );
   }
 
@@ -188,12 +198,12 @@ export class PeerLinks implements PeerNetwork {
   }
 
   #rememberAddress(member: Member, address: string): void {
-    const before = this.#heard.get(member.id);
+    const before = this.#heard.get(member.id)?.address;
     // A copy of the node may have connected first, and would keep getting the original's messages.
     if (before !== undefined && before !== address)
       this.#links.get(memberKey(member))?.leave(before);
     this.#heard.delete(member.id);
-    this.#heard.set(member.id, address);
+    this.#heard.set(member.id, { address, registered: this.#parts.processInService(member.id) });
     for (const id of this.#heard.keys()) {
       if (this.#heard.size <= ADDRESSES_MAX) break;
       this.#heard.delete(id);
@@ -270,7 +280,7 @@ export class PeerLinks implements PeerNetwork {
   }
 
   #address(id: NodeId, attempt: number): string | undefined {
-    const told = this.#heard.get(id);
+    const told = this.#heard.get(id)?.address;
     const known = this.#parts.addressesOf(id);
     const places = [...new Set(told === undefined ? known : [told, ...known])];
     return places[attempt % places.length];

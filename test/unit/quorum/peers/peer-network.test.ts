@@ -116,3 +116,25 @@ test('a wiped voter that tries to speak for the old one is refused by those that
   expect(wiped.driver).toBeNull();
   await world.replicated('two', [1, 3]);
 });
+
+test('an announced address counts until the node registers again', () => {
+  const machine = new SimulatedMachine({
+    seed: 1,
+    name: 'here',
+    scheduler: new NodeWorld(6).scheduler,
+  });
+  let registered = { process: 'first', address: 'old:1' };
+  const peers = new PeerLinks(
+    { self: { id: 1, directoryId: 'd1' }, address: '', settings: new Map() },
+    {
+      ...machine.env,
+      logger: silentLogger,
+      processInService: () => registered.process,
+      addressesOf: () => [registered.address],
+    },
+  );
+  peers.learnAddress({ id: 2, directoryId: 'd2' }, 'announced:1');
+  expect(peers.addressOf(2)).toBe('announced:1');
+  registered = { process: 'second', address: 'new:1' };
+  expect(peers.addressOf(2)).toBe('new:1');
+});

@@ -75,7 +75,7 @@ export function promisesOf(texts: Settings): Promises {
   };
 }
 
-interface Promises {
+export interface Promises {
   readonly keptMs: number;
   readonly keptBytes: number;
   readonly ignoredQueues: readonly string[];

@@ -1,7 +1,7 @@
 import { isInternalTopic } from '../../metadata/image.ts';
 import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { counted } from '../../model/quantities.ts';
-import { promisesOf } from '../../operations/harm.ts';
+import { type Promises, promisesOf } from '../../operations/harm.ts';
 import type { Archive } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
 import { unlessDamaged } from '../store.ts';
@@ -84,7 +84,7 @@ export async function findLosses(
   return [...named, ...compactions.values()];
 }
 
-const promisesIn = ({ topicDefaults }: Manifest, { configs }: TopicBackup) =>
+export const promisesIn = ({ topicDefaults }: Manifest, { configs }: TopicBackup): Promises =>
   promisesOf(new Map(Object.entries({ ...topicDefaults, ...configs })));
 
 /** The settings no longer show a mistake that was taken back. */

@@ -84,7 +84,7 @@ function planReplicas(
 
 function planConfigs(
   { selection, cluster: { topicDefaults }, options, nowMs }: Facts,
-  { backup, name, histories, limits }: SelectedTopic,
+  { backup, name, histories, limits, firstTimes = [] }: SelectedTopic,
   warn: Warn,
 ): Configs {
   const { around, manifest } = selection;
@@ -104,7 +104,8 @@ function planConfigs(
   const chunks = histories.map((history, at) =>
     chunksWithin(history, history.start, limits[at]!.end),
   );
-  if (chunks.flat().some(({ latestMs }) => latestMs >= 0 && latestMs < nowMs - keptMs))
+  const times = [...firstTimes, ...chunks.flat().map(({ latestMs }) => latestMs)];
+  if (times.some((timeMs) => timeMs >= 0 && timeMs < nowMs - keptMs))
     warn(
       `topic ${name} has records that are older than its retention.ms=${keptMs}, and will delete them after the restore; --config retention.ms=-1 keeps them`,
     );

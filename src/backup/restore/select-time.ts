@@ -4,6 +4,7 @@ import { type Archive, timeOf } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
 import { batchesOf, type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
 import { type Limit, limitsAt } from './limits.ts';
+import { promisesIn } from './lost-earlier.ts';
 import type { RestoreOptions } from './options.ts';
 import {
   type Around,
@@ -55,10 +56,11 @@ async function topicAt(
   const { topic, as: name = topic, untilMs } = options;
   const before = topicWithId(around.before, newest.topicId);
   const after = topicWithId(around.after, newest.topicId);
+  const keptAll = before !== undefined && !promisesIn(around.before!, before).isCompacted;
   const partitions: PartitionAt[] = [];
   for (const [index, history] of historiesOf(newest).entries()) {
     const near = { before: historyOf(before, index), after: historyOf(after, index) };
-    partitions.push(await partitionAt(archive, history, near, options));
+    partitions.push(await partitionAt(archive, history, near, options, keptAll));
   }
   const histories = partitions.map(({ history }) => history);
   const ends = partitions.map(({ end }) => end.offset);
@@ -82,6 +84,11 @@ async function topicAt(
     warnings.push(
       `${topic} keeps ${counted(backdated, 'record')} written after that time with an earlier timestamp, as from an import; --backup ${around.after!.id} leaves those out`,
     );
+  const unsettled = after === undefined ? [] : unsettledIn(after, newest, ends);
+  if (unsettled.length > 0)
+    warnings.push(
+      `${nameList(unsettled)}: a transaction was open at backup ${around.after!.id}, and records were deleted or compacted since, so it may be restored in part, and records behind it may be missing; --backup ${around.after!.id} avoids that`,
+    );
   if (mayBeTorn)
     warnings.push(
       `a transaction of Kafka's first protocol that was open at that time may be restored in some partitions of ${topic} and not in others`,
@@ -99,8 +106,29 @@ async function topicAt(
     warnings.push(
       `backup ${manifest.id} shows ${utcText(manifest.timeMs)}, so it lacks what was written to ${topic} from then until that time`,
     );
-  const topics = [{ backup: { ...newest, configs }, name, histories, limits }];
+  const firstTimes: number[] = [];
+  for (const each of partitions) firstTimes.push(Math.min(untilMs, await firstTime(archive, each)));
+  const topics = [{ backup: { ...newest, configs }, name, histories, limits, firstTimes }];
   return { manifest, topics, around, warnings };
+}
+
+/** The timestamp of the first restored batch, or -1. */
+async function firstTime(archive: Archive, { history, end }: PartitionAt): Promise<number> {
+  for await (const batches of batchesOf(archive, history, history.start, end.offset))
+    for (const { isControl, recordCount, maxTimestamp } of batches)
+      if (!isControl && recordCount > 0) return maxTimestamp;
+  return -1;
+}
+
+/** From an open transaction on, records come from the newest backup, which may have lost some. */
+function unsettledIn(after: TopicBackup, newest: TopicBackup, ends: readonly number[]): string[] {
+  const hasLost = newest.partitions.some(
+    ({ start, compactedTo }, at) =>
+      Math.max(start, compactedTo) > (after.partitions[at]?.stable ?? 0),
+  );
+  return after.partitions.flatMap(({ stable, end }, at) =>
+    hasLost && stable < Math.min(end, ends[at]!) ? `${after.name}-${at}` : [],
+  );
 }
 
 /** Counts the restored records that were written after a backup. */
@@ -136,12 +164,15 @@ export interface PartitionAt {
 /**
  * Begins with the newest backup, as that has all erase markers and the ends of all transactions.
  * Puts the backups around the time in front of it where it has lost what they have.
+ *
+ * @param keptAll says that the topic was not compacted, so the older values of a key count, too
  */
 export async function partitionAt(
   archive: Archive,
   newest: History,
   { before, after }: { readonly before: History | undefined; readonly after: History | undefined },
   { untilMs, isStrict }: Pick<TimeOptions, 'untilMs' | 'isStrict'>,
+  keptAll = false,
 ): Promise<PartitionAt> {
   const history = after === undefined ? newest : await continued(archive, after, newest);
   const isDiverged = before !== undefined && (await hasDiverged(archive, before, history));
@@ -151,7 +182,7 @@ export async function partitionAt(
     : { min: (after && older?.end) ?? 0, max: (after ?? history).end };
   if (older === undefined || older.start >= history.start) {
     const end = await findEnd(archive, history, untilMs, bounds);
-    if (older === undefined || history.compactedTo <= end.laterFrom)
+    if (older === undefined || history.compactedTo <= (keptAll ? older.compactedTo : end.laterFrom))
       return { history, end, revived: 0, isDiverged };
   }
   const joined = join(older, history);

@@ -13,6 +13,8 @@ export interface SelectedTopic {
   readonly name: string;
   readonly histories: readonly History[];
   readonly limits: readonly Limit[];
+  /** For a restore to a time: when partitions begin. A file's time counts later records, too. */
+  readonly firstTimes?: readonly number[];
 }
 
 /** The last backup up to a time, and the first after it. */

@@ -3,7 +3,7 @@ import { delay } from '../../../../src/env/abortable.ts';
 import { type BackupWorld, backupWorld, strings } from '../backup-world.ts';
 import { moment } from './readers.ts';
 
-async function backedUpTable(policy = 'compact') {
+async function backedUpTable(policy = 'compact', more = {}, partitionCount = 2) {
   const world = await backupWorld();
   const configs = {
     'cleanup.policy': policy,
@@ -11,8 +11,9 @@ async function backedUpTable(policy = 'compact') {
     'min.cleanable.dirty.ratio': '0',
     'max.compaction.lag.ms': '1000',
     'delete.retention.ms': '1000',
+    ...more,
   };
-  await world.run(world.admin.createTopic({ name: 't', partitionCount: 2, configs }));
+  await world.run(world.admin.createTopic({ name: 't', partitionCount, configs }));
   await world.send('t', ['a=1', 'b=1', 'c=1']);
   await world.backUp();
   return world;
@@ -139,4 +140,72 @@ test('the plan warns of a cancelled record whose tombstone no backup has seen', 
   await world.backUp();
   const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
   expect(plan.warnings.join()).toMatch('1 scheduled record that may have been cancelled');
+});
+
+test.for([[], ['d=1']])('a later switch to compaction takes no record, %#', async (unseen) => {
+  const world = await backedUpTable('delete');
+  await world.send('t', ['a=2']);
+  await world.backUp();
+  await world.send('t', unseen);
+  const expected = await world.read('t');
+  const untilMs = await moment(world);
+  await world.run(world.admin.alterConfigs([{ name: 't', set: { 'cleanup.policy': 'compact' } }]));
+  await world.pass(120_000);
+  expect(await world.read('t')).toEqual(expected.slice(1));
+  await world.backUp({ full: true });
+  const { records, warnings } = await restoredAt(world, untilMs);
+  expect(records, warnings).toEqual(expected);
+});
+
+test.for(['compaction', 'deletion'])(
+  'the plan warns of %s behind a transaction that was open at the next backup',
+  async (cause) => {
+    const world = await backedUpTable('compact,delete');
+    const slow = slowTransaction(world);
+    await world.pass(1_000);
+    await world.send('t', ['b=2']);
+    const untilMs = await moment(world);
+    await world.backUp();
+    await world.run(slow);
+    await world.pass(100);
+    if (cause === 'deletion') await world.cluster.deleteRecords('t', 1, 2);
+    else {
+      await world.send('t', ['b=3']);
+      await world.pass(120_000);
+    }
+    const { records, warnings } = await restoredAt(world, untilMs);
+    expect(records.slice(3)).toEqual(cause === 'deletion' ? ['3:a=2', '4:b=2'] : []);
+    expect(warnings).toMatch(/t-0: a transaction was open at backup/);
+  },
+);
+
+test('a table comes back in a cluster, alone, and as it was at a time', async () => {
+  const world = await backedUpTable('compact', { 'key.index': 'table' }, 1);
+  const untilMs = await moment(world);
+  await world.send('t', ['a=2', 'b']);
+  await world.pass(120_000);
+  const { records } = await restoredAt(world, untilMs);
+  expect(records).toEqual(['0:a=1', '1:b=1', '2:c=1']);
+  for (const options of [{}, { topic: 't' }]) {
+    const other = await world.another();
+    await other.restore(options);
+    const pairs = (await other.read('t')).map((text) => text.split(/[:=]/).slice(1));
+    expect({ b: 'null', ...Object.fromEntries(pairs) }).toEqual({ a: '2', b: 'null', c: '1' });
+  }
+});
+
+test('the plan warns of retention, though the file also has younger records', async () => {
+  const world = await backupWorld();
+  const configs = { 'retention.ms': '3600000', 'segment.ms': '60000' };
+  await world.run(world.admin.createTopic({ name: 't', partitionCount: 1, configs }));
+  await world.send('t', ['a=1']);
+  await world.pass(3_000_000);
+  const untilMs = await moment(world);
+  await world.send('t', ['b=1']);
+  await world.backUp();
+  await world.pass(700_000);
+  const { plan } = await world.restore({ topic: 't', as: 'u', untilMs });
+  await world.pass(600_000);
+  expect(await world.read('u')).toEqual([]);
+  expect(plan.warnings.join()).toMatch('older than its retention.ms');
 });

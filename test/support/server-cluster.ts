@@ -26,6 +26,7 @@ export interface ClusterNode {
   readonly fatal: unknown[];
   /** Missing while it starts, and when it is down. */
   server: Server | undefined;
+  isStarting?: boolean;
 }
 
 /** Of every node. */
@@ -112,6 +113,7 @@ export class ServerCluster {
     const transport = this.wires.endOf(hostOf(id), incarnation, env.timers);
     const logger = recordingLogger(node.log, (line) => this.onLogged(id, line));
     const access = this.admin && (await enforceRights(env.files, this.admin));
+    node.isStarting = true;
     const server = await Server.start(
       {
         dataDir: DATA_DIR,
@@ -130,6 +132,7 @@ export class ServerCluster {
       },
     );
     node.server = server;
+    node.isStarting = false;
     return server;
   }
 
@@ -139,6 +142,7 @@ export class ServerCluster {
     node.machine.crash(kind);
     this.wires.died(node.machine.incarnation);
     node.server = undefined;
+    node.isStarting = false;
   }
 
   /** Stops in order. */

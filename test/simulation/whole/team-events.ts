@@ -85,6 +85,10 @@ export async function revoke(company: Company): Promise<void> {
 export async function grant(company: Company): Promise<void> {
   const { model } = company;
   await admit(company, 'bank');
+  // A node takes logins before its start is over. If its disk hangs then, it lacks the new user.
+  const { nodes } = company.world.cluster;
+  await company.until('nodes start', () => ![...nodes.values()].some((node) => node.isStarting));
+  await company.spread();
   await createQueue(company, model.bankQueue);
   model.age();
   model.bank = 'reader';

@@ -97,7 +97,7 @@ export async function* batchesOf(
     const batches: BatchView[] = [];
     for (const batch of splitBatches(bytes)) {
       const { baseOffset, nextOffset } = batch;
-      if (nextOffset <= to || baseOffset >= end) continue;
+      if (nextOffset <= to || Math.max(baseOffset, to) >= end) continue;
       if (baseOffset > to) batches.push(...gaps(to, baseOffset));
       // Compaction joins empty batches, also across the end of an older backup.
       if (baseOffset < to && batch.recordCount === 0) batches.push(...gaps(to, nextOffset));

@@ -87,10 +87,11 @@ export function planRestore(facts: Facts): Decision {
 }
 
 function planSchedules(
-  { schedules, options, selection: { around } }: Facts,
+  { schedules, options, selection: { around, manifest } }: Facts,
   warn: Warn,
 ): Plan['schedules'] {
-  const [before, after] = [around?.before, around?.after].map(
+  const next = around && (around.after ?? manifest);
+  const [before, after] = [around?.before, next].map(
     (each) => topicNamed(each, SCHEDULED_TOPIC)?.partitions,
   );
   if (
@@ -98,7 +99,7 @@ function planSchedules(
     after?.some(({ compactedTo }, at) => compactedTo > (before?.[at]?.stable ?? 0))
   )
     warn(
-      `${SCHEDULED_TOPIC} was compacted before backup ${around!.after!.id}, so ${options.topic} may lack scheduled records of that time, or get some that had arrived or were cancelled`,
+      `${SCHEDULED_TOPIC} was compacted before backup ${next!.id}, so ${options.topic} may lack scheduled records of that time, or get some that had arrived or were cancelled`,
     );
   return [...schedules].flatMap(([topic, count]) => {
     const { records, overdue, uncertain } = count;

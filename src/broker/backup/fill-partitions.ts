@@ -62,7 +62,9 @@ function append(partition: Partition, bytes: Uint8Array, isUnchecked: boolean): 
   });
   if (!isNext) return;
   // The log checks them as it checks those of a leader: offsets, epochs and checksums.
-  const outcome = partition.append(records, isUnchecked ? 'leader-of-old' : 'leader');
+  const outcome = orInvalid(() =>
+    partition.append(records, isUnchecked ? 'leader-of-old' : 'leader'),
+  );
   if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
 }
 

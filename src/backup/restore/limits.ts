@@ -1,5 +1,6 @@
 import type { Archive } from '../archive.ts';
 import { batchesOf, type History } from './history.ts';
+import type { FoundEnd } from './time-end.ts';
 
 /** How much of a partition is restored. */
 export interface Limit {
@@ -9,7 +10,7 @@ export interface Limit {
   readonly wholeTo: number;
   /**
    * For each producer, the offset from which its transactions are left out, as they go on behind an
-   * end.
+   * end or commit later.
    */
   readonly leftOut: ReadonlyMap<number, number>;
 }
@@ -25,7 +26,7 @@ interface Part {
   readonly producerId: number;
   readonly epoch: number;
   readonly firstOffset: number;
-  /** Whether one of them lies at or behind the end. */
+  /** Whether one of them lies at or behind the end, or the commit came after the time. */
   readonly isLate: boolean;
   /**
    * In Kafka's first protocol the transactions of a producer share an epoch. In the second, each
@@ -35,20 +36,21 @@ interface Part {
 }
 
 /**
- * Leaves out the transactions that do not fit before the ends as a whole. `mayBeTorn` says that
- * some of them cannot be recognised in other partitions.
+ * Leaves out the transactions that were open at the time, or reach beyond an end. `mayBeTorn` says
+ * that some of them cannot be recognised in other partitions.
  */
 export async function limitsAt(
   archive: Archive,
   histories: readonly History[],
-  ends: readonly number[],
+  ends: readonly FoundEnd[],
+  untilMs: number,
 ): Promise<{ readonly limits: Limit[]; readonly mayBeTorn: boolean }> {
   /** For each producer, the epoch of its first transaction that is late in any partition. */
   const lateEpochs = new Map<number, number>();
   const withTransactions = new Set<History>();
   let mayBeTorn = false;
   for (const [index, history] of histories.entries()) {
-    await visitParts(archive, history, ends[index]!, (part) => {
+    await visitParts(archive, history, ends[index]!, untilMs, (part) => {
       withTransactions.add(history);
       if (!part.isLate) return;
       const { producerId, epoch } = part;
@@ -58,14 +60,15 @@ export async function limitsAt(
   }
   const limits: Limit[] = [];
   for (const [index, history] of histories.entries()) {
-    const end = ends[index]!;
+    const end = ends[index]!.offset;
     const leftOut = new Map<number, number>();
     // The second pass needs what the first has found in all partitions.
     const leaveOut = ({ producerId, epoch, firstOffset, isLate }: Part): void => {
       const isOut = isLate || epoch >= (lateEpochs.get(producerId) ?? Number.POSITIVE_INFINITY);
       if (isOut && !leftOut.has(producerId)) leftOut.set(producerId, firstOffset);
     };
-    if (withTransactions.has(history)) await visitParts(archive, history, end, leaveOut);
+    if (withTransactions.has(history))
+      await visitParts(archive, history, ends[index]!, untilMs, leaveOut);
     const wholeTo = [...leftOut.values()].reduce(
       (a, b) => Math.min(a, b),
       Math.min(end, history.stable),
@@ -79,7 +82,8 @@ export async function limitsAt(
 async function visitParts(
   archive: Archive,
   history: History,
-  end: number,
+  { offset: end, laterFrom }: FoundEnd,
+  untilMs: number,
   visit: (part: Part) => void,
 ): Promise<void> {
   const open = new Map<number, Part>();
@@ -88,11 +92,15 @@ async function visitParts(
       const { producerId, producerEpoch: epoch, baseOffset } = batch;
       const part = open.get(producerId);
       if (batch.isControl) {
-        if (part !== undefined) visit({ ...part, sharesEpoch: part.epoch === epoch });
+        const endsLater = baseOffset >= laterFrom && batch.maxTimestamp > untilMs;
+        if (part !== undefined)
+          visit({ ...part, isLate: part.isLate || endsLater, sharesEpoch: part.epoch === epoch });
         open.delete(producerId);
       } else if (batch.isTransactional) {
         const first = { producerId, epoch, firstOffset: baseOffset, sharesEpoch: true };
-        open.set(producerId, { ...(part ?? first), isLate: batch.nextOffset > end });
+        // Compaction may have removed the marker of an earlier transaction.
+        const begun = part?.epoch === epoch ? part : first;
+        open.set(producerId, { ...begun, isLate: batch.nextOffset > end });
       }
     }
   }

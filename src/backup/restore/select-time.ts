@@ -57,14 +57,26 @@ async function topicAt(
   const before = topicWithId(around.before, newest.topicId);
   const after = topicWithId(around.after, newest.topicId);
   const keptAll = before !== undefined && !promisesIn(around.before!, before).isCompacted;
-  const partitions: PartitionAt[] = [];
-  for (const [index, history] of historiesOf(newest).entries()) {
-    const near = { before: historyOf(before, index), after: historyOf(after, index) };
-    partitions.push(await partitionAt(archive, history, near, options, keptAll));
-  }
-  const histories = partitions.map(({ history }) => history);
-  const ends = partitions.map(({ end }) => end.offset);
-  const { limits, mayBeTorn } = await limitsAt(archive, histories, ends);
+  const select = async (needsOlder: readonly boolean[] = []) => {
+    const partitions: PartitionAt[] = [];
+    for (const [at, history] of historiesOf(newest).entries()) {
+      const near = { before: historyOf(before, at), after: historyOf(after, at) };
+      partitions.push(
+        await partitionAt(archive, history, near, options, keptAll || needsOlder[at]),
+      );
+    }
+    const histories = partitions.map(({ history }) => history);
+    const found = partitions.map(({ end }) => end);
+    return { partitions, histories, ...(await limitsAt(archive, histories, found, untilMs)) };
+  };
+  const first = await select();
+  // Compaction may have removed values in favour of a transaction that is now left out.
+  const displaced = first.partitions.map(
+    ({ history, older }, at) => !older && history.compactedTo > first.limits[at]!.wholeTo,
+  );
+  const { partitions, histories, limits, mayBeTorn } =
+    before !== undefined && displaced.includes(true) ? await select(displaced) : first;
+  const ends = limits.map(({ end }) => end);
   // A change of the settings may be the very mistake that the restore shall undo.
   const { configs } = before ?? after ?? newest;
   const changed = Object.keys({ ...configs, ...newest.configs }).filter(
@@ -165,14 +177,14 @@ export interface PartitionAt {
  * Begins with the newest backup, as that has all erase markers and the ends of all transactions.
  * Puts the backups around the time in front of it where it has lost what they have.
  *
- * @param keptAll says that the topic was not compacted, so the older values of a key count, too
+ * @param needsOlder says that the older values of a key count, too
  */
 export async function partitionAt(
   archive: Archive,
   newest: History,
   { before, after }: { readonly before: History | undefined; readonly after: History | undefined },
   { untilMs, isStrict }: Pick<TimeOptions, 'untilMs' | 'isStrict'>,
-  keptAll = false,
+  needsOlder = false,
 ): Promise<PartitionAt> {
   const history = after === undefined ? newest : await continued(archive, after, newest);
   const isDiverged = before !== undefined && (await hasDiverged(archive, before, history));
@@ -182,7 +194,10 @@ export async function partitionAt(
     : { min: (after && older?.end) ?? 0, max: (after ?? history).end };
   if (older === undefined || older.start >= history.start) {
     const end = await findEnd(archive, history, untilMs, bounds);
-    if (older === undefined || history.compactedTo <= (keptAll ? older.compactedTo : end.laterFrom))
+    if (
+      older === undefined ||
+      history.compactedTo <= (needsOlder ? older.compactedTo : end.laterFrom)
+    )
       return { history, end, revived: 0, isDiverged };
   }
   const joined = join(older, history);

@@ -174,7 +174,7 @@ test.for(['compaction', 'deletion'])(
       await world.pass(120_000);
     }
     const { records, warnings } = await restoredAt(world, untilMs);
-    expect(records.slice(3)).toEqual(cause === 'deletion' ? ['3:a=2', '4:b=2'] : []);
+    expect(records.slice(3)).toEqual(cause === 'deletion' ? ['4:b=2'] : []);
     expect(warnings).toMatch(/t-0: a transaction was open at backup/);
   },
 );
@@ -208,4 +208,40 @@ test('the plan warns of retention, though the file also has younger records', as
   await world.pass(600_000);
   expect(await world.read('u')).toEqual([]);
   expect(plan.warnings.join()).toMatch('older than its retention.ms');
+});
+
+/** Writes a key to these partitions at once, and commits after five seconds. */
+const lateCommit = ({ client, env }: BackupWorld, id: string, key: string, partitions = [0]) =>
+  client.producer({ transactionalId: id, ...strings }).transaction(async (tx) => {
+    for (const partition of partitions) await tx.send({ topic: 't', partition, key, value: id });
+    await delay(5_000, env.timers);
+  });
+
+test('a transaction that only committed after the time is left out', async () => {
+  const world = await backedUpTable();
+  const late = lateCommit(world, 'x', 'a');
+  await world.pass(1_000);
+  const untilMs = await moment(world);
+  await world.run(late);
+  await world.pass(100);
+  expect((await restoredAt(world, untilMs)).records).toEqual(['0:a=1', '1:b=1', '2:c=1']);
+});
+
+test('a transaction whose marker was compacted is not left out with the next one', async () => {
+  const world = await backedUpTable();
+  const early = lateCommit(world, 'x', 'a', [0, 1]);
+  await world.pass(3_000);
+  const other = lateCommit(world, 'y', 'b');
+  await world.run(early);
+  await world.backUp();
+  await world.run(other);
+  const untilMs = await moment(world);
+  await world.run(lateCommit(world, 'x', 'a'));
+  for (let round = 0; round < 4; round++) {
+    await world.send('t', ['d=1']);
+    await world.pass(60_000);
+  }
+  const { records, warnings } = await restoredAt(world, untilMs);
+  expect(await world.read('u', 1), warnings).toEqual(['0:a=x']);
+  expect(records).toContain('3:a=x');
 });

@@ -13,6 +13,8 @@ export class Recording {
   readonly #file: string;
   /** The values of each series by minute, with holes where it was missing. */
   readonly #series = new Map<string, number[]>();
+  /** The clock of promtool starts at 0. A fixed shift keeps a constant time constant. */
+  readonly #beganSeconds = Date.now() / 1000;
   #minutes = 0;
 
   constructor(cluster: ClusterProcesses, folder: string) {
@@ -58,11 +60,10 @@ export class Recording {
     for (const [, name, labels = '', value] of text.matchAll(/^(\w+)(?:\{(.*)\})? (\S+)$/gm)) {
       const series = `${name}{job="varve",varve_cluster="main",instance="${id}",${labels}}`;
       const values = this.#series.get(series) ?? [];
-      // The clock of promtool starts at 0.
       const isTime =
         name!.endsWith('_expiry_seconds') ||
         (name!.endsWith('_timestamp_seconds') && value !== '0');
-      const shift = isTime ? Date.now() / 1000 : 0;
+      const shift = isTime ? this.#beganSeconds : 0;
       values[this.#minutes] = Number(value) - shift;
       this.#series.set(series, values);
     }

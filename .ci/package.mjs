@@ -7,6 +7,7 @@ import bundles from './package/bundles.mjs';
 import contents from './package/contents.mjs';
 import examples from './package/examples.mjs';
 import jest from './package/jest.mjs';
+import manual from './package/manual.mjs';
 import nodes from './package/nodes.mjs';
 import releases from './package/releases.mjs';
 import runtimes from './package/runtimes.mjs';
@@ -14,7 +15,18 @@ import tutorial from './package/tutorial.mjs';
 import types from './package/types.mjs';
 import { counts, fail, work } from './package/workshop.mjs';
 
-const parts = { contents, tutorial, examples, types, releases, nodes, jest, bundles, runtimes };
+const parts = {
+  contents,
+  tutorial,
+  examples,
+  types,
+  releases,
+  nodes,
+  jest,
+  bundles,
+  runtimes,
+  manual,
+};
 
 try {
   const { values, positionals } = parseArgs({

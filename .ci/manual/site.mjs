@@ -1,4 +1,6 @@
-// Turns the manual, which is written to be read as plain Markdown, into a project of VitePress.
+// Turns the manual, which is written to be read as plain Markdown, into a site of VitePress.
+// VitePress has its own package.json here, so that only a build installs it.
+import { execSync } from 'node:child_process';
 import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 
@@ -6,7 +8,18 @@ const manual = join(import.meta.dirname, '../../src/manual');
 const read = (path) => readFileSync(join(manual, path), 'utf8');
 const asIndex = (path) => path.replace('README.md', 'index.md');
 
-export function writeSite(site) {
+/** Returns the folder of the project. VitePress fails on a link to a missing page. */
+export function buildSite(stdio) {
+  const cwd = import.meta.dirname;
+  const site = join(cwd, 'dist');
+  const run = (command) => execSync(command, { cwd, stdio });
+  run('npm install --no-save --ignore-scripts --no-audit --no-fund --loglevel=error');
+  writeSite(site);
+  run('npm exec -- vitepress build dist');
+  return site;
+}
+
+function writeSite(site) {
   const write = (path, text) => {
     mkdirSync(dirname(join(site, path)), { recursive: true });
     writeFileSync(join(site, path), text);

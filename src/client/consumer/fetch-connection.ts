@@ -9,6 +9,7 @@ import {
 import { fetchMethod } from '../../rpc/api/log-service.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
+import { Silence } from '../cluster/silence.ts';
 import type { PrefetchBudget, PrefetchMember } from './prefetch-budget.ts';
 
 export interface FetchConnectionEvents {
@@ -32,6 +33,8 @@ const MAX_POSITIONS = 1000;
 /** One `Fetch` stream to a broker, and the bytes it may send ahead of the reader. */
 export class FetchConnection implements TypedStreamEvents<FetchResponse>, PrefetchMember {
   readonly nodeId: number;
+  /** A silent broker has no new records, or hangs. */
+  readonly silence: Silence = new Silence();
   readonly #isolationLevel: IsolationLevel;
   readonly #events: FetchConnectionEvents;
   readonly #stream: TypedStream<FetchRequest>;
@@ -113,6 +116,7 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
     for (const fetched of response.partitions) {
       // A callback may have closed the stream.
       if (this.#isClosed) return;
+      this.silence.reset();
       const bytes = fetched.records[0]?.length ?? 0;
       this.#creditBytes -= bytes;
       this.#heldBytes += bytes;

@@ -13,6 +13,7 @@ import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { FenceWatch } from '../cluster/fence-watch.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
 import { Reconnects } from '../cluster/reconnects.ts';
+import { SUSPECT_MS } from '../cluster/silence.ts';
 import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import type { ConsumerSettings } from './consumer-options.ts';
 import { FetchBuffer } from './fetch-buffer.ts';
@@ -34,8 +35,6 @@ const NO_BYTES = new Uint8Array(0);
 const REPLICA_FAILURES_MAX = 3;
 /** Kafka's clients keep their choice of a replica equally long. */
 const REPLICA_CHECK_MS = 5 * 60_000;
-/** A broker that has sent nothing for this long has no new records, or hangs. */
-const SILENT_MS = 1000;
 
 /**
  * Prefetches partitions over one stream per broker. It reopens a lost stream and sends the
@@ -53,8 +52,6 @@ export class Fetcher {
   readonly #connections = new Map<number, FetchConnection>();
   readonly #reconnects: Reconnects;
   readonly #watch: FenceWatch;
-  /** The brokers that have sent a message since the watch's last check. */
-  readonly #heard = new Set<number>();
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
@@ -77,11 +74,8 @@ export class Fetcher {
     this.buffer = new FetchBuffer(settings.checkCrcs, (reader) =>
       reader.link?.connection.stop(reader),
     );
-    this.#watch = new FenceWatch(SILENT_MS, env, parts.channels, {
-      silent: () =>
-        this.#connections.size === 0
-          ? undefined
-          : [...this.#connections.keys()].filter((nodeId) => !this.#heard.delete(nodeId)),
+    this.#watch = new FenceWatch(SUSPECT_MS, env, parts.channels, {
+      silent: () => this.#silentBrokers(),
       onFenced: (nodeId) => this.#fenced(nodeId),
     });
     this.#unlisten = parts.metadata.onChange(() => this.wake());
@@ -238,6 +232,14 @@ export class Fetcher {
     return connection;
   }
 
+  #silentBrokers(): number[] | undefined {
+    if (this.#connections.size === 0) return undefined;
+    return [...this.#connections.values()].flatMap(({ nodeId, hasSpoken, silence }) => {
+      silence.tick(SUSPECT_MS);
+      return !hasSpoken || silence.exceeds(SUSPECT_MS) ? nodeId : [];
+    });
+  }
+
   /** Streams to brokers that serve nothing any more would keep their share of the budget. */
   #closeUnneeded(): void {
     const needed = new Set<number | undefined>();
@@ -267,7 +269,6 @@ export class Fetcher {
     const reader = this.#readers.get(topic, partition);
     const link = reader?.link;
     this.#reconnects.reached(connection.nodeId);
-    this.#heard.add(connection.nodeId);
     if (link?.connection !== connection || link.correlationId !== correlationId) {
       // These records were requested before a seek or a pause.
       connection.release(bytes.length);

@@ -17,6 +17,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
+import { Silence } from '../cluster/silence.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { partitionKey } from './member-state.ts';
 
@@ -96,6 +97,8 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #correlationId = 0;
   readonly #unanswered = new Map<number, Unanswered>();
   #heartbeat: Timer | undefined;
+  readonly #silence = new Silence();
+  /** The session expires by the clock: the coordinator counts on while this process is blocked. */
   #heardMs = 0;
   #openedMs = 0;
   #attempts = 0;
@@ -175,6 +178,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   onMessage(response: JoinResponse): void {
     const { correlationId, memberId, memberEpoch, assignment, commits } = response;
     if (this.#over.signal.aborted) return;
+    this.#silence.reset();
     this.#heardMs = this.#env.clock.monotonicMs();
     if (this.#heardMs - this.#openedMs > STEADY_MS) this.#attempts = 0;
     if (memberId !== '') {
@@ -268,6 +272,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
           );
           continue;
         }
+        this.#silence.reset();
         this.#openedMs = this.#env.clock.monotonicMs();
         this.#stream = openStream(channel, groupMethods.join, this);
         this.#join();
@@ -298,9 +303,9 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     const intervalMs = Math.min(MAX_HEARTBEAT_MS, Math.ceil(sessionTimeoutMs / HEARTBEATS));
     this.#heartbeat = this.#env.timers.after(intervalMs, () => {
       this.#send({});
-      const quietMs = this.#env.clock.monotonicMs() - Math.max(this.#heardMs, this.#openedMs);
+      this.#silence.tick(intervalMs);
       // The coordinator may be frozen, and another broker coordinate the group by now.
-      if (!this.expireIfSilent() && quietMs > sessionTimeoutMs / 2) this.#dropStream();
+      if (!this.expireIfSilent() && this.#silence.exceeds(sessionTimeoutMs / 2)) this.#dropStream();
       if (!this.#over.signal.aborted) this.#beatLater();
     });
   }

@@ -3,6 +3,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { FenceWatch } from '../cluster/fence-watch.ts';
+import { SUSPECT_MS } from '../cluster/silence.ts';
 import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { mayHaveStored } from '../producer/produce-reactions.ts';
@@ -17,11 +18,6 @@ import {
 } from './key-stream.ts';
 
 const WATCH_MS = 100;
-/**
- * After this long without an answer, the client asks the other brokers whether the silent one is
- * fenced.
- */
-const SILENT_MS = 1_000;
 /** A stream that owes answers and brings none for this long is replaced. */
 const DEAD_MS = 10_000;
 /** An open stream keeps the process alive, so one that nobody uses is closed. */
@@ -125,14 +121,14 @@ export class KeyRouter {
   #inspect(): number[] | undefined {
     const nowMs = this.#env.clock.monotonicMs();
     // A long poll is silent on purpose, so it causes only one question a second.
-    const pollsCount = ++this.#ticks % (SILENT_MS / WATCH_MS) === 0;
+    const pollsCount = ++this.#ticks % (SUSPECT_MS / WATCH_MS) === 0;
     const silent = new Set<number>();
     for (const stream of this.#streams) {
       const isIdle = !stream.awaits(() => true);
       const limitMs = isIdle ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
-      if (++stream.quietTicks * WATCH_MS > limitMs)
-        stream.abandon(`no answer within ${limitMs} ms`);
-      else if (!stream.awaits(({ sinceMs }) => nowMs - sinceMs >= SILENT_MS)) continue;
+      stream.silence.tick(WATCH_MS);
+      if (stream.silence.exceeds(limitMs)) stream.abandon(`no answer within ${limitMs} ms`);
+      else if (!stream.awaits(({ sinceMs }) => nowMs - sinceMs >= SUSPECT_MS)) continue;
       else if (stream.kind !== POLLS || pollsCount) silent.add(stream.nodeId);
     }
     this.#streams = this.#streams.filter(({ isClosed }) => !isClosed);

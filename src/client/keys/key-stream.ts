@@ -14,6 +14,7 @@ import {
 } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
+import { Silence } from '../cluster/silence.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { Slots } from '../slots.ts';
@@ -126,11 +127,7 @@ export class Attempt {
 export class KeyStream implements TypedStreamEvents<unknown> {
   readonly kind: StreamKind;
   readonly nodeId: number;
-  /**
-   * Ticks of the router since the broker last answered, or began to owe an answer. A program that
-   * blocks its event loop adds none.
-   */
-  quietTicks = 0;
+  readonly silence: Silence = new Silence();
   readonly #env: ClientEnv;
   readonly #name: string;
   readonly #messageBytes: number;
@@ -179,7 +176,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   }
 
   send(call: KeyCall): Attempt {
-    if (this.#bytes === 0) this.quietTicks = 0;
+    if (this.#bytes === 0) this.silence.reset();
     const attempt = new Attempt(call, this.#env.clock.monotonicMs());
     this.#bytes += call.bytes;
     this.#unsent.push(attempt);
@@ -195,7 +192,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   }
 
   onMessage(response: unknown): void {
-    this.quietTicks = 0;
+    this.silence.reset();
     for (const answer of this.kind.answersOf(response)) {
       const attempt = this.#sent.remove(answer.correlationId);
       this.#bytes -= attempt?.call.bytes ?? 0;

@@ -9,6 +9,7 @@ import { produceMethod } from '../../rpc/api/log-service.ts';
 import { Credit } from '../../rpc/credit.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
+import { Silence } from '../cluster/silence.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import type { ProducerBatch } from './producer-batch.ts';
 
@@ -35,11 +36,7 @@ export interface ProduceConnectionEvents {
   onLost(unanswered: readonly ProduceEntry[], status: RpcStatus): void;
 }
 
-interface InFlight {
-  readonly entries: readonly ProduceEntry[];
-  readonly sentMs: number;
-}
-
+const TICK_MS = 100;
 /** How much longer than the request's own timeout the client waits for the response. */
 const GRACE_MS = 5000;
 /** How long the broker may take to end a stream that we have ended. */
@@ -47,15 +44,16 @@ const CLOSE_MAX_WAIT_MS = 1000;
 
 /** One `Produce` stream to the leader of some partitions. */
 export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
+  /** Runs while the broker owes its greeting, or the answer to the oldest request. */
+  readonly silence: Silence = new Silence();
   readonly #settings: ProduceConnectionSettings;
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #events: ProduceConnectionEvents;
   readonly #stream: TypedStream<ProduceRequest>;
   /** By correlation id, oldest first. */
-  readonly #inFlight = new Map<number, InFlight>();
+  readonly #inFlight = new Map<number, readonly ProduceEntry[]>();
   readonly #credit = new Credit();
-  readonly #openedMs: number;
   readonly #closed = Promise.withResolvers<void>();
   #correlationId = 0;
   #isWelcomed = false;
@@ -75,7 +73,6 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     this.#clock = env.clock;
     this.#timers = env.timers;
     this.#events = events;
-    this.#openedMs = env.clock.monotonicMs();
     this.#stream = openStream(channel, produceMethod, this);
     this.#keepWatch();
   }
@@ -91,7 +88,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   }
 
   get unanswered(): ProduceEntry[] {
-    return [...this.#inFlight.values()].flatMap(({ entries }) => entries);
+    return [...this.#inFlight.values()].flat();
   }
 
   /** The broker has sent its greeting, so it is reachable. */
@@ -117,7 +114,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
       records: batch.lendBytes(queue.identity),
     }));
     for (const { records } of partitions) this.#credit.spend(records.length);
-    this.#inFlight.set(correlationId, { entries, sentMs: this.#clock.monotonicMs() });
+    this.#inFlight.set(correlationId, entries);
     const { acks, requestTimeoutMs: timeoutMs, transactionalId } = this.#settings;
     const request = { correlationId, acks, timeoutMs, partitions, transactionalId };
     this.#mayWrite = this.#stream.sendShared(request, () => {
@@ -147,8 +144,12 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   }
 
   onMessage(response: ProduceResponse): void {
-    if (this.#isWelcomed && response.correlationId === 0 && response.creditBytes === 0)
-      this.#throttledMs = this.#clock.monotonicMs();
+    const isThrottled =
+      this.#isWelcomed && response.correlationId === 0 && response.creditBytes === 0;
+    if (isThrottled) this.#throttledMs = this.#clock.monotonicMs();
+    const [oldestId] = this.#inFlight.keys();
+    if (!this.#isWelcomed || isThrottled || response.correlationId === oldestId)
+      this.silence.reset();
     this.#isWelcomed = true;
     if (response.creditBytes > 0) this.#credit.grant(response.creditBytes);
     if (response.correlationId !== 0) this.#answered(response);
@@ -177,31 +178,26 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
 
   #answered(response: ProduceResponse): void {
     const { correlationId, partitions } = response;
-    const request = this.#inFlight.get(correlationId);
-    if (request === undefined || !isAnswerTo(request.entries, partitions)) {
+    const entries = this.#inFlight.get(correlationId);
+    if (entries === undefined || !isAnswerTo(entries, partitions)) {
       const message = `the broker's answer ${correlationId} fits no request`;
       this.#stream.fail({ code: RpcCode.INTERNAL, message });
       return;
     }
     this.#inFlight.delete(correlationId);
-    this.#events.onAnswer(request.entries, partitions);
+    this.#events.onAnswer(entries, partitions);
   }
 
   #endWhenIdle(): void {
     if (this.#isClosing && this.#inFlight.size === 0) this.#stream.end();
   }
 
-  /** One timer covers the oldest request, or the broker's greeting. */
   #keepWatch(): void {
-    if (this.#watch !== undefined) return;
-    const sinceMs = this.waitingSinceMs;
-    if (sinceMs === undefined) return;
-    const dueMs = sinceMs + this.#settings.requestTimeoutMs + GRACE_MS;
-    this.#watch = this.#timers.after(dueMs - this.#clock.monotonicMs(), () => {
+    this.#watch ??= this.#timers.after(TICK_MS, () => {
       this.#watch = undefined;
-      const oldestMs = this.waitingSinceMs;
-      // The response may have come meanwhile, and the oldest request may be a newer one.
-      if (oldestMs !== undefined && oldestMs <= sinceMs) this.#timedOut();
+      if (this.#isWelcomed && this.isIdle) return;
+      this.silence.tick(TICK_MS);
+      if (this.silence.exceeds(this.#settings.requestTimeoutMs + GRACE_MS)) this.#timedOut();
       else this.#keepWatch();
     });
   }
@@ -209,13 +205,6 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   /** Whether the broker holds requests back for a quota. It says so about once a second. */
   get isThrottled(): boolean {
     return this.#clock.monotonicMs() - this.#throttledMs < 2_000;
-  }
-
-  /** Since when the broker owes its greeting or an answer; undefined if it owes nothing. */
-  get waitingSinceMs(): number | undefined {
-    if (!this.#isWelcomed) return this.#openedMs;
-    for (const { sentMs } of this.#inFlight.values()) return Math.max(sentMs, this.#throttledMs);
-    return undefined;
   }
 
   #timedOut(): void {

@@ -10,6 +10,7 @@ import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { FenceWatch } from '../cluster/fence-watch.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
 import { Reconnects } from '../cluster/reconnects.ts';
+import { SUSPECT_MS } from '../cluster/silence.ts';
 import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import {
@@ -32,8 +33,6 @@ export interface SenderSettings extends ProduceConnectionSettings {
 const MAX_ENTRIES = 1000;
 /** Scanning thousands of queues takes milliseconds. The next scan waits 1 ms per this many. */
 const QUEUES_PER_REST_MS = 100;
-/** A leader that is silent for this long may hang. Also the interval of the fencing checks. */
-const SILENT_MS = 1000;
 const WATCH_MS = 100;
 
 const overQuota = (): VarveError =>
@@ -181,9 +180,8 @@ export class Sender {
 
   #silentLeaders(): number[] | undefined {
     if (this.#parts.accumulator.active.size === 0) return undefined;
-    const nowMs = this.#env.clock.monotonicMs();
     return [...this.#connections]
-      .filter(([, { waitingSinceMs = nowMs }]) => nowMs - waitingSinceMs >= SILENT_MS)
+      .filter(([, { silence }]) => silence.exceeds(SUSPECT_MS))
       .map(([nodeId]) => nodeId);
   }
 

@@ -7,6 +7,7 @@ import {
 } from '../../rpc/api/queue-service.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
+import { Silence } from '../cluster/silence.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
 import { Delivery } from './delivery.ts';
 
@@ -38,10 +39,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
   #holdsSuspect = false;
   /** When the next heartbeat is due, on the monotonic clock. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
-  /**
-   * Counted in ticks, so a program that blocks its event loop does not take the broker for silent.
-   */
-  #msSinceHeard = 0;
+  readonly #silence = new Silence();
   #state: 'open' | 'leaving' | 'closed' = 'open';
 
   constructor(
@@ -66,8 +64,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
 
   /** Call it after `flush`. Only a request without acknowledgements is sure to be answered. */
   tick(ms: number, nowMs: number, lockMs: number): void {
-    this.#msSinceHeard += ms;
-    if (this.#msSinceHeard > lockMs) this.abandon(`the broker was silent for ${lockMs} ms`);
+    this.#silence.tick(ms);
+    if (this.#silence.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
     if (nowMs < this.#heartbeatMs) return;
     this.#heartbeatMs = nowMs + lockMs / HEARTBEATS_PER_LOCK;
     this.#send(this.#capacity);
@@ -91,7 +89,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
 
   onMessage({ jobs, confirmed, lost }: WorkResponse): void {
     if (this.#state === 'closed') return;
-    this.#msSinceHeard = 0;
+    this.#silence.reset();
     const arrived =
       this.#state === 'open' ? jobs.map((job) => new Delivery(job, this.#acknowledge)) : [];
     for (const delivery of arrived) this.#deliveries.set(delivery.job.deliveryId, delivery);

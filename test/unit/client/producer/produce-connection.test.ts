@@ -155,7 +155,7 @@ test('an answer that does not come ends the stream, and all that is unanswered i
   connection.send([second]);
   await scheduler.run(5990);
   expect(lost).toEqual([]);
-  await scheduler.run(6100);
+  await scheduler.run(6200);
   expect(lost).toHaveLength(1);
   expect(lost[0]!.entries).toEqual([first, second]);
   expect(lost[0]!.status.code).toBe(RpcCode.DEADLINE_EXCEEDED);

@@ -5,6 +5,20 @@ import { retryMs } from './backoff.ts';
 /** A broker that lags may not know a new topic or queue yet, so its word is not final at once. */
 export const UNKNOWN_TOPIC_MAX_WAIT_MS: number = 3000;
 
+/**
+ * Decides when an unknown topic, partition or queue is final. The wait begins with the first such
+ * answer, so an outage before it does not use the wait up.
+ */
+export class UnknownWait {
+  #sinceMs: number | undefined;
+
+  /** Any other outcome than "unknown" starts the wait again. */
+  isOver(isUnknown: boolean, nowMs: number): boolean {
+    this.#sinceMs = isUnknown ? (this.#sinceMs ?? nowMs) : undefined;
+    return nowMs - (this.#sinceMs ?? nowMs) >= UNKNOWN_TOPIC_MAX_WAIT_MS;
+  }
+}
+
 type RetryEnv = Pick<Env, 'clock' | 'timers' | 'random'>;
 
 export interface RetryLimits {
@@ -25,7 +39,7 @@ export class Retry {
   readonly #limits: RetryLimits;
   readonly #startMs: number;
   #pauseMs: number | undefined;
-  #unknownSinceMs: number | undefined;
+  readonly #unknown = new UnknownWait();
 
   constructor(env: RetryEnv, limits: RetryLimits = {}) {
     this.#env = env;
@@ -59,9 +73,7 @@ export class Retry {
 
   /** Notes whether this attempt has found its topic or queue unknown. True once that is final. */
   staysUnknown(isUnknown: boolean): boolean {
-    const { waitedMs } = this;
-    this.#unknownSinceMs = isUnknown ? (this.#unknownSinceMs ?? waitedMs) : undefined;
-    return waitedMs - (this.#unknownSinceMs ?? waitedMs) >= UNKNOWN_TOPIC_MAX_WAIT_MS;
+    return this.#unknown.isOver(isUnknown, this.waitedMs);
   }
 
   /** Goes on to the next attempt, and returns the pause for a caller that waits by itself. */

@@ -4,7 +4,7 @@ import { adminMethods } from '../../rpc/api/services.ts';
 import type { TopicDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { closedError, errorOfMessage, VarveError } from '../errors.ts';
-import { Retry, UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
+import { Retry } from '../retry.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 
 /** The leader of a partition, as far as this client knows; -1 if there is none. */
@@ -129,15 +129,13 @@ export class ClusterMetadata {
       signal?.throwIfAborted();
       if (this.#closed) throw closedError('client');
       await orAbort(this.refresh(name), signal);
-      const { waitedMs } = retry;
-      const isLate = waitedMs >= options.timeoutMs;
+      const isLate = retry.waitedMs >= options.timeoutMs;
       const error = this.#errors.get(name);
       const known = error === undefined ? this.#topics.get(name) : undefined;
       const isWhole = known !== undefined && partition < known.partitions.length;
-      if (known !== undefined && (isWhole || isLate || waitedMs >= UNKNOWN_TOPIC_MAX_WAIT_MS)) {
-        return known;
-      }
-      if (error !== undefined && isHopeless(error, waitedMs)) throw error;
+      const isFinal = retry.staysUnknown(known === undefined ? isUnknownTopic(error) : !isWhole);
+      if (known !== undefined && (isWhole || isLate || isFinal)) return known;
+      if (error !== undefined && (isFinal || !error.retriable)) throw error;
       if (isLate) throw error ?? notLearned(name, options.timeoutMs);
     }
   }
@@ -279,11 +277,8 @@ export class ClusterMetadata {
 /** The key of a partition in a map that also has topic names as keys. It is no valid name. */
 export const partitionKey = (topic: string, partition: number): string => `${topic}/${partition}`;
 
-/** Whether waiting longer is of no use. */
-export function isHopeless(error: VarveError, waitedMs: number): boolean {
-  if (error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return waitedMs >= UNKNOWN_TOPIC_MAX_WAIT_MS;
-  return !error.retriable;
-}
+export const isUnknownTopic = (error: VarveError | undefined): boolean =>
+  error?.code === 'UNKNOWN_TOPIC_OR_PARTITION';
 
 function describeError(topic: TopicDescription): VarveError {
   const error = errorOfMessage(topic.error!, `topic ${topic.name}`);

@@ -1,9 +1,10 @@
 import type { Random } from '../../env/ports.ts';
 import { retryMs } from '../backoff.ts';
 import { VarveError } from '../errors.ts';
+import { UnknownWait } from '../retry.ts';
 import {
   type ClusterMetadata,
-  isHopeless,
+  isUnknownTopic,
   type PartitionLeader,
   partitionKey,
   type TopicMetadata,
@@ -23,6 +24,7 @@ export type LeaderSearch =
 interface Search {
   readonly partition: number;
   readonly sinceMs: number;
+  readonly unknown: UnknownWait;
   attempts: number;
   askAtMs: number;
 }
@@ -59,7 +61,8 @@ export class LeaderFinder {
     const error =
       this.#metadata.errorOf(topic) ??
       (isLacking && known.askedMs >= search.sinceMs ? noPartition(known, partition) : undefined);
-    const isFinal = error !== undefined && isHopeless(error, nowMs - search.sinceMs);
+    const isFinal =
+      search.unknown.isOver(isUnknownTopic(error), nowMs) || error?.retriable === false;
     if (isFinal) this.#searches.delete(key);
     else if (nowMs >= search.askAtMs) this.#ask(topic, search, nowMs);
     return { error, isFinal, againAtMs: search.askAtMs };
@@ -73,7 +76,13 @@ export class LeaderFinder {
   #searchFor(key: string, partition: number, nowMs: number): Search {
     const known = this.#searches.get(key);
     if (known !== undefined && nowMs < known.askAtMs + STALE_MS) return known;
-    const search = { partition, sinceMs: nowMs, attempts: 0, askAtMs: nowMs };
+    const search = {
+      partition,
+      sinceMs: nowMs,
+      unknown: new UnknownWait(),
+      attempts: 0,
+      askAtMs: nowMs,
+    };
     this.#searches.set(key, search);
     return search;
   }

@@ -2,9 +2,10 @@ import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { OffsetAnswer, OffsetQuery } from '../../rpc/generated/varve/v1/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';
-import { type ClusterMetadata, isHopeless } from '../cluster/cluster-metadata.ts';
+import { type ClusterMetadata, isUnknownTopic } from '../cluster/cluster-metadata.ts';
 import type { LeaderCalls, Waited } from '../cluster/leader-calls.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
+import { UnknownWait } from '../retry.ts';
 import { MarkerWait } from './marker-wait.ts';
 
 export interface OffsetLookupOptions {
@@ -98,6 +99,7 @@ export class OffsetLookup {
     someAreEnough: boolean,
   ): Promise<(number | undefined)[]> {
     const markers = new MarkerWait();
+    const unknown = new UnknownWait();
     const answers = await this.#leaders[someAreEnough ? 'callSome' : 'call'](
       adminMethods.listOffsets,
       partitions,
@@ -112,7 +114,7 @@ export class OffsetLookup {
         readCommitted,
       }),
       (answer: OffsetAnswer, waited: Waited) =>
-        this.#isAnswered(answer, waited) && markers.isOver(answer, waited),
+        this.#isAnswered(answer, waited, unknown) && markers.isOver(answer, waited),
       { timeoutMs, signal },
     );
     return answers.map((answer) =>
@@ -121,12 +123,20 @@ export class OffsetLookup {
   }
 
   /** False to retry. Throws an error that is not retriable. */
-  #isAnswered({ topic, partition, error: message }: OffsetAnswer, waited: Waited): boolean {
+  #isAnswered(
+    { topic, partition, error: message }: OffsetAnswer,
+    waited: Waited,
+    unknown: UnknownWait,
+  ): boolean {
     if (message === undefined) return true;
     // The topic's producers and other consumers share the cached metadata.
     if (message.retriable) void this.#metadata.refresh(topic);
     const error = errorOfMessage(message, `offset of ${topic}-${partition}`);
-    if (waited.isLate || isHopeless(error, waited.waitedMs)) throw error;
+    // The partitions share one wait, so the error of another one must not start it again.
+    const isFinal = isUnknownTopic(error)
+      ? unknown.isOver(true, waited.waitedMs)
+      : !error.retriable;
+    if (waited.isLate || isFinal) throw error;
     return false;
   }
 }

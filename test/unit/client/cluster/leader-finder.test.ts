@@ -61,6 +61,15 @@ test('a topic that does not exist is hopeless after some seconds', () => {
   expect(finder.find('orders', 0, 3000)).toMatchObject({ isFinal: true, error: unknown });
 });
 
+test('an outage does not use up the seconds of an unknown topic', () => {
+  const { state, finder } = setUp();
+  state.error = new VarveError('NETWORK_EXCEPTION', 'gone', { retriable: true });
+  finder.find('orders', 0, 0);
+  state.error = unknown;
+  expect(finder.find('orders', 0, 4000)).toMatchObject({ isFinal: false });
+  expect(finder.find('orders', 0, 7000)).toMatchObject({ isFinal: true });
+});
+
 test('an old search does not make a new one hopeless at once', () => {
   const { state, finder } = setUp();
   state.error = unknown;
@@ -82,6 +91,7 @@ test('a partition that its topic does not have is hopeless after some seconds, b
   expect(finder.find('orders', 3, 10)).toMatchObject({ isFinal: false, error: undefined });
   expect(state.refreshes).toBe(1);
   state.askedMs = 10;
+  finder.find('orders', 3, 10);
   expect(finder.find('orders', 3, 2000)).toMatchObject({ isFinal: false });
   expect(finder.find('orders', 3, 3010)).toMatchObject({
     isFinal: true,

@@ -3,8 +3,7 @@ import type { Client } from '../client/api/client.ts';
 import { channelsOf } from '../client/client.ts';
 import type { BrokerChannels } from '../client/cluster/broker-channels.ts';
 import { VarveError } from '../client/errors.ts';
-import { delay } from '../env/abortable.ts';
-import { backoffMs } from '../env/backoff.ts';
+import { Retry } from '../client/retry.ts';
 import { emptyImage, type MetadataImage, replayAll } from '../metadata/image.ts';
 import { decodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import { NEWEST_LEVEL } from '../model/features.ts';
@@ -101,17 +100,15 @@ export class Cluster {
 
   /** Repeats an attempt while its failures may pass. */
   async retry<T>(attempt: () => Promise<T>): Promise<T> {
-    const { clock, timers, random } = this.env;
-    const beganMs = clock.monotonicMs();
-    for (let failures = 0; ; failures++) {
+    const retry = new Retry(this.env, { signal: this.signal }, BETWEEN_ATTEMPTS);
+    for (; ; await retry.pause()) {
       try {
         return await attempt();
       } catch (error) {
-        const waitedMs = clock.monotonicMs() - beganMs;
+        const { waitedMs } = retry;
         if (!isPassing(error) || waitedMs >= MAX_WAIT_MS) throw error;
         if (waitedMs >= SILENCE_MS) this.#tell((error as Error).message);
       }
-      await delay(backoffMs(BETWEEN_ATTEMPTS, failures, random), timers, this.signal);
     }
   }
 

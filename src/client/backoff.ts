@@ -1,7 +1,7 @@
 import { type Backoff, backoffMs } from '../env/backoff.ts';
 import type { Random } from '../env/ports.ts';
 
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 50, maxMs: 500, factor: 1.5 };
+export const BETWEEN_ATTEMPTS: Backoff = { firstMs: 50, maxMs: 500, factor: 1.5 };
 
 /** The backoff after failed attempt number `attempt`, counted from 0. */
 export const retryMs = (attempt: number, random: Random): number =>

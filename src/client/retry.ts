@@ -1,6 +1,7 @@
 import { delay } from '../env/abortable.ts';
+import { type Backoff, backoffMs } from '../env/backoff.ts';
 import type { Env } from '../env/ports.ts';
-import { retryMs } from './backoff.ts';
+import { BETWEEN_ATTEMPTS } from './backoff.ts';
 
 /** A broker that lags may not know a new topic or queue yet, so its word is not final at once. */
 export const UNKNOWN_TOPIC_MAX_WAIT_MS: number = 3000;
@@ -37,13 +38,15 @@ export class Retry {
   attempt = 0;
   readonly #env: RetryEnv;
   readonly #limits: RetryLimits;
+  readonly #backoff: Backoff;
   readonly #startMs: number;
   #pauseMs: number | undefined;
   readonly #unknown = new UnknownWait();
 
-  constructor(env: RetryEnv, limits: RetryLimits = {}) {
+  constructor(env: RetryEnv, limits: RetryLimits = {}, backoff: Backoff = BETWEEN_ATTEMPTS) {
     this.#env = env;
     this.#limits = limits;
+    this.#backoff = backoff;
     this.#startMs = env.clock.monotonicMs();
   }
 
@@ -58,7 +61,7 @@ export class Retry {
 
   /** The pause after this attempt. */
   get pauseMs(): number {
-    this.#pauseMs ??= retryMs(this.attempt, this.#env.random);
+    this.#pauseMs ??= backoffMs(this.#backoff, this.attempt, this.#env.random);
     return this.#pauseMs;
   }
 

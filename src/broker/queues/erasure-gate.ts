@@ -7,8 +7,8 @@ import type { Partition } from '../../replication/partition.ts';
 import type { Copy, KeyedRecord } from '../erasures/erasures.ts';
 import type { Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import { QueueRetrier } from './queue-retrier.ts';
 import { originAt, type RecordWalk } from './record-walk.ts';
-import { Retrier } from './retrier.ts';
 
 const MARKERS_AT_A_TIME = 1_000;
 /** How often a marker asks whether the running jobs of its key have ended. */
@@ -43,7 +43,7 @@ export class ErasureGate {
   readonly #jobs: PartitionJobs;
   readonly #owner: PartitionOwner;
   readonly #parts: QueueParts;
-  readonly #retrier: Retrier;
+  readonly #retrier: QueueRetrier;
   /** With the hashes of their keys, here and below. */
   readonly #running = new Map<Job, number>();
   readonly #heldMarkers = new Map<Job, number>();
@@ -60,7 +60,7 @@ export class ErasureGate {
     this.#jobs = jobs;
     this.#owner = owner;
     this.#parts = parts;
-    this.#retrier = new Retrier(
+    this.#retrier = new QueueRetrier(
       'its erase markers wait for the redriven jobs',
       parts,
       owner.signal,

@@ -10,8 +10,8 @@ import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type ErasureCheck, type ErasureGate, UNCHECKED } from './erasure-gate.ts';
 import { type FoundJobs, JobRecords, type Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import { QueueRetrier } from './queue-retrier.ts';
 import type { RecordWalk } from './record-walk.ts';
-import { Retrier } from './retrier.ts';
 import type { SavedJobs } from './saved-jobs.ts';
 
 /**
@@ -47,7 +47,7 @@ export class JobReader {
   readonly #records: JobRecords;
   readonly #owner: PartitionOwner;
   readonly #events: ReaderEvents;
-  readonly #retrier: Retrier;
+  readonly #retrier: QueueRetrier;
   readonly #gate: ErasureGate;
   /** The gaps that compaction has left before this offset are counted, or were never jobs. */
   #countedTo: number;
@@ -79,7 +79,7 @@ export class JobReader {
     this.#records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
     this.#events = events;
-    this.#retrier = new Retrier('its records cannot be read', parts, owner.signal);
+    this.#retrier = new QueueRetrier('its records cannot be read', parts, owner.signal);
   }
 
   /** When a waiting job becomes due that a read would fetch. */

@@ -6,7 +6,7 @@ import type { Partition, Subscription } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { QueuePartition } from './queue-partition.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
-import { Retrier } from './retrier.ts';
+import { QueueRetrier } from './queue-retrier.ts';
 import { SavedJobs } from './saved-jobs.ts';
 
 /** What a lead tells its queue. */
@@ -30,7 +30,7 @@ export class PartitionLead {
   readonly #events: LeadEvents;
   readonly #parts: QueueParts;
   readonly #ending = new AbortController();
-  readonly #retrier: Retrier;
+  readonly #retrier: QueueRetrier;
   readonly #subscription: Subscription;
   #open: { readonly partition: QueuePartition; close(): void } | undefined;
 
@@ -44,7 +44,7 @@ export class PartitionLead {
     this.#partition = partition;
     this.#events = events;
     this.#parts = parts;
-    this.#retrier = new Retrier('its state cannot be loaded', parts, this.#ending.signal);
+    this.#retrier = new QueueRetrier('its state cannot be loaded', parts, this.#ending.signal);
     this.#subscription = {
       // A queue needs no tombstones, so it holds up no compaction.
       nextOffset: Number.POSITIVE_INFINITY as Offset,

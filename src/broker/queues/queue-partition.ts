@@ -16,7 +16,7 @@ import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
-import { Retrier } from './retrier.ts';
+import { QueueRetrier } from './queue-retrier.ts';
 import type { SavedJobs } from './saved-jobs.ts';
 
 /** The most jobs that run, are dying, or wait for a save. It bounds the size of a save. */
@@ -36,7 +36,7 @@ export class QueuePartition {
   readonly #records: JobRecords;
   readonly #owner: PartitionOwner;
   readonly #parts: QueueParts;
-  readonly #retriers: { readonly [work in 'save' | 'copy']: Retrier };
+  readonly #retriers: { readonly [work in 'save' | 'copy']: QueueRetrier };
   readonly #reader: JobReader;
   #running = 0;
   /** Those of the running jobs that have failed before. */
@@ -57,8 +57,8 @@ export class QueuePartition {
     this.#owner = owner;
     this.#parts = parts;
     this.#retriers = {
-      save: new Retrier('its state cannot be saved', parts, owner.signal),
-      copy: new Retrier('its dead letters cannot be stored', parts, owner.signal),
+      save: new QueueRetrier('its state cannot be saved', parts, owner.signal),
+      copy: new QueueRetrier('its dead letters cannot be stored', parts, owner.signal),
     };
     const events = {
       changed: () => this.#changed(),

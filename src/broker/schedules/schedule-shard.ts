@@ -1,5 +1,3 @@
-import { delay } from '../../env/abortable.ts';
-import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { SerialLane } from '../../env/serial-lane.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
@@ -33,6 +31,7 @@ import { type Entry, Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ProducerIds } from '../producer-ids.ts';
+import { FAILURES_UNTIL_WARNING, Retrier } from '../retrier.ts';
 import type { ScheduleMeters } from './schedule-meters.ts';
 import { ScheduleLog, type ShardLogParts } from './shard-log.ts';
 import type { Targets } from './targets.ts';
@@ -49,9 +48,6 @@ const HELD_MS = 1_000;
 const COMMIT_TIMEOUT_MS = 4_000;
 /** When totals that may be too high are counted again. */
 const RECOUNT_MS = { usual: 300_000, full: 10_000 };
-const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, maxMs: 500 };
-/** So many failures in a row take some seconds, which is longer than a failover. */
-const FAILURES_UNTIL_WARNING = 15;
 
 const STORED: ScheduleResponse = { error: undefined, refusals: [] };
 
@@ -376,9 +372,9 @@ export class ScheduleShard {
 
   /** Repeats work until it succeeds or the shard ends. Then it begins a round. */
   #keepTrying(work: () => Promise<void>): void {
-    const { timers, random, background } = this.#parts;
+    const { background } = this.#parts;
     const repeat = async (): Promise<void> => {
-      for (let failures = 0; !this.isEnded; failures++) {
+      for (const retrier = new Retrier(this.#parts); !this.isEnded; await retrier.pause()) {
         try {
           await work();
           return this.#wakeIn(0);
@@ -386,10 +382,9 @@ export class ScheduleShard {
           if (this.isEnded) return;
           if (!(error instanceof ApiError))
             background('deliver scheduled records', Promise.reject(error));
-          else if (failures >= FAILURES_UNTIL_WARNING)
+          else if (retrier.failures >= FAILURES_UNTIL_WARNING)
             this.#warn({ obstacle: error.message }, 'scheduled records are held up');
         }
-        await delay(backoffMs(BETWEEN_ATTEMPTS, failures, random), timers);
       }
     };
     background('deliver scheduled records', repeat());

@@ -1,4 +1,4 @@
-import type { Timer, Timers } from '../../env/ports.ts';
+import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
@@ -8,12 +8,14 @@ import type {
 } from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { StoredTransaction } from '../../transaction/transaction-state.ts';
+import { Retrier } from '../retrier.ts';
 
-const RETRY_MS = 50;
 export const MARKERS_A_CALL = 1_000;
 
 export interface MarkerSenderParts {
+  readonly clock: Clock;
   readonly timers: Timers;
+  readonly random: Random;
   readonly background: Background;
   image(): MetadataImage;
   /** Resolves when `image` has all that the controller had committed before the call. */
@@ -28,6 +30,8 @@ interface Unwritten {
   readonly outcome: Omit<Marker, 'topicId' | 'partition' | 'leaderEpoch'>;
   /** Fires when its coordinator has ended. */
   readonly signal: AbortSignal;
+  /** Made at the first failure. */
+  retrier?: Retrier;
   /** Call it once: the marker is written, needless, or given up. */
   settle(): void;
 }
@@ -45,7 +49,8 @@ export class MarkerSender {
    * leader must remember the marker, so that it refuses a copy that comes late.
    */
   readonly #sent = new Map<Unwritten, number>();
-  #retry: Timer | undefined;
+  /** Failed markers go again together, after the shortest of their pauses. */
+  #retry: { readonly atMs: number; readonly timer: Timer } | undefined;
   #isCatchingUp = false;
   #topics: MetadataImage['topics'] | undefined;
 
@@ -80,7 +85,7 @@ export class MarkerSender {
 
   /**
    * Sends markers again whose leader has changed. The old one may be frozen, and its call would
-   * take seconds to fail.
+   * take seconds to fail. Failed markers may have a leader now, so their back-off starts again.
    */
   follow(): void {
     const { topics } = this.#parts.image();
@@ -90,13 +95,16 @@ export class MarkerSender {
       if (topics.get(marker.topicId)?.partitions[marker.partition]?.leaderEpoch === leaderEpoch)
         continue;
       this.#sent.delete(marker);
+      marker.retrier?.reset();
       this.#queue(marker);
     }
+    for (const marker of this.#failed) marker.retrier?.reset();
+    this.#retryNow();
   }
 
   /** Call it after the coordinators have ended. */
   stop(): void {
-    this.#retry?.cancel();
+    this.#retry?.timer.cancel();
     for (const marker of this.#failed.splice(0)) marker.settle();
   }
 
@@ -105,11 +113,24 @@ export class MarkerSender {
   }
 
   #retryLater(marker: Unwritten): void {
-    if (marker.signal.aborted) marker.settle();
-    else if (this.#failed.push(marker) === 1)
-      this.#retry = this.#parts.timers.after(RETRY_MS, () => {
-        for (const each of this.#failed.splice(0)) this.#queue(each);
-      });
+    if (marker.signal.aborted) {
+      marker.settle();
+      return;
+    }
+    const { clock, timers } = this.#parts;
+    this.#failed.push(marker);
+    marker.retrier ??= new Retrier(this.#parts);
+    const pauseMs = marker.retrier.next();
+    const atMs = clock.monotonicMs() + pauseMs;
+    if (this.#retry !== undefined && this.#retry.atMs <= atMs) return;
+    this.#retry?.timer.cancel();
+    this.#retry = { atMs, timer: timers.after(pauseMs, () => this.#retryNow()) };
+  }
+
+  #retryNow(): void {
+    this.#retry?.timer.cancel();
+    this.#retry = undefined;
+    for (const marker of this.#failed.splice(0)) this.#queue(marker);
   }
 
   #flush(): void {

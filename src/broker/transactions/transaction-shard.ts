@@ -3,7 +3,7 @@ import type { KeyedBytes } from '../../coordinator/partition-log.ts';
 import type { PartitionedShard } from '../../coordinator/partition-shard.ts';
 import { coordinatorError, rethrow } from '../../coordinator/shard-errors.ts';
 import { delay } from '../../env/abortable.ts';
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { ProducerId } from '../../model/ids.ts';
 import type { EnlistResponse } from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
@@ -37,6 +37,7 @@ import {
   type TransactionRecord,
   type Transactions,
 } from '../../transaction/transaction-state.ts';
+import { Retrier } from '../retrier.ts';
 import type { MarkerSender } from './marker-sender.ts';
 import type { TransactionMeters } from './transaction-meters.ts';
 
@@ -52,7 +53,6 @@ export const transactionShard: PartitionedShard<Transactions, TransactionRecord>
  * than that takes.
  */
 const ENDING_MAX_WAIT_MS = 1_000;
-const RETRY_MS = 100;
 /** The memory for the transactional ids of one shard: about 120,000 of 40 characters. */
 const MAX_ID_BYTES = 64 * 1024 * 1024;
 const bytesOf = (id: string): number => 480 + 2 * id.length;
@@ -63,6 +63,7 @@ const SWEPT_PER_TURN = 10_000;
 export interface TransactionShardParts {
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly random: Random;
   readonly logger: Logger;
   readonly background: Background;
   readonly meters: TransactionMeters;
@@ -305,14 +306,13 @@ export class TransactionShard {
 
   /** Repeats a write that the log refuses for now, until the shard ends. */
   async #persevere<Result>(write: () => Promise<Result>): Promise<Result> {
-    for (;;) {
+    for (const retrier = new Retrier(this.#parts); ; await retrier.pause(this.#ended.signal)) {
       try {
         return await write();
       } catch (error) {
         if (!(error instanceof ApiError) || error.error === Errors.TRANSACTIONAL_ID_NOT_FOUND)
           throw error;
       }
-      await delay(RETRY_MS, this.#parts.timers, this.#ended.signal);
     }
   }
 

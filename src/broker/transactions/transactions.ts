@@ -1,7 +1,7 @@
 import { ExpressionError, linearExpression } from '../../codec/linear-expression.ts';
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { ShardHost } from '../../coordinator/shard-host.ts';
-import type { Clock, Timers } from '../../env/ports.ts';
+import type { Clock, Random, Timers } from '../../env/ports.ts';
 import {
   canTransact,
   GROUPS_TOPIC,
@@ -71,6 +71,7 @@ export interface TransactionParts extends PeerParts {
   readonly groupConfig: GroupConfig;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly background: Background;

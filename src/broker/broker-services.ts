@@ -146,7 +146,7 @@ export function makeServices(
   const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;
   const servesNearby = config.replicaSelector !== 'leader';
   const logEnds = async (id: NodeId, questions: readonly LogEndQuestion[]) =>
-    id === nodeId ? replicas.logEnds(questions) : await askLogEnds(connect(id), questions);
+    id === nodeId ? replicas.logEnds(questions) : await askLogEnds(connect, id, questions);
   const catchUp = async (signal: AbortSignal): Promise<void> =>
     await metadata.reached(await controller.currentPosition(signal), signal);
   // The first to follow the metadata, so that a revocation holds before anything else of its entry.
@@ -181,7 +181,7 @@ export function makeServices(
     endOffsets: (partitions) =>
       clusterEndOffsets(
         { nodeId, image: image(), offsetRanges: (led) => offsetRangesOf(replicas, led) },
-        connect,
+        parts.peerChannels,
         partitions,
       ),
     partition: (index) => replicas.partition(GROUPS_TOPIC, index),

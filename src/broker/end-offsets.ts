@@ -1,14 +1,16 @@
 import { mapLimited } from '../env/serial-lane.ts';
 import { type MetadataImage, topicByName } from '../metadata/image.ts';
+import { ApiError } from '../model/errors.ts';
 import type { NodeId, TopicPartition } from '../model/ids.ts';
 import type { ReplicaManager } from '../replication/replica-manager.ts';
 import type { LogEndQuestion, ReplicaEnd } from '../replication/tail-checks.ts';
-import { call, type HandlerTable, type Method } from '../rpc/method.ts';
+import type { HandlerTable, Method } from '../rpc/method.ts';
 import { reflectedCodec, reflectedRequestCodec } from '../rpc/protobuf/proto-codec.ts';
 import { protoTypes } from '../rpc/protobuf/proto-types.ts';
-import { type Channel, RpcError } from '../rpc/transport.ts';
+import type { Channel } from '../rpc/transport.ts';
 import { countRecords } from './count-records.ts';
 import { PARTITIONS_AT_A_TIME } from './offsets.ts';
+import { PeerChannels } from './peer-channels.ts';
 
 const messageType = protoTypes('varve/internal/v1/offsets.proto', 'varve.internal.v1');
 
@@ -40,7 +42,6 @@ export const listLogEnds: Method<
   response: reflectedCodec(() => messageType('ListLogEndsResponse')),
 };
 
-const TIMEOUT_MS = 5_000;
 const PARTITIONS_A_CALL = 1_000;
 
 /** The first offset that a partition keeps, and its high watermark. */
@@ -108,7 +109,7 @@ export interface EndOffsetAsker {
  */
 export async function clusterEndOffsets(
   broker: EndOffsetAsker,
-  connect: (nodeId: NodeId) => Channel | undefined,
+  peers: PeerChannels,
   questions: Iterable<EndQuestion>,
 ): Promise<ReadonlyMap<EndQuestion, OffsetRange>> {
   const byLeader = Map.groupBy(
@@ -123,7 +124,7 @@ export async function clusterEndOffsets(
       const ranges =
         leader === broker.nodeId
           ? await broker.offsetRanges(led)
-          : await ask(connect(leader), listEndOffsets, led, rangesOf);
+          : await ask(peers, leader, listEndOffsets, led, rangesOf);
       for (const [at, question] of led.entries()) {
         const range = ranges[at];
         if (range !== undefined && range.end >= 0) ends.set(question, range);
@@ -139,36 +140,39 @@ const rangesOf = ({ offsets, startOffsets, recordCounts }: EndAnswer): OffsetRan
     return { start: startOffsets[at] ?? 0, end, ...(recordCount >= 0 && { recordCount }) };
   });
 
-/** Where the logs of another broker end; fewer after a failure. Closes the channel. */
-export const askLogEnds = (
-  channel: Channel | undefined,
+/**
+ * Where the logs of another broker end; fewer after a failure. It opens a connection of its own:
+ * elections ask just after that broker has restarted, when a pooled connection may be dead.
+ */
+export function askLogEnds(
+  connect: (nodeId: NodeId) => Channel | undefined,
+  nodeId: NodeId,
   partitions: readonly LogEndQuestion[],
-): Promise<ReplicaEnd[]> => ask(channel, listLogEnds, partitions, (answer) => answer.ends);
+): Promise<ReplicaEnd[]> {
+  const own = new PeerChannels(connect);
+  return ask(own, nodeId, listLogEnds, partitions, ({ ends }) => ends).finally(() => own.close());
+}
 
-/** Returns the items up to the first that is missing, and closes the channel. */
+/** Returns the items up to the first that is missing. */
 async function ask<Question, Answer, Item>(
-  channel: Channel | undefined,
+  peers: PeerChannels,
+  nodeId: NodeId,
   method: Method<{ readonly partitions: readonly Question[] }, Answer>,
   all: readonly Question[],
   itemsOf: (answer: Answer) => readonly Item[],
 ): Promise<Item[]> {
-  if (channel === undefined) return [];
   const items: Item[] = [];
   try {
     for (let at = 0; at < all.length; at += PARTITIONS_A_CALL) {
       const partitions = all.slice(at, at + PARTITIONS_A_CALL);
-      const answered = itemsOf(
-        await call(channel, method, { partitions }, { timeoutMs: TIMEOUT_MS }),
-      );
+      const answered = itemsOf(await peers.call(nodeId, method, { partitions }));
       items.push(...answered);
       // Later items would stand at the places of other questions.
       if (answered.length < partitions.length) break;
     }
   } catch (error) {
     // The broker is down, or runs a version without this call.
-    if (!(error instanceof RpcError)) throw error;
-  } finally {
-    await channel.close();
+    if (!(error instanceof ApiError)) throw error;
   }
   return items;
 }

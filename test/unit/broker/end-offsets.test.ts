@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { clusterEndOffsets, listEndOffsets } from '../../../src/broker/end-offsets.ts';
+import { PeerChannels } from '../../../src/broker/peer-channels.ts';
 import { RpcCode, RpcError } from '../../../src/rpc/transport.ts';
 
 /** Asks for all partitions of a topic that node 2 leads. */
@@ -14,7 +15,11 @@ function ask(count, unary) {
       ['id', { name: partitions[0].topic, partitions: partitions.map(() => ({ leader: 2 })) }],
     ]),
   };
-  return clusterEndOffsets({ nodeId: 1, image }, () => ({ unary, close() {} }), partitions);
+  return clusterEndOffsets(
+    { nodeId: 1, image },
+    new PeerChannels(() => ({ unary, close() {} })),
+    partitions,
+  );
 }
 
 test('more partitions than fit into a request are asked for in parts', async () => {

@@ -112,7 +112,7 @@ test('a broker tells where its log ends only in the leader epoch of the question
         end: { topicId, leaderEpoch, nextOffset: 0, lastEpoch: -1 },
       };
     });
-    return cluster.run(askLogEnds(channel, questions));
+    return cluster.run(askLogEnds(() => channel, others[0], questions));
   };
   expect(await ask(0)).toMatchObject([{ nextOffset: 3, continues: true }]);
   expect(await ask(1)).toEqual([]);

@@ -3,7 +3,7 @@ import type { Clock } from '../env/ports.ts';
 import { hasVersions } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
 import { queueOfRedriveTopic } from '../metadata/queues.ts';
-import { Errors, type ProtocolError } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import {
   type LeaderEpoch,
   NO_LEADER_EPOCH,
@@ -51,6 +51,8 @@ export interface ProduceResult {
 
 /** The memory that the unanswered batches of one partition take beside their bytes. */
 export const ITEM_OVERHEAD_BYTES = 512;
+/** The append ends before the call of the broker that has asked for it. */
+const OWN_OPTIONS = { acks: 'all', timeoutMs: 4_000 } as const;
 
 export interface ProduceOptions {
   readonly acks: RequiredAcks;
@@ -124,6 +126,16 @@ export class Produce {
       return Promise.resolve(items.map(() => failedProduce(Errors.BROKER_OVERLOADED, detail)));
     }
     return this.#appendAll(items, options, guard).finally(() => budget.give(bytes));
+  }
+
+  /** Appends a batch that a broker has made itself. Rejects with `ApiError`. */
+  async appendOwn(
+    item: ProduceItem,
+    options: Pick<ProduceOptions, 'numbersById'> = {},
+  ): Promise<void> {
+    const { error, detail } = (await this.run([item], { ...OWN_OPTIONS, ...options }))[0]!;
+    if (error !== Errors.NONE)
+      throw new ApiError(error, `${item.topic}-${item.partition}: ${detail}`);
   }
 
   /** The waiters must not refer to an item, or its whole request would stay in memory. */

@@ -36,7 +36,6 @@ import type { QueueParts } from './queue-parts.ts';
 import type { Worker } from './worker.ts';
 import { WorkerSession, type WorkerSink } from './worker-session.ts';
 
-const DEAD_LETTER_OPTIONS = { acks: 'all', timeoutMs: 4_000 } as const;
 const BETWEEN_MEASUREMENTS_MS = 5_000;
 
 export interface QueuesParts
@@ -265,7 +264,6 @@ export class Queues implements Dependant {
   async #appendHere({ topic, partition, records }: AppendDeadLettersRequest): Promise<void> {
     // The log keeps the bytes, and wants no `Buffer`.
     const item = { topic, partition, topicId: new Uint8Array(0), records: new Uint8Array(records) };
-    const { error, detail } = (await this.#parts.produce.run([item], DEAD_LETTER_OPTIONS))[0]!;
-    if (error !== Errors.NONE) throw new ApiError(error, `${topic}-${partition}: ${detail}`);
+    await this.#parts.produce.appendOwn(item);
   }
 }

@@ -9,7 +9,6 @@ import {
   type TopicImage,
   topicByName,
 } from '../../metadata/image.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
 import { producerId, type TopicId } from '../../model/ids.ts';
 import { BATCH_HEADER_BYTES } from '../../records/batch-view.ts';
 import { sealBatch } from '../../records/seal-batch.ts';
@@ -24,7 +23,6 @@ import type { CommitHold } from '../backup/commit-hold.ts';
 import type { Peers } from '../peer-services.ts';
 import type { Produce } from '../produce.ts';
 
-const APPEND_OPTIONS = { acks: 'all', timeoutMs: 4_000, numbersById: true } as const;
 /** A forgotten one costs another question to the controller. */
 const MAX_DELETED = 10_000;
 
@@ -132,8 +130,7 @@ export class Targets {
       producer: { id: producerId(request.producerId), epoch: request.serial, baseSequence: 0 },
     });
     const item = { topic, topicId, partition, records };
-    const { error, detail } = (await this.#parts.produce.run([item], APPEND_OPTIONS))[0]!;
-    if (error !== Errors.NONE) throw new ApiError(error, `${topic}-${partition}: ${detail}`);
+    await this.#parts.produce.appendOwn(item, { numbersById: true });
   }
 
   #describe(topic: TopicImage): TargetTopic {

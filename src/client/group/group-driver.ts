@@ -1,4 +1,4 @@
-import { type Caller, currentCallers, runAs } from '../../env/callers.ts';
+import { type AsyncScope, currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
@@ -28,8 +28,8 @@ export interface View {
   readonly kind: 'in order' | 'concurrent';
   /** The state has changed. */
   onChange(): void;
-  /** `close` was called from within these callers. The member must not wait for their work. */
-  onClosedBy(callers: readonly Caller[]): void;
+  /** `close` was called from within these scopes. The member must not wait for their work. */
+  onClosedBy(scopes: readonly AsyncScope[]): void;
   /** The work that runs no longer counts: all of it, or that on lost partitions. */
   onAbort(reason: unknown, which: 'all' | 'lost'): void;
 }
@@ -55,7 +55,7 @@ export class GroupDriver {
   #leaving: GroupSession | undefined;
   #view: View | undefined;
   /** The hook that runs. */
-  #hook: (Caller & { readonly isAssigning: boolean; abandon(): void }) | undefined;
+  #hook: (AsyncScope & { readonly isAssigning: boolean; abandon(): void }) | undefined;
   #commitTimer: Timer | undefined;
   #restTimer: Timer | undefined;
   #closeFailure: { readonly error: unknown } | undefined;
@@ -192,9 +192,9 @@ export class GroupDriver {
       this.start.close();
       this.#unlessEnded(this.#settings.closeTimeoutMs, () => this.#stopWaiting());
     }
-    const callers = currentCallers();
-    this.#view?.onClosedBy(callers);
-    if (this.#hook !== undefined && callers.includes(this.#hook)) this.#hook.abandon();
+    const scopes = currentScopes();
+    this.#view?.onClosedBy(scopes);
+    if (this.#hook !== undefined && scopes.includes(this.#hook)) this.#hook.abandon();
     this.#whenAborted(signal, () => {
       this.#unlessEnded(LAST_STEPS_MS, () => this.#giveUp());
       this.#stopWaiting();
@@ -292,15 +292,15 @@ export class GroupDriver {
     if (hook === undefined || held.length === 0) return true;
     if (this.#isOutOfTime) return false;
     const { promise: abandoned, resolve } = Promise.withResolvers<boolean>();
-    const caller = { isOver: false, isAssigning, abandon: () => resolve(false) };
-    this.#hook = caller;
+    const scope = { isOver: false, isAssigning, abandon: () => resolve(false) };
+    this.#hook = scope;
     try {
-      const done = runAs(caller, async () => await hook(held.map(placeOf)));
+      const done = runInScope(scope, async () => await hook(held.map(placeOf)));
       const isDone = await Promise.race([done.then(() => true), abandoned]);
       if (!isDone) done.catch((err: unknown) => this.#warnOfFailure(err));
       return isDone;
     } finally {
-      caller.isOver = true;
+      scope.isOver = true;
       this.#hook = undefined;
     }
   }

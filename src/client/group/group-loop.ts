@@ -1,4 +1,4 @@
-import { type Caller, continueAs, followPromises } from '../../env/callers.ts';
+import { type AsyncScope, enterScope, followPromises } from '../../env/async-scopes.ts';
 import type { ConsumedBatch } from '../api/records.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
@@ -12,7 +12,7 @@ type Item = AnyRecord | ConsumedBatch<unknown, unknown>;
  * `for await` over records or batches of a member. An item is finished when the loop asks for the
  * next one.
  */
-export class GroupLoop<T extends Item> implements Puller<T>, View, Caller {
+export class GroupLoop<T extends Item> implements Puller<T>, View, AsyncScope {
   readonly kind = 'in order';
   isOver = false;
   readonly #driver: GroupDriver;
@@ -52,8 +52,8 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, Caller {
   /** The body of a loop has no signal. */
   onAbort(): void {}
 
-  onClosedBy(callers: readonly Caller[]): void {
-    if (this.#inHand !== undefined && callers.includes(this))
+  onClosedBy(scopes: readonly AsyncScope[]): void {
+    if (this.#inHand !== undefined && scopes.includes(this))
       this.#driver.state.abandon(this.#inHand);
   }
 
@@ -63,7 +63,7 @@ export class GroupLoop<T extends Item> implements Puller<T>, View, Caller {
    * started the loop.
    */
   marking(iterator: AsyncIterator<T, undefined>): AsyncIterator<T, undefined> {
-    const enter = (): void => continueAs(this);
+    const enter = (): void => enterScope(this);
     let isFirst = true;
     followPromises();
     const first = async (): Promise<IteratorResult<T, undefined>> => {

@@ -1,4 +1,4 @@
-import { type Caller, runAs } from '../../env/callers.ts';
+import { type AsyncScope, runInScope } from '../../env/async-scopes.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { Handler, HandlerContext, RunOptions } from '../api/group.ts';
 import type { AnyRecord } from '../client-env.ts';
@@ -23,7 +23,7 @@ export const runSettings = ({
 const QUEUE_FACTOR = 8;
 
 /** A record on its way through `run`. */
-class Job<R extends AnyRecord> implements Work, Caller {
+class Job<R extends AnyRecord> implements Work, AsyncScope {
   readonly record: R;
   readonly held: HeldPartition;
   readonly offsets: readonly number[];
@@ -130,8 +130,8 @@ export class RecordRunner<R extends AnyRecord> implements View {
     this.#wake?.();
   }
 
-  onClosedBy(callers: readonly Caller[]): void {
-    for (const job of this.#running) if (callers.includes(job)) this.#driver.state.abandon(job);
+  onClosedBy(scopes: readonly AsyncScope[]): void {
+    for (const job of this.#running) if (scopes.includes(job)) this.#driver.state.abandon(job);
   }
 
   onAbort(reason: unknown, which: 'all' | 'lost'): void {
@@ -232,7 +232,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
     this.#running.add(job);
     let isFinished = false;
     try {
-      await runAs(job, () => this.#handler(job.record, new JobContext(job)));
+      await runInScope(job, () => this.#handler(job.record, new JobContext(job)));
       // A handler may obey its signal by returning.
       isFinished = !job.isAborted;
     } catch (error) {

@@ -1,4 +1,4 @@
-import type { Caller } from '../../env/callers.ts';
+import type { AsyncScope } from '../../env/async-scopes.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { Acknowledgement, DeliveredJob } from '../../rpc/api/queue-service.ts';
 import { VarveError } from '../errors.ts';
@@ -8,7 +8,7 @@ const MAX_ERROR_LENGTH = 400;
 const MAX_CAUSES = 3;
 
 /** One job from its arrival to the confirmation of its outcome. */
-export class Delivery implements Caller {
+export class Delivery implements AsyncScope {
   readonly job: DeliveredJob;
   /** The outcome that was sent. */
   type: number | undefined;

@@ -1,4 +1,4 @@
-import { continueAs, followPromises, runAs } from '../../env/callers.ts';
+import { enterScope, followPromises, runInScope } from '../../env/async-scopes.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { Handler } from '../api/group.ts';
 import type * as api from '../api/queue.ts';
@@ -73,7 +73,7 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
         // The loop reads this in the context of its body, so `close` can tell that the body calls
         // it.
         get value() {
-          continueAs(value.delivery);
+          enterScope(value.delivery);
           return value.job as Job<OutputOf<K>, OutputOf<V>>;
         },
       };
@@ -138,7 +138,7 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
       const job = isPromise(read) ? await read : read;
       if (job === undefined) return;
       const context = new JobContext(delivery);
-      await runAs(delivery, () => handler(job as Job<unknown, unknown>, context));
+      await runInScope(delivery, () => handler(job as Job<unknown, unknown>, context));
       worker.finish(delivery, AcknowledgeType.accept);
     } catch (error) {
       worker.finish(delivery, AcknowledgeType.retry, error ?? `the handler has thrown ${error}`);

@@ -1,4 +1,4 @@
-import { currentCallers } from '../../env/callers.ts';
+import { currentScopes } from '../../env/async-scopes.ts';
 import type { Timer } from '../../env/ports.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import { closedError, VarveError } from '../errors.ts';
@@ -98,7 +98,7 @@ export class Worker {
    * caller.
    */
   close(timeoutMs: number): void {
-    for (const caller of currentCallers() as Delivery[]) this.#abort(caller);
+    for (const scope of currentScopes() as Delivery[]) this.#abort(scope);
     this.stop();
     if (this.#state === 'finishing')
       this.#limit ??= this.#parts.env.timers.after(timeoutMs, () => this.#abortRunning());

@@ -1,5 +1,5 @@
 import { orAbort } from '../../env/abortable.ts';
-import { currentCallers, runAs } from '../../env/callers.ts';
+import { currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';
 import type { DatabaseProjectionOptions } from '../api/projection.ts';
@@ -25,7 +25,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   readonly #caughtUp = quietResolvers<void>();
   readonly #done: Promise<void>;
   /** All that `#run` calls runs within it. */
-  readonly #caller = { isOver: false };
+  readonly #scope = { isOver: false };
   /** The promises that the program has asked for and that can still bring it a failure. */
   readonly #awaited = new Set<'caughtUp' | 'done'>();
   #replay: Replay<unknown, unknown> | undefined;
@@ -47,7 +47,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
     this.#options = options;
     this.#parts = parts;
     this.#waits = new RecordWaits(parts.topics, parts.timers, parts.requestTimeoutMs);
-    this.#done = runAs(this.#caller, () => this.#run());
+    this.#done = runInScope(this.#scope, () => this.#run());
     this.#done.catch((error: unknown) => this.#failed(error));
   }
 
@@ -75,7 +75,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    const isWithin = currentCallers().includes(this.#caller);
+    const isWithin = currentScopes().includes(this.#scope);
     this.#isClosed = true;
     await this.#replay?.close();
     if (!isWithin) await orAbort(this.#done, options?.signal).catch(() => {});
@@ -130,7 +130,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
 
   /** The replay hands out no record until this has settled. */
   #flush(): Promise<void> {
-    this.#writing = runAs(this.#caller, () => this.#write(this.#replay!));
+    this.#writing = runInScope(this.#scope, () => this.#write(this.#replay!));
     return this.#writing;
   }
 
@@ -160,7 +160,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
 
   #failed(err: unknown): void {
     const isHeard = this.#awaited.size > 0 || !this.#waits.isEmpty;
-    this.#caller.isOver = true;
+    this.#scope.isOver = true;
     this.#caughtUp.reject(err);
     this.#waits.end(err);
     const { signal } = this.#options;

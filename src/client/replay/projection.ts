@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { nextTurn, orAbort } from '../../env/abortable.ts';
-import { currentCallers, runAs } from '../../env/callers.ts';
+import { currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { CallOptions } from '../api/calls.ts';
@@ -67,7 +67,7 @@ export class Projection<State> implements api.Projection<State> {
   readonly #waits: RecordWaits;
   readonly #done: Promise<void>;
   /** All that `#run` calls runs within it. */
-  readonly #caller = { isOver: false };
+  readonly #scope = { isOver: false };
   /** Aborts when `close` is not to wait for `apply`. */
   readonly #stopWaiting = new AbortController();
   #replay: AnyReplay | undefined;
@@ -106,7 +106,7 @@ export class Projection<State> implements api.Projection<State> {
     this.#options = options;
     this.#parts = parts;
     this.#state = initial;
-    this.#done = runAs(this.#caller, () => this.#run());
+    this.#done = runInScope(this.#scope, () => this.#run());
     this.#done.catch((error: unknown) => this.#failed(error));
   }
 
@@ -144,8 +144,7 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   async save(): Promise<void> {
-    if (!this.#isApplying || !currentCallers().includes(this.#caller))
-      return await this.#saveSoon();
+    if (!this.#isApplying || !currentScopes().includes(this.#scope)) return await this.#saveSoon();
     const timer = this.#parts.timers.after(DEADLOCK_MS, () => {
       if (this.#due !== undefined)
         this.#parts.logger.warn(
@@ -172,7 +171,7 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    const isWithin = currentCallers().includes(this.#caller);
+    const isWithin = currentScopes().includes(this.#scope);
     if (isWithin && !this.#isApplying) this.#stopWaiting.abort();
     // Also the signal of a later call ends the wait.
     const closing = this.#closing ?? this.#close(options?.signal);
@@ -280,7 +279,7 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   #failed(err: unknown): void {
-    this.#caller.isOver = true;
+    this.#scope.isOver = true;
     this.#timer?.cancel();
     this.#due?.reject(err);
     this.#caughtUp.reject(err);
@@ -329,7 +328,7 @@ export class Projection<State> implements api.Projection<State> {
             'the state could not be saved; the projection goes on and tries again',
           );
       }
-      if (this.#closing === undefined && !this.#caller.isOver) this.#saveLater(reason);
+      if (this.#closing === undefined && !this.#scope.isOver) this.#saveLater(reason);
     });
   }
 }

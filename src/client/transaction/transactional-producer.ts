@@ -1,5 +1,5 @@
 import { orAbort } from '../../env/abortable.ts';
-import { type Caller, currentCallers, runAs } from '../../env/callers.ts';
+import { type AsyncScope, currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import type { SendOptions } from '../api/producer.ts';
@@ -15,7 +15,7 @@ import { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
 
 /** The function of a transaction, while it runs. */
-class Work implements Caller {
+class Work implements AsyncScope {
   readonly producer: object;
   isOver = false;
 
@@ -26,7 +26,7 @@ class Work implements Caller {
 
 /** Whether the current code runs within the function of a transaction of this producer. */
 export const isInTransactionOf = (producer: object): boolean =>
-  currentCallers().some(
+  currentScopes().some(
     (each) => each instanceof Work && each.producer === producer && !each.isOver,
   );
 
@@ -115,16 +115,16 @@ export class TransactionalProducer<
 
   async #run<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
     const writes = await this.#transactor.begin();
-    const caller = new Work(this);
+    const scope = new Work(this);
     const tx = this.#transactionOf(writes);
     let result: Awaited<T>;
     try {
-      result = await this.#inTime(() => runAs(caller, () => work(tx)));
+      result = await this.#inTime(() => runInScope(scope, () => work(tx)));
     } catch (error) {
-      caller.isOver = true;
+      scope.isOver = true;
       throw await this.#transactor.abort(writes, error);
     }
-    caller.isOver = true;
+    scope.isOver = true;
     await this.#transactor.commit(writes);
     return result;
   }

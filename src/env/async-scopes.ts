@@ -1,0 +1,30 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+
+/**
+ * Code of the program that the client runs and waits for: a handler, a hook, or the body of a loop.
+ */
+export interface AsyncScope {
+  readonly isOver: boolean;
+}
+
+const storage = new AsyncLocalStorage<readonly AsyncScope[]>();
+const NONE: readonly AsyncScope[] = [];
+
+/** The scopes within which the current code runs, also after any number of `await`s. */
+export const currentScopes = (): readonly AsyncScope[] => storage.getStore() ?? NONE;
+
+/** Runs `work`, and all that it starts, within `scope`. */
+export const runInScope = <T>(scope: AsyncScope, work: () => T): T =>
+  storage.run(withScope(scope), work);
+
+/** The rest of the current async function runs within `scope`. */
+export const enterScope = (scope: AsyncScope): void => storage.enterWith(withScope(scope));
+
+/** Node 22 follows only promises that are made after the first use of the storage. */
+export const followPromises = (): void => storage.run([], () => {});
+
+function withScope(scope: AsyncScope): readonly AsyncScope[] {
+  const outer = storage.getStore();
+  // A function may run one loop after the other for ever.
+  return outer === undefined ? [scope] : [...outer.filter(({ isOver }) => !isOver), scope];
+}

@@ -58,10 +58,12 @@ const streams = [
     kind: 'produce',
     ms: 40_000,
     reaction: 'no answer within 35000 ms',
-    async open({ client, run }) {
+    async open({ client, run, pass }) {
       const producer = client.producer({ lingerMs: 0 });
       const send = () => producer.send({ topic: 't', value: 'x' });
       await run(send());
+      // No timer of the first request is left.
+      await pass(40_000);
       return send;
     },
   },

@@ -17,11 +17,15 @@ import type { SelectedTopic, Selection } from './selection.ts';
 export interface ErasedKeys {
   /** The restore leaves out their events. */
   readonly applied: number;
+  /** Those of them that were erased after the time of `--until`. */
+  readonly afterTime: readonly string[];
   /** Only a newer backup or the cluster has their markers. */
   readonly later: readonly string[];
   /** False if the cluster cannot tell what was erased after the newest backup. */
   readonly isCurrent: boolean;
 }
+
+const nameOf = (key: string): string => `${bytesOf(key)}`;
 
 /** By the new name of each event store. */
 export async function findErased(
@@ -34,7 +38,7 @@ export async function findErased(
   const markersOf = (history: History) => findErasures(archive, history.folder, chunksOf(history));
   const newest = await lastStates(archive, manifest);
   const find = async (store: SelectedTopic): Promise<[string, ErasedKeys]> => {
-    const { backup, name, histories } = store;
+    const { backup, name, histories, limits } = store;
     const isHeir = ({ topicId, origins }: TopicBackup): boolean =>
       [{ topicId }, ...origins].some((each) => each.topicId === backup.topicId);
     const heirs = newest.filter(isHeir).map(historiesOf);
@@ -42,6 +46,7 @@ export async function findErased(
     // A restored store lacks the last markers of its original.
     let isCurrent = image.topics.has(backup.topicId);
     let applied = 0;
+    const afterTime: string[] = [];
     const later = new Set<string>();
     for (const [index, history] of histories.entries()) {
       const own = await markersOf(history);
@@ -57,8 +62,10 @@ export async function findErased(
         add(markers);
       }
       applied += own.size;
+      for (const [key, offset] of own)
+        if (offset >= limits[index]!.end) afterTime.push(nameOf(key));
     }
-    return [name, { applied, later: Array.from(later, (key) => `${bytesOf(key)}`), isCurrent }];
+    return [name, { applied, afterTime, later: Array.from(later, nameOf), isCurrent }];
   };
   return new Map(await mapLimited(stores, AT_A_TIME, find));
 }

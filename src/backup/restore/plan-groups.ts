@@ -49,12 +49,19 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     warn(
       `the cluster does not know how far groups were in ${options.topic}, so one that began to read it after the backup reads the restored records again or skips them, as its programs say`,
     );
-  const lagOf = (offsets: ReadonlyMap<string, PlannedOffset>): number => {
+  const lagOf = (
+    offsets: ReadonlyMap<string, PlannedOffset>,
+    from: readonly number[] = [],
+  ): number => {
     let lag = 0;
     for (const name of new Set(Array.from(offsets.values(), ({ topic }) => topic))) {
       const { topic, ends } = inBackup.get(`/${name}`)!;
       for (const [at, history] of topic.histories.entries())
-        lag += offsetsBetween(history, offsets.get(`${name}/${at}`)?.offset ?? 0, ends[at]!);
+        lag += offsetsBetween(
+          history,
+          Math.max(from[at] ?? 0, offsets.get(`${name}/${at}`)?.offset ?? 0),
+          ends[at]!,
+        );
     }
     return lag;
   };
@@ -65,7 +72,8 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     const given = offsetsIn(live.groups.get(group), inBegun);
     if (before.size + now.size + given.size === 0) return [];
     const isKept = options.keepsProgress && now.size > 0;
-    const chosen = isKept ? now : before;
+    const known = knownEnds(live.groups.get(group), inCluster);
+    const chosen = isKept ? continued(now, before, known) : before;
     const staleOffsets = [...given].flatMap(([place, each]) => (chosen.has(place) ? [] : each));
     const advice =
       now.size > 0 && hasState(options) ? '; --keep-progress keeps its present offsets' : '';
@@ -82,7 +90,8 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
       skipped += Math.max(0, step);
     }
     if (repeated > 0) warn(`group ${group} goes back by ${counted(repeated, 'record')}${advice}`);
-    if (skipped > 0) warn(`group ${group} goes forward by ${counted(skipped, 'record')}${advice}`);
+    if (skipped > 0 && !isKept)
+      warn(`group ${group} goes forward by ${counted(skipped, 'record')}${advice}`);
     const offsets = [...chosen.values()];
     const mayHaveMissed = [...chosen].some(([place, { topic, partition, offset }]) => {
       const { histories, backup } = inBackup.get(`/${topic}`)!.topic;
@@ -100,8 +109,39 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
       warn(
         `group ${group} gets up to ${counted(lag, 'record')} that it may have read after the backup`,
       );
+    const unknown = now.size === 0 ? 0 : lagOf(chosen, known);
+    if (unknown > 0)
+      warn(
+        `group ${group} gets up to ${counted(unknown, 'record')} that it may have read, as the cluster knows its progress only from an earlier restore`,
+      );
     return { group, progress: isKept ? 'cluster' : 'backup', offsets, lag, staleOffsets };
   });
+}
+
+/** How far the cluster can tell what a group has read of the one selected topic. */
+function knownEnds(
+  committed: GroupOffsets | undefined,
+  counterparts: ReadonlyMap<string, Counterpart>,
+): number[] {
+  const known: number[] = [];
+  for (const id of new Set(Array.from(committed?.values() ?? [], ({ topicId }) => topicId ?? '')))
+    for (const [at, end] of counterparts.get(id)?.ends.entries() ?? [])
+      known[at] = Math.max(known[at] ?? 0, end);
+  return known;
+}
+
+/** An earlier restore may have had fewer records. Behind its end, the backup's offset counts. */
+function continued(
+  now: ReadonlyMap<string, PlannedOffset>,
+  before: ReadonlyMap<string, PlannedOffset>,
+  known: readonly number[],
+): Map<string, PlannedOffset> {
+  const offsets = new Map(now);
+  for (const [place, saved] of before) {
+    const offset = now.get(place)?.offset ?? 0;
+    if (offset === known[saved.partition] && saved.offset > offset) offsets.set(place, saved);
+  }
+  return offsets;
 }
 
 /** @param counterparts by the id of the topic, or by `/NAME` for offsets that have no id */

@@ -4,7 +4,7 @@ import type { TopicId } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import { type Chunk, decodeJobs, encodeJobs } from '../../queue/job-chunks.ts';
 import type { QueueStates } from '../../queue/state-shard.ts';
-import { relativesOf } from './live-topics.ts';
+import { type Relative, relativesOf } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, recordsOf, type SelectedTopic } from './selection.ts';
 import type { Facts, Warn } from './survey.ts';
@@ -73,7 +73,8 @@ function choose(
     hasSaved && facts.saved
       ? choiceOf('backup', topic, jobsIn(facts.saved.queues, original, topic.backup.topicId, ends))
       : undefined;
-  const live = options.topic === undefined ? undefined : liveChoice(facts, queue, topic);
+  const relatives = options.topic === undefined ? [] : relativesIn(facts, queue, topic);
+  const live = liveChoice(facts, queue, topic, relatives, saved);
   const subject = `queue ${queue.name}`;
   const isKept = saved === undefined || options.keepsProgress || !hasState(options);
   const chosen = (isKept ? live : undefined) ?? saved;
@@ -81,6 +82,16 @@ function choose(
     warn(
       `if records of ${topic.name} were deleted before ${subject} had finished them, they come back, but not as jobs; "varve queue reset" hands them out`,
     );
+  if (live !== undefined) {
+    const known = ends.map((_, at) =>
+      finishedTo(Math.max(...relatives.map((each) => each.ends[at]!))),
+    );
+    const unknown = chosen!.jobs - jobsOnlyIn(topic, chosen!.partitions, known);
+    if (unknown > 0)
+      warn(
+        `${subject} gets up to ${counted(unknown, 'job')} of ${topic.name} that it may have finished, as the cluster knows its progress only from an earlier restore`,
+      );
+  }
   if (live !== undefined && isKept) return live;
   if (saved !== undefined) {
     if (live === undefined && saved.jobs > 0)
@@ -110,20 +121,44 @@ function choose(
   return choiceOf(isSkipped ? 'end' : 'start', topic, partitions);
 }
 
+const relativesIn = ({ cluster }: Facts, queue: QueueImage, topic: SelectedTopic): Relative[] =>
+  relativesOf(cluster.image, topic).filter(({ topic: { name, deletion } }) =>
+    jobTopicsOf(queue).includes(deletion?.name ?? name),
+  );
+
 /**
  * The progress in the topic of the cluster in which the queue has finished most of these records.
  */
 function liveChoice(
-  { cluster, live }: Facts,
+  { live }: Facts,
   queue: QueueImage,
   topic: SelectedTopic,
+  relatives: readonly Relative[],
+  saved: Choice | undefined,
 ): Choice | undefined {
-  return relativesOf(cluster.image, topic)
-    .filter(({ topic: { name, deletion } }) => jobTopicsOf(queue).includes(deletion?.name ?? name))
+  return relatives
     .map(({ topic: { topicId }, ends }) =>
-      choiceOf('cluster', topic, jobsIn(live.queues, queue, topicId, ends)),
+      jobsIn(live.queues, queue, topicId, ends).map((jobs, at) =>
+        continued(jobs, ends[at]!, saved?.partitions[at]),
+      ),
     )
+    .map((partitions) => choiceOf('cluster', topic, partitions))
     .sort((a, b) => a.jobs - b.jobs)[0];
+}
+
+/** An earlier restore may have had fewer records. Behind its end, the backup's progress counts. */
+function continued(live: Jobs, end: number, saved: Jobs | undefined): Jobs {
+  if (saved === undefined || live.nextOffset < end || saved.nextOffset <= end) return live;
+  // Such a job stands for the later records of its key, so its progress cannot be split.
+  const unfinished = [...live.chunks, ...saved.chunks].flatMap((chunk) => decodeJobs(chunk));
+  if (unfinished.some(({ offset, keyHash }) => offset < end && keyHash !== undefined)) return live;
+  const byIndex = new Map(live.chunks.map((chunk) => [chunk.index, decodeJobs(chunk)]));
+  for (const chunk of saved.chunks) {
+    const behind = decodeJobs(chunk).filter(({ offset }) => offset >= end);
+    byIndex.set(chunk.index, [...(byIndex.get(chunk.index) ?? []), ...behind]);
+  }
+  const chunks = Array.from(byIndex, ([index, jobs]) => ({ index, jobs: encodeJobs(jobs) }));
+  return { nextOffset: saved.nextOffset, chunks };
 }
 
 function choiceOf(

@@ -125,7 +125,11 @@ function warnOfRecords({ options, erased }: Facts, topic: SelectedTopic, warn: W
     );
   if (limits.some(({ end, wholeTo }) => wholeTo < end))
     warn(`transactions that were open in ${name} at that moment are left out`);
-  const { later = [], isCurrent = true } = erased.get(name) ?? {};
+  const { afterTime = [], later = [], isCurrent = true } = erased.get(name) ?? {};
+  if (afterTime.length > 0)
+    warn(
+      `${name} lacks the events of ${counted(afterTime.length, 'key')} erased after that time: ${nameList(afterTime)}; a --backup from before the erasure has them`,
+    );
   if (later.length > 0)
     warn(
       `${name} gets back the events of ${counted(later.length, 'key')} erased since: ${nameList(later)}; erase them again`,

@@ -105,6 +105,11 @@ async function topicAt(
     warnings.push(
       `a transaction of Kafka's first protocol that was open at that time may be restored in some partitions of ${topic} and not in others`,
     );
+  // A restore keeps neither the bounds of transactions nor the past of scheduled records.
+  if (before === undefined && newest.origins.length > 0)
+    warnings.push(
+      `${topic} comes from an earlier restore; for a time before that restore it lacks the scheduled records that waited, and may get parts of transactions; the backups of the original avoid that`,
+    );
   if (changed.length > 0)
     warnings.push(
       `${topic} gets the settings of backup ${(around.before ?? around.after)!.id}, without the later change of ${nameList(changed)}`,

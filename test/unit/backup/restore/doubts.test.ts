@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { RestoreOptions } from '../../../../src/backup/restore.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
+import { moment } from './readers.ts';
 
 const warningsOf = async (world: BackupWorld, options: RestoreOptions = {}) =>
   (await world.restore({ ...options, isDryRun: true })).plan.warnings.join('\n');
@@ -58,6 +59,19 @@ test.for([false, true])('a second restore warns of the later records, purge %s',
   const warnings = await warningsOf(other, { topic: 't' });
   expect(warnings).toMatch('t will lack what was written');
   expect(warnings.includes('undelete t')).toBe(!purge);
+});
+
+test('a restore to a time names the keys that it lacks for a later erasure', async () => {
+  const world = await backupWorld();
+  await world.run(world.admin.createEventStore('e'));
+  const events = world.client.eventStore('e', { value: 'string' });
+  for (const key of ['ann', 'bob']) await world.run(events.append(key, ['x'], { expected: 'any' }));
+  await world.run(events.erase('ann'));
+  const untilMs = await moment(world);
+  await world.run(events.erase('bob'));
+  await world.backUp();
+  const warnings = await warningsOf(world, { topic: 'e', as: 'u', untilMs });
+  expect(warnings).toMatch('1 key erased after that time: bob;');
 });
 
 test('an erased key is named though the newest backup lacks its marker', async () => {

@@ -1,7 +1,7 @@
 import type { GroupOffsets } from '../../group/group-state.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { counted } from '../../model/quantities.ts';
-import { relativesOf } from './live-topics.ts';
+import { hasSplitProgress, relativesOf } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, type SelectedTopic } from './selection.ts';
 import type { Facts, Warn } from './survey.ts';
@@ -65,6 +65,7 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     }
     return lag;
   };
+  const isSplit = inCluster.size > 0 && hasSplitProgress(cluster.image, selection.topics[0]!);
   const groups = [...new Set([...(saved?.groups.keys() ?? []), ...live.groups.keys()])].sort();
   return groups.flatMap((group): GroupPlan | [] => {
     const before = offsetsIn(saved?.groups.get(group), inBackup);
@@ -109,10 +110,10 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
       warn(
         `group ${group} gets up to ${counted(lag, 'record')} that it may have read after the backup`,
       );
-    const unknown = now.size === 0 ? 0 : lagOf(chosen, known);
+    const unknown = now.size === 0 ? 0 : lagOf(chosen, isSplit ? [] : known);
     if (unknown > 0)
       warn(
-        `group ${group} gets up to ${counted(unknown, 'record')} that it may have read, as the cluster knows its progress only from an earlier restore`,
+        `group ${group} gets up to ${counted(unknown, 'record')} that it may have read before or after an earlier restore`,
       );
     return { group, progress: isKept ? 'cluster' : 'backup', offsets, lag, staleOffsets };
   });

@@ -4,7 +4,7 @@ import type { TopicId } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import { type Chunk, decodeJobs, encodeJobs } from '../../queue/job-chunks.ts';
 import type { QueueStates } from '../../queue/state-shard.ts';
-import { type Relative, relativesOf } from './live-topics.ts';
+import { hasSplitProgress, type Relative, relativesOf } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, recordsOf, type SelectedTopic } from './selection.ts';
 import type { Facts, Warn } from './survey.ts';
@@ -83,13 +83,14 @@ function choose(
       `if records of ${topic.name} were deleted before ${subject} had finished them, they come back, but not as jobs; "varve queue reset" hands them out`,
     );
   if (live !== undefined) {
+    const isSplit = hasSplitProgress(facts.cluster.image, topic);
     const known = ends.map((_, at) =>
-      finishedTo(Math.max(...relatives.map((each) => each.ends[at]!))),
+      finishedTo(isSplit ? 0 : Math.max(...relatives.map((each) => each.ends[at]!))),
     );
     const unknown = chosen!.jobs - jobsOnlyIn(topic, chosen!.partitions, known);
     if (unknown > 0)
       warn(
-        `${subject} gets up to ${counted(unknown, 'job')} of ${topic.name} that it may have finished, as the cluster knows its progress only from an earlier restore`,
+        `${subject} gets up to ${counted(unknown, 'job')} of ${topic.name} that it may have finished before or after an earlier restore`,
       );
   }
   if (live !== undefined && isKept) return live;

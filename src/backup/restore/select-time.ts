@@ -36,8 +36,11 @@ export async function selectTime(
     const find = (manifest: Manifest | undefined) => topicWithId(manifest, topicId);
     const manifest = (await newestWith(archive, ids, find))!;
     const around = { before: find(before) && before, after: find(after) && after };
-    selection = await topicAt(archive, manifest, find(manifest)!, around, options);
-    if (recordsOf(selection.topics[0]!) > 0) break;
+    const found = await topicAt(archive, manifest, find(manifest)!, around, options);
+    const hasRecords = recordsOf(found.topics[0]!) > 0;
+    // A topic that was empty at that time may have had scheduled records.
+    if (hasRecords || selection === undefined || around.before !== undefined) selection = found;
+    if (hasRecords) break;
   }
   const { topicId } = selection!.topics[0]!.backup;
   const other = [before, newest].find((each) => (idIn(each) ?? topicId) !== topicId);

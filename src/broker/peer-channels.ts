@@ -10,6 +10,8 @@ const TIMEOUT_MS = 5_000;
 export class PeerChannels {
   readonly #connect: (nodeId: NodeId) => Channel | undefined;
   readonly #channels = new Map<NodeId, Channel>();
+  /** The running calls of each open connection, also of one that was replaced. */
+  readonly #callCounts = new Map<Channel, number>();
   #isClosed = false;
 
   constructor(connect: (nodeId: NodeId) => Channel | undefined) {
@@ -18,7 +20,8 @@ export class PeerChannels {
 
   close(): void {
     this.#isClosed = true;
-    for (const channel of this.#channels.values()) void channel.close();
+    for (const channel of this.#callCounts.keys()) void channel.close();
+    this.#callCounts.clear();
     this.#channels.clear();
   }
 
@@ -33,17 +36,31 @@ export class PeerChannels {
     if (channel === undefined)
       throw new ApiError(Errors.NETWORK_EXCEPTION, `the address of broker ${nodeId} is not known`);
     this.#channels.set(nodeId, channel);
+    this.#callCounts.set(channel, (this.#callCounts.get(channel) ?? 0) + 1);
     try {
       return await call(channel, method, request, { timeoutMs: TIMEOUT_MS });
     } catch (cause) {
       if (!(cause instanceof RpcError)) throw cause;
       // The broker may have a new address, or the connection may be dead.
-      if (cause.status.errorCode === undefined && this.#channels.get(nodeId) === channel) {
+      if (cause.status.errorCode === undefined && this.#channels.get(nodeId) === channel)
         this.#channels.delete(nodeId);
-        void channel.close();
-      }
       const detail = `broker ${nodeId}: ${cause.message}`;
       throw new ApiError(errorOfRpcStatus(cause.status), detail, { cause });
+    } finally {
+      this.#release(nodeId, channel);
     }
+  }
+
+  /**
+   * A replaced connection closes only after its last call. A cancelled append of dead letters would
+   * be repeated, and store them twice.
+   */
+  #release(nodeId: NodeId, channel: Channel): void {
+    if (this.#isClosed) return;
+    const count = this.#callCounts.get(channel)! - 1;
+    this.#callCounts.set(channel, count);
+    if (count > 0 || this.#channels.get(nodeId) === channel) return;
+    this.#callCounts.delete(channel);
+    void channel.close();
   }
 }

@@ -14,7 +14,7 @@ export class Silence {
     this.#ms = 0;
   }
 
-  /** @param intervalMs the interval that the timer was set to, however late it has fired */
+  /** @param intervalMs what the tick counts as; it must be bounded, however late the timer is */
   tick(intervalMs: number): void {
     this.#ms += intervalMs;
   }

@@ -1,8 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { anotherClient, brokerWorld } from '../../../support/client-world.ts';
 
-/** A client whose timers and incoming messages the test can hold back. */
-async function setUp() {
+/**
+ * A client whose timers and incoming messages the test can hold back. No timer fires sooner than
+ * `turnMs`, as in a program that is busy for so long in each turn of the event loop.
+ */
+async function setUp({ turnMs = 0 } = {}) {
   const world = await brokerWorld({ nodes: 2 });
   await world.cluster.addTopic('t');
   const held = { timers: undefined, messages: undefined };
@@ -28,7 +31,7 @@ async function setUp() {
     return { ...channel, stream };
   };
   const timers = {
-    after: (ms, fn) => world.env.timers.after(ms, gated('timers', fn)),
+    after: (ms, fn) => world.env.timers.after(Math.max(ms, turnMs), gated('timers', fn)),
     nextTurn: (fn) => world.env.timers.nextTurn(fn),
   };
   const client = await anotherClient({
@@ -125,4 +128,10 @@ describe.each(streams)('a $kind stream', ({ ms, reaction, open }) => {
     // After a block, Node runs the timers before it reads its sockets.
     expect(await world.hold(['timers', 'messages'], ms, await open(world))).not.toContain(reaction);
   });
+});
+
+test('a busy producer replaces a dead stream before its records time out', async () => {
+  const [{ ms, reaction, open }] = streams;
+  const world = await setUp({ turnMs: 1_000 });
+  expect(await world.hold(['messages'], ms, await open(world))).toContain(reaction);
 });

@@ -54,6 +54,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   readonly #paused = new Set<string>();
   readonly #stops: readonly (() => void)[];
   readonly #done = quietResolvers<void>();
+  readonly #stopped = Promise.withResolvers<void>();
   #start: Promise<void> | undefined;
   #fetcher: Fetcher | undefined;
   /** Partitions that had no leader at the start, and where they are to begin. */
@@ -141,6 +142,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   stop(): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
+    this.#stopped.resolve();
     if (!this.#isIterating) this.#done.resolve();
     this.#end();
   }
@@ -188,7 +190,9 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     if (this.#closed || this.#isStopped) return false;
     const signal = this.#signal;
     signal?.throwIfAborted();
-    await orAbort(this.#started(), signal);
+    const started = orAbort(this.#started(), signal);
+    // Only the first wait of a loop races, as each race stays in memory until `stop`.
+    await (this.#fetcher === undefined ? Promise.race([started, this.#stopped.promise]) : started);
     // Meanwhile the loop may have been left, or the consumer closed.
     if (this.#closed || !this.#isIterating) return false;
     if (this.#fetcher === undefined) {

@@ -87,6 +87,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   readonly #consumer: Reading<K, V>;
   readonly #readers = new ReaderTable();
   readonly #done = quietResolvers<void>();
+  readonly #stopped = Promise.withResolvers<void>();
   #caughtUp = quietResolvers<Checkpoint>();
   #hasFailed = false;
   #start: Promise<void> | undefined;
@@ -188,7 +189,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
     this.#hasFailed = false;
     let records: AsyncIterator<ConsumerRecord<K, V>, undefined> | undefined;
     const begin = async (): Promise<IteratorResult<ConsumerRecord<K, V>, undefined>> => {
-      await this.#started().catch((error: unknown) => {
+      await Promise.race([this.#started(), this.#stopped.promise]).catch((error: unknown) => {
         this.#failed(error);
         throw error;
       });
@@ -212,6 +213,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   stop(): void {
     this.#consumer.stop();
+    this.#stopped.resolve();
     this.#closed();
   }
 

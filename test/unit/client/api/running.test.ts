@@ -139,3 +139,19 @@ test('an async function can return a started pipeline', async () => {
   const pipeline = await run(start());
   await run(Promise.all([pipeline[Symbol.asyncDispose](), pipeline.done]));
 });
+
+test('`stop` quietly ends a loop that still looks for its topic', async () => {
+  const { client, run, sleep } = await world();
+  for (const reader of [
+    client.consumer({ topics: ['missing'] }),
+    client.consumer({ ...member, topics: ['missing'] }),
+    client.replay('missing'),
+    client.queue('missing'),
+  ]) {
+    const first = reader[Symbol.asyncIterator]().next();
+    for (let step = 0; step < 10; step++) await Promise.resolve();
+    reader.stop();
+    const ended = Promise.all([first, reader.done]).then(([{ done }]) => done);
+    expect(await run(Promise.race([ended, sleep(1_000)]))).toBe(true);
+  }
+});

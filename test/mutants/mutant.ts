@@ -27,7 +27,7 @@ const BODY = /^find:\n([\s\S]*)\nreplace:(?:\n([\s\S]*))?\n$/;
  * Reads the text of a mutant: fields, an empty line, `find:` and `replace:` with lines taken as
  * they are.
  */
-export function parseMutant(name: string, text: string): Mutant {
+export function parseMutant(name: string, text: string, seed: number | null = null): Mutant {
   const end = text.indexOf('\n\n');
   const fields = new Map<string, string>();
   for (const line of text.slice(0, end).split('\n')) {
@@ -43,22 +43,9 @@ export function parseMutant(name: string, text: string): Mutant {
   if (end < 0 || body === null) {
     throw new MutantError(`${name}: after an empty line, "find:" and "replace:" have to follow`);
   }
-  const seed = fields.get('seed');
-  if (seed !== undefined && !/^\d+$/.test(seed)) {
-    throw new MutantError(`${name}: a seed is a whole number, not ${seed}`);
-  }
   const [, find = '', replace = ''] = body;
   if (find === replace) throw new MutantError(`${name}: it changes nothing`);
-  const place = { bug: bug!, file: file!, suite: suite! };
-  return { name, ...place, seed: seed === undefined ? null : Number(seed), find, replace };
-}
-
-/** The text of a mutant with another seed. */
-export function withSeed(text: string, seed: number): string {
-  const line = `seed: ${seed}\n`;
-  const end = text.indexOf('\n\n') + 1;
-  const head = text.slice(0, end).replace(/^seed: .*\n/m, '');
-  return `${head}${line}${text.slice(end)}`;
+  return { name, bug: bug!, file: file!, suite: suite!, seed, find, replace };
 }
 
 /** The source with the bug in it. @throws MutantError unless there is exactly one place for it */

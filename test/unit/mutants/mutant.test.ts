@@ -1,10 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { MutantError, mutated, parseMutant, withSeed } from '../../mutants/mutant.ts';
+import { MutantError, mutated, parseMutant } from '../../mutants/mutant.ts';
 
 const TEXT = `bug: The sum is a difference.
 file: src/model/sum.ts
 suite: codec
-seed: 7
 
 find:
   return a + b;
@@ -15,7 +14,7 @@ replace:
 
 describe('the text of a mutant', () => {
   test('says what is changed, where, and who sees it', () => {
-    expect(parseMutant('model/sum', TEXT)).toEqual({
+    expect(parseMutant('model/sum', TEXT, 7)).toEqual({
       name: 'model/sum',
       bug: 'The sum is a difference.',
       file: 'src/model/sum.ts',
@@ -27,24 +26,17 @@ describe('the text of a mutant', () => {
   });
 
   test('may put nothing in the place, and may have no seed yet', () => {
-    const text = TEXT.replace('seed: 7\n', '').replace('  return a - b;', '');
+    const text = TEXT.replace('  return a - b;', '');
     expect(parseMutant('model/sum', text)).toMatchObject({ seed: null, replace: '' });
   });
 
   test.each([
     ['no bug', TEXT.replace('bug: ', 'bog: '), 'bug'],
     ['no replacement', TEXT.replace('replace:', ''), 'replace'],
-    ['a seed that is no number', TEXT.replace('seed: 7', 'seed: x'), 'seed'],
     ['no change', TEXT.replace('a - b;', 'a + b;\n  // both'), 'changes nothing'],
   ])('is refused with %s', (_, text, message) => {
     expect(() => parseMutant('model/sum', text)).toThrow(MutantError);
     expect(() => parseMutant('model/sum', text)).toThrow(message);
-  });
-
-  test('takes another seed, or its first, and is the same otherwise', () => {
-    const changed = withSeed(TEXT, 12);
-    expect(changed).toBe(TEXT.replace('seed: 7', 'seed: 12'));
-    expect(withSeed(TEXT.replace('seed: 7\n', ''), 7)).toBe(TEXT);
   });
 });
 

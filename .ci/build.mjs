@@ -1,6 +1,7 @@
 // Builds the published package into dist/: the types that users reach, and the code in few files
 // (see build/chunks.mjs). Code finds proto/ two folders up, which holds for src/MODULE/,
 // dist/ENTRY/ and dist/chunks/ alike. `node .ci/build.mjs FOLDER` builds into that folder instead.
+// `--quick` leaves out the types and the CommonJS files.
 //
 // Node, Bun, Deno and bundlers get the ES modules for both `import` and `require` (see `exports` in
 // package.json), so a program has one copy of each class. The CommonJS files are for loaders that
@@ -10,6 +11,7 @@ import { chmodSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { build } from 'vite';
 import { pageFiles } from '../src/console/page-files.ts';
 import { codeSplitting } from './build/chunks.mjs';
@@ -18,27 +20,41 @@ import { portable, WASM_CODECS } from './build/portable.mjs';
 
 const LIBRARIES = ['server', 'client', 'testing'];
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const out = resolve(process.argv[2] ?? join(root, 'dist'));
+const { values, positionals } = parseArgs({
+  options: { quick: { type: 'boolean' } },
+  allowPositionals: true,
+});
+const out = resolve(positionals[0] ?? join(root, 'dist'));
 const require = createRequire(import.meta.url);
 const typescript = dirname(require.resolve('typescript/package.json'));
 
 // What was renamed or deleted in src/ must not live on in the package.
 rmSync(out, { recursive: true, force: true });
 
-const allTypes = join(out, 'all-types');
-const result = spawnSync(
-  process.execPath,
-  [
-    ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', allTypes],
-    ...['--noEmitOnError', '--emitDeclarationOnly'],
-  ],
-  { stdio: 'inherit' },
-);
-if (result.error) throw result.error;
-if (result.status !== 0) process.exit(result.status ?? 1);
-const mains = LIBRARIES.map((module) => join(module, 'main'));
-copyDeclarations(mains, allTypes, join(out, 'types'));
-rmSync(allTypes, { recursive: true });
+if (!values.quick) buildTypes();
+
+function buildTypes() {
+  const allTypes = join(out, 'all-types');
+  const result = spawnSync(
+    process.execPath,
+    [
+      ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', allTypes],
+      ...['--noEmitOnError', '--emitDeclarationOnly'],
+    ],
+    { stdio: 'inherit' },
+  );
+  if (result.error) throw result.error;
+  if (result.status !== 0) process.exit(result.status ?? 1);
+  const mains = LIBRARIES.map((module) => join(module, 'main'));
+  copyDeclarations(mains, allTypes, join(out, 'types'));
+  rmSync(allTypes, { recursive: true });
+
+  // An ES module can import the types of CommonJS, but not the other way round. Both share these.
+  writeFileSync(join(out, 'types', 'package.json'), '{ "type": "commonjs" }\n');
+  for (const module of LIBRARIES) {
+    writeFileSync(join(out, module, 'main.d.ts'), `export * from '../types/${module}/main.js';\n`);
+  }
+}
 
 const page = JSON.stringify(await pageFiles());
 /** The package carries the finished page, and needs neither its libraries nor a bundler. */
@@ -95,18 +111,12 @@ await bundle(entries(['cli', ...LIBRARIES]), files('es', 'js'), {
   sourcemap: true,
   license: { fileName: 'LICENSES.md' },
 });
-await bundle(entries(LIBRARIES), { ...files('cjs', 'cjs'), strict: true });
+if (!values.quick) await bundle(entries(LIBRARIES), { ...files('cjs', 'cjs'), strict: true });
 await bundle(
   require.resolve(`${WASM_CODECS.name}/bundled`),
   { format: 'cjs', strict: true, entryFileNames: `lazy/${WASM_CODECS.file}` },
   { license: { fileName: 'lazy/LICENSES.md' } },
 );
-
-// An ES module can import the types of CommonJS, but not the other way round. Both share these.
-writeFileSync(join(out, 'types', 'package.json'), '{ "type": "commonjs" }\n');
-for (const module of LIBRARIES) {
-  writeFileSync(join(out, module, 'main.d.ts'), `export * from '../types/${module}/main.js';\n`);
-}
 
 const command = join(out, 'cli', 'main.js');
 if (!existsSync(command)) {

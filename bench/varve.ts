@@ -119,11 +119,11 @@ function clusterArguments({ id, peerPorts }: Member): string[] {
   return ['--node-id', `${id}`, '--peer', addresses[id - 1]!, '--voters', voters];
 }
 
-/** Makes the package as it is published, but beside the packages that are already here. */
+/** Builds the ES modules of the package, beside the packages that are already here. */
 export function buildPackage(folder: string, tree: string = ROOT): string {
   const { status } = spawnSync(
     process.execPath,
-    [join(tree, '.ci', 'build.mjs'), join(folder, 'dist')],
+    [join(tree, '.ci', 'build.mjs'), join(folder, 'dist'), '--quick'],
     { stdio: ['ignore', 2, 2], timeout: BUILD_TIMEOUT_MS },
   );
   if (status !== 0)

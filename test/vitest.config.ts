@@ -27,11 +27,12 @@ const project = (name: string, include: string, setupFiles: string[] = []) => ({
  * Each file has a process of its own, whose memory and handles it looks at. These tests often wait
  * for a time-out or another process, so more of them run at a time than there are processors.
  */
-const alone = (name: string, include: string) => ({
+const alone = (name: string, include: string, globalSetup: string[] = []) => ({
   extends: true as const,
   test: {
     name,
     include: [include],
+    globalSetup,
     isolate: true,
     maxWorkers: availableParallelism() + 2,
     sequence: { groupOrder: 1 },
@@ -66,7 +67,7 @@ export default defineConfig({
       alone('fuzz', 'test/fuzz/**/*.test.ts'),
       project('smoke', 'test/simulation/**/*.smoke.test.ts'),
       project('simulation', 'test/simulation/**/*.sim.test.ts'),
-      alone('integration', 'test/integration/**/*.test.ts'),
+      alone('integration', 'test/integration/**/*.test.ts', ['test/support/shared-build.ts']),
     ],
   },
 });

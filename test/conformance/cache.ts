@@ -2,7 +2,25 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Level } from 'level';
 import { MissingToolchainError } from './check.ts';
+
+const CACHE = process.env['VARVE_CACHE'] ?? join(homedir(), '.cache', 'varve-conformance');
+
+/** Keeps other suites out. Node has no file locks, and LevelDB's ends with its process. */
+export async function lock(name: string): Promise<AsyncDisposable> {
+  for (;;) {
+    const level = new Level(join(CACHE, 'locks', name));
+    try {
+      await level.open();
+      return level;
+    } catch (error) {
+      if ((error as { cause?: { code?: string } }).cause?.code !== 'LEVEL_LOCKED') throw error;
+      await sleep(200);
+    }
+  }
+}
 
 /**
  * A folder of `$VARVE_CACHE`, else `~/.cache/varve-conformance`, filled by `fill` if it is not
@@ -16,10 +34,10 @@ export async function installOnce(
   madeOf: string,
   fill: (folder: string) => Promise<void>,
 ): Promise<string> {
-  const cache = process.env['VARVE_CACHE'] ?? join(homedir(), '.cache', 'varve-conformance');
   const key = createHash('sha256').update(madeOf).digest('hex').slice(0, 12);
-  const folder = join(cache, `${name}-${key}`);
+  const folder = join(CACHE, `${name}-${key}`);
   const ready = join(folder, 'ready');
+  await using _lock = await lock(`${name}-${key}`);
   if (existsSync(ready)) return folder;
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });

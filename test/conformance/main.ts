@@ -1,50 +1,18 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { backupSuite, lostSiteSuite } from './backup.ts';
-import { type Result, runSuite, type Verdict } from './check.ts';
-import { consoleSuite } from './console/suite.ts';
-import { alertSuite } from './deploy/alerts.ts';
-import { containerSuite } from './deploy/containers.ts';
-import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
-import { manualSuite } from './deploy/manual.ts';
-import { podUpdateSuite } from './deploy/pod-updates.ts';
-import { securitySuite } from './deploy/security.ts';
-import { celerySuite } from './examples/celery.ts';
-import { exampleSuite } from './examples/commands.ts';
-import { pythonExampleSuite } from './examples/python.ts';
-import { accessSuite } from './kafka/access/suite.ts';
+import shareBuild from '../support/shared-build.ts';
+import type { Result, Verdict } from './check.ts';
 import { writeAdminMethods } from './kafka/admin/admin-methods.ts';
-import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
-import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
-import { copySuite } from './kafka/disk/copy-suite.ts';
-import { dumpSuite } from './kafka/disk/dump-suite.ts';
-import { exchangeSuite } from './kafka/disk/exchange-suite.ts';
-import { eventStoreSuite } from './kafka/event-store.ts';
-import { kafkaGoSuite } from './kafka/go/suite.ts';
-import { groupRulesSuite } from './kafka/group-rules/suite.ts';
-import { schemaSuite } from './kafka/schemas.ts';
-import { shareClusterSuite, shareSuite } from './kafka/share/suite.ts';
 import { runKafkaClients } from './kafka/suite.ts';
-import { flinkSuite } from './kafka/transactions/flink/suite.ts';
-import { franzGoSuite } from './kafka/transactions/franz-go.ts';
-import {
-  frameworkSuite,
-  transactionClusterSuite,
-  transactionSuite,
-} from './kafka/transactions/suite.ts';
-import { cutNetworkSuite } from './outages/cut-networks.ts';
-import { powerCutSuite } from './outages/power-cuts.ts';
-import { pipelineSuite } from './pipeline/suite.ts';
-import { pythonSuite } from './python.ts';
-import { queueSuite } from './queue/suite.ts';
-
-type Suites = Readonly<Record<string, (folder: string) => Promise<Result[]>>>;
+import { LONG, SUITES } from './suites.ts';
 
 /**
  * `npm run conformance [-- --suite ID … --client ID,… --server HOST:PORT|kafka --write-table
- * --results FILE | --admin-methods]`: what others wrote, against a broker of ours: stubs made from
+ * --long --results FILE | --admin-methods]`: what others wrote, against our broker: stubs made from
  * `proto/` with the tools of other languages, the clients written for Kafka, Kafka's own
  * definitions of its messages, and files that it and we exchange; and clusters whose networks or
  * power are cut, which takes root. What a machine has no tools for is skipped, and said so. With
@@ -52,61 +20,20 @@ type Suites = Readonly<Record<string, (folder: string) => Promise<Result[]>>>;
  * named, against that server, which may be an Apache Kafka that is started for it (`kafka`).
  * `--admin-methods` writes what becomes of every method of two admin libraries.
  */
-const suites: Suites = {
-  python: (folder) => runSuite(pythonSuite, folder),
-  'python-examples': (folder) => runSuite(pythonExampleSuite, folder),
-  examples: (folder) => runSuite(exampleSuite, folder),
-  celery: (folder) => runSuite(celerySuite, folder),
-  schemas: (folder) => runSuite(schemaSuite, folder),
-  exchange: (folder) => runSuite(exchangeSuite, folder),
-  copy: (folder) => runSuite(copySuite, folder),
-  dump: (folder) => runSuite(dumpSuite, folder),
-  kubernetes: (folder) => runSuite(kubernetesSuite, folder),
-  systemd: (folder) => runSuite(systemdSuite, folder),
-  containers: (folder) => runSuite(containerSuite, folder),
-  alerts: (folder) => runSuite(alertSuite, folder),
-  security: (folder) => runSuite(securitySuite, folder),
-  manual: (folder) => runSuite(manualSuite, folder),
-  'cut-networks': (folder) => runSuite(cutNetworkSuite, folder),
-  'power-cuts': (folder) => runSuite(powerCutSuite, folder),
-  console: (folder) => runSuite(consoleSuite, folder),
-  'group-rules': (folder) => runSuite(groupRulesSuite, folder),
-  'kafka-go': (folder) => runSuite(kafkaGoSuite, folder),
-  'pod-updates': (folder) => runSuite(podUpdateSuite, folder),
-  access: (folder) => runSuite(accessSuite, folder),
-  'beside-kafka': (folder) => runSuite(besideKafkaSuite, folder),
-  cluster: (folder) => runSuite(clusterSuite, folder),
-  'event-store': (folder) => runSuite(eventStoreSuite, folder),
-  share: (folder) => runSuite(shareSuite, folder),
-  'share-cluster': (folder) => runSuite(shareClusterSuite, folder),
-  transactions: (folder) => runSuite(transactionSuite, folder),
-  'transactions-cluster': (folder) => runSuite(transactionClusterSuite, folder),
-  backup: (folder) => runSuite(backupSuite, folder),
-  queue: (folder) => runSuite(queueSuite, folder),
-  pipeline: (folder) => runSuite(pipelineSuite, folder),
-};
-
-/** These take long, and run only when `--suite` names them. */
-const namedSuites: Suites = {
-  'lost-site': (folder) => runSuite(lostSiteSuite, folder),
-  'frameworks-alone': (folder) => runSuite(frameworkSuite, folder),
-  flink: (folder) => runSuite(flinkSuite([1]), folder),
-  'flink-cluster': (folder) => runSuite(flinkSuite([1, 2, 3]), folder),
-  'franz-go-etl': (folder) => runSuite(franzGoSuite([1]), folder),
-  'franz-go-etl-cluster': (folder) => runSuite(franzGoSuite([1, 2, 3]), folder),
-};
-
 async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       results: { type: 'string' },
       suite: { type: 'string', multiple: true },
+      long: { type: 'boolean', default: false },
       server: { type: 'string' },
       client: { type: 'string' },
       'write-table': { type: 'boolean', default: false },
       'admin-methods': { type: 'boolean', default: false },
     },
   });
+  using stack = new DisposableStack();
+  stack.defer(await shareBuild());
   if (values['admin-methods']) {
     process.exitCode = (await writeAdminMethods()) === 0 ? 0 : 1;
     return;
@@ -114,14 +41,11 @@ async function main(): Promise<void> {
   // Java takes sources, and what it prints, for the text of the machine's language, which may be
   // ASCII.
   process.env['LC_ALL'] = 'C.UTF-8';
-  const results: Result[] = [];
-  const wantsClients = values.server !== undefined || values.client !== undefined;
-  if (!wantsClients) results.push(...(await runSuites(values.suite ?? Object.keys(suites))));
-  const ids = values.client?.split(',');
-  const writesTable = values['write-table'];
-  if (values.suite === undefined) {
-    results.push(...(await runKafkaClients({ server: values.server, ids, writesTable })));
-  }
+  const { server, client, 'write-table': writesTable } = values;
+  const results =
+    server !== undefined || client !== undefined || writesTable
+      ? await runKafkaClients({ server, ids: client?.split(','), writesTable })
+      : await runSuites(values.suite ?? ALL.filter((id) => LONG.includes(id) === values.long));
   report(results);
   const count = (verdict: Verdict): number =>
     results.filter((result) => result.verdict === verdict).length;
@@ -136,27 +60,37 @@ async function main(): Promise<void> {
   process.exitCode = counts.failed === 0 ? 0 : 1;
 }
 
+const ALL = SUITES.flatMap(Object.keys);
+
 async function runSuites(ids: readonly string[]): Promise<Result[]> {
+  const unknown = ids.find((id) => !ALL.includes(id));
+  if (unknown !== undefined) throw new Error(`no suite ${unknown}; there are ${ALL.join(', ')}`);
   const results: Result[] = [];
-  const all = { ...suites, ...namedSuites };
-  for (const id of ids) {
-    const suite = all[id];
-    if (suite === undefined) {
-      throw new Error(`no suite ${id}; there are ${Object.keys(all).join(', ')}`);
-    }
-    const folder = mkdtempSync(join(tmpdir(), 'varve-conformance-'));
-    const beganMs = performance.now();
-    try {
-      const own = await suite(folder);
-      const failed = own.filter(({ verdict }) => verdict === 'failed');
-      const seconds = Math.round((performance.now() - beganMs) / 1000);
-      console.log(`${id}: ${own.length} checks in ${seconds} s, ${failed.length} failed`);
-      report(failed);
-      results.push(...own);
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
+  await Promise.all(
+    SUITES.map(async (list, worker) => {
+      for (const id of ids) if (id in list) results.push(...(await runInWorker(id, worker)));
+    }),
+  );
+  return results;
+}
+
+async function runInWorker(id: string, worker: number): Promise<Result[]> {
+  const folder = mkdtempSync(join(tmpdir(), 'varve-conformance-'));
+  const beganMs = performance.now();
+  const env = { ...process.env, CONFORMANCE_WORKER: `${worker}` };
+  const child = fork(new URL('worker.ts', import.meta.url), [id, folder], { env });
+  const results: Result[] = [];
+  child.on('message', (told: Result[]) => results.push(...told));
+  const [code, signal] = await once(child, 'close');
+  rmSync(folder, { recursive: true, force: true });
+  if (code !== 0 || results.length === 0) {
+    const reason = `its process ended with ${code ?? signal}`;
+    results.push({ suite: id, check: 'runs to its end', verdict: 'failed', reason });
   }
+  const failed = results.filter(({ verdict }) => verdict === 'failed');
+  const seconds = Math.round((performance.now() - beganMs) / 1000);
+  console.log(`${id}: ${results.length} checks in ${seconds} s, ${failed.length} failed`);
+  report(failed);
   return results;
 }
 

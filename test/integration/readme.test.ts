@@ -5,7 +5,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { until } from '../support/cluster-processes.ts';
 import { example, examplesOf, root, usersPages } from '../support/examples.ts';
-import { BrokerProcess, finished, LineOutput, TemporaryFolder } from '../support/processes.ts';
+import {
+  BrokerProcess,
+  entryOf,
+  finished,
+  LineOutput,
+  TemporaryFolder,
+} from '../support/processes.ts';
 
 /**
  * The examples of the manual, as they stand there, but for the address and the folder. Conformance
@@ -15,21 +21,21 @@ import { BrokerProcess, finished, LineOutput, TemporaryFolder } from '../support
 const folder = new TemporaryFolder();
 const broker = new BrokerProcess(`${folder.path}/data`);
 
-/** Makes the folder a project whose package `varve` leads to the sources. */
-function installSources(): void {
+/** Makes the folder a project whose package `varve` leads to this version. */
+function installPackage(): void {
   const varve = `${folder.path}/node_modules/varve`;
   mkdirSync(varve, { recursive: true });
   writeFileSync(`${folder.path}/package.json`, '{ "type": "module" }');
   writeFileSync(`${varve}/package.json`, '{ "type": "module", "exports": { "./*": "./*.js" } }');
   symlinkSync(`${root}node_modules/valibot`, `${folder.path}/node_modules/valibot`);
-  for (const entry of ['client', 'testing']) {
-    const code = `export * from '${root}src/${entry}/main.ts';`;
-    for (const extension of ['js', 'd.ts']) writeFileSync(`${varve}/${entry}.${extension}`, code);
+  for (const entry of ['client', 'testing'] as const) {
+    writeFileSync(`${varve}/${entry}.js`, `export * from '${entryOf(entry)}';`);
+    writeFileSync(`${varve}/${entry}.d.ts`, `export * from '${root}src/${entry}/main.ts';`);
   }
 }
 
 beforeAll(() => {
-  installSources();
+  installPackage();
   return broker.start();
 });
 afterAll(async () => {
@@ -79,7 +85,7 @@ test('all TypeScript compiles with `strict`', async () => {
 test('a deleted topic comes back as the manual says, also when a producer has taken its name', async () => {
   const script = `
     set -euo pipefail
-    varve() { ${process.execPath} ${root}src/cli/main.ts "\${@//orders/undone}"; }
+    varve() { ${process.execPath} ${entryOf('cli')} "\${@//orders/undone}"; }
     varve topic create orders
     echo old | varve produce orders
     varve topic delete orders
@@ -107,7 +113,7 @@ test('the commands can be typed one after another', async () => {
   const script = `
     set -euo pipefail
     cd ${folder.path}
-    varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
+    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
     npx() { "$@"; }
     ${example('README.md', 'Try it')}
     varve topic delete greetings
@@ -125,7 +131,7 @@ test('the commands can be typed one after another', async () => {
 test('the commands for events and tables do what their comments say', async () => {
   const script = `
     set -euo pipefail
-    varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
+    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
     ${example('src/manual/guides/command-line.md', 'Events and tables')}`;
 
   const env = { ...process.env, VARVE_BROKERS: broker.address };
@@ -141,7 +147,7 @@ test('the commands for events and tables do what their comments say', async () =
 test('the commands for queues do what their comments say', async () => {
   const script = `
     set -euo pipefail
-    varve() { ${process.execPath} ${root}src/cli/main.ts "$@"; }
+    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
     ${example('src/manual/guides/command-line.md', 'Queues')}`;
   const env = { ...process.env, VARVE_BROKERS: broker.address };
   const { code, stdout, stderr } = await finished(

@@ -16,7 +16,7 @@ import type { Verdict } from './verdicts.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 /** What a suite needs of the repository. */
-const PARTS = ['src', 'test', 'proto', 'package.json', 'tsconfig.json'];
+const PARTS = ['src', 'test', 'proto', '.ci', 'bench', 'package.json', 'tsconfig.json'];
 
 /**
  * A copy of the repository in the folder for temporary files, in which one mutant at a time lives.

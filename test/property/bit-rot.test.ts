@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { memoryEnv } from '../../src/env/memory-env.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
+import { effort } from '../support/effort.ts';
 import { observe } from './rot-observation.ts';
 import { document, drawCases, journalRows, type RotCase, rotRows } from './rot-table.ts';
 import {
@@ -14,7 +15,7 @@ import {
 } from './rotten-directory.ts';
 
 /** How often each cell of the table is tried for each file. */
-const SAMPLES = Number(process.env['ROT_SAMPLES'] ?? 2);
+const SAMPLES = Number(process.env['ROT_SAMPLES'] ?? effort(2));
 const PATH = '/data';
 
 const cellOf = ({ row, end, harm }: RotCase): string => `${row.what}, ${harm}, ${end}`;

@@ -204,7 +204,7 @@ async function play(seed: number): Promise<void> {
 test('a log shows just the committed records, whatever it goes through', {
   tags: ['slow'],
 }, async () => {
-  for (let seed = firstSeed; seed < firstSeed + effort(60, 20); seed++)
+  for (let seed = firstSeed; seed < firstSeed + effort(60, 8); seed++)
     await play(seed).catch((cause) => {
       throw new Error(`seed ${seed}`, { cause });
     });

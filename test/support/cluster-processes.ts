@@ -179,6 +179,9 @@ const PORTS = { from: 10_000, count: 22_000 };
 const SLICES = 22;
 
 function drawPort(): number {
+  // Conformance also uses ports up to 600 above a drawn one, so its workers' ranges have gaps.
+  const range = process.env['CONFORMANCE_WORKER'];
+  if (range !== undefined) return PORTS.from + Number(range) * 7_000 + randomInt(6_000);
   const worker = process.env['VITEST_POOL_ID'];
   if (worker === undefined) return PORTS.from + randomInt(PORTS.count);
   return PORTS.from + SLICES * randomInt(PORTS.count / SLICES) + (Number(worker) % SLICES);

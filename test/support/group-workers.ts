@@ -1,14 +1,14 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import type { ClusterProcesses } from './cluster-processes.ts';
+import { entryOf } from './processes.ts';
 
 export const WORK_TOPIC = 'work';
 export const WORK_GROUP = 'workers';
 export const SESSION_MS = 2_000;
 
-const client = fileURLToPath(new URL('../../src/client/main.ts', import.meta.url));
+const client = entryOf('client');
 
 /** A program that prints what it has processed, as soon as it has. */
 const program = (brokers: readonly string[]): string => `

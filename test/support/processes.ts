@@ -7,7 +7,12 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 
-const entry = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url));
+/** An entry of the package: in the build of this run of tests, or else in the sources. */
+export function entryOf(module: 'cli' | 'client' | 'testing'): string {
+  const build = process.env['TEST_BUILD'];
+  if (build !== undefined) return `${build}/dist/${module}/main.js`;
+  return fileURLToPath(new URL(`../../src/${module}/main.ts`, import.meta.url));
+}
 
 /** A folder of its own for a test, removed by `dispose`. */
 export class TemporaryFolder implements Disposable {
@@ -18,7 +23,7 @@ export class TemporaryFolder implements Disposable {
   }
 }
 
-/** Starts `varve …` from the sources, as a process of its own. */
+/** Starts `varve …` as a process of its own. */
 export function varve(...args: readonly string[]): ChildProcess {
   return varveWith({}, args);
 }
@@ -32,10 +37,12 @@ type Variables = Readonly<Record<string, string>>;
 export function varveWith(
   variables: Variables,
   args: readonly string[],
-  program: string = entry,
+  program: string = entryOf('cli'),
   prefix: readonly string[] = [],
 ): ChildProcess {
   const { VARVE_TEST_RESULTS: _, ...own } = process.env;
+  // Node caches by path, so the cache of a temporary build must go with it.
+  if (own['TEST_BUILD'] !== undefined) own['NODE_COMPILE_CACHE'] = `${own['TEST_BUILD']}/compiled`;
   const [file, ...rest] = [...prefix, process.execPath, program, ...args];
   return spawn(file!, rest, {
     stdio: ['pipe', 'pipe', 'pipe'],
@@ -126,7 +133,7 @@ export class BrokerProcess implements AsyncDisposable {
   variables: Variables = {};
   /** What its command begins with. */
   prefix: readonly string[] = [];
-  /** What is started; the sources if it is undefined. */
+  /** What is started; this version if it is undefined. */
   program: string | undefined;
 
   constructor(dataDir: string, ...options: readonly string[]) {

@@ -4,7 +4,7 @@ import type { Browser, LaunchOptions } from 'playwright-core';
 import { installOnce } from '../cache.ts';
 import { MissingToolchainError } from '../check.ts';
 import { execute } from '../command.ts';
-import { librariesOf, unpackDebian } from '../kafka/debian-packages.ts';
+import { librariesOf, unpackDebian, updateLists } from '../kafka/debian-packages.ts';
 
 const PACKAGES = ['chromium', 'fonts-dejavu-core'];
 
@@ -33,7 +33,7 @@ export async function launchBrowser(): Promise<Browser> {
 async function unpacked(): Promise<LaunchOptions> {
   const folder = await installOnce('chromium', PACKAGES.join(), async (folder) => {
     // Only root can renew the lists of packages; the old ones may do.
-    await execute('apt-get', ['update', '--quiet']).catch(() => {});
+    await updateLists().catch(() => {});
     const plan = await execute('apt-get', [
       'install',
       '--simulate',

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { platform } from 'node:os';
 import { freePort, isFree } from '../../support/cluster-processes.ts';
 import { example, readPage, root } from '../../support/examples.ts';
-import { BrokerProcess } from '../../support/processes.ts';
+import { BrokerProcess, entryOf } from '../../support/processes.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
 import { execute } from '../command.ts';
 import { owning } from '../deploy/tools.ts';
@@ -38,7 +38,7 @@ export async function freeShift(): Promise<number> {
 export async function prepare(folder: string): Promise<Site> {
   const varve = `${folder}/bin/varve`;
   mkdirSync(`${folder}/bin`);
-  const shim = `#!/bin/sh\nexec "${process.execPath}" "${root}src/cli/main.ts" "$@"\n`;
+  const shim = `#!/bin/sh\nexec "${process.execPath}" "${entryOf('cli')}" "$@"\n`;
   writeFileSync(varve, shim, { mode: 0o755 });
   // It would look for a package of that name in the registry.
   writeFileSync(`${folder}/bin/npx`, '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });

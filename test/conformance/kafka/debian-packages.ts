@@ -1,13 +1,20 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { lock } from '../cache.ts';
 import { execute } from '../command.ts';
+
+/** A second `apt-get update` would fail while one runs. */
+export async function updateLists(): Promise<void> {
+  await using _lock = await lock('apt');
+  await execute('apt-get', ['update', '--quiet']);
+}
 
 /** Unpacks packages of Debian into a folder; nothing is installed. */
 export async function unpackDebian(folder: string, packages: readonly string[]): Promise<void> {
   const download = (): Promise<string> =>
     execute('apt-get', ['download', '--quiet', ...packages], { cwd: folder });
   // The lists of packages may be missing or too old.
-  await download().catch(() => execute('apt-get', ['update', '--quiet']).then(download));
+  await download().catch(() => updateLists().then(download));
   for (const each of readdirSync(folder).filter((name) => name.endsWith('.deb'))) {
     await execute('dpkg-deb', ['-x', join(folder, each), folder]);
   }

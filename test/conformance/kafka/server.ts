@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { Kafka } from '../../../bench/peers/kafka.ts';
 import type { Child } from '../../../bench/run/child.ts';
 import { parseEvent, type Workspace } from '../../../bench/run/workspace.ts';
-import { buildPackage } from '../../../bench/varve.ts';
 import { freePort } from '../../support/cluster-processes.ts';
+import { entryOf } from '../../support/processes.ts';
 import type { Listeners } from './client.ts';
 import {
   boundTo,
@@ -40,7 +40,6 @@ export const externalServer = (address: string): Server => ({ name: address, add
  * three that are a cluster.
  */
 export async function startVarve(workspace: Workspace): Promise<Server> {
-  const root = buildPackage(workspace.makeFolder('package'));
   const starter = (more: readonly string[]): (() => Child) => {
     const data = workspace.makeFolder('data');
     const places = ['--data-dir', data, '--grpc', '127.0.0.1:0', '--http', '', ...more];
@@ -48,7 +47,7 @@ export async function startVarve(workspace: Workspace): Promise<Server> {
       workspace.start({
         name: 'varve start',
         file: process.execPath,
-        args: [join(root, 'dist/cli/main.js'), 'start', ...places, '--json'],
+        args: [entryOf('cli'), 'start', ...places, '--json'],
         deadlineMs: SERVER_DEADLINE_MS,
       });
   };

@@ -6,9 +6,10 @@ import { runPlan, voidReason } from './run-cluster-seed.ts';
 
 const SEEDS = effort(20, 2);
 
-test(`clusters under ${SEEDS} seeds lose nothing that was answered, and are whole when they are healed`, {
+test(`clusters under ${SEEDS} seeds lose nothing that was answered, are whole when they are healed, and repeat their traces`, {
   tags: ['slow'],
 }, async () => {
+  const hashes: string[] = [];
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = await runPlan(drawPlan(seed));
     const [violation] = result.violations;
@@ -16,12 +17,8 @@ test(`clusters under ${SEEDS} seeds lose nothing that was answered, and are whol
       throw new Error(`seed ${seed}: ${violation.checker}: ${violation.problem}`);
     }
     expect(voidReason(result), `seed ${seed}`).toBeNull();
+    hashes.push(result.traceHash);
   }
-});
-
-test('the same seed gives the same trace, another seed another', { tags: ['slow'] }, async () => {
-  const hashes: string[] = [];
-  for (const seed of [7, 7, 8]) hashes.push((await runPlan(drawPlan(seed))).traceHash);
-  expect(hashes[0]).toBe(hashes[1]);
-  expect(hashes[0]).not.toBe(hashes[2]);
+  expect(new Set(hashes).size).toBe(SEEDS);
+  expect((await runPlan(drawPlan(firstSeed))).traceHash).toBe(hashes[0]);
 });

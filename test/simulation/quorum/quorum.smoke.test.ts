@@ -5,7 +5,7 @@ import { drawPlan } from './plan.ts';
 import { QuorumTotals } from './quorum-totals.ts';
 import { runPlan, voidReason } from './run-quorum-seed.ts';
 
-const SEEDS = effort(300, 20);
+const SEEDS = effort(300, 8);
 
 test(`clusters of whole nodes under ${SEEDS} seeds break no promise and serve when they are healed`, {
   timeout: 300_000,

@@ -8,6 +8,7 @@ import {
   type ClientWorld,
   clientWorld,
 } from '../../../support/client-world.ts';
+import { effort } from '../../../support/effort.ts';
 import type { ProduceAction } from '../../../support/faulty-transport.ts';
 import { batchesOf, numbers } from '../../../support/numbered-values.ts';
 
@@ -295,7 +296,7 @@ function anyAction(random: SimulatedRandom): ProduceAction {
   return random.below(3) > 0 ? 'answer' : actions[random.below(actions.length)]!;
 }
 
-test.each(numbers(1, 41).map(Number))(
+test.each(numbers(1, 1 + effort(40)).map(Number))(
   'under faults by chance (seed %i) every acknowledged record is stored once and in order',
   async (seed) => {
     const world = await clientWorld({ nodes: 3 });

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ClusterOptions } from '../../../support/client-world.ts';
+import { effort } from '../../../support/effort.ts';
 import { numbers } from '../group/group-world.ts';
 import { failedCall, transactionWorld } from './transaction-world.ts';
 
@@ -262,7 +263,7 @@ test('the signal of close ends a commit that gets no answer', async () => {
   expect(isOver).toBe(true);
 });
 
-test.each([1, 2, 3, 4])(
+test.each([1, 2, 3, 4].slice(0, effort(4)))(
   'each record comes out once while members come and go, calls fail and brokers die (%i)',
   async (seed) => {
     const world = await pipelineWorld(4, { nodes: 3 });

@@ -1,0 +1,101 @@
+import { backupSuite, lostSiteSuite } from './backup.ts';
+import { type Result, runSuite, type Suite } from './check.ts';
+import { consoleSuite } from './console/suite.ts';
+import { alertSuite } from './deploy/alerts.ts';
+import { containerSuite } from './deploy/containers.ts';
+import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
+import { manualSuite } from './deploy/manual.ts';
+import { podUpdateSuite } from './deploy/pod-updates.ts';
+import { securitySuite } from './deploy/security.ts';
+import { celerySuite } from './examples/celery.ts';
+import { exampleSuite } from './examples/commands.ts';
+import { pythonExampleSuite } from './examples/python.ts';
+import { accessSuite } from './kafka/access/suite.ts';
+import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
+import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
+import { copySuite } from './kafka/disk/copy-suite.ts';
+import { dumpSuite } from './kafka/disk/dump-suite.ts';
+import { exchangeSuite } from './kafka/disk/exchange-suite.ts';
+import { eventStoreSuite } from './kafka/event-store.ts';
+import { kafkaGoSuite } from './kafka/go/suite.ts';
+import { groupRulesSuite } from './kafka/group-rules/suite.ts';
+import { schemaSuite } from './kafka/schemas.ts';
+import { shareClusterSuite, shareSuite } from './kafka/share/suite.ts';
+import { runKafkaClients } from './kafka/suite.ts';
+import { flinkSuite } from './kafka/transactions/flink/suite.ts';
+import { franzGoSuite } from './kafka/transactions/franz-go.ts';
+import {
+  frameworkSuite,
+  transactionClusterSuite,
+  transactionSuite,
+} from './kafka/transactions/suite.ts';
+import { cutNetworkSuite } from './outages/cut-networks.ts';
+import { powerCutSuite } from './outages/power-cuts.ts';
+import { pipelineSuite } from './pipeline/suite.ts';
+import { pythonSuite } from './python.ts';
+import { queueSuite } from './queue/suite.ts';
+
+type Run = (folder: string) => Promise<Result[]>;
+
+const of =
+  <Prepared extends AsyncDisposable>(suite: Suite<Prepared>): Run =>
+  (folder) =>
+    runSuite(suite, folder);
+
+/** The suites of one list run in turn. The lists run side by side, as most suites wait a lot. */
+export const SUITES: readonly Readonly<Record<string, Run>>[] = [
+  // A new mount namespace would hold on to the disk of another suite, so all that need root are here.
+  {
+    containers: of(containerSuite),
+    alerts: of(alertSuite),
+    'cut-networks': of(cutNetworkSuite),
+    'power-cuts': of(powerCutSuite),
+    pipeline: of(pipelineSuite),
+    kubernetes: of(kubernetesSuite),
+    systemd: of(systemdSuite),
+    security: of(securitySuite),
+    manual: of(manualSuite),
+    'pod-updates': of(podUpdateSuite),
+    console: of(consoleSuite),
+    python: of(pythonSuite),
+    'python-examples': of(pythonExampleSuite),
+    examples: of(exampleSuite),
+    celery: of(celerySuite),
+    'kafka-go': of(kafkaGoSuite),
+    backup: of(backupSuite),
+    queue: of(queueSuite),
+    'lost-site': of(lostSiteSuite),
+  },
+  // These share the installations of Kafka and Maven.
+  {
+    clients: () => runKafkaClients({ server: undefined, ids: undefined, writesTable: false }),
+    schemas: of(schemaSuite),
+    exchange: of(exchangeSuite),
+    copy: of(copySuite),
+    dump: of(dumpSuite),
+    'group-rules': of(groupRulesSuite),
+    access: of(accessSuite),
+    'beside-kafka': of(besideKafkaSuite),
+    cluster: of(clusterSuite),
+    'event-store': of(eventStoreSuite),
+    share: of(shareSuite),
+    'share-cluster': of(shareClusterSuite),
+    transactions: of(transactionSuite),
+    'transactions-cluster': of(transactionClusterSuite),
+    'frameworks-alone': of(frameworkSuite),
+    flink: of(flinkSuite([1])),
+    'flink-cluster': of(flinkSuite([1, 2, 3])),
+    'franz-go-etl': of(franzGoSuite([1])),
+    'franz-go-etl-cluster': of(franzGoSuite([1, 2, 3])),
+  },
+];
+
+/** These take long, and run only with `--long` or when `--suite` names them. */
+export const LONG: readonly string[] = [
+  'lost-site',
+  'frameworks-alone',
+  'flink',
+  'flink-cluster',
+  'franz-go-etl',
+  'franz-go-etl-cluster',
+];

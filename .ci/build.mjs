@@ -31,31 +31,6 @@ const typescript = dirname(require.resolve('typescript/package.json'));
 // What was renamed or deleted in src/ must not live on in the package.
 rmSync(out, { recursive: true, force: true });
 
-if (!values.quick) buildTypes();
-
-function buildTypes() {
-  const allTypes = join(out, 'all-types');
-  const result = spawnSync(
-    process.execPath,
-    [
-      ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', allTypes],
-      ...['--noEmitOnError', '--emitDeclarationOnly'],
-    ],
-    { stdio: 'inherit' },
-  );
-  if (result.error) throw result.error;
-  if (result.status !== 0) process.exit(result.status ?? 1);
-  const mains = LIBRARIES.map((module) => join(module, 'main'));
-  copyDeclarations(mains, allTypes, join(out, 'types'));
-  rmSync(allTypes, { recursive: true });
-
-  // An ES module can import the types of CommonJS, but not the other way round. Both share these.
-  writeFileSync(join(out, 'types', 'package.json'), '{ "type": "commonjs" }\n');
-  for (const module of LIBRARIES) {
-    writeFileSync(join(out, module, 'main.d.ts'), `export * from '../types/${module}/main.js';\n`);
-  }
-}
-
 const page = JSON.stringify(await pageFiles());
 /** The package carries the finished page, and needs neither its libraries nor a bundler. */
 const consolePage = {
@@ -124,3 +99,28 @@ if (!existsSync(command)) {
   process.exit(1);
 }
 chmodSync(command, 0o755);
+
+if (!values.quick) buildTypes();
+
+function buildTypes() {
+  const allTypes = join(out, 'all-types');
+  const result = spawnSync(
+    process.execPath,
+    [
+      ...[join(typescript, 'bin', 'tsc'), '-p', root, '--outDir', allTypes],
+      ...['--noEmitOnError', '--emitDeclarationOnly'],
+    ],
+    { stdio: 'inherit' },
+  );
+  if (result.error) throw result.error;
+  if (result.status !== 0) process.exit(result.status ?? 1);
+  const mains = LIBRARIES.map((module) => join(module, 'main'));
+  copyDeclarations(mains, allTypes, join(out, 'types'));
+  rmSync(allTypes, { recursive: true });
+
+  // An ES module can import the types of CommonJS, but not the other way round. Both share these.
+  writeFileSync(join(out, 'types', 'package.json'), '{ "type": "commonjs" }\n');
+  for (const module of LIBRARIES) {
+    writeFileSync(join(out, module, 'main.d.ts'), `export * from '../types/${module}/main.js';\n`);
+  }
+}

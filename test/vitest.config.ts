@@ -13,7 +13,7 @@ process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 
 /**
  * One project a kind of test. Within a kind, what takes seconds has the tag `slow`: `npm run ok`
- * leaves that out. `support/effort.ts` says what `.ci/run` adds to `npm test`.
+ * leaves that out. `support/effort.ts` says what `npm run test:long` adds to `npm test`.
  *
  * The files of a project share processes, as loading the sources takes longer than most tests do.
  * So a file must restore any global state that it changes.

@@ -22,23 +22,9 @@ export const relativesOf = (image: MetadataImage, { backup, limits }: SelectedTo
     return { topic, ends };
   });
 
-/**
- * Whether work went on in another topic with these records after a relative was deleted. Then no
- * single topic shows all that groups and queues have finished.
- */
-export function hasSplitProgress(image: MetadataImage, selected: SelectedTopic): boolean {
-  const { backup, name } = selected;
-  const family = new Set([backup, ...backup.origins].map(({ topicId }) => topicId));
-  const relatives = new Set(relativesOf(image, selected).map(({ topic }) => topic));
-  return [...image.topics.values()]
-    .filter(({ deletion, restore }) => deletion?.name === name && !restore?.isRunning)
-    .filter((each) =>
-      [each, ...(each.restore?.origins ?? [])].some(({ topicId }) => family.has(topicId)),
-    )
-    .sort((a, b) => a.deletion!.deletedAtMs - b.deletion!.deletedAtMs)
-    .slice(0, -1)
-    .some((each) => relatives.has(each));
-}
+/** The topics that have a name, or had it at their deletion. */
+export const topicsOnceNamed = (image: MetadataImage, wanted: string | undefined): TopicImage[] =>
+  [...image.topics.values()].filter(({ name, deletion }) => (deletion?.name ?? name) === wanted);
 
 /** The committed batches of a partition of the cluster. It makes one attempt. */
 export async function* liveBatches(

@@ -1,7 +1,7 @@
 import type { GroupOffsets } from '../../group/group-state.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { counted } from '../../model/quantities.ts';
-import { hasSplitProgress, relativesOf } from './live-topics.ts';
+import { relativesOf, topicsOnceNamed } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, type SelectedTopic } from './selection.ts';
 import type { Facts, Warn } from './survey.ts';
@@ -44,34 +44,31 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     for (const { topic: other, ends } of options.topic ? relativesOf(cluster.image, topic) : [])
       if (other.deletion?.name === topic.name) inCluster.set(other.topicId, { topic, ends });
   }
+  const ifRestored = `if ${options.topic} was restored before, `;
   // A purge takes the offsets with it, so nothing is left that could name those groups.
-  if (options.topic !== undefined && inCluster.size === 0)
+  if (options.topic !== undefined)
     warn(
-      `the cluster does not know how far groups were in ${options.topic}, so one that began to read it after the backup reads the restored records again or skips them, as its programs say`,
+      `${inCluster.size > 0 ? ifRestored : ''}the cluster may not know all groups of ${options.topic}; one that this plan does not name reads the restored records again or skips them, as its programs say`,
     );
-  const lagOf = (
-    offsets: ReadonlyMap<string, PlannedOffset>,
-    from: readonly number[] = [],
-  ): number => {
+  const lagOf = (offsets: ReadonlyMap<string, PlannedOffset>): number => {
     let lag = 0;
     for (const name of new Set(Array.from(offsets.values(), ({ topic }) => topic))) {
       const { topic, ends } = inBackup.get(`/${name}`)!;
       for (const [at, history] of topic.histories.entries())
-        lag += offsetsBetween(
-          history,
-          Math.max(from[at] ?? 0, offsets.get(`${name}/${at}`)?.offset ?? 0),
-          ends[at]!,
-        );
+        lag += offsetsBetween(history, offsets.get(`${name}/${at}`)?.offset ?? 0, ends[at]!);
     }
     return lag;
   };
-  const isSplit = inCluster.size > 0 && hasSplitProgress(cluster.image, selection.topics[0]!);
+  const namesakes = topicsOnceNamed(cluster.image, options.topic).map(({ topicId }) => topicId);
   const groups = [...new Set([...(saved?.groups.keys() ?? []), ...live.groups.keys()])].sort();
   return groups.flatMap((group): GroupPlan | [] => {
     const before = offsetsIn(saved?.groups.get(group), inBackup);
     const now = offsetsIn(live.groups.get(group), inCluster);
     const given = offsetsIn(live.groups.get(group), inBegun);
-    if (before.size + now.size + given.size === 0) return [];
+    const hasRead = [...(live.groups.get(group)?.values() ?? [])].some(({ topicId }) =>
+      namesakes.some((id) => id === topicId),
+    );
+    if (before.size + given.size === 0 && !hasRead) return [];
     const isKept = options.keepsProgress && now.size > 0;
     const known = knownEnds(live.groups.get(group), inCluster);
     const chosen = isKept ? continued(now, before, known) : before;
@@ -106,15 +103,10 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
         `if records of ${options.topic} were deleted before group ${group} had read them, they come back, but it stays past them; "varve group reset" takes it back`,
       );
     const lag = lagOf(chosen);
-    if (now.size === 0 && lag > 0)
-      warn(
-        `group ${group} gets up to ${counted(lag, 'record')} that it may have read after the backup`,
-      );
-    const unknown = now.size === 0 ? 0 : lagOf(chosen, isSplit ? [] : known);
-    if (unknown > 0)
-      warn(
-        `group ${group} gets up to ${counted(unknown, 'record')} that it may have read before or after an earlier restore`,
-      );
+    // Offsets prove that records were read, but never that they were not read in another copy.
+    const gets = `group ${group} gets up to ${counted(lag, 'record')} that it may have read`;
+    if (lag > 0)
+      warn(now.size === 0 ? `${gets} after the backup` : `${ifRestored}${gets} in another copy`);
     return { group, progress: isKept ? 'cluster' : 'backup', offsets, lag, staleOffsets };
   });
 }

@@ -4,7 +4,7 @@ import type { TopicId } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import { type Chunk, decodeJobs, encodeJobs } from '../../queue/job-chunks.ts';
 import type { QueueStates } from '../../queue/state-shard.ts';
-import { hasSplitProgress, type Relative, relativesOf } from './live-topics.ts';
+import { type Relative, relativesOf } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, recordsOf, type SelectedTopic } from './selection.ts';
 import type { Facts, Warn } from './survey.ts';
@@ -82,33 +82,29 @@ function choose(
     warn(
       `if records of ${topic.name} were deleted before ${subject} had finished them, they come back, but not as jobs; "varve queue reset" hands them out`,
     );
-  if (live !== undefined) {
-    const isSplit = hasSplitProgress(facts.cluster.image, topic);
-    const known = ends.map((_, at) =>
-      finishedTo(isSplit ? 0 : Math.max(...relatives.map((each) => each.ends[at]!))),
-    );
-    const unknown = chosen!.jobs - jobsOnlyIn(topic, chosen!.partitions, known);
-    if (unknown > 0)
-      warn(
-        `${subject} gets up to ${counted(unknown, 'job')} of ${topic.name} that it may have finished before or after an earlier restore`,
-      );
-  }
-  if (live !== undefined && isKept) return live;
-  if (saved !== undefined) {
-    if (live === undefined && saved.jobs > 0)
-      warn(
-        `${subject} gets up to ${counted(saved.jobs, 'job')} of ${topic.name} that it may have finished after the backup`,
-      );
-    const changes = live && {
-      repeats: jobsOnlyIn(topic, saved.partitions, live.partitions),
-      drops: jobsOnlyIn(topic, live.partitions, saved.partitions),
-    };
-    for (const [verb, count] of Object.entries(changes ?? {}))
+  if (chosen !== undefined) {
+    const jobs = (count: number, of: Choice): string =>
+      `${counted(count, 'job')} of ${topic.name}${hasWaiting(of) ? ' (and later ones with the same key)' : ''}`;
+    const warnOfChange = (verb: string, one: Choice, other: Choice): void => {
+      const count = jobsOnlyIn(topic, one.partitions, other.partitions);
       if (count > 0)
         warn(
-          `${subject} ${verb} about ${counted(count, 'job')} of ${topic.name}; --keep-progress keeps it where it is now`,
+          `${subject} ${verb} about ${jobs(count, one)}; --keep-progress keeps it where it is now`,
         );
-    return saved;
+    };
+    if (live !== undefined && !isKept) {
+      warnOfChange('repeats', chosen, live);
+      warnOfChange('drops', live, chosen);
+    }
+    // Progress proves that jobs were finished, but never that they were not in another copy.
+    const gets = `${subject} gets up to ${jobs(chosen.jobs, chosen)} that it may have finished`;
+    if (chosen.jobs > 0)
+      warn(
+        live === undefined
+          ? `${gets} after the backup`
+          : `if ${topic.backup.name} was restored before, ${gets} in another copy`,
+      );
+    return chosen;
   }
   const records = recordsOf(topic);
   const isSkipped = options.topic !== undefined && keepsName(options);
@@ -121,6 +117,12 @@ function choose(
   const partitions = ends.map((end) => finishedTo(isSkipped ? end : 0));
   return choiceOf(isSkipped ? 'end' : 'start', topic, partitions);
 }
+
+/** Jobs that wait for an earlier one of their key are not stored, so no count has them. */
+const hasWaiting = ({ partitions }: Choice): boolean =>
+  partitions.some(({ chunks }) =>
+    chunks.some((chunk) => decodeJobs(chunk).some(({ blocksOthers }) => blocksOthers)),
+  );
 
 const relativesIn = ({ cluster }: Facts, queue: QueueImage, topic: SelectedTopic): Relative[] =>
   relativesOf(cluster.image, topic).filter(({ topic: { name, deletion } }) =>

@@ -2,9 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { entityKey } from '../../metadata/access.ts';
 import { SCHEDULED_TOPIC } from '../../metadata/image.ts';
 import { ANONYMOUS } from '../../model/caller.ts';
-import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
-import { relativesOf } from './live-topics.ts';
 import { lossWarnings } from './lost-earlier.ts';
 import { hasState, keepsName } from './options.ts';
 import { type AccessPlan, type AccessStep, NO_ACCESS_STEP, planAccess } from './plan-access.ts';
@@ -61,7 +59,6 @@ export function planRestore(facts: Facts): Decision {
   for (const text of lossWarnings(facts.lostEarlier)) warn(text);
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);
-  warnOfPurged(facts, groups, queues, warn);
   const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;
   const older = [around?.before, around?.after].flatMap((each) => each?.id ?? []);
   const plan: Plan = {
@@ -87,25 +84,6 @@ export function planRestore(facts: Facts): Decision {
       'the original enforced rights, so a run without a login restores only users and ACLs; the next one must log in as one of its admins',
     );
   return { plan, access, queues };
-}
-
-/** A purge leaves no trace, so the progress in a topic that was deleted earlier looks current. */
-function warnOfPurged(
-  { options: { topic }, cluster: { image }, selection }: Facts,
-  groups: readonly GroupPlan[],
-  queues: readonly QueuePlan[],
-  warn: Warn,
-): void {
-  if (topic === undefined) return;
-  if (!relativesOf(image, selection.topics[0]!).some((each) => each.topic.deletion)) return;
-  const names = [
-    ...groups.filter(({ lag }) => lag > 0).map(({ group }) => `group ${group}`),
-    ...queues.filter(({ jobs }) => jobs > 0).map(({ queue }) => `queue ${queue}`),
-  ];
-  if (names.length > 0)
-    warn(
-      `if an earlier restore of ${topic} was purged, ${nameList(names)} may repeat what was finished there`,
-    );
 }
 
 function planSchedules(

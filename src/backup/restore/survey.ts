@@ -9,7 +9,7 @@ import type { BackupParts } from '../create.ts';
 import { filesOf, type Manifest } from '../manifest.ts';
 import { DamageError, unlessDamaged } from '../store.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
-import { relativesOf } from './live-topics.ts';
+import { topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
@@ -83,9 +83,8 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     queues: isQueued || (topic === undefined && hasState(options)),
   }).catch(unlessNeeded);
   const isResumed = topics.some(({ name }) => topicByName(image, name) !== undefined);
-  const hasRelatives = topic !== undefined && relativesOf(image, topics[0]!).length > 0;
   const live = await readProgress(inCluster(cluster), {
-    groups: (hasRelatives || (isResumed && topic !== undefined)) && keepsName(options),
+    groups: topicsOnceNamed(image, topic).length > 0 && keepsName(options),
     queues: isQueued || (isResumed && topic === undefined),
   });
   const isNewest = options.backup === undefined && untilMs === undefined;

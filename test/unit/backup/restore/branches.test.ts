@@ -32,7 +32,7 @@ test('the original and an earlier restore have finished different jobs', async (
   await world.send('t', ['k=b', 'k=c']);
   await world.backUp();
   await drain(world, 'q', (value) => value === 'a');
-  expect(await replace(world, { untilMs })).not.toMatch('gets up to');
+  await replace(world, { untilMs });
   await world.pass(60_000);
   expect(await finish(world)).toEqual(['a#2']);
   const warnings = await replace(world);
@@ -61,7 +61,33 @@ test('jobs were finished in a restore that is purged, beside its deleted origina
   expect(await finish(world)).toEqual(['a#1']);
   const warnings = await replace(world, { purge: true });
   expect(await finish(world)).toEqual(['a#1']);
-  expect(warnings).toMatch(/restore of t was purged.*queue q/);
+  expect(warnings).toMatch('if t was restored before, queue q gets up to 1 job');
+});
+
+test.for([
+  [false, 'group new gets no offsets'],
+  [true, 'may not know all groups of t'],
+] as const)('a group has read only another restore, purge %s', async ([purge, warning]) => {
+  const world = await queueWorld();
+  await world.send('t', ['k=a']);
+  const { id: backup } = await world.backUp();
+  await replace(world);
+  await world.backUp();
+  await replace(world, { backup });
+  await world.run(world.admin.resetGroupOffsets('new', [{ topic: 't', to: 'latest' }]));
+  expect(await replace(world, { purge })).toMatch(warning);
+});
+
+test('a count of repeats says that it lacks the jobs that waited for their key', async () => {
+  const world = await queueWorld();
+  const backoff = { firstMs: 20_000 };
+  await world.run(world.admin.createQueue('keyed', { topics: ['t'], order: 'key', backoff }));
+  await world.send('t', ['k=a', 'k=b', 'k=c']);
+  await drain(world, 'keyed', () => true);
+  await world.backUp();
+  expect(await replace(world, { purge: true })).toMatch(
+    'queue keyed gets up to 1 job of t (and later ones with the same key)',
+  );
 });
 
 test('restores that each come from a backup of the last one repeat nothing', async () => {
@@ -69,7 +95,7 @@ test('restores that each come from a backup of the last one repeat nothing', asy
   for (let round = 0; round < 6; round++) {
     await world.send('t', [`k=${round}`]);
     await world.backUp();
-    expect(await replace(world)).not.toMatch('gets up to');
+    expect(await replace(world)).not.toMatch(/repeats|goes back/);
     expect(await offsetsOf(world, 'g')).toEqual([round]);
     expect(await finish(world)).toEqual([`${round}#1`]);
   }

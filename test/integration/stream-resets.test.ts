@@ -1,5 +1,7 @@
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import http2 from 'node:http2';
+import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { ClusterProcesses, freePort, until } from '../support/cluster-processes.ts';
@@ -65,4 +67,9 @@ test('every kind of call and stream goes on after a proxy has reset it', async (
   expect([...reset]).toEqual(
     expect.arrayContaining(['CreateTopics', 'Produce', 'Fetch', 'Join', 'Work']),
   );
+});
+
+test('a process survives if it cancels a call because of a reset', async () => {
+  const program = `${import.meta.dirname}/../support/cancel-on-reset.ts`;
+  expect((await promisify(execFile)(process.execPath, [program])).stdout).toBe('alive');
 });

@@ -109,13 +109,13 @@ export class GrpcChannel implements Channel {
       metadata,
       { deadline },
       (error, response) => {
-        if (error === null) answer.resolve(response!);
-        else answer.reject(new RpcError(failure ?? fromGrpcStatus(error)));
+        if (error === null && failure === undefined) answer.resolve(response!);
+        else answer.reject(new RpcError(failure ?? fromGrpcStatus(error!)));
       },
     );
     const fail = (status: RpcStatus): void => {
-      failure = isConnected(call) ? status : { ...status, neverSent: true };
-      call.cancel();
+      failure ??= isConnected(call) ? status : { ...status, neverSent: true };
+      cancel(call);
     };
     const open = { fail, done: done.promise };
     const abort = (): void => fail(CALLER_ABORTED);
@@ -192,6 +192,16 @@ type Connecting = Pick<ClientUnaryCall, 'getPeer'>;
 
 /** Until there is a connection, the peer of a call is the target of the channel. */
 const isConnected = (call: Connecting): boolean => !call.getPeer().startsWith('dns:');
+
+/**
+ * Resets a call's HTTP/2 stream in a turn of its own. Node runs promise callbacks while it closes a
+ * stream that the peer has reset. A reset from there can free that stream twice, which aborts the
+ * process. A call without a connection has no stream, and must never get one.
+ */
+function cancel(call: Pick<ClientUnaryCall, 'getPeer' | 'cancel'>): void {
+  if (isConnected(call)) realTime.setImmediate(() => call.cancel());
+  else call.cancel();
+}
 
 class GrpcClientStream implements MessageStream {
   readonly #duplex: ClientDuplexStream<Uint8Array, Uint8Array>;
@@ -288,7 +298,7 @@ class GrpcClientStream implements MessageStream {
   fail(status: RpcStatus): void {
     if (this.#failure !== undefined || this.#closed) return;
     this.#failure = status;
-    this.#duplex.cancel();
+    cancel(this.#duplex);
     // If the status is there already, and only messages are still to be read, no other status will
     // come.
     if (this.#status !== undefined) realTime.queueMicrotask(() => this.#closeIfOver());

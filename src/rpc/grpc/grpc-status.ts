@@ -18,6 +18,12 @@ const RETRIABLE_TRAILER = 'varve-error-retriable';
 /** Peers limit the size of all trailers, often to 8 KiB, and a character can take nine bytes. */
 const MESSAGE_CHARACTERS = 512;
 
+/**
+ * How grpc-js words the reset of a stream: in general, during a write, and with ENHANCE_YOUR_CALM.
+ * It gives them final codes, but proxies reset streams as a matter of course.
+ */
+const RESET = /^(Received RST_STREAM|Write error: |Bandwidth exhausted)/;
+
 /** Converts a status for a server to send. */
 export function toGrpcStatus(status: RpcStatus): StatusObject {
   const { Metadata } = grpcLibraryInUse();
@@ -44,8 +50,7 @@ export function fromGrpcStatus(status: StatusObject): RpcStatus {
   const { details } = status;
   const text = String(status.metadata.get(CODE_TRAILER)[0] ?? '');
   if (/^-?\d{1,9}$/.test(text)) return { code, message: details, errorCode: Number(text) };
-  // grpc-js calls it an internal error, but proxies reset streams as a matter of course.
-  if (code === RpcCode.INTERNAL && details.startsWith('Received RST_STREAM'))
+  if (RESET.test(details))
     return {
       code: RpcCode.UNAVAILABLE,
       message: 'the stream was reset',

@@ -78,3 +78,11 @@ test('any other text stays as it is', () => {
   const status = fromGrpcStatus(unavailable('the proxy is closed'));
   expect(status).toEqual({ code: RpcCode.UNAVAILABLE, message: 'the proxy is closed' });
 });
+
+test.each([
+  [RpcCode.INTERNAL, 'Received RST_STREAM with code 1'],
+  [RpcCode.INTERNAL, 'Write error: Stream closed with error code NGHTTP2_REFUSED_STREAM'],
+  [RpcCode.RESOURCE_EXHAUSTED, 'Bandwidth exhausted or memory limit exceeded'],
+])('a reset is worth another attempt: %i, %s', (code, details) => {
+  expect(fromGrpcStatus({ ...unavailable(details), code }).code).toBe(RpcCode.UNAVAILABLE);
+});

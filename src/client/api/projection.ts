@@ -74,8 +74,8 @@ export interface Projection<State> extends Running {
   readonly caughtUp: Promise<void>;
 
   /**
-   * Resolves when the projection was closed; rejects if `apply`, the loading or the reading has
-   * failed.
+   * Resolves when the projection was closed, after its last save. Rejects if `apply`, the loading
+   * or the reading has failed, and after `stop` also if that save fails.
    */
   readonly done: Promise<void>;
 

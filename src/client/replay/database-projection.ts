@@ -23,7 +23,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   readonly #parts: ProjectionParts;
   readonly #waits: RecordWaits;
   readonly #caughtUp = quietResolvers<void>();
-  readonly #done: Promise<void>;
+  readonly #done = quietResolvers<void>();
   /** All that `#run` calls runs within it. */
   readonly #scope = { isOver: false };
   /** The promises that the program has asked for and that can still bring it a failure. */
@@ -47,8 +47,8 @@ export class DatabaseProjection implements api.DatabaseProjection {
     this.#options = options;
     this.#parts = parts;
     this.#waits = new RecordWaits(parts.topics, parts.timers, parts.requestTimeoutMs);
-    this.#done = runInScope(this.#scope, () => this.#run());
-    this.#done.catch((error: unknown) => this.#failed(error));
+    const running = runInScope(this.#scope, () => this.#run());
+    running.then(this.#done.resolve, (error: unknown) => this.#failed(error));
   }
 
   get caughtUp(): Promise<void> {
@@ -58,7 +58,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
 
   get done(): Promise<void> {
     this.#awaited.add('done');
-    return this.#done;
+    return this.#done.promise;
   }
 
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
@@ -71,14 +71,16 @@ export class DatabaseProjection implements api.DatabaseProjection {
     this.#isClosed = true;
     void this.#replay?.close();
     // Not at once: `close` would not wait for a `write` that calls this.
-    void this.#done.catch(() => {}).then(() => this.close());
+    void this.#done.promise.catch(() => {}).then(() => this.close());
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     const isWithin = currentScopes().includes(this.#scope);
     this.#isClosed = true;
     await this.#replay?.close();
-    if (!isWithin) await orAbort(this.#done, options?.signal).catch(() => {});
+    // After the signal, `done` does not wait for `write` either.
+    if (!isWithin)
+      await orAbort(this.#done.promise, options?.signal).catch(() => this.#done.resolve());
     this.#caughtUp.reject(closedError('projection'));
     this.#waits.end(closedError('projection'));
     this.#parts.onClosed();
@@ -161,6 +163,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   #failed(err: unknown): void {
     const isHeard = this.#awaited.size > 0 || !this.#waits.isEmpty;
     this.#scope.isOver = true;
+    this.#done.reject(err);
     this.#caughtUp.reject(err);
     this.#waits.end(err);
     const { signal } = this.#options;

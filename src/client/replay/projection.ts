@@ -65,7 +65,8 @@ export class Projection<State> implements api.Projection<State> {
   readonly #intervalMs: number;
   readonly #caughtUp = quietResolvers<void>();
   readonly #waits: RecordWaits;
-  readonly #done: Promise<void>;
+  readonly #running: Promise<void>;
+  readonly #done = quietResolvers<void>();
   /** All that `#run` calls runs within it. */
   readonly #scope = { isOver: false };
   /** Aborts when `close` is not to wait for `apply`. */
@@ -78,6 +79,7 @@ export class Projection<State> implements api.Projection<State> {
   /** The promises that the program has asked for and that can still bring it a failure. */
   readonly #awaited = new Set<'caughtUp' | 'done'>();
   #isCaughtUp = false;
+  #isStopped = false;
   /** Records were applied since the last save. */
   #hasChanged = false;
   /** A record is being applied: the checkpoint includes it already, and the state does not. */
@@ -106,8 +108,13 @@ export class Projection<State> implements api.Projection<State> {
     this.#options = options;
     this.#parts = parts;
     this.#state = initial;
-    this.#done = runInScope(this.#scope, () => this.#run());
-    this.#done.catch((error: unknown) => this.#failed(error));
+    this.#running = runInScope(this.#scope, () => this.#run());
+    this.#running.then(
+      () => {
+        if (this.#closing === undefined) this.#done.resolve();
+      },
+      (error: unknown) => this.#failed(error),
+    );
   }
 
   get state(): State {
@@ -122,7 +129,7 @@ export class Projection<State> implements api.Projection<State> {
 
   get done(): Promise<void> {
     this.#awaited.add('done');
-    return this.#done;
+    return this.#done.promise;
   }
 
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
@@ -165,6 +172,7 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.close().catch((err: unknown) =>
       this.#parts.logger.warn({ err }, 'the last save has failed'),
     );
@@ -178,6 +186,9 @@ export class Projection<State> implements api.Projection<State> {
     if (closing === this.#closing)
       orAbort(closing, options?.signal).catch(() => this.#stopWaiting.abort());
     this.#closing = closing;
+    // `close` tells its caller of a failed save. After `stop` only `done` can.
+    const { resolve, reject } = this.#done;
+    closing.then(resolve, (error: unknown) => (this.#isStopped ? reject(error) : resolve()));
     return isWithin && this.#isApplying ? this.#closeFromApply(closing) : closing;
   }
 
@@ -189,7 +200,7 @@ export class Projection<State> implements api.Projection<State> {
     const { store } = this.#options;
     this.#timer?.cancel();
     await this.#replay?.close();
-    await orAbort(orAbort(this.#done, signal), this.#stopWaiting.signal).catch(() => {});
+    await orAbort(orAbort(this.#running, signal), this.#stopWaiting.signal).catch(() => {});
     try {
       await this.#saving?.catch(() => {});
       if (!this.#isApplying) await this.#save();
@@ -282,6 +293,7 @@ export class Projection<State> implements api.Projection<State> {
     this.#scope.isOver = true;
     this.#timer?.cancel();
     this.#due?.reject(err);
+    this.#done.reject(err);
     this.#caughtUp.reject(err);
     this.#waits.end(err);
     // The program has ended it itself.

@@ -213,7 +213,6 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   stop(): void {
     this.#consumer.stop();
-    this.#stopped.resolve();
     this.#closed();
   }
 
@@ -233,6 +232,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
 
   #closed(): void {
     this.#isClosed = true;
+    this.#stopped.resolve();
     this.#checkTimer?.cancel();
     this.#caughtUp.reject(closedError('replay'));
   }

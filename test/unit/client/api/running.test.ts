@@ -5,14 +5,14 @@ import { clientWorld } from '../../../support/client-world.ts';
 type Work = () => unknown;
 
 async function world() {
-  const { client, run, env } = await clientWorld();
+  const { client, run, env, wire } = await clientWorld();
   await run(client.admin().createTopic({ name: 'work', partitionCount: 1 }));
   await run(client.admin().createQueue('jobs', { topics: ['work'] }));
   await run(
     client.producer().sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 'work', value }))),
   );
   const sleep = (ms: number) => new Promise<void>((resolve) => env.timers.after(ms, resolve));
-  return { client, run, sleep };
+  return { client, run, sleep, wire };
 }
 
 function looping(reader, work: Work): Running {
@@ -154,4 +154,60 @@ test('`stop` quietly ends a loop that still looks for its topic', async () => {
     const ended = Promise.all([first, reader.done]).then(([{ done }]) => done);
     expect(await run(Promise.race([ended, sleep(1_000)]))).toBe(true);
   }
+});
+
+describe('the last save of a projection', () => {
+  async function saving(save: Work, close?: Work) {
+    const { client, run, sleep } = await world();
+    const store = { load() {}, save: () => sleep(1_000).then(save), close };
+    const projection = kinds.projection(client, () => {}, { store });
+    await run(sleep(2_000));
+    return { projection, run };
+  }
+  const fail = () => Promise.reject(new Error('disk full'));
+
+  test.each(['stop', 'close'])('comes before `done` after `%s`', async (end) => {
+    const steps: string[] = [];
+    const step = (name: string) => () => steps.push(name);
+    const { projection, run } = await saving(step('saved'), step('closed'));
+    projection[end]();
+    await run(projection.done.then(step('done')));
+    expect(steps).toEqual(['saved', 'closed', 'done']);
+  });
+
+  test('fails `done` after `stop`', async () => {
+    const { projection, run } = await saving(fail);
+    projection.stop();
+    await expect(run(projection.done)).rejects.toThrow('disk full');
+  });
+
+  test('fails only `close` without `stop`', async () => {
+    const { projection, run } = await saving(fail);
+    await expect(run(projection.close())).rejects.toThrow('disk full');
+    await run(projection.done);
+  });
+});
+
+test.each(Object.keys(kinds))('a %s is done when `close` gives up on its work', async (name) => {
+  const { client, run, sleep } = await world();
+  const running = kinds[name](client, () => new Promise(() => {}));
+  await run(sleep(2_000));
+  await run(running.close({ signal: AbortSignal.abort() }));
+  expect(await run(Promise.race([running.done, sleep(1_000).then(() => 'hangs')]))).toBeUndefined();
+});
+
+describe.each(['stop', 'close'])('`%s` in an outage', (end) => {
+  test.each(Object.keys(kinds))('ends a %s that is still starting', async (name) => {
+    const { client, run, sleep, wire } = await world();
+    wire.aroundCall = (_, call) => sleep(20_000).then(call);
+    const running = kinds[name](client, () => {});
+    await run(sleep(500));
+    const ended = Promise.all([running[end](), running.done]).then(() => 'ended');
+    expect(await run(Promise.race([ended, sleep(1_000)]))).toBe('ended');
+  });
+});
+
+test("a projection with `until: 'end'` is done without `close`", async () => {
+  const { client, run } = await world();
+  await run(kinds.projection(client, () => {}, { until: 'end' }).done);
 });

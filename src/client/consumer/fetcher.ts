@@ -235,7 +235,7 @@ export class Fetcher {
   #silentBrokers(): number[] | undefined {
     if (this.#connections.size === 0) return undefined;
     return [...this.#connections.values()].flatMap(({ nodeId, hasSpoken, silence }) => {
-      silence.tick(SUSPECT_MS);
+      silence.tick(SUSPECT_MS, this.#env.clock.monotonicMs(), SUSPECT_MS);
       return !hasSpoken || silence.exceeds(SUSPECT_MS) ? nodeId : [];
     });
   }

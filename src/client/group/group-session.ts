@@ -303,9 +303,10 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     const intervalMs = Math.min(MAX_HEARTBEAT_MS, Math.ceil(sessionTimeoutMs / HEARTBEATS));
     this.#heartbeat = this.#env.timers.after(intervalMs, () => {
       this.#send({});
-      this.#silence.tick(intervalMs);
+      const limitMs = sessionTimeoutMs / 2;
+      this.#silence.tick(intervalMs, this.#env.clock.monotonicMs(), limitMs);
       // The coordinator may be frozen, and another broker coordinate the group by now.
-      if (!this.expireIfSilent() && this.#silence.exceeds(sessionTimeoutMs / 2)) this.#dropStream();
+      if (!this.expireIfSilent() && this.#silence.exceeds(limitMs)) this.#dropStream();
       if (!this.#over.signal.aborted) this.#beatLater();
     });
   }

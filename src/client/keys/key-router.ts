@@ -126,7 +126,7 @@ export class KeyRouter {
     for (const stream of this.#streams) {
       const isIdle = !stream.awaits(() => true);
       const limitMs = isIdle ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
-      stream.silence.tick(WATCH_MS);
+      stream.silence.tick(WATCH_MS, nowMs, limitMs);
       if (stream.silence.exceeds(limitMs)) stream.abandon(`no answer within ${limitMs} ms`);
       else if (!stream.awaits(({ sinceMs }) => nowMs - sinceMs >= SUSPECT_MS)) continue;
       else if (stream.kind !== POLLS || pollsCount) silent.add(stream.nodeId);

@@ -37,11 +37,6 @@ export interface ProduceConnectionEvents {
 }
 
 const TICK_MS = 100;
-/**
- * A late tick counts as the time that has passed, up to this share of the time limit. Records
- * expire by the clock, so also a program that is always busy must replace a dead stream in time.
- */
-const MAX_TICK_SHARE = 0.1;
 /** How much longer than the request's own timeout the client waits for the response. */
 const GRACE_MS = 5000;
 /** How long the broker may take to end a stream that we have ended. */
@@ -198,13 +193,11 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   }
 
   #keepWatch(): void {
-    if (this.#watch !== undefined) return;
-    const sinceMs = this.#clock.monotonicMs();
-    this.#watch = this.#timers.after(TICK_MS, () => {
+    this.#watch ??= this.#timers.after(TICK_MS, () => {
       this.#watch = undefined;
       if (this.#isWelcomed && this.isIdle) return;
       const limitMs = this.#settings.requestTimeoutMs + GRACE_MS;
-      this.silence.tick(Math.min(this.#clock.monotonicMs() - sinceMs, limitMs * MAX_TICK_SHARE));
+      this.silence.tick(TICK_MS, this.#clock.monotonicMs(), limitMs);
       if (this.silence.exceeds(limitMs)) this.#timedOut();
       else this.#keepWatch();
     });

@@ -64,7 +64,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
 
   /** Call it after `flush`. Only a request without acknowledgements is sure to be answered. */
   tick(ms: number, nowMs: number, lockMs: number): void {
-    this.#silence.tick(ms);
+    this.#silence.tick(ms, nowMs, lockMs);
     if (this.#silence.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
     if (nowMs < this.#heartbeatMs) return;
     this.#heartbeatMs = nowMs + lockMs / HEARTBEATS_PER_LOCK;

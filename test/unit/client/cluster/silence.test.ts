@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { Silence } from '../../../../src/client/cluster/silence.ts';
 import { anotherClient, brokerWorld } from '../../../support/client-world.ts';
 
 /**
@@ -128,10 +129,19 @@ describe.each(streams)('a $kind stream', ({ ms, reaction, open }) => {
     // After a block, Node runs the timers before it reads its sockets.
     expect(await world.hold(['timers', 'messages'], ms, await open(world))).not.toContain(reaction);
   });
+
+  test('notices a silent broker in time, also in a program that is always busy', async () => {
+    const world = await setUp({ turnMs: 1_000 });
+    expect(await world.hold(['messages'], ms, await open(world))).toContain(reaction);
+  });
 });
 
-test('a busy producer replaces a dead stream before its records time out', async () => {
-  const [{ ms, reaction, open }] = streams;
-  const world = await setUp({ turnMs: 1_000 });
-  expect(await world.hold(['messages'], ms, await open(world))).toContain(reaction);
+test('a block in the midst of a silence counts as a tenth of the limit', () => {
+  const silence = new Silence();
+  silence.tick(100, 0, 10_000);
+  silence.tick(100, 60_000, 10_000);
+  expect([silence.exceeds(1_099), silence.exceeds(1_100)]).toEqual([true, false]);
+  silence.reset();
+  silence.tick(100, 120_000, 10_000);
+  expect(silence.exceeds(100)).toBe(false);
 });

@@ -32,7 +32,6 @@ interface Counterpart {
 
 export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
   const { options, saved, live, selection, cluster } = facts;
-  if (!keepsName(options)) return [];
   const inBackup = new Map<string, Counterpart>();
   const inCluster = new Map<string, Counterpart>();
   const inBegun = new Map<string, Counterpart>();
@@ -46,7 +45,7 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
   }
   const ifRestored = `if ${options.topic} was restored before, `;
   // A purge takes the offsets with it, so nothing is left that could name those groups.
-  if (options.topic !== undefined)
+  if (options.topic !== undefined && keepsName(options))
     warn(
       `${inCluster.size > 0 ? ifRestored : ''}the cluster may not know all groups of ${options.topic}; one that this plan does not name reads the restored records again or skips them, as its programs say`,
     );
@@ -59,14 +58,14 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     }
     return lag;
   };
-  const namesakes = topicsOnceNamed(cluster.image, options.topic).map(({ topicId }) => topicId);
+  const namesakes = topicsOnceNamed(cluster.image, options.as ?? options.topic);
   const groups = [...new Set([...(saved?.groups.keys() ?? []), ...live.groups.keys()])].sort();
   return groups.flatMap((group): GroupPlan | [] => {
     const before = offsetsIn(saved?.groups.get(group), inBackup);
     const now = offsetsIn(live.groups.get(group), inCluster);
     const given = offsetsIn(live.groups.get(group), inBegun);
     const hasRead = [...(live.groups.get(group)?.values() ?? [])].some(({ topicId }) =>
-      namesakes.some((id) => id === topicId),
+      namesakes.some((each) => each.topicId === topicId),
     );
     if (before.size + given.size === 0 && !hasRead) return [];
     const isKept = options.keepsProgress && now.size > 0;

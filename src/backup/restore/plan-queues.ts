@@ -74,7 +74,10 @@ function choose(
       ? choiceOf('backup', topic, jobsIn(facts.saved.queues, original, topic.backup.topicId, ends))
       : undefined;
   const relatives = options.topic === undefined ? [] : relativesIn(facts, queue, topic);
-  const live = liveChoice(facts, queue, topic, relatives, saved);
+  // A queue that was created again has no progress in the deleted topic, but the backup may have.
+  const isKnown = relatives.some((each) => hasProgress(facts.live.queues, queue, each));
+  const isLost = !isKnown && saved?.partitions.some(({ nextOffset }) => nextOffset > 0);
+  const live = isLost ? undefined : liveChoice(facts, queue, topic, relatives, saved);
   const subject = `queue ${queue.name}`;
   const isKept = saved === undefined || options.keepsProgress || !hasState(options);
   const chosen = (isKept ? live : undefined) ?? saved;
@@ -100,10 +103,13 @@ function choose(
     const gets = `${subject} gets up to ${jobs(chosen.jobs, chosen)} that it may have finished`;
     if (chosen.jobs > 0)
       warn(
-        live === undefined
-          ? `${gets} after the backup`
-          : `if ${topic.backup.name} was restored before, ${gets} in another copy`,
+        isKnown
+          ? `if ${topic.backup.name} was restored before, ${gets} in another copy`
+          : `${gets} after the backup`,
       );
+    const other = relatives.find((each) => !each.topic.deletion)?.topic.name;
+    if (other !== undefined && chosen.jobs > 0)
+      warn(`${subject} also reads ${other}, so it gets up to ${jobs(chosen.jobs, chosen)} twice`);
     return chosen;
   }
   const records = recordsOf(topic);
@@ -122,6 +128,13 @@ function choose(
 const hasWaiting = ({ partitions }: Choice): boolean =>
   partitions.some(({ chunks }) =>
     chunks.some((chunk) => decodeJobs(chunk).some(({ blocksOthers }) => blocksOthers)),
+  );
+
+const hasProgress = (states: QueueStates, queue: QueueImage, { topic }: Relative): boolean =>
+  topic.partitions.some(
+    (_, at) =>
+      states.has(`${queue.queueId}/${topic.topicId}/${at}`) ||
+      startIn(queue, topic.topicId, at) !== undefined,
   );
 
 const relativesIn = ({ cluster }: Facts, queue: QueueImage, topic: SelectedTopic): Relative[] =>

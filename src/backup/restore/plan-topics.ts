@@ -6,8 +6,9 @@ import { harmsOfSettings, promisesOf } from '../../operations/harm.ts';
 import { bytesOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';
 import { chunksWithin } from './history.ts';
+import { topicsOnceNamed } from './live-topics.ts';
 import { keepsName } from './options.ts';
-import { recordsOf, type SelectedTopic } from './selection.ts';
+import { recordsOf, type SelectedTopic, topicNamed } from './selection.ts';
 import type { Facts, Warn } from './survey.ts';
 
 type Configs = Readonly<Record<string, string>>;
@@ -48,6 +49,7 @@ export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): Topic
     warnOfDeleted(facts, topic, warn);
     warnOfDeadLetters(facts, topic, warn);
   }
+  if (!keepsName(facts.options)) warnOfUsedName(facts, name, warn);
   return {
     name,
     partitions: limits.map(({ end }, at) => ({ start: Math.min(histories[at]!.start, end), end })),
@@ -168,6 +170,15 @@ function warnOfDeleted(
   if (keepsName(options) && most > limits.length)
     warn(
       `${name} gets ${counted(limits.length, 'partition')}, and had ${most} at its deletion; "varve topic alter ${name} --partitions ${most}" adds the others`,
+    );
+}
+
+/** Programs that used the earlier topic go on with the restored one. */
+function warnOfUsedName({ cluster, selection }: Facts, name: string, warn: Warn): void {
+  const isDeleted = topicsOnceNamed(cluster.image, name).some(({ deletion }) => deletion);
+  if (isDeleted || topicNamed(selection.manifest, name) !== undefined)
+    warn(
+      `an earlier topic had the name ${name}; the restore leaves out what was written to it or scheduled for it, and its groups read the restored records again or skip them`,
     );
 }
 

@@ -84,7 +84,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
   }).catch(unlessNeeded);
   const isResumed = topics.some(({ name }) => topicByName(image, name) !== undefined);
   const live = await readProgress(inCluster(cluster), {
-    groups: topicsOnceNamed(image, topic).length > 0 && keepsName(options),
+    groups: topicsOnceNamed(image, as).length > 0,
     queues: isQueued || (isResumed && topic === undefined),
   });
   const isNewest = options.backup === undefined && untilMs === undefined;

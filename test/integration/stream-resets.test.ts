@@ -4,6 +4,9 @@ import http2 from 'node:http2';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
+import { nodeEnv } from '../../src/env/node-env.ts';
+import { GrpcChannel } from '../../src/rpc/grpc/grpc-channel.ts';
+import { RpcCode } from '../../src/rpc/transport.ts';
 import { ClusterProcesses, freePort, until } from '../support/cluster-processes.ts';
 
 /** An HTTP/2 proxy that resets the first call of each method. */
@@ -72,4 +75,32 @@ test('every kind of call and stream goes on after a proxy has reset it', async (
 test('a process survives if it cancels a call because of a reset', async () => {
   const program = `${import.meta.dirname}/../support/cancel-on-reset.ts`;
   expect((await promisify(execFile)(process.execPath, [program])).stdout).toBe('alive');
+});
+
+test.each([200, 503])(
+  'a stream closes if a proxy ends an answer %i without a reset',
+  async (status) => {
+    const proxy = http2.createServer().on('stream', (stream) => {
+      stream.on('error', () => {}).resume();
+      stream.respond({ ':status': status });
+      stream.end();
+    });
+    const port = await freePort();
+    await once(proxy.listen(port, '127.0.0.1'), 'listening');
+    const env = { ...nodeEnv(), reportUnexpected: console.error };
+    const channel = new GrpcChannel(`127.0.0.1:${port}`, { maxMessageBytes: 1_000 }, env);
+    onTestFinished(async () => {
+      await channel.close();
+      proxy.close();
+    });
+    const closed = new Promise((onClose) =>
+      channel.stream('/Test/Wait', { onMessage() {}, onEnd() {}, onDrain() {}, onClose }),
+    );
+    expect(await closed).toMatchObject({ code: RpcCode.UNAVAILABLE });
+  },
+);
+
+test('a listener survives if it sheds a call because of a reset', async () => {
+  const args = [`${import.meta.dirname}/../support/shed-on-reset.ts`, `${await freePort()}`];
+  expect((await promisify(execFile)(process.execPath, args)).stdout).toBe('alive');
 });

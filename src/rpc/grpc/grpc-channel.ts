@@ -228,7 +228,12 @@ class GrpcClientStream implements MessageStream {
       this.fail(rpcStatusOf(error));
     });
     this.#owner.attach(events);
-    duplex.on('metadata', () => useAssembler(duplex));
+    duplex.on('metadata', () => {
+      useAssembler(duplex);
+      // A proxy may end its answer without trailers or a reset. grpc-js then reports nothing until
+      // this side has ended, too.
+      http2StreamOf(duplex)?.once('end', () => realTime.setImmediate(() => this.end()));
+    });
     duplex.on('data', (message: Uint8Array) => {
       this.#wire ??= http2StreamOf(duplex);
       if (this.#failure === undefined) this.#owner.message(message);

@@ -7,6 +7,7 @@ import type {
 } from 'node:http2';
 import type { ClientDuplexStream, Server, ServerInterceptingCallInterface } from '@grpc/grpc-js';
 import { totalLength } from '../../codec/pieces.ts';
+import { realTime } from '../../env/real-time.ts';
 import { joined, toBuffer } from '../plain-bytes.ts';
 import type { ListenOptions } from '../transport.ts';
 import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
@@ -214,11 +215,12 @@ function frameOf(pieces: readonly Uint8Array[]): Buffer {
 
 /**
  * Resets the HTTP/2 stream of a call. Nothing else ends a call whose peer has stopped reading, as a
- * status waits behind the messages before it.
+ * status waits behind the messages before it. The reset takes a turn of its own: Node can abort the
+ * process if it comes while Node closes a stream that the peer has reset.
  */
 export function resetCall(call: ServerInterceptingCallInterface): boolean {
   const { stream } = call as unknown as CallFields;
   if (stream?.close === undefined) return false;
-  stream.close(HTTP2_CANCEL);
+  realTime.setImmediate(() => stream.close(HTTP2_CANCEL));
   return true;
 }

@@ -19,10 +19,11 @@ const RETRIABLE_TRAILER = 'varve-error-retriable';
 const MESSAGE_CHARACTERS = 512;
 
 /**
- * How grpc-js words the reset of a stream: in general, during a write, and with ENHANCE_YOUR_CALM.
- * It gives them final codes, but proxies reset streams as a matter of course.
+ * How grpc-js words the reset of a stream: in general, during a write, and with ENHANCE_YOUR_CALM
+ * or INADEQUATE_SECURITY. It gives them final codes, but proxies reset streams as a matter of
+ * course, and no reset proves that the broker has refused a write.
  */
-const RESET = /^(Received RST_STREAM|Write error: |Bandwidth exhausted)/;
+const RESET = /^(Received RST_STREAM|Write error: |Bandwidth exhausted|Protocol not secure)/;
 
 /** Converts a status for a server to send. */
 export function toGrpcStatus(status: RpcStatus): StatusObject {

@@ -83,6 +83,7 @@ test.each([
   [RpcCode.INTERNAL, 'Received RST_STREAM with code 1'],
   [RpcCode.INTERNAL, 'Write error: Stream closed with error code NGHTTP2_REFUSED_STREAM'],
   [RpcCode.RESOURCE_EXHAUSTED, 'Bandwidth exhausted or memory limit exceeded'],
+  [RpcCode.PERMISSION_DENIED, 'Protocol not secure enough'],
 ])('a reset is worth another attempt: %i, %s', (code, details) => {
   expect(fromGrpcStatus({ ...unavailable(details), code }).code).toBe(RpcCode.UNAVAILABLE);
 });

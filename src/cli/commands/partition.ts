@@ -127,7 +127,7 @@ export function addPartition(program: Command, context: CommandContext): void {
         }));
       const named = topic === undefined ? [] : [{ topic, partition: partition ?? 0 }];
       const asked = topic !== undefined && partition === undefined ? await ofTopic(topic) : named;
-      if (unclean) await warnOfHarm([UNCLEAN_ELECTION], options, context);
+      const warned = await warnOfHarm(unclean ? [UNCLEAN_ELECTION] : [], options, context);
       const outcomes = await admin.electLeaders(asked, { signal, unclean });
       // Partitions that have the right leader already are no failure.
       const elected = outcomes.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED');
@@ -137,7 +137,7 @@ export function addPartition(program: Command, context: CommandContext): void {
       );
       const isWell = elected.length === 0;
       return {
-        json: leaders,
+        json: leaders.map((leader) => ({ ...leader, ...warned })),
         text: isWell ? 'all have the leader that they should have\n' : lines.join(''),
         outcomes: elected,
       };

@@ -161,3 +161,22 @@ test('deleting a queue warns of its unfinished jobs', async () => {
   expect((await run('queue delete busy')).stderr).toContain('queue busy has 150 unfinished jobs');
   expect((await run('queue delete idle')).stderr).toBe('');
 });
+
+test('commands that print a list add the warnings to each entry', async () => {
+  const { cluster, admin, run } = await world();
+  await cluster.run(admin.createTopic({ name: 'kept' }));
+  expect((await run('topic delete kept --json')).stdout).not.toContain('warnings');
+  const electing = await cluster.run(
+    openClient(
+      { brokers: [`${hostOf(1)}:9095`] },
+      { env: cluster.clients.env, transport: cluster.transport },
+    ),
+  );
+  electing.admin().electLeaders = async () => [{ topic: 't', partition: 0, leaderId: 2 }];
+  for (const { stdout, stderr } of [
+    await run('partition elect t 0 --unclean --json', { connect: async () => electing }),
+    await run('topic delete t --purge --json'),
+    await run('topic purge kept --json'),
+  ])
+    expect(JSON.parse(stdout)).toMatchObject([{ warnings: [/^warning: (.*)/.exec(stderr)[1]] }]);
+});

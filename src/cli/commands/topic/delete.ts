@@ -35,14 +35,15 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     await withClient(context, options, async (client) => {
       const { purge = false } = options;
       const harms = await deletionHarms(askingOf(client.admin(), context), names, purge);
-      await warnOfHarm(harms, options, context);
+      const warned = await warnOfHarm(harms, options, context);
       const topics = await client.admin().deleteTopics(names, { signal, purge });
       const deleted = successes(topics);
       const shown = [
         ...new Set(deleted.flatMap(({ name, snapshots }) => [name, snapshots ?? name])),
       ].join(', ');
       const text = deleted.length > 0 ? `deleted ${shown}\n` : '';
-      await printResult(context, options, { json: deleted, text });
+      const json = deleted.map((topic) => ({ ...topic, ...warned }));
+      await printResult(context, options, { json, text });
       const kept = deleted.filter(({ purgeAtMs }) => purgeAtMs !== undefined);
       if (kept.length > 0 && errors.isTerminal) {
         const name = deleted.length === 1 ? deleted[0]!.name : 'NAME';
@@ -115,10 +116,10 @@ export function addDeletion(noun: Command, context: CommandContext): void {
           text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good${snapshots ? `, and ${snapshots} goes with it` : ''}`,
           deletes: true,
         }));
-      await warnOfHarm(harms, options, context);
+      const warned = await warnOfHarm(harms, options, context);
       const ids = await admin.purgeTopic(name, { ...call, ...(id && { topicId: id }) });
       return {
-        json: ids.map((topicId) => ({ name, topicId })),
+        json: ids.map((topicId) => ({ name, topicId, ...warned })),
         text: ids.map((topicId) => `purged ${name} (${topicId})\n`).join(''),
       };
     }),

@@ -12,7 +12,8 @@ test('topics are deleted, and those that are missing told', async () => {
     stderr: '',
   });
   const { code, stdout, stderr } = await run(['topic', 'delete', 'b', 'a', '--json', '--purge']);
-  expect({ code, stdout }).toEqual({ code: 3, stdout: '[{"name":"b"}]\n' });
+  expect(code).toBe(3);
+  expect(JSON.parse(stdout)).toMatchObject([{ name: 'b' }]);
   expect(stderr).toMatch(/\nvarve: [^\n]*"a"[^\n]*\n$/);
   const left = JSON.parse((await run(['topic', 'list', '--json'])).stdout);
   expect(left).toMatchObject([{ name: 'c' }]);

@@ -381,6 +381,22 @@ test('a pipeline whose last commit fails rejects', async () => {
   expect(await failure(pipeline)).toMatchObject({ retriable: true });
 });
 
+test('a pipeline that loses its partitions in an outage warns and resolves; the next one goes on', async () => {
+  const { start, send, pass, run, cluster, warnings, values } = await pipelineWorld();
+  await send([1]);
+  const outage = Promise.withResolvers<void>();
+  const pipeline = start({}, (record, out) => outage.promise.then(() => copy(record, out)));
+  await pass(2_000);
+  await cluster.killNode(1);
+  outage.resolve();
+  await run(Promise.all([pipeline.close(), pipeline.done]));
+  expect(warnings().join()).toContain('records since its last commit come again');
+  await cluster.startNode(1);
+  void start();
+  await pass(30_000);
+  expect(await values()).toEqual([1]);
+});
+
 test('a transaction cannot move the offsets of a group with members', async () => {
   const { start, pass, failure, producer } = await pipelineWorld();
   start();

@@ -197,6 +197,7 @@ class Client implements api.Client {
           env: this.#env,
           channels: this.#channels,
           logger: this.#logger.child({ component: 'queue', queue: name }),
+          unknown: this.#unknown,
           pacer: this.#pacer,
           onClosed,
         }),
@@ -243,6 +244,7 @@ class Client implements api.Client {
       requestTimeoutMs: this.#limits.requestTimeoutMs,
       timers: this.#env.timers,
       logger: this.#logger.child({ component: 'projection', topic: `${topic}` }),
+      unknown: this.#unknown,
       onClosed,
     };
   }

@@ -92,8 +92,8 @@ export interface Projection<State> extends Running {
   save(): Promise<void>;
 
   /**
-   * Ends after the record that is being applied, and saves the state. After the signal it neither
-   * waits nor saves.
+   * Ends after the record that is being applied, and saves the state. After the signal it does not
+   * wait for `apply`, and for the store at most 2 s. It never saves a half-applied record.
    */
   close(options?: CloseOptions): Promise<void>;
 }

@@ -6,13 +6,18 @@ import type { QueueOptions, WorkOptions } from '../api/queue.ts';
 import type { OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-import { milliseconds, onlyKnown, text, wholeNumber } from '../options.ts';
+import { milliseconds, onlyKnown, text, type UnknownOptions, wholeNumber } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import type { Delivery } from './delivery.ts';
 import { Job } from './job.ts';
 import type { WorkerParts } from './leader-streams.ts';
 import { Worker, type WorkLimits } from './worker.ts';
+
+interface QueueParts extends WorkerParts {
+  readonly unknown: UnknownOptions;
+  onClosed(): void;
+}
 
 const TIMEOUT_MS = 30 * 60_000;
 
@@ -23,18 +28,14 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
   readonly #closeTimeoutMs: number;
-  readonly #parts: WorkerParts & { onClosed(): void };
+  readonly #parts: QueueParts;
   readonly #workers = new Set<Worker>();
   readonly #done = quietResolvers<void>();
   #isStopped = false;
   #isClosed = false;
 
   /** `Client.queue` makes queues. */
-  constructor(
-    name: string,
-    options: QueueOptions<K, V>,
-    parts: WorkerParts & { onClosed(): void },
-  ) {
+  constructor(name: string, options: QueueOptions<K, V>, parts: QueueParts) {
     onlyKnown('a queue', options, { key: true, value: true, closeTimeoutMs: true });
     const { key = 'bytes', value = 'bytes', closeTimeoutMs = 10_000 } = options;
     this.#name = text('the name of a queue', name);
@@ -95,6 +96,7 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    this.#parts.unknown.check('`close`', options, { signal: true });
     const signal = options?.signal;
     const workers = [...this.#workers];
     const giveUp = (): void => {

@@ -75,6 +75,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    this.#parts.unknown.check('`close`', options, { signal: true });
     const isWithin = currentScopes().includes(this.#scope);
     this.#isClosed = true;
     await this.#replay?.close();

@@ -12,7 +12,7 @@ import type { Serialization } from '../api/serialization.ts';
 import { consumerOptionNames } from '../consumer/consumer-options.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-import { milliseconds, onlyKnown } from '../options.ts';
+import { milliseconds, onlyKnown, type UnknownOptions } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { RecordWaits } from './record-waits.ts';
 import { MissedTombstones, type Replay } from './replay.ts';
@@ -29,6 +29,7 @@ export interface ProjectionParts {
   readonly requestTimeoutMs: number;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly unknown: UnknownOptions;
   readonly onClosed: () => void;
 }
 
@@ -58,6 +59,8 @@ export const withVersion = (checkpoint: Checkpoint, { version }: Versioned): Che
 
 /** After this long, a save that `apply` has asked for is probably awaited there. */
 const DEADLOCK_MS = 5_000;
+/** Time left for the store after the signal of `close` aborts. */
+const LAST_SAVE_MS = 2_000;
 
 export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State>;
@@ -69,6 +72,8 @@ export class Projection<State> implements api.Projection<State> {
   readonly #done = quietResolvers<void>();
   /** All that `#run` calls runs within it. */
   readonly #scope = { isOver: false };
+  /** Resolves when `close` is not to wait for the store. */
+  readonly #outOfTime = Promise.withResolvers<void>();
   /** Aborts when `close` is not to wait for `apply`. */
   readonly #stopWaiting = new AbortController();
   #replay: AnyReplay | undefined;
@@ -179,13 +184,14 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
+    this.#parts.unknown.check('`close`', options, { signal: true });
     const isWithin = currentScopes().includes(this.#scope);
     if (isWithin && !this.#isApplying) this.#stopWaiting.abort();
+    this.#closing ??= Promise.race([this.#close(), this.#outOfTime.promise]);
+    const closing = this.#closing;
     // Also the signal of a later call ends the wait.
-    const closing = this.#closing ?? this.#close(options?.signal);
-    if (closing === this.#closing)
-      orAbort(closing, options?.signal).catch(() => this.#stopWaiting.abort());
-    this.#closing = closing;
+    const ended = closing.catch(() => {});
+    orAbort(ended, options?.signal).catch(() => this.#hurry(ended));
     // `close` tells its caller of a failed save. After `stop` only `done` can.
     const { resolve, reject } = this.#done;
     closing.then(resolve, (error: unknown) => (this.#isStopped ? reject(error) : resolve()));
@@ -196,17 +202,32 @@ export class Projection<State> implements api.Projection<State> {
     await this.close();
   }
 
-  async #close(signal: AbortSignal | undefined): Promise<void> {
+  /** A store that takes too long is saved and closed in the background. */
+  #hurry(ended: Promise<void>): void {
+    this.#stopWaiting.abort();
+    const timer = this.#parts.timers.after(LAST_SAVE_MS, () => {
+      this.#parts.logger.warn({}, 'close has stopped waiting for the store');
+      this.#endWaits();
+      this.#outOfTime.resolve();
+    });
+    void ended.then(() => timer.cancel());
+  }
+
+  #endWaits(): void {
+    this.#caughtUp.reject(closedError('projection'));
+    this.#waits.end(closedError('projection'));
+  }
+
+  async #close(): Promise<void> {
     const { store } = this.#options;
     this.#timer?.cancel();
     await this.#replay?.close();
-    await orAbort(orAbort(this.#running, signal), this.#stopWaiting.signal).catch(() => {});
+    await orAbort(this.#running, this.#stopWaiting.signal).catch(() => {});
     try {
       await this.#saving?.catch(() => {});
       if (!this.#isApplying) await this.#save();
     } finally {
-      this.#caughtUp.reject(closedError('projection'));
-      this.#waits.end(closedError('projection'));
+      this.#endWaits();
       await store?.close?.();
       this.#parts.onClosed();
     }

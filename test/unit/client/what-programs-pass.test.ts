@@ -29,6 +29,15 @@ test('each unknown option is told once', async () => {
   ]);
 });
 
+test('`close` of queues and projections warns of an unknown option', async () => {
+  const { client, run, warnings } = await groupWorld();
+  const database = { load() {}, clear() {}, write() {} };
+  await run(client.queue('q').close({ force: true }));
+  await run(client.projection('t', { initial: 0, apply() {} }).close({ save: false }));
+  await run(client.databaseProjection('t', database).close({ timeout: 1 }));
+  expect(warnings().join()).toMatch(/no `force`.*no `save`.*no `timeout`/);
+});
+
 test('a record that was read may be sent as it is, and its headers read as text', async () => {
   const { client, run, warnings } = await groupWorld(3);
   const producer = client.producer();

@@ -175,6 +175,13 @@ describe('the last save of a projection', () => {
     expect(steps).toEqual(['saved', 'closed', 'done']);
   });
 
+  test('still gets a moment after the signal', async () => {
+    const steps: string[] = [];
+    const { projection, run } = await saving(() => steps.push('saved'));
+    await run(projection.close({ signal: AbortSignal.abort() }));
+    expect(steps).toEqual(['saved']);
+  });
+
   test('fails `done` after `stop`', async () => {
     const { projection, run } = await saving(fail);
     projection.stop();
@@ -211,3 +218,15 @@ test("a projection with `until: 'end'` is done without `close`", async () => {
   const { client, run } = await world();
   await run(kinds.projection(client, () => {}, { until: 'end' }).done);
 });
+
+test.each(['save', 'close'])(
+  "the signal of `close` ends the wait for a store's `%s`",
+  async (step) => {
+    const { client, run, sleep } = await world();
+    const store = { load() {}, save() {}, [step]: () => new Promise(() => {}) };
+    const projection = kinds.projection(client, () => {}, { store });
+    await run(sleep(2_000));
+    const ended = Promise.all([client.close({ signal: AbortSignal.abort() }), projection.done]);
+    expect(await run(Promise.race([ended.then(() => 'ended'), sleep(5_000)]))).toBe('ended');
+  },
+);

@@ -92,6 +92,13 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
 
 /** These take long, and run only with `--long` or when `--suite` names them. */
 export const LONG: readonly string[] = [
+  'pipeline',
+  'queue',
+  'copy',
+  'beside-kafka',
+  'event-store',
+  'share-cluster',
+  'transactions-cluster',
   'lost-site',
   'frameworks-alone',
   'flink',

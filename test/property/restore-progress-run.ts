@@ -64,6 +64,7 @@ export class RestoreProgressRun {
     const steps = [
       () => this.#produce(),
       () => this.#backUp(),
+      () => this.#beginAnew(random.pick(['queue plain', 'queue keyed'] as const)),
       ...READERS.map((reader) => () => this.#workOn(reader)),
     ];
     const purgeChance = random.pick([0, 0.3, 0.6]);
@@ -92,14 +93,37 @@ export class RestoreProgressRun {
     this.#backups.push((await this.#world.backUp()).id);
   }
 
+  /** It replaces a queue of that name. */
+  async #createQueue(name: string): Promise<void> {
+    const { run, admin } = this.#world;
+    if (this.#work.has(`queue ${name}` as Reader)) await run(admin.deleteQueue(name));
+    const backoff = { firstMs: BACKOFF_MS, maxMs: BACKOFF_MS };
+    const order = name === 'keyed' ? 'key' : 'none';
+    await run(admin.createQueue(name, { topics: ['t'], order, backoff, attempts: 100 }));
+  }
+
+  /** The team wants all jobs to be done once more. */
+  async #beginAnew(queue: Reader): Promise<void> {
+    await this.#createQueue(queue.split(' ')[1]!);
+    this.#work.set(queue, { finished: new Set(), told: new Set() });
+    this.#steps.push(`${queue} begins anew`);
+  }
+
+  /** A deployment creates the deleted topic and its queues again. Finished work stays finished. */
+  async #deployAgain(): Promise<void> {
+    const { run, admin } = this.#world;
+    await run(admin.createTopic({ name: 't', partitionCount: 1 }));
+    for (const reader of this.#work.keys())
+      if (reader !== 'group g') await this.#createQueue(reader.split(' ')[1]!);
+      else await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+    await run(admin.deleteTopic('t'));
+    this.#steps.push('deploy again and delete');
+  }
+
   async #workOn(reader: Reader, failureChance = this.#random.pick([0, 0.4])): Promise<void> {
     const { run, admin, pass } = this.#world;
     const [kind, name] = reader.split(' ') as [string, string];
-    if (kind === 'queue' && !this.#work.has(reader)) {
-      const backoff = { firstMs: BACKOFF_MS, maxMs: BACKOFF_MS };
-      const order = name === 'keyed' ? 'key' : 'none';
-      await run(admin.createQueue(name, { topics: ['t'], order, backoff, attempts: 100 }));
-    }
+    if (kind === 'queue' && !this.#work.has(reader)) await this.#createQueue(name);
     const open = (await this.#records(reader)).filter(({ isOpen }) => isOpen);
     const failing = open.filter(() => this.#random.chance(failureChance));
     const done = open.filter((each) => !failing.some((other) => holds(reader, other, each)));
@@ -133,8 +157,10 @@ export class RestoreProgressRun {
     const mode = random.pick(['keep-progress', 'keep-progress', 'records-only', 'default']);
     const from = backup ? ` backup ${this.#backups.indexOf(backup)}` : '';
     const until = untilMs ? ` until ${this.#times.indexOf(untilMs)}` : '';
-    this.#steps.push(purge ? 'purge' : 'delete', `restore ${mode}${from}${until}`);
+    this.#steps.push(purge ? 'purge' : 'delete');
     await run(admin.deleteTopic('t', { purge }));
+    if (random.chance(0.2)) await this.#deployAgain();
+    this.#steps.push(`restore ${mode}${from}${until}`);
     const [keepsProgress, recordsOnly] = [mode === 'keep-progress', mode === 'records-only'];
     const { plan } = await restore({ topic: 't', backup, untilMs, keepsProgress, recordsOnly });
     const outcomes: Outcome[] = [];

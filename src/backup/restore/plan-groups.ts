@@ -89,6 +89,15 @@ export function planGroups(facts: Facts, warn: Warn): GroupPlan[] {
     if (repeated > 0) warn(`group ${group} goes back by ${counted(repeated, 'record')}${advice}`);
     if (skipped > 0 && !isKept)
       warn(`group ${group} goes forward by ${counted(skipped, 'record')}${advice}`);
+    // Somebody may have deleted the offsets, so that the group reads everything once more.
+    let passed = 0;
+    for (const [place, { topic, partition, offset }] of inCluster.size > 0 ? chosen : [])
+      if (!now.has(place))
+        passed += offsetsBetween(inBackup.get(`/${topic}`)!.topic.histories[partition]!, 0, offset);
+    if (passed > 0)
+      warn(
+        `group ${group} gets back offsets that the cluster no longer has, and skips the ${counted(passed, 'record')} before them; "varve group reset" takes it back`,
+      );
     const offsets = [...chosen.values()];
     const mayHaveMissed = [...chosen].some(([place, { topic, partition, offset }]) => {
       const { histories, backup } = inBackup.get(`/${topic}`)!.topic;

@@ -99,6 +99,24 @@ function choose(
       warnOfChange('repeats', chosen, live);
       warnOfChange('drops', live, chosen);
     }
+    // Only the operator knows if a queue was created again in order to do its jobs once more.
+    if (saved !== undefined && original?.queueId !== queue.queueId) {
+      const earlier = 'that an earlier queue of that name had finished';
+      const own =
+        liveChoice(facts, queue, topic, relatives, undefined) ??
+        choiceOf(
+          'start',
+          topic,
+          ends.map(() => finishedTo(0)),
+        );
+      const skipped = jobsOnlyIn(topic, own.partitions, chosen.partitions);
+      const repeated = jobsOnlyIn(topic, chosen.partitions, saved.partitions);
+      if (skipped > 0)
+        warn(
+          `${subject} skips the ${jobs(skipped, own)} ${earlier}; "varve queue reset" hands them out`,
+        );
+      if (repeated > 0) warn(`${subject} repeats about ${jobs(repeated, chosen)} ${earlier}`);
+    }
     // Progress proves that jobs were finished, but never that they were not in another copy.
     const gets = `${subject} gets up to ${jobs(chosen.jobs, chosen)} that it may have finished`;
     if (chosen.jobs > 0)

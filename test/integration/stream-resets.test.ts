@@ -6,8 +6,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
 import { GrpcChannel } from '../../src/rpc/grpc/grpc-channel.ts';
+import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { RpcCode } from '../../src/rpc/transport.ts';
 import { ClusterProcesses, freePort, until } from '../support/cluster-processes.ts';
+import { roomyListener } from '../support/listen-options.ts';
 
 /** An HTTP/2 proxy that resets the first call of each method. */
 async function resettingProxy(port: number, target: string): Promise<Set<string>> {
@@ -103,4 +105,33 @@ test.each([200, 503])(
 test('a listener survives if it sheds a call because of a reset', async () => {
   const args = [`${import.meta.dirname}/../support/shed-on-reset.ts`, `${await freePort()}`];
   expect((await promisify(execFile)(process.execPath, args)).stdout).toBe('alive');
+});
+
+test('a slow reader that sends after the normal end of a stream gets every message', async () => {
+  const transport = new GrpcTransport({ onUnexpectedError: console.error }, nodeEnv());
+  const quiet = { onMessage() {}, onEnd() {}, onDrain() {}, onClose() {} };
+  const ended = Promise.withResolvers();
+  const answer = (stream) => {
+    for (let n = 0; n < 40; n++) stream.send(Buffer.alloc(30_000));
+    stream.end();
+    return { ...quiet, onClose: ended.resolve };
+  };
+  const service = {
+    unary: new Map([['/Test/Echo', async (bytes) => bytes]]),
+    streams: new Map([['/Test/Read', answer]]),
+  };
+  const listener = await transport.listen('127.0.0.1:0', service, roomyListener);
+  const channel = transport.connect(listener.address, { maxMessageBytes: 100_000 });
+  onTestFinished(() => channel.close().then(() => listener.close(0)));
+  const roundTrip = () => channel.unary('/Test/Echo', Buffer.of(1), { timeoutMs: 30_000 });
+  const closed = Promise.withResolvers();
+  let count = 0;
+  const onMessage = () => ++count === 1 && stream.pause();
+  const stream = channel.stream('/Test/Read', { ...quiet, onMessage, onClose: closed.resolve });
+  await ended.promise.then(roundTrip);
+  stream.send(Buffer.of(1));
+  await roundTrip();
+  stream.resume();
+  expect(await closed.promise).toMatchObject({ code: RpcCode.OK });
+  expect(count).toBe(40);
 });

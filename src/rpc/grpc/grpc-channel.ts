@@ -261,6 +261,8 @@ class GrpcClientStream implements MessageStream {
 
   send(message: Uint8Array): boolean {
     if (!this.#isSending) return false;
+    // The peer has ended the call. A write would fail it, and drop the answers that are unread.
+    if (this.#wire?.writable === false) return false;
     this.#duplex.write(message, () => this.#left(message.length));
     return this.#gauge.queued(message.length);
   }

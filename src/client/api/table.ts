@@ -1,4 +1,4 @@
-import type { CallOptions, Running } from './calls.ts';
+import type { CallOptions, CloseOptions, Running } from './calls.ts';
 import type { Expected, WriteOptions, Written } from './keys.ts';
 import type { RecordPlace } from './records.ts';
 import type { InputOf, OutputOf, Serialization } from './serialization.ts';
@@ -45,7 +45,7 @@ export interface TableView<KeyInput, Key, Value> extends Running {
   reached(written: RecordPlace, options?: CallOptions): Promise<void>;
 
   /** Stops following the table. Look-ups then throw CLOSED. */
-  close(): Promise<void>;
+  close(options?: CloseOptions): Promise<void>;
 }
 
 /** The newest value of each key of a topic with `key.index=table`. */

@@ -1,5 +1,5 @@
 import { orAbort } from '../../env/abortable.ts';
-import type { CallOptions } from '../api/calls.ts';
+import type { CallOptions, CloseOptions } from '../api/calls.ts';
 import type { ProjectionOptions } from '../api/projection.ts';
 import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
 import type * as api from '../api/table.ts';
@@ -50,7 +50,7 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
     try {
       await orAbort(projection.caughtUp, options.signal);
     } catch (error) {
-      await projection.close();
+      await projection.close(options);
       throw error;
     }
     return new TableView(topic, projection);
@@ -92,9 +92,9 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
     this.#projection.stop();
   }
 
-  async close(): Promise<void> {
+  async close(options?: CloseOptions): Promise<void> {
     this.#isClosed = true;
-    await this.#projection.close();
+    await this.#projection.close(options);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

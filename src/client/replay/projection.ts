@@ -59,8 +59,11 @@ export const withVersion = (checkpoint: Checkpoint, { version }: Versioned): Che
 
 /** After this long, a save that `apply` has asked for is probably awaited there. */
 const DEADLOCK_MS = 5_000;
-/** Time left for the store after the signal of `close` aborts. */
-const LAST_SAVE_MS = 2_000;
+/**
+ * Time left for the store after the signal of `close` aborts. It is long, as programs exit after
+ * `close`, which would cut off a slow save.
+ */
+const LAST_SAVE_MS = 30_000;
 
 export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State>;
@@ -187,7 +190,7 @@ export class Projection<State> implements api.Projection<State> {
     this.#parts.unknown.check('`close`', options, { signal: true });
     const isWithin = currentScopes().includes(this.#scope);
     if (isWithin && !this.#isApplying) this.#stopWaiting.abort();
-    this.#closing ??= Promise.race([this.#close(), this.#outOfTime.promise]);
+    this.#closing ??= this.#closeInTime();
     const closing = this.#closing;
     // Also the signal of a later call ends the wait.
     const ended = closing.catch(() => {});
@@ -200,6 +203,15 @@ export class Projection<State> implements api.Projection<State> {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  #closeInTime(): Promise<void> {
+    const closed = this.#close();
+    // From then on no caller learns of a failure.
+    this.#outOfTime.promise
+      .then(() => closed)
+      .catch((err: unknown) => this.#parts.logger.warn({ err }, 'the last save has failed'));
+    return Promise.race([closed, this.#outOfTime.promise]);
   }
 
   /** A store that takes too long is saved and closed in the background. */

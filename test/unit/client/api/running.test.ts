@@ -1,18 +1,24 @@
 import { describe, expect, test } from 'vitest';
 import type { Client, Running } from '../../../../src/client/main.ts';
-import { clientWorld } from '../../../support/client-world.ts';
+import { anotherClient, brokerWorld } from '../../../support/client-world.ts';
+import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 
 type Work = () => unknown;
 
 async function world() {
-  const { client, run, env, wire } = await clientWorld();
+  const brokers = await brokerWorld();
+  const { run, env, wire } = brokers;
+  const lines: LogLine[] = [];
+  const client = await anotherClient(brokers, { logger: recordingLogger(lines) });
+  const warnings = () =>
+    lines.filter(({ level }) => level === 'warn').map(({ message }) => message);
   await run(client.admin().createTopic({ name: 'work', partitionCount: 1 }));
   await run(client.admin().createQueue('jobs', { topics: ['work'] }));
   await run(
     client.producer().sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 'work', value }))),
   );
   const sleep = (ms: number) => new Promise<void>((resolve) => env.timers.after(ms, resolve));
-  return { client, run, sleep, wire };
+  return { client, run, sleep, wire, warnings };
 }
 
 function looping(reader, work: Work): Running {
@@ -159,7 +165,7 @@ test('`stop` quietly ends a loop that still looks for its topic', async () => {
 describe('the last save of a projection', () => {
   async function saving(save: Work, close?: Work) {
     const { client, run, sleep } = await world();
-    const store = { load() {}, save: () => sleep(1_000).then(save), close };
+    const store = { load() {}, save: () => sleep(10_000).then(save), close };
     const projection = kinds.projection(client, () => {}, { store });
     await run(sleep(2_000));
     return { projection, run };
@@ -175,7 +181,7 @@ describe('the last save of a projection', () => {
     expect(steps).toEqual(['saved', 'closed', 'done']);
   });
 
-  test('still gets a moment after the signal', async () => {
+  test('is awaited after the signal, also if it is slow', async () => {
     const steps: string[] = [];
     const { projection, run } = await saving(() => steps.push('saved'));
     await run(projection.close({ signal: AbortSignal.abort() }));
@@ -227,6 +233,40 @@ test.each(['save', 'close'])(
     const projection = kinds.projection(client, () => {}, { store });
     await run(sleep(2_000));
     const ended = Promise.all([client.close({ signal: AbortSignal.abort() }), projection.done]);
-    expect(await run(Promise.race([ended.then(() => 'ended'), sleep(5_000)]))).toBe('ended');
+    expect(await run(Promise.race([ended.then(() => 'ended'), sleep(35_000)]))).toBe('ended');
+  },
+);
+
+test('a save that fails after `close` has stopped waiting gives a warning', async () => {
+  const { client, run, sleep, warnings } = await world();
+  const save = () => sleep(40_000).then(() => Promise.reject(new Error('disk full')));
+  const projection = kinds.projection(client, () => {}, { store: { load() {}, save } });
+  await run(sleep(2_000));
+  await run(Promise.all([projection.close({ signal: AbortSignal.abort() }), sleep(45_000)]));
+  expect(warnings().join()).toContain('the last save has failed');
+});
+
+test.each(['view', 'close'])(
+  'the signal of `%s` ends the wait for the schema of a table',
+  async (call) => {
+    const { client, run, sleep } = await world();
+    await run(client.admin().createTable('prices'));
+    const value = {
+      '~standard': { version: 1, vendor: 'test', validate: () => new Promise(() => {}) },
+    };
+    const table = client.table('prices', { value });
+    const view = await run(table.view());
+    await run(client.table('prices').put('tea', '3'));
+    await run(sleep(2_000));
+    const controller = new AbortController();
+    const { signal } = controller;
+    void sleep(2_000).then(() => controller.abort('aborted'));
+    const ended =
+      call === 'view'
+        ? expect(table.view({ signal })).rejects.toBe('aborted')
+        : Promise.all([view.close({ signal }), view.done]);
+    const outcome = await run(Promise.race([ended.then(() => 'ended'), sleep(5_000)]));
+    await run(client.close({ signal }));
+    expect(outcome).toBe('ended');
   },
 );

@@ -19,6 +19,8 @@ export interface History extends PartitionBackup {
   readonly folder: string;
   /** Offsets that were written and deleted between two backups. */
   readonly hole?: { readonly from: number; readonly to: number };
+  /** The tails of older backups. They have records that compaction has removed from the chunks. */
+  readonly olderTails?: readonly Chunk[];
 }
 
 export function historyOf(topic: TopicBackup | undefined, index: number): History | undefined {
@@ -41,6 +43,7 @@ export function join(older: History, newer: History): History {
     ...newer,
     start: older.start,
     chunks: [...head, ...newer.chunks.filter((chunk) => chunk.to > from)],
+    olderTails: [...older.tail, ...(newer.olderTails ?? [])],
     uncheckedBefore: Math.max(older.uncheckedBefore, newer.uncheckedBefore),
     ...(to > from && { hole: { from, to } }),
   };
@@ -80,7 +83,42 @@ function gaps(from: number, to: number): BatchView[] {
 }
 
 export const chunksWithin = (history: History, from: number, end: number): Chunk[] =>
-  chunksOf(history).filter((chunk) => chunk.to > from && chunk.from < end);
+  within(chunksOf(history), from, end);
+
+const within = (chunks: readonly Chunk[], from: number, end: number): Chunk[] =>
+  chunks.filter((chunk) => chunk.to > from && chunk.from < end);
+
+/** Merges the chunks with the older tails. Of two batches for an offset, the older comes first. */
+async function* storedBatches(
+  archive: Archive,
+  history: History,
+  from: number,
+  end: number,
+): AsyncIterable<readonly BatchView[]> {
+  const { folder, olderTails = [] } = history;
+  const tails = batchesWithRecords(archive.readChunks(folder, within(olderTails, from, end)));
+  try {
+    let older = await tails.next();
+    for await (const bytes of archive.readChunks(folder, chunksWithin(history, from, end))) {
+      const batches: BatchView[] = [];
+      for (const batch of splitBatches(bytes)) {
+        for (; !older.done && older.value.baseOffset < batch.nextOffset; older = await tails.next())
+          yield [...batches.splice(0), older.value];
+        batches.push(batch);
+      }
+      yield batches;
+    }
+  } finally {
+    await tails.return();
+  }
+}
+
+async function* batchesWithRecords(
+  files: AsyncIterable<Uint8Array>,
+): AsyncGenerator<BatchView, void> {
+  for await (const bytes of files)
+    yield* splitBatches(bytes).filter(({ recordCount }) => recordCount > 0);
+}
 
 /**
  * The batches from `from` to `end`, a chunk at a time, with empty ones for the offsets that no
@@ -93,9 +131,9 @@ export async function* batchesOf(
   end: number = history.end,
 ): AsyncIterable<BatchView[]> {
   let to = from;
-  for await (const bytes of archive.readChunks(history.folder, chunksWithin(history, from, end))) {
+  for await (const stored of storedBatches(archive, history, from, end)) {
     const batches: BatchView[] = [];
-    for (const batch of splitBatches(bytes)) {
+    for (const batch of stored) {
       const { baseOffset, nextOffset } = batch;
       if (nextOffset <= to || Math.max(baseOffset, to) >= end) continue;
       if (baseOffset > to) batches.push(...gaps(to, baseOffset));

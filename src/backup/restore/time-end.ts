@@ -75,13 +75,13 @@ export async function findEnd(
   untilMs: number,
   bounds: Bounds,
 ): Promise<FoundEnd> {
-  const { start, end, uncheckedBefore } = history;
-  const first = chunksOf(history).find(
-    ({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore,
-  );
+  const { start, end, uncheckedBefore, olderTails = [] } = history;
+  const first = [...chunksOf(history), ...olderTails]
+    .filter(({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore)
+    .reduce((least, { from }) => Math.min(least, from), end);
   const finder = new EndFinder(bounds);
   let laterFrom = end;
-  for await (const batches of batchesOf(archive, history, first?.from ?? end)) {
+  for await (const batches of batchesOf(archive, history, first)) {
     for (const batch of batches) {
       const { baseOffset, recordCount } = batch;
       if (batch.isControl || recordCount === 0) {

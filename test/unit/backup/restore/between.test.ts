@@ -174,7 +174,7 @@ test.for(['compaction', 'deletion'])(
       await world.pass(120_000);
     }
     const { records, warnings } = await restoredAt(world, untilMs);
-    expect(records.slice(3)).toEqual(cause === 'deletion' ? ['4:b=2'] : []);
+    expect(records.slice(3)).toEqual(['4:b=2']);
     expect(warnings).toMatch(/t-0: a transaction was open at backup/);
   },
 );
@@ -244,4 +244,17 @@ test('a transaction whose marker was compacted is not left out with the next one
   const { records, warnings } = await restoredAt(world, untilMs);
   expect(await world.read('u', 1), warnings).toEqual(['0:a=x']);
   expect(records).toContain('3:a=x');
+});
+
+test('a value behind an open transaction comes from the backup before, after its compaction', async () => {
+  const world = await backedUpTable();
+  const open = lateCommit(world, 'x', 'a');
+  await world.pass(1_000);
+  await world.send('t', ['b=2']);
+  await world.backUp();
+  await world.run(open);
+  const untilMs = await moment(world);
+  await world.send('t', ['b=3']);
+  await world.pass(120_000);
+  expect((await restoredAt(world, untilMs)).records.slice(-2)).toEqual(['3:a=x', '4:b=2']);
 });

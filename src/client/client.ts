@@ -20,6 +20,7 @@ import type { ReplayOptions } from './api/replay.ts';
 import type { InputOf, OutputOf, Serialization } from './api/serialization.ts';
 import type { TransactionalProducerOptions } from './api/transaction.ts';
 import type { AnyRecord, ClientEnv } from './client-env.ts';
+import { Closing } from './closing.ts';
 import { BrokerChannels } from './cluster/broker-channels.ts';
 import { withLogin } from './cluster/client-login.ts';
 import { ClusterMetadata } from './cluster/cluster-metadata.ts';
@@ -79,7 +80,7 @@ class Client implements api.Client {
   readonly #open = new Set<Closable>();
   #keys: KeyClient | undefined;
   #isClosed = false;
-  #closing: Promise<void> | undefined;
+  readonly #closing = new Closing();
 
   static {
     channelsOf = (client) => (client as Client).#channels;
@@ -360,8 +361,7 @@ class Client implements api.Client {
     // Likewise for the function of a transaction.
     for (const one of this.#open)
       if (one instanceof TransactionalProducer && isInTransactionOf(one)) void one.close(options);
-    this.#closing ??= this.#close(outcomes, options);
-    return this.#closing;
+    return this.#closing.run(options?.signal, (signal) => this.#close(outcomes, signal));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -378,11 +378,13 @@ class Client implements api.Client {
   /** Closes everything, also if something fails to close, and then throws the first failure. */
   async #close(
     ofWorkers: Promise<PromiseSettledResult<void>[]> | undefined,
-    options: CloseOptions | undefined,
+    signal: AbortSignal,
   ): Promise<void> {
     const outcomes = ofWorkers === undefined ? [] : await ofWorkers;
     this.#isClosed = true;
-    outcomes.push(...(await Promise.allSettled([...this.#open].map((one) => one.close(options)))));
+    // Each gets its own signal, as Node may warn of many listeners on one.
+    const closed = [...this.#open].map((one) => one.close({ signal: AbortSignal.any([signal]) }));
+    outcomes.push(...(await Promise.allSettled(closed)));
     this.#metadata.close();
     await this.#channels.close();
     const failed = outcomes.find((outcome) => outcome.status === 'rejected');

@@ -72,9 +72,10 @@ export class EntityStates<State, Event> {
       }
       const { erasedVersion = -1 } = page;
       if (erasedVersion > (after ?? -1)) known = { ...this.#initial, version: erasedVersion };
-      if (page.records.length > 0) known = await this.#after(key, known, page);
       // Also a load that runs out of time leaves its progress for the next one.
-      known = this.keep(key, known, !page.more);
+      const keep = (next: Known<State>): Known<State> => this.keep(key, next, !page.more);
+      if (page.records.length === 0) known = keep(known);
+      else known = await deadline.race(this.#after(key, known, page).then(keep));
       if (!page.more)
         return { ...known, partition: page.partition, hasId: page.appendVersion !== undefined };
     }

@@ -5,6 +5,7 @@ import type { ProducerOptions, Scheduled, ScheduledRecord, SendOptions } from '.
 import type { ProducerRecord, RecordMetadata } from '../api/records.ts';
 import type { InputOf, Serialization } from '../api/serialization.ts';
 import type { ClientEnv, Tracing } from '../client-env.ts';
+import { Closing } from '../closing.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown, topicName, type UnknownOptions } from '../options.ts';
 import { Outbox, type ProducerParts } from './outbox.ts';
@@ -20,7 +21,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   readonly #outbox: Outbox;
   readonly #schedules: ScheduleSender;
   readonly #stops: readonly (() => void)[];
-  #closing: Promise<void> | undefined;
+  readonly #closing = new Closing();
 
   constructor(options: ProducerOptions<K, V>, env: ClientEnv, parts: ProducerParts) {
     const settings = producerSettings(options, parts.limits);
@@ -79,8 +80,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   close(options?: SendOptions): Promise<void> {
-    this.#closing ??= this.#close(this.#signalOf('`close`', options));
-    return this.#closing;
+    return this.#closing.run(this.#signalOf('`close`', options), (signal) => this.#close(signal));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -100,7 +100,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     entryFor: (topic: string) => ScheduleEntry,
   ): Promise<Scheduled> {
     try {
-      if (this.#closing !== undefined) throw closedError('producer');
+      if (this.#closing.hasBegun) throw closedError('producer');
       if (typeof options === 'object') onlyKnown(call, options, { signal: true });
       const signal = options?.signal;
       signal?.throwIfAborted();
@@ -115,7 +115,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     await Promise.all([this.#outbox.flush(), this.#schedules.flush()]);
   }
 
-  async #close(signal: AbortSignal | undefined): Promise<void> {
+  async #close(signal: AbortSignal): Promise<void> {
     this.#outbox.isClosing = true;
     // Only an abort rejects this. Records that are still pending then fail below.
     await orAbort(this.#flush(), signal).catch(() => {});

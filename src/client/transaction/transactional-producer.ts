@@ -7,6 +7,7 @@ import type { InputOf, Serialization } from '../api/serialization.ts';
 import type * as api from '../api/transaction.ts';
 import type { NextOffset, Transaction, TransactionalProducerOptions } from '../api/transaction.ts';
 import type { ClientEnv } from '../client-env.ts';
+import { Closing } from '../closing.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { partitionIndex, text, topicName, wholeNumber } from '../options.ts';
@@ -47,7 +48,7 @@ export class TransactionalProducer<
   readonly #abandoned = new AbortController();
   /** Resolves when the transactions that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
-  #closing: Promise<void> | undefined;
+  readonly #closing = new Closing();
   /** Starts the time-out of the function that is running. */
   #beginTimeout: () => void = () => {};
 
@@ -60,7 +61,7 @@ export class TransactionalProducer<
   async transaction<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
     if (typeof work !== 'function')
       throw argumentError('call `transaction(async (tx) => { … })`, with a function');
-    if (this.#closing !== undefined) throw closedError('producer');
+    if (this.#closing.hasBegun) throw closedError('producer');
     if (isInTransactionOf(this))
       throw argumentError(
         'transactions of one producer cannot be nested; pass on `tx`, or use a second producer',
@@ -92,8 +93,7 @@ export class TransactionalProducer<
     this.#parts.unknown.check('`close`', options, { signal: true });
     if (isInTransactionOf(this)) this.#abandoned.abort(closedError('producer'));
     this.#beginTimeout();
-    this.#closing ??= this.#close(options?.signal);
-    return this.#closing;
+    return this.#closing.run(options?.signal, (signal) => this.#close(signal));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -143,7 +143,7 @@ export class TransactionalProducer<
         late.reject(new VarveError('TRANSACTION_ABORTED', text, { retriable: true }));
       });
     };
-    if (this.#closing !== undefined) this.#beginTimeout();
+    if (this.#closing.hasBegun) this.#beginTimeout();
     try {
       return await orAbort(Promise.race([work(), late.promise]), this.#abandoned.signal);
     } finally {
@@ -207,7 +207,7 @@ export class TransactionalProducer<
     return refusal;
   }
 
-  async #close(signal: AbortSignal | undefined): Promise<void> {
+  async #close(signal: AbortSignal): Promise<void> {
     // Only an abort rejects this.
     await orAbort(this.#last, signal).catch(() => {});
     this.#abandoned.abort(closedError('producer'));

@@ -7,18 +7,19 @@ type Work = () => unknown;
 
 async function world() {
   const brokers = await brokerWorld();
-  const { run, env, wire } = brokers;
+  const { cluster, run, env, wire } = brokers;
   const lines: LogLine[] = [];
   const client = await anotherClient(brokers, { logger: recordingLogger(lines) });
   const warnings = () =>
     lines.filter(({ level }) => level === 'warn').map(({ message }) => message);
   await run(client.admin().createTopic({ name: 'work', partitionCount: 1 }));
   await run(client.admin().createQueue('jobs', { topics: ['work'] }));
+  // The first value is JSON, and so reaches a schema. The others are not.
   await run(
-    client.producer().sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 'work', value }))),
+    client.producer().sendBatch(['1', 'b', 'c'].map((value) => ({ topic: 'work', value }))),
   );
   const sleep = (ms: number) => new Promise<void>((resolve) => env.timers.after(ms, resolve));
-  return { client, run, sleep, wire, warnings };
+  return { client, cluster, run, sleep, wire, warnings };
 }
 
 function looping(reader, work: Work): Running {
@@ -43,8 +44,8 @@ const kinds: Record<string, (client: Client, work: Work, more?: object) => Runni
     looping(client.consumer({ ...member, ...more }), work),
   'member in `run`': (client, work, more) =>
     handling(client.consumer({ ...member, ...more }), work),
-  'queue in a loop': (client, work) => looping(client.queue('jobs'), work),
-  'queue in `run`': (client, work) => handling(client.queue('jobs'), work),
+  'queue in a loop': (client, work, more) => looping(client.queue('jobs', more), work),
+  'queue in `run`': (client, work, more) => handling(client.queue('jobs', more), work),
   pipeline: (client, work, more) =>
     client.startPipeline({ ...member, concurrency: 1, ...more }, work),
   projection: (client, apply, more) => client.projection('work', { initial: {}, apply, ...more }),
@@ -201,14 +202,6 @@ describe('the last save of a projection', () => {
   });
 });
 
-test.each(Object.keys(kinds))('a %s is done when `close` gives up on its work', async (name) => {
-  const { client, run, sleep } = await world();
-  const running = kinds[name](client, () => new Promise(() => {}));
-  await run(sleep(2_000));
-  await run(running.close({ signal: AbortSignal.abort() }));
-  expect(await run(Promise.race([running.done, sleep(1_000).then(() => 'hangs')]))).toBeUndefined();
-});
-
 describe.each(['stop', 'close'])('`%s` in an outage', (end) => {
   test.each(Object.keys(kinds))('ends a %s that is still starting', async (name) => {
     const { client, run, sleep, wire } = await world();
@@ -225,18 +218,6 @@ test("a projection with `until: 'end'` is done without `close`", async () => {
   await run(kinds.projection(client, () => {}, { until: 'end' }).done);
 });
 
-test.each(['save', 'close'])(
-  "the signal of `close` ends the wait for a store's `%s`",
-  async (step) => {
-    const { client, run, sleep } = await world();
-    const store = { load() {}, save() {}, [step]: () => new Promise(() => {}) };
-    const projection = kinds.projection(client, () => {}, { store });
-    await run(sleep(2_000));
-    const ended = Promise.all([client.close({ signal: AbortSignal.abort() }), projection.done]);
-    expect(await run(Promise.race([ended.then(() => 'ended'), sleep(35_000)]))).toBe('ended');
-  },
-);
-
 test('a save that fails after `close` has stopped waiting gives a warning', async () => {
   const { client, run, sleep, warnings } = await world();
   const save = () => sleep(40_000).then(() => Promise.reject(new Error('disk full')));
@@ -246,27 +227,129 @@ test('a save that fails after `close` has stopped waiting gives a warning', asyn
   expect(warnings().join()).toContain('the last save has failed');
 });
 
-test.each(['view', 'close'])(
-  'the signal of `%s` ends the wait for the schema of a table',
-  async (call) => {
-    const { client, run, sleep } = await world();
-    await run(client.admin().createTable('prices'));
-    const value = {
-      '~standard': { version: 1, vendor: 'test', validate: () => new Promise(() => {}) },
+const schema = (validate: Work) => ({ '~standard': { version: 1, vendor: 'test', validate } });
+
+test('the signal of `view` ends the wait for the schema of a table', async () => {
+  const { client, run, sleep } = await world();
+  await run(client.admin().createTable('prices'));
+  await run(client.table('prices').put('tea', '3'));
+  const controller = new AbortController();
+  void sleep(2_000).then(() => controller.abort('aborted'));
+  const table = client.table('prices', { value: schema(() => new Promise(() => {})) });
+  const view = table.view({ signal: controller.signal });
+  await expect(run(Promise.race([view, sleep(5_000)]))).rejects.toBe('aborted');
+});
+
+describe('the signal of `close` ends the wait for a callback that is stuck', () => {
+  const rows: Record<string, (client: Client, stuck: Work) => unknown> = {};
+  for (const [name, start] of Object.entries(kinds)) {
+    const add = (callback: string, options: (stuck: Work) => object) => {
+      rows[`${name}, ${callback}`] = (client, stuck) => start(client, () => {}, options(stuck));
     };
-    const table = client.table('prices', { value });
-    const view = await run(table.view());
-    await run(client.table('prices').put('tea', '3'));
-    await run(sleep(2_000));
-    const controller = new AbortController();
-    const { signal } = controller;
-    void sleep(2_000).then(() => controller.abort('aborted'));
-    const ended =
-      call === 'view'
-        ? expect(table.view({ signal })).rejects.toBe('aborted')
-        : Promise.all([view.close({ signal }), view.done]);
-    const outcome = await run(Promise.race([ended.then(() => 'ended'), sleep(5_000)]));
-    await run(client.close({ signal }));
-    expect(outcome).toBe('ended');
+    rows[`${name}, handler`] = start;
+    add('schema', (stuck) => ({ value: schema(stuck) }));
+    if (!name.startsWith('queue'))
+      add('onUnreadable', (onUnreadable) => ({ value: 'json', onUnreadable }));
+    if (/member|pipeline/.test(name))
+      for (const hook of ['onAssigned', 'onRevoked']) add(hook, (stuck) => ({ [hook]: stuck }));
+    if (name === 'projection')
+      for (const step of ['load', 'save', 'close'])
+        add(`store.${step}`, (stuck) => ({ store: { load() {}, save() {}, [step]: stuck } }));
+    if (name === 'database projection') {
+      add('load', (load) => ({ load }));
+      rows[`${name}, clear`] = async (client, clear) => {
+        const written = Promise.withResolvers();
+        const former = start(client, (_, checkpoint) => written.resolve(checkpoint));
+        await written.promise.then(() => former.close());
+        return start(client, () => {}, { load: () => written.promise, version: 2, clear });
+      };
+    }
+  }
+  const record = { topic: 'work', value: 1 };
+  /** For what has no `done`. */
+  const calling = (owner, call: Promise<unknown>) => {
+    call.catch(() => {});
+    return owner;
+  };
+  const entity = { initial: {}, apply() {} };
+  async function events(client: Client, options?: object) {
+    await client.admin().createEventStore('events');
+    await client.eventStore('events').append('one', ['1'], { expected: 'none' });
+    return client.eventStore('events', options);
+  }
+  Object.assign(rows, {
+    'view, schema': async (client, stuck) => {
+      await client.admin().createTable('prices');
+      const view = await client.table('prices', { value: schema(stuck) }).view();
+      await client.table('prices').put('tea', '3');
+      return view;
+    },
+    'transaction, function': (client, stuck) => {
+      const producer = client.producer({ transactionalId: 'one', value: 'json' });
+      return calling(
+        producer,
+        producer.transaction((tx) => tx.send(record).then(stuck)),
+      );
+    },
+    'client, onErase': async (client, onErase) => {
+      const store = await events(client);
+      await store.erase('one');
+      return calling(client, store.subscribe('one', { after: 0, onErase }).next());
+    },
+    'client, decision of an entity': async (client, stuck) =>
+      calling(client, (await events(client)).entity(entity).handle('one', stuck)),
+    'client, schema of an entity': async (client, stuck) => {
+      const store = await events(client, { value: schema(stuck) });
+      return calling(
+        client,
+        store.entity(entity).handle('one', () => []),
+      );
+    },
+    'client, schema of a look-up': async (client, stuck) => {
+      await client.admin().createTable('prices');
+      await client.table('prices').put('tea', '3');
+      return calling(client, client.table('prices', { value: schema(stuck) }).get('tea'));
+    },
+  });
+
+  describe.each(['its own', "the client's", 'its second', "the client's second"])('%s', (call) => {
+    const names = Object.keys(rows).filter(
+      (row) => call.startsWith('its') || !row.startsWith('client'),
+    );
+    test.each(names)('%s', async (row) => {
+      const { client, run, sleep } = await world();
+      const fails: ((error: Error) => void)[] = [];
+      const stuck = () => new Promise((_, reject) => fails.push(reject));
+      const running = await run(Promise.resolve(rows[row](client, stuck)));
+      await run(sleep(1_000));
+      const owner = call.startsWith('its') ? running : client;
+      const first = call.endsWith('second') ? owner.close() : undefined;
+      await run(sleep(100));
+      const controller = new AbortController();
+      void sleep(100).then(() => controller.abort());
+      const closed = owner.close({ signal: controller.signal });
+      const limit = sleep(row.includes('store') ? 35_000 : 5_000).then(() => 'hangs');
+      const ends = [closed, running.done, first].map((end) => Promise.race([end, limit]));
+      const outcomes = await run(Promise.all(ends));
+      expect(fails).not.toEqual([]);
+      // The runner fails if this leads to an unhandled rejection.
+      for (const fail of fails) fail(new Error('too late'));
+      await run(sleep(500));
+      expect(outcomes).toEqual([undefined, undefined, undefined]);
+    });
+  });
+});
+
+test.each(['producer', 'client'])(
+  'the signal of a later `close` of the %s counts in an outage',
+  async (name) => {
+    const { client, cluster, run, sleep } = await world();
+    const producer = client.producer();
+    await cluster.killNode(1);
+    const sent = producer.send({ topic: 'work', value: 'd' }).catch(({ code }) => code);
+    const first = producer.close();
+    const second = { producer, client }[name].close({ signal: AbortSignal.abort() });
+    const ended = Promise.all([first, second]).then(() => sent);
+    expect(await run(Promise.race([ended, sleep(5_000)]))).toBe('CLOSED');
   },
 );

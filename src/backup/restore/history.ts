@@ -20,7 +20,7 @@ export interface History extends PartitionBackup {
   /** Offsets that were written and deleted between two backups. */
   readonly hole?: { readonly from: number; readonly to: number };
   /** The tails of older backups. They have records that compaction has removed from the chunks. */
-  readonly olderTails?: readonly Chunk[];
+  readonly olderTails?: readonly (readonly Chunk[])[];
 }
 
 export function historyOf(topic: TopicBackup | undefined, index: number): History | undefined {
@@ -43,7 +43,7 @@ export function join(older: History, newer: History): History {
     ...newer,
     start: older.start,
     chunks: [...head, ...newer.chunks.filter((chunk) => chunk.to > from)],
-    olderTails: [...older.tail, ...(newer.olderTails ?? [])],
+    olderTails: [older.tail, ...(newer.olderTails ?? [])],
     uncheckedBefore: Math.max(older.uncheckedBefore, newer.uncheckedBefore),
     ...(to > from && { hole: { from, to } }),
   };
@@ -55,10 +55,10 @@ export async function hasDiverged(
   older: History,
   newer: History,
 ): Promise<boolean> {
-  const last = older.chunks.at(-1);
-  if (newer.stable < older.stable) return true;
+  const last = chunksOf(older).at(-1);
+  if (newer.stable < older.stable || newer.end < older.end) return true;
   if (last === undefined) return false;
-  const there = newer.chunks.filter(({ from, to }) => from < last.to && to >= last.to);
+  const there = chunksOf(newer).filter(({ from, to }) => from < last.to && to >= last.to);
   for await (const bytes of archive.readChunks(newer.folder, there.slice(0, 1)))
     return (
       splitBatches(bytes).find((batch) => batch.nextOffset >= last.to)!.leaderEpoch !==
@@ -88,36 +88,39 @@ export const chunksWithin = (history: History, from: number, end: number): Chunk
 const within = (chunks: readonly Chunk[], from: number, end: number): Chunk[] =>
   chunks.filter((chunk) => chunk.to > from && chunk.from < end);
 
-/** Merges the chunks with the older tails. Of two batches for an offset, the older comes first. */
-async function* storedBatches(
-  archive: Archive,
-  history: History,
-  from: number,
-  end: number,
-): AsyncIterable<readonly BatchView[]> {
+type Batches = AsyncIterable<readonly BatchView[]>;
+
+/** Tails overlap if a transaction was open at several backups, so each needs its own merge. */
+function storedBatches(archive: Archive, history: History, from: number, end: number): Batches {
   const { folder, olderTails = [] } = history;
-  const tails = batchesWithRecords(archive.readChunks(folder, within(olderTails, from, end)));
+  async function* read(chunks: readonly Chunk[]): Batches {
+    for await (const bytes of archive.readChunks(folder, within(chunks, from, end)))
+      yield splitBatches(bytes);
+  }
+  return olderTails.reduceRight((newer, tail) => merge(read(tail), newer), read(chunksOf(history)));
+}
+
+/** Of two batches for an offset, the one of the tail comes first. */
+async function* merge(tail: Batches, newer: Batches): Batches {
+  const rest = batchesWithRecords(tail);
   try {
-    let older = await tails.next();
-    for await (const bytes of archive.readChunks(folder, chunksWithin(history, from, end))) {
+    let older = await rest.next();
+    for await (const stored of newer) {
       const batches: BatchView[] = [];
-      for (const batch of splitBatches(bytes)) {
-        for (; !older.done && older.value.baseOffset < batch.nextOffset; older = await tails.next())
+      for (const batch of stored) {
+        for (; !older.done && older.value.baseOffset < batch.nextOffset; older = await rest.next())
           yield [...batches.splice(0), older.value];
         batches.push(batch);
       }
       yield batches;
     }
   } finally {
-    await tails.return();
+    await rest.return();
   }
 }
 
-async function* batchesWithRecords(
-  files: AsyncIterable<Uint8Array>,
-): AsyncGenerator<BatchView, void> {
-  for await (const bytes of files)
-    yield* splitBatches(bytes).filter(({ recordCount }) => recordCount > 0);
+async function* batchesWithRecords(stored: Batches): AsyncGenerator<BatchView, void> {
+  for await (const batches of stored) yield* batches.filter(({ recordCount }) => recordCount > 0);
 }
 
 /**

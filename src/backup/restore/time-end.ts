@@ -76,7 +76,7 @@ export async function findEnd(
   bounds: Bounds,
 ): Promise<FoundEnd> {
   const { start, end, uncheckedBefore, olderTails = [] } = history;
-  const first = [...chunksOf(history), ...olderTails]
+  const first = [...chunksOf(history), ...olderTails.flat()]
     .filter(({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore)
     .reduce((least, { from }) => Math.min(least, from), end);
   const finder = new EndFinder(bounds);

@@ -210,11 +210,17 @@ test('the plan warns of retention, though the file also has younger records', as
   expect(plan.warnings.join()).toMatch('older than its retention.ms');
 });
 
-/** Writes a key to these partitions at once, and commits after five seconds. */
-const lateCommit = ({ client, env }: BackupWorld, id: string, key: string, partitions = [0]) =>
+/** Writes a key to these partitions at once, and commits later. */
+const lateCommit = (
+  { client, env }: BackupWorld,
+  id: string,
+  key: string,
+  partitions = [0],
+  ms = 5_000,
+) =>
   client.producer({ transactionalId: id, ...strings }).transaction(async (tx) => {
     for (const partition of partitions) await tx.send({ topic: 't', partition, key, value: id });
-    await delay(5_000, env.timers);
+    await delay(ms, env.timers);
   });
 
 test('a transaction that only committed after the time is left out', async () => {
@@ -257,4 +263,52 @@ test('a value behind an open transaction comes from the backup before, after its
   await world.send('t', ['b=3']);
   await world.pass(120_000);
   expect((await restoredAt(world, untilMs)).records.slice(-2)).toEqual(['3:a=x', '4:b=2']);
+});
+
+test.for([false, true])(
+  'a transaction is open at both backups around the time, strict %s',
+  async (isStrict) => {
+    const world = await backedUpTable('compact,delete');
+    const long = lateCommit(world, 'x', 'a', [0], 20_000);
+    await world.pass(1_000);
+    const short = lateCommit(world, 'y', 'b');
+    await world.pass(1_000);
+    await world.send('t', ['c=2']);
+    await world.backUp();
+    await world.run(short);
+    const untilMs = await moment(world);
+    await world.cluster.deleteRecords('t', 0, 1);
+    await world.backUp();
+    await world.run(long);
+    await world.send('t', ['b=3', 'c=3']);
+    await world.pass(120_000);
+    await world.backUp();
+    const { plan } = await world.restore({ topic: 't', as: 'u', untilMs, isStrict });
+    const expected = ['0:a=1', '1:b=1', '2:c=1', '4:b=y', '5:c=2'];
+    expect(await world.read('u'), plan.warnings.join('\n')).toEqual(expected);
+  },
+);
+
+test('records that the log lost behind an open transaction do not replace their successors', async () => {
+  const world = await backupWorld({ nodes: 3, settings: { 'min.insync.replicas': '1' } });
+  const { cluster, run, admin } = world;
+  await cluster.addTopic('t');
+  await cluster.move('t', 0, 2, 3);
+  await world.send('t', ['a=1', 'b=1']);
+  const open = lateCommit(world, 'x', 'a', [0], 30_000);
+  await world.pass(2_000);
+  await cluster.killNode(3);
+  await cluster.fill('t', 0, 1);
+  await world.backUp();
+  await cluster.killNode(2);
+  await cluster.startNode(3);
+  await world.pass(2_000);
+  await run(admin.electLeaders([], { unclean: true }));
+  await cluster.startNode(2);
+  await world.send('t', ['d=1', 'e=1']);
+  await run(open);
+  await cluster.deleteRecords('t', 0, 1);
+  const { records, warnings } = await restoredAt(world, await moment(world));
+  expect(records, warnings).toEqual(await world.read('t'));
+  expect(warnings).toMatch('t-0: the log has lost records of backup');
 });

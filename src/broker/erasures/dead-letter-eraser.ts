@@ -4,6 +4,7 @@ import { isOnline } from '../../metadata/partition-health.ts';
 import { hasDeadLetters, queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
+import { storesByName } from '../../queue/origin.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
 import { ErasedLetters } from './erased-letters.ts';
@@ -15,6 +16,7 @@ interface Pass {
   /** As they were when it began. */
   readonly topics: MetadataImage['topics'];
   readonly endOffset: number;
+  readonly wasInSync: boolean;
   readonly search: ErasedLetters;
 }
 
@@ -77,7 +79,7 @@ export class DeadLetterEraser implements Dependant {
         if (!nodeIds.includes(nodeId)) continue;
         const isOneDown = nodeIds.some((id) => !isOnline(image, id));
         const log = logs.log({ topic, partition });
-        if (log !== undefined && queueOfRedriveTopic(topic) !== undefined) this.#repeatIfGrown(log);
+        if (log !== undefined) this.#repeatIfGrown(log);
         if (this.#isDone(log, request, isOneDown)) continue;
         this.#schedule.beginCheck();
         throw new ApiError(Errors.REQUEST_TIMED_OUT, `${topic}-${partition} is not done`);
@@ -85,10 +87,11 @@ export class DeadLetterEraser implements Dependant {
     this.#parts.redriveFence.close(request.topicId);
   }
 
-  /** A redrive may return letters that it has read before their removal. */
+  /** A redrive, or a replica that catches up, may write letters that others have removed. */
   #repeatIfGrown(log: Log): void {
     const pass = this.#passes.get(log);
     if (pass === undefined || pass.endOffset === log.logEndOffset) return;
+    if (pass.wasInSync && queueOfRedriveTopic(log.topicPartition.topic) === undefined) return;
     this.#passes.delete(log);
     this.#schedule.hasten();
   }
@@ -124,15 +127,19 @@ export class DeadLetterEraser implements Dependant {
   }
 
   async #pass(log: Log, signal: AbortSignal): Promise<string | undefined> {
-    const { logs, replicas } = this.#parts;
+    const { nodeId, logs, replicas } = this.#parts;
     const { topics } = replicas.image;
     const endOffset = log.logEndOffset;
+    const partition = topics.get(log.topicId)?.partitions[log.topicPartition.partition];
+    const wasInSync = partition?.isr.includes(nodeId) ?? false;
     const search = new ErasedLetters(log, this.#parts, signal);
     const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
-    if (isDone && search.isComplete) this.#passes.set(log, { topics, endOffset, search });
-    return (
-      search.failure?.message ?? (isDone ? undefined : 'the cleaner could not rewrite the log')
-    );
+    if (isDone && search.isComplete)
+      this.#passes.set(log, { topics, endOffset, wasInSync, search });
+    if (search.failure !== undefined) return search.failure.message;
+    if (!isDone) return 'the cleaner could not rewrite the log';
+    const mayCopyErased = !wasInSync && storesByName(replicas.image).size > 0;
+    return mayCopyErased ? 'this replica is not in sync yet' : undefined;
   }
 
   /** The markers go with their store. The reason names no topic, as it may be another team's. */

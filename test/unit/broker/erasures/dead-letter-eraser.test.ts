@@ -4,6 +4,7 @@ import { Cluster } from '../../../../src/backup/cluster.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
+import { hostOf } from '../../../support/server-cluster.ts';
 import { MemoryStore } from '../../backup/backup-world.ts';
 import { erasureWorld } from './erasure-world.ts';
 
@@ -69,6 +70,33 @@ test.each([false, true])(
     for (const id of [1, 2, 3]) expect(await world.secretFiles(id)).toEqual([]);
   },
 );
+
+test('a replica that has copied erased events since its pass does not wait for the next', async () => {
+  const world = await erasureWorld({}, 3);
+  const { cluster, pass } = world;
+  const { controllerId } = await world.run(world.admin.describeCluster());
+  const [leader, follower] = [1, 2, 3].filter((id) => id !== controllerId);
+  await cluster.move('s', 0, controllerId, leader);
+  await cluster.move('q.dead-letters', 0, leader, controllerId);
+  await cluster.move('q.dead-letters', 0, leader, controllerId, follower);
+  await world.run(world.admin.electLeaders([{ topic: 'q.dead-letters', partition: 0 }]));
+  await world.append('b', 'other key');
+  await world.rejectAll();
+  await cluster.killNode(follower);
+  await pass(3_000);
+  await world.append('a', 'SECRET');
+  await world.rejectAll();
+  await world.erase('a');
+  cluster.servers.wires.cut(hostOf(leader), hostOf(follower));
+  await cluster.startNode(follower);
+  await pass(3_000);
+  cluster.servers.wires.mend(hostOf(leader), hostOf(follower));
+  await pass(20_000);
+  expect(await world.letters()).toContain('SECRET');
+  const { partitions } = await world.run(world.admin.describeTopic('q.dead-letters'));
+  expect(partitions[0].isrIds).toContain(follower);
+  expect(await world.secretFiles(follower)).toEqual([]);
+});
 
 test('without erased dead letters, a broker that is down holds up no purge', async () => {
   const world = await withDeadSecret({}, 3);

@@ -32,6 +32,8 @@ async function main(): Promise<void> {
       'admin-methods': { type: 'boolean', default: false },
     },
   });
+  const unknown = values.suite?.find((id) => !ALL.includes(id));
+  if (unknown !== undefined) throw new Error(`no suite ${unknown}; there are ${ALL.join(', ')}`);
   using stack = new DisposableStack();
   stack.defer(await shareBuild());
   if (values['admin-methods']) {
@@ -63,8 +65,6 @@ async function main(): Promise<void> {
 const ALL = SUITES.flatMap(Object.keys);
 
 async function runSuites(ids: readonly string[]): Promise<Result[]> {
-  const unknown = ids.find((id) => !ALL.includes(id));
-  if (unknown !== undefined) throw new Error(`no suite ${unknown}; there are ${ALL.join(', ')}`);
   const results: Result[] = [];
   await Promise.all(
     SUITES.map(async (list, worker) => {

@@ -1,10 +1,9 @@
 // A process of `flight-race.ts`: it stores the flights that its parent sends as events of their
 // airports.
+import type { Departure, Flight, Stored } from './flight-race.ts';
 import { entryOf } from './processes.ts';
 
 const { connect, VarveError } = await import(entryOf('client'));
-
-import type { Departure, Flight, Stored } from './flight-race.ts';
 
 const AT_A_TIME = 8;
 

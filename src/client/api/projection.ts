@@ -93,7 +93,7 @@ export interface Projection<State> extends Running {
 
   /**
    * Ends after the record that is being applied, and saves the state. After the signal it does not
-   * wait for `apply`, and for the store at most 30 s. It never saves a half-applied record.
+   * wait for `apply`, but still for the store. It never saves a half-applied record.
    */
   close(options?: CloseOptions): Promise<void>;
 }

@@ -24,6 +24,11 @@ export interface Loaded<State> extends Known<State> {
   readonly hasId: boolean;
 }
 
+interface LoadQuery extends Pick<Query, 'stale' | 'appendId' | 'maxWaitMs'> {
+  /** True to wait beyond the deadline. A command must not, as it holds up its key and `close`. */
+  readonly waitsForSchema?: boolean;
+}
+
 /**
  * Builds the states of an entity from the cache, from snapshots, and from the events that follow
  * them.
@@ -56,7 +61,7 @@ export class EntityStates<State, Event> {
   /** @param from a state of this key that the caller has already */
   async load(
     key: Key,
-    query: Pick<Query, 'stale' | 'appendId' | 'maxWaitMs'>,
+    { waitsForSchema, ...query }: LoadQuery,
     deadline: Deadline,
     from?: Known<State>,
   ): Promise<Loaded<State>> {
@@ -75,6 +80,7 @@ export class EntityStates<State, Event> {
       // Also a load that runs out of time leaves its progress for the next one.
       const keep = (next: Known<State>): Known<State> => this.keep(key, next, !page.more);
       if (page.records.length === 0) known = keep(known);
+      else if (waitsForSchema) known = keep(await this.#after(key, known, page));
       else known = await deadline.race(this.#after(key, known, page).then(keep));
       if (!page.more)
         return { ...known, partition: page.partition, hasId: page.appendVersion !== undefined };

@@ -43,7 +43,7 @@ export class Entity<State, KeyInput, EventInput, Event>
   ): Promise<EntityState<State>> {
     onlyKnown('`load`', options, { stale: true, signal: true, timeoutMs: true });
     const { client, codec, name } = this.#topic;
-    const query = { stale: options.stale ?? false, appendId: '' };
+    const query = { stale: options.stale ?? false, appendId: '', waitsForSchema: true };
     const { state, version } = await client.run(
       'read',
       `a load from ${name}`,

@@ -9,6 +9,7 @@ import type { CheckpointStore, ProjectionOptions, Versioned } from '../api/proje
 import type { RecordPlace } from '../api/records.ts';
 import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
+import { Closing } from '../closing.ts';
 import { consumerOptionNames } from '../consumer/consumer-options.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
@@ -59,11 +60,6 @@ export const withVersion = (checkpoint: Checkpoint, { version }: Versioned): Che
 
 /** After this long, a save that `apply` has asked for is probably awaited there. */
 const DEADLOCK_MS = 5_000;
-/**
- * Time left for the store after the signal of `close` aborts. It is long, as programs exit after
- * `close`, which would cut off a slow save.
- */
-const LAST_SAVE_MS = 30_000;
 
 export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State>;
@@ -75,10 +71,7 @@ export class Projection<State> implements api.Projection<State> {
   readonly #done = quietResolvers<void>();
   /** All that `#run` calls runs within it. */
   readonly #scope = { isOver: false };
-  /** Resolves when `close` is not to wait for the store. */
-  readonly #outOfTime = Promise.withResolvers<void>();
-  /** Aborts when `close` is not to wait for `apply`. */
-  readonly #stopWaiting = new AbortController();
+  readonly #closing = new Closing();
   #replay: AnyReplay | undefined;
   #state: State;
   /** What the program sees while the state is rebuilt. */
@@ -97,7 +90,6 @@ export class Projection<State> implements api.Projection<State> {
   /** No record is applied during a save, or state and checkpoint would not match. */
   #saving: Promise<void> | undefined;
   #timer: Timer | undefined;
-  #closing: Promise<void> | undefined;
 
   /** `Client.projection` makes projections. */
   constructor(options: AnyOptions<State>, parts: ProjectionParts) {
@@ -119,7 +111,7 @@ export class Projection<State> implements api.Projection<State> {
     this.#running = runInScope(this.#scope, () => this.#run());
     this.#running.then(
       () => {
-        if (this.#closing === undefined) this.#done.resolve();
+        if (!this.#closing.hasBegun) this.#done.resolve();
       },
       (error: unknown) => this.#failed(error),
     );
@@ -189,12 +181,9 @@ export class Projection<State> implements api.Projection<State> {
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
     this.#parts.unknown.check('`close`', options, { signal: true });
     const isWithin = currentScopes().includes(this.#scope);
-    if (isWithin && !this.#isApplying) this.#stopWaiting.abort();
-    this.#closing ??= this.#closeInTime();
-    const closing = this.#closing;
-    // Also the signal of a later call ends the wait.
-    const ended = closing.catch(() => {});
-    orAbort(ended, options?.signal).catch(() => this.#hurry(ended));
+    // A callback other than `apply` may await this call, so `close` must not wait for it.
+    const given = isWithin && !this.#isApplying ? AbortSignal.abort() : options?.signal;
+    const closing = this.#closing.run(given, (signal) => this.#close(signal));
     // `close` tells its caller of a failed save. After `stop` only `done` can.
     const { resolve, reject } = this.#done;
     closing.then(resolve, (error: unknown) => (this.#isStopped ? reject(error) : resolve()));
@@ -205,41 +194,18 @@ export class Projection<State> implements api.Projection<State> {
     await this.close();
   }
 
-  #closeInTime(): Promise<void> {
-    const closed = this.#close();
-    // From then on no caller learns of a failure.
-    this.#outOfTime.promise
-      .then(() => closed)
-      .catch((err: unknown) => this.#parts.logger.warn({ err }, 'the last save has failed'));
-    return Promise.race([closed, this.#outOfTime.promise]);
-  }
-
-  /** A store that takes too long is saved and closed in the background. */
-  #hurry(ended: Promise<void>): void {
-    this.#stopWaiting.abort();
-    const timer = this.#parts.timers.after(LAST_SAVE_MS, () => {
-      this.#parts.logger.warn({}, 'close has stopped waiting for the store');
-      this.#endWaits();
-      this.#outOfTime.resolve();
-    });
-    void ended.then(() => timer.cancel());
-  }
-
-  #endWaits(): void {
-    this.#caughtUp.reject(closedError('projection'));
-    this.#waits.end(closedError('projection'));
-  }
-
-  async #close(): Promise<void> {
+  /** The signal does not end the wait for a save: programs exit after `close`, and lose it. */
+  async #close(signal: AbortSignal): Promise<void> {
     const { store } = this.#options;
     this.#timer?.cancel();
     await this.#replay?.close();
-    await orAbort(this.#running, this.#stopWaiting.signal).catch(() => {});
+    await orAbort(this.#running, signal).catch(() => {});
     try {
       await this.#saving?.catch(() => {});
       if (!this.#isApplying) await this.#save();
     } finally {
-      this.#endWaits();
+      this.#caughtUp.reject(closedError('projection'));
+      this.#waits.end(closedError('projection'));
       await store?.close?.();
       this.#parts.onClosed();
     }
@@ -262,14 +228,14 @@ export class Projection<State> implements api.Projection<State> {
     const loaded = await store?.load();
     const saved = loaded?.checkpoint?.version === version ? loaded : undefined;
     if (saved !== undefined) this.#state = saved.state as State;
-    if (store !== undefined && this.#closing === undefined) this.#saveLater();
+    if (store !== undefined && !this.#closing.hasBegun) this.#saveLater();
     const fresh = freshStates(initial, saved === undefined);
-    for (let from = saved?.checkpoint; this.#closing === undefined; from = undefined) {
+    for (let from = saved?.checkpoint; !this.#closing.hasBegun; from = undefined) {
       try {
         return await this.#follow(from ?? 'earliest');
       } catch (err) {
         // It was closed before the replay had begun.
-        if (this.#closing !== undefined && Object(err).code === 'CLOSED') return;
+        if (this.#closing.hasBegun && Object(err).code === 'CLOSED') return;
         const start = err instanceof MissedTombstones ? fresh() : undefined;
         if (start === undefined) throw err;
         this.#parts.logger.warn({ err }, 'the projection rebuilds its state');
@@ -373,7 +339,7 @@ export class Projection<State> implements api.Projection<State> {
             'the state could not be saved; the projection goes on and tries again',
           );
       }
-      if (this.#closing === undefined && !this.#scope.isOver) this.#saveLater(reason);
+      if (!this.#closing.hasBegun && !this.#scope.isOver) this.#saveLater(reason);
     });
   }
 }

@@ -1,17 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import type { Client, Running } from '../../../../src/client/main.ts';
 import { anotherClient, brokerWorld } from '../../../support/client-world.ts';
-import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 
 type Work = () => unknown;
 
 async function world() {
   const brokers = await brokerWorld();
   const { cluster, run, env, wire } = brokers;
-  const lines: LogLine[] = [];
-  const client = await anotherClient(brokers, { logger: recordingLogger(lines) });
-  const warnings = () =>
-    lines.filter(({ level }) => level === 'warn').map(({ message }) => message);
+  const client = await anotherClient(brokers);
   await run(client.admin().createTopic({ name: 'work', partitionCount: 1 }));
   await run(client.admin().createQueue('jobs', { topics: ['work'] }));
   // The first value is JSON, and so reaches a schema. The others are not.
@@ -19,7 +15,7 @@ async function world() {
     client.producer().sendBatch(['1', 'b', 'c'].map((value) => ({ topic: 'work', value }))),
   );
   const sleep = (ms: number) => new Promise<void>((resolve) => env.timers.after(ms, resolve));
-  return { client, cluster, run, sleep, wire, warnings };
+  return { client, cluster, run, sleep, wire };
 }
 
 function looping(reader, work: Work): Running {
@@ -166,7 +162,7 @@ test('`stop` quietly ends a loop that still looks for its topic', async () => {
 describe('the last save of a projection', () => {
   async function saving(save: Work, close?: Work) {
     const { client, run, sleep } = await world();
-    const store = { load() {}, save: () => sleep(10_000).then(save), close };
+    const store = { load() {}, save: () => sleep(40_000).then(save), close };
     const projection = kinds.projection(client, () => {}, { store });
     await run(sleep(2_000));
     return { projection, run };
@@ -187,6 +183,12 @@ describe('the last save of a projection', () => {
     const { projection, run } = await saving(() => steps.push('saved'));
     await run(projection.close({ signal: AbortSignal.abort() }));
     expect(steps).toEqual(['saved']);
+  });
+
+  test('fails `close` also after the signal', async () => {
+    const { projection, run } = await saving(fail);
+    const closed = projection.close({ signal: AbortSignal.abort() });
+    await expect(run(closed)).rejects.toThrow('disk full');
   });
 
   test('fails `done` after `stop`', async () => {
@@ -218,15 +220,6 @@ test("a projection with `until: 'end'` is done without `close`", async () => {
   await run(kinds.projection(client, () => {}, { until: 'end' }).done);
 });
 
-test('a save that fails after `close` has stopped waiting gives a warning', async () => {
-  const { client, run, sleep, warnings } = await world();
-  const save = () => sleep(40_000).then(() => Promise.reject(new Error('disk full')));
-  const projection = kinds.projection(client, () => {}, { store: { load() {}, save } });
-  await run(sleep(2_000));
-  await run(Promise.all([projection.close({ signal: AbortSignal.abort() }), sleep(45_000)]));
-  expect(warnings().join()).toContain('the last save has failed');
-});
-
 const schema = (validate: Work) => ({ '~standard': { version: 1, vendor: 'test', validate } });
 
 test('the signal of `view` ends the wait for the schema of a table', async () => {
@@ -238,6 +231,20 @@ test('the signal of `view` ends the wait for the schema of a table', async () =>
   const table = client.table('prices', { value: schema(() => new Promise(() => {})) });
   const view = table.view({ signal: controller.signal });
   await expect(run(Promise.race([view, sleep(5_000)]))).rejects.toBe('aborted');
+});
+
+test('a schema that is slower than `timeoutMs` fails a command, but not a load', async () => {
+  const { client, run, sleep } = await world();
+  await run(client.admin().createEventStore('events'));
+  await run(client.eventStore('events').append('one', ['1'], { expected: 'none' }));
+  const value = schema(() => sleep(5_000).then(() => ({ value: 1 })));
+  const entity = client
+    .eventStore('events', { value })
+    .entity({ initial: 0, apply: (sum, event) => sum + event, cacheSize: 0 });
+  const limit = { timeoutMs: 1_000 };
+  expect(await run(entity.load('one', limit))).toEqual({ state: 1, version: 0 });
+  const handled = entity.handle('one', () => [], limit).catch(({ code }) => code);
+  expect(await run(Promise.race([handled, sleep(3_000)]))).toBe('REQUEST_TIMED_OUT');
 });
 
 describe('the signal of `close` ends the wait for a callback that is stuck', () => {
@@ -252,9 +259,7 @@ describe('the signal of `close` ends the wait for a callback that is stuck', () 
       add('onUnreadable', (onUnreadable) => ({ value: 'json', onUnreadable }));
     if (/member|pipeline/.test(name))
       for (const hook of ['onAssigned', 'onRevoked']) add(hook, (stuck) => ({ [hook]: stuck }));
-    if (name === 'projection')
-      for (const step of ['load', 'save', 'close'])
-        add(`store.${step}`, (stuck) => ({ store: { load() {}, save() {}, [step]: stuck } }));
+    if (name === 'projection') add('store.load', (load) => ({ store: { load, save() {} } }));
     if (name === 'database projection') {
       add('load', (load) => ({ load }));
       rows[`${name}, clear`] = async (client, clear) => {
@@ -328,7 +333,7 @@ describe('the signal of `close` ends the wait for a callback that is stuck', () 
       const controller = new AbortController();
       void sleep(100).then(() => controller.abort());
       const closed = owner.close({ signal: controller.signal });
-      const limit = sleep(row.includes('store') ? 35_000 : 5_000).then(() => 'hangs');
+      const limit = sleep(5_000).then(() => 'hangs');
       const ends = [closed, running.done, first].map((end) => Promise.race([end, limit]));
       const outcomes = await run(Promise.all(ends));
       expect(fails).not.toEqual([]);

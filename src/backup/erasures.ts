@@ -19,8 +19,9 @@ export async function findErasures(
   const erasures = new Map<string, number>();
   const marked = chunks.filter(({ erases }) => erases);
   for await (const bytes of archive.readChunks(folder, marked))
+    // The chunks of several backups may overlap.
     for (const { key, offset } of splitBatches(bytes).flatMap(markersIn))
-      erasures.set(textOf(key), offset);
+      erasures.set(textOf(key), Math.max(offset, erasures.get(textOf(key)) ?? 0));
   return erasures;
 }
 

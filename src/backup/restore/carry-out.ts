@@ -8,10 +8,11 @@ import { producerId, type TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import type { Cluster } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
-import { bytesOf, chunksOf } from '../manifest.ts';
+import { bytesOf } from '../manifest.ts';
 import { BackupError } from '../store.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { bytesToRestore, restorePartition, SMALL_BYTES, type Target } from './fill-partition.ts';
+import { allChunksOf } from './history.ts';
 import { sourceText } from './options.ts';
 import type { Decision } from './plan.ts';
 import type { TopicPlan } from './plan-topics.ts';
@@ -131,7 +132,7 @@ async function writeRecords(parts: BackupParts, targets: readonly Target[]): Pro
   const places = targets.flatMap((target) => target.limits.map((_, index) => ({ target, index })));
   for (const target of targets) parts.transfer.totalBytes += bytesToRestore(target);
   const isSmall = ({ target, index }: (typeof places)[number]): boolean =>
-    bytesOf(chunksOf(target.histories[index]!)) < SMALL_BYTES;
+    bytesOf(allChunksOf(target.histories[index]!)) < SMALL_BYTES;
   // The second pass finds all partitions whole, unless a topic without fsync has lost records
   // meanwhile.
   for (let pass = 0; pass < 2; pass++)

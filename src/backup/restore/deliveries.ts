@@ -1,8 +1,7 @@
-import { splitBatches } from '../../records/validate-batch.ts';
 import type { Outbox } from '../../schedule/stored-records.ts';
 import type { Archive } from '../archive.ts';
-import { type Chunk, chunksOf } from '../manifest.ts';
-import type { History } from './history.ts';
+import type { Chunk } from '../manifest.ts';
+import { allChunksOf, batchesOf, type History } from './history.ts';
 
 /** A record gets the time of its delivery from another broker than the one that found it due. */
 const CLOCK_SLACK_MS = 3_600_000;
@@ -13,18 +12,21 @@ const CLOCK_SLACK_MS = 3_600_000;
  */
 export class Deliveries {
   readonly #archive: Archive;
-  readonly #folder: string;
+  readonly #history: History;
   readonly #end: number;
   readonly #unread: Chunk[];
+  /** The batches from this offset on have been read. */
+  #readFrom: number;
   /** By producer. */
   readonly #lastBefore = new Map<number, number>();
   readonly #firstBehind = new Map<number, number>();
 
   constructor(archive: Archive, history: History, end: number) {
     this.#archive = archive;
-    this.#folder = history.folder;
+    this.#history = history;
     this.#end = end;
-    this.#unread = chunksOf(history);
+    this.#unread = allChunksOf(history);
+    this.#readFrom = history.end;
   }
 
   async isBefore({ dueMs, producerId, serial }: Outbox): Promise<boolean> {
@@ -35,16 +37,18 @@ export class Deliveries {
   }
 
   async isBehind({ producerId, serial }: Outbox): Promise<boolean> {
-    while ((this.#unread.at(-1)?.to ?? 0) > this.#end) await this.#readLast();
+    while (this.#unread.length > 0 && this.#readFrom > this.#end) await this.#readLast();
     return serial >= (this.#firstBehind.get(producerId) ?? Number.POSITIVE_INFINITY);
   }
 
   async #readLast(): Promise<void> {
-    const bytes = await this.#archive.readChunk(this.#folder, this.#unread.pop()!);
-    for (const { baseOffset, producerId, producerEpoch: serial } of splitBatches(bytes)) {
-      const [serials, pick] =
-        baseOffset < this.#end ? [this.#lastBefore, Math.max] : [this.#firstBehind, Math.min];
-      serials.set(producerId, pick(serial, serials.get(producerId) ?? serial));
-    }
+    const { from } = this.#unread.pop()!;
+    for await (const batches of batchesOf(this.#archive, this.#history, from, this.#readFrom))
+      for (const { baseOffset, producerId, producerEpoch: serial } of batches) {
+        const [serials, pick] =
+          baseOffset < this.#end ? [this.#lastBefore, Math.max] : [this.#firstBehind, Math.min];
+        serials.set(producerId, pick(serial, serials.get(producerId) ?? serial));
+      }
+    this.#readFrom = from;
   }
 }

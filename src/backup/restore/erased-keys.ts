@@ -7,10 +7,10 @@ import type { Archive } from '../archive.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
 import { findErasures } from '../erasures.ts';
-import { chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
+import type { Manifest, TopicBackup } from '../manifest.ts';
 import { unlessDamaged } from '../store.ts';
 import { AT_A_TIME } from '../transfer.ts';
-import { type History, historiesOf } from './history.ts';
+import { allChunksOf, type History, historiesOf } from './history.ts';
 import { liveBatches, type Relative, relativesOf } from './live-topics.ts';
 import type { SelectedTopic, Selection } from './selection.ts';
 
@@ -35,7 +35,8 @@ export async function findErased(
 ): Promise<Map<string, ErasedKeys>> {
   const stores = topics.filter(({ backup }) => backup.configs['key.index'] === 'events');
   if (stores.length === 0) return new Map();
-  const markersOf = (history: History) => findErasures(archive, history.folder, chunksOf(history));
+  const markersOf = (history: History) =>
+    findErasures(archive, history.folder, allChunksOf(history));
   const newest = await lastStates(archive, manifest);
   const find = async (store: SelectedTopic): Promise<[string, ErasedKeys]> => {
     const { backup, name, histories, limits } = store;

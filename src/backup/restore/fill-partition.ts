@@ -4,9 +4,9 @@ import { backupMethods } from '../../rpc/api/services.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
 import { findErasures } from '../erasures.ts';
-import { bytesOf, chunksOf } from '../manifest.ts';
+import { bytesOf } from '../manifest.ts';
 import { BackupError } from '../store.ts';
-import { batchesOf, chunksWithin } from './history.ts';
+import { allChunksOf, batchesOf, chunksWithin } from './history.ts';
 import { restoredBatch } from './restored-batches.ts';
 import type { SelectedTopic } from './selection.ts';
 
@@ -84,7 +84,7 @@ async function* piecesFrom(
   const limit = limits[index]!;
   let to = first;
   // Also the markers behind the end: what was erased must not come back.
-  const erasures = await findErasures(archive, history.folder, chunksOf(history));
+  const erasures = await findErasures(archive, history.folder, allChunksOf(history));
   let pending: Uint8Array[] = [];
   let size = 0;
   let unchecked = false;

@@ -19,7 +19,7 @@ export interface History extends PartitionBackup {
   readonly folder: string;
   /** Offsets that were written and deleted between two backups. */
   readonly hole?: { readonly from: number; readonly to: number };
-  /** The tails of older backups. They have records that compaction has removed from the chunks. */
+  /** The tails of older backups. They have records that were deleted or compacted since. */
   readonly olderTails?: readonly (readonly Chunk[])[];
 }
 
@@ -31,21 +31,21 @@ export function historyOf(topic: TopicBackup | undefined, index: number): Histor
 export const historiesOf = (topic: TopicBackup | undefined): History[] =>
   topic?.partitions.map((_, index) => historyOf(topic, index)!) ?? [];
 
-const firstOffset = (history: History): number => chunksOf(history)[0]?.from ?? history.end;
+/** With the older tails, by first offset. */
+export const allChunksOf = (history: History): Chunk[] =>
+  [chunksOf(history), ...(history.olderTails ?? [])].flat().sort((a, b) => a.from - b.from);
 
 /** The records of an older backup, and behind them those of a newer one. */
 export function join(older: History, newer: History): History {
-  const to = firstOffset(newer);
-  // The tail lacks the transactions that were open.
-  const [head, from] =
-    to > older.stable ? [chunksOf(older), older.end] : [older.chunks, older.stable];
+  const to = allChunksOf(newer)[0]?.from ?? newer.end;
   return {
     ...newer,
     start: older.start,
-    chunks: [...head, ...newer.chunks.filter((chunk) => chunk.to > from)],
+    // The older tail lacks the transactions that were open, so the newer chunks overlap it.
+    chunks: [...older.chunks, ...newer.chunks.filter((chunk) => chunk.to > older.stable)],
     olderTails: [older.tail, ...(newer.olderTails ?? [])],
     uncheckedBefore: Math.max(older.uncheckedBefore, newer.uncheckedBefore),
-    ...(to > from && { hole: { from, to } }),
+    ...(to > older.end && { hole: { from: older.end, to } }),
   };
 }
 
@@ -58,7 +58,7 @@ export async function hasDiverged(
   const last = chunksOf(older).at(-1);
   if (newer.stable < older.stable || newer.end < older.end) return true;
   if (last === undefined) return false;
-  const there = chunksOf(newer).filter(({ from, to }) => from < last.to && to >= last.to);
+  const there = chunksWithin(newer, last.to - 1, last.to);
   for await (const bytes of archive.readChunks(newer.folder, there.slice(0, 1)))
     return (
       splitBatches(bytes).find((batch) => batch.nextOffset >= last.to)!.leaderEpoch !==
@@ -83,7 +83,7 @@ function gaps(from: number, to: number): BatchView[] {
 }
 
 export const chunksWithin = (history: History, from: number, end: number): Chunk[] =>
-  within(chunksOf(history), from, end);
+  within(allChunksOf(history), from, end);
 
 const within = (chunks: readonly Chunk[], from: number, end: number): Chunk[] =>
   chunks.filter((chunk) => chunk.to > from && chunk.from < end);
@@ -114,6 +114,7 @@ async function* merge(tail: Batches, newer: Batches): Batches {
       }
       yield batches;
     }
+    for (; !older.done; older = await rest.next()) yield [older.value];
   } finally {
     await rest.return();
   }

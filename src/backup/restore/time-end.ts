@@ -1,8 +1,7 @@
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import type { Archive } from '../archive.ts';
-import { chunksOf } from '../manifest.ts';
-import { batchesOf, type History } from './history.ts';
+import { allChunksOf, batchesOf, type History } from './history.ts';
 
 /** Where a partition ended at a time. */
 export interface TimeEnd {
@@ -75,13 +74,13 @@ export async function findEnd(
   untilMs: number,
   bounds: Bounds,
 ): Promise<FoundEnd> {
-  const { start, end, uncheckedBefore, olderTails = [] } = history;
-  const first = [...chunksOf(history), ...olderTails.flat()]
-    .filter(({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore)
-    .reduce((least, { from }) => Math.min(least, from), end);
+  const { start, end, uncheckedBefore } = history;
+  const first = allChunksOf(history).find(
+    ({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore,
+  );
   const finder = new EndFinder(bounds);
   let laterFrom = end;
-  for await (const batches of batchesOf(archive, history, first)) {
+  for await (const batches of batchesOf(archive, history, first?.from ?? end)) {
     for (const batch of batches) {
       const { baseOffset, recordCount } = batch;
       if (batch.isControl || recordCount === 0) {

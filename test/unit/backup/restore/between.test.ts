@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { delay } from '../../../../src/env/abortable.ts';
-import { type BackupWorld, backupWorld, strings } from '../backup-world.ts';
+import { type BackupWorld, backupWorld, large, strings } from '../backup-world.ts';
 import { moment } from './readers.ts';
 
 async function backedUpTable(policy = 'compact', more = {}, partitionCount = 2) {
@@ -311,4 +311,66 @@ test('records that the log lost behind an open transaction do not replace their 
   const { records, warnings } = await restoredAt(world, await moment(world));
   expect(records, warnings).toEqual(await world.read('t'));
   expect(warnings).toMatch('t-0: the log has lost records of backup');
+});
+
+/** Backs up what `write` puts behind an open transaction. Returns a time after the commit. */
+async function backedUpTail(world: BackupWorld, write: () => Promise<unknown>): Promise<number> {
+  const open = lateCommit(world, 'x', 'a', [0], 20_000);
+  await world.pass(1_000);
+  await write();
+  await world.backUp();
+  await world.run(open);
+  return await moment(world);
+}
+
+test('a delivery behind the end is scheduled again, though only an older tail has it', async () => {
+  const world = await backedUpTable();
+  const deliver = async (value: string) => {
+    const record = { topic: 't', partition: 0, id: 's', key: 's', value, delayMs: 0 };
+    await world.run(world.producer.schedule(record));
+    await world.pass(2_000);
+  };
+  const untilMs = await backedUpTail(world, async () => {
+    await world.send('t', ['fast=1'], { timestampMs: world.env.clock.wallMs() + 30_000 });
+    await deliver('1');
+  });
+  await deliver('2');
+  await world.pass(120_000);
+  await world.backUp();
+  const other = await world.another();
+  const { plan } = await other.restore({ topic: 't', untilMs, isStrict: true });
+  await other.pass(120_000);
+  expect(await other.read('t'), plan.warnings.join('\n')).toContain('4:s=1');
+});
+
+test('the plan counts the bytes that only an older tail has', async () => {
+  const world = await backedUpTable();
+  const untilMs = await backedUpTail(world, () => world.send('t', large(1)));
+  await world.send('t', ['k0=small']);
+  await world.pass(120_000);
+  await world.backUp();
+  const configs = { 'cleanup.policy': 'delete', 'retention.bytes': '50000' };
+  const { plan, copied } = await world.restore({ topic: 't', as: 'u', untilMs, configs });
+  expect(copied).toBeGreaterThan(100_000);
+  expect.soft(plan.topics[0]!.bytes).toBeGreaterThan(100_000);
+  expect(plan.warnings.join()).toMatch('more than its retention.bytes');
+});
+
+test('a transaction that the newer backup has is restored, though an earlier one was deleted', async () => {
+  const world = await backedUpTable('delete');
+  const untilMs = await backedUpTail(world, async () => {
+    await world.send('t', ['d=1']);
+    void lateCommit(world, 'y', 'b');
+    await world.pass(1_000);
+  });
+  await world.cluster.deleteRecords('t', 0, 5);
+  const { records, warnings } = await restoredAt(world, untilMs);
+  expect(records.slice(3), warnings).toEqual(['4:d=1', '5:b=y']);
+});
+
+test('a tail is restored after the deletion of all records', async () => {
+  const world = await backedUpTable('delete');
+  const untilMs = await backedUpTail(world, () => world.send('t', ['d=1']));
+  await world.cluster.deleteRecords('t', 0, 6);
+  expect((await restoredAt(world, untilMs)).records.slice(3)).toEqual(['4:d=1']);
 });

@@ -18,8 +18,8 @@ export async function findErasures(
 ): Promise<Erasures> {
   const erasures = new Map<string, number>();
   const marked = chunks.filter(({ erases }) => erases);
+  // The chunks of several backups may overlap.
   for await (const bytes of archive.readChunks(folder, marked))
-    // The chunks of several backups may overlap.
     for (const { key, offset } of splitBatches(bytes).flatMap(markersIn))
       erasures.set(textOf(key), Math.max(offset, erasures.get(textOf(key)) ?? 0));
   return erasures;

@@ -5,7 +5,7 @@ import type { Manifest, TopicBackup } from '../manifest.ts';
 import { batchesOf, type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
 import { type Limit, limitsAt } from './limits.ts';
 import { promisesIn } from './lost-earlier.ts';
-import type { RestoreOptions } from './options.ts';
+import { keepsName, type RestoreOptions } from './options.ts';
 import {
   type Around,
   newestWith,
@@ -104,6 +104,12 @@ async function topicAt(
     warnings.push(
       `${nameList(unsettled)}: a transaction was open at backup ${around.after!.id}, and records were deleted or compacted since, so it may be restored in part, and records behind it may be missing; --backup ${around.after!.id} avoids that`,
     );
+  // Progress comes from the newest backup or the cluster, where those offsets mean other records.
+  const diverged = partitions.flatMap((each, at) => (each.divergesLater ? `${topic}-${at}` : []));
+  if (diverged.length > 0 && keepsName(options))
+    warnings.push(
+      `${nameList(diverged)}: the log lost records after backup ${around.after!.id} and used their offsets again, so groups and queues may skip restored records; --backup ${around.after!.id} without --keep-progress gives them the progress from before the loss`,
+    );
   if (mayBeTorn)
     warnings.push(
       `a transaction of Kafka's first protocol that was open at that time may be restored in some partitions of ${topic} and not in others`,
@@ -179,6 +185,8 @@ export interface PartitionAt {
   readonly revived: number;
   /** The log has lost its last records between those backups. */
   readonly isDiverged: boolean;
+  /** The same between the backup after the time and the newest. */
+  readonly divergesLater: boolean;
 }
 
 /**
@@ -194,7 +202,8 @@ export async function partitionAt(
   { untilMs, isStrict }: Pick<TimeOptions, 'untilMs' | 'isStrict'>,
   needsOlder = false,
 ): Promise<PartitionAt> {
-  const history = after === undefined ? newest : await continued(archive, after, newest);
+  const divergesLater = after !== undefined && (await hasDiverged(archive, after, newest));
+  const history = divergesLater ? after : continued(after ?? newest, newest);
   const isDiverged = before !== undefined && (await hasDiverged(archive, before, history));
   const older = isDiverged ? undefined : before;
   const bounds = isStrict
@@ -206,17 +215,16 @@ export async function partitionAt(
       older === undefined ||
       history.compactedTo <= (needsOlder ? older.compactedTo : end.laterFrom)
     )
-      return { history, end, revived: 0, isDiverged };
+      return { history, end, revived: 0, isDiverged, divergesLater };
   }
   const joined = join(older, history);
   const end = await findEnd(archive, joined, untilMs, bounds);
   const revived = Math.min(joined.hole?.from ?? history.start, end.offset) - older.start;
   const mayLackOpen = older.stable < Math.min(older.end, history.start);
-  return { history: joined, end, older, mayLackOpen, revived, isDiverged };
+  return { history: joined, end, older, mayLackOpen, revived, isDiverged, divergesLater };
 }
 
-async function continued(archive: Archive, after: History, newest: History): Promise<History> {
-  if (await hasDiverged(archive, after, newest)) return after;
+function continued(after: History, newest: History): History {
   const { start, compactedTo } = after;
   if (newest.start === start && newest.compactedTo === compactedTo) return newest;
   const joined = join(after, newest);

@@ -4,7 +4,6 @@ import { isOnline } from '../../metadata/partition-health.ts';
 import { hasDeadLetters, queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
-import { storesByName } from '../../queue/origin.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
 import { ErasedLetters } from './erased-letters.ts';
@@ -57,6 +56,8 @@ export class DeadLetterEraser implements Dependant {
       name: 'dead letters',
       logs: () => this.#logs(),
       pass: (log, signal) => this.#pass(log, signal),
+      // A replica may have copied erased events while it caught up.
+      isDueEarly: (log) => this.#passes.get(log)?.wasInSync === false && this.#isInSync(log),
     });
   }
 
@@ -126,20 +127,23 @@ export class DeadLetterEraser implements Dependant {
     );
   }
 
+  #isInSync({ topicId, topicPartition }: Log): boolean {
+    const { nodeId, replicas } = this.#parts;
+    const partition = replicas.image.topics.get(topicId)?.partitions[topicPartition.partition];
+    return partition?.isr.includes(nodeId) ?? false;
+  }
+
   async #pass(log: Log, signal: AbortSignal): Promise<string | undefined> {
-    const { nodeId, logs, replicas } = this.#parts;
+    const { logs, replicas } = this.#parts;
     const { topics } = replicas.image;
     const endOffset = log.logEndOffset;
-    const partition = topics.get(log.topicId)?.partitions[log.topicPartition.partition];
-    const wasInSync = partition?.isr.includes(nodeId) ?? false;
+    const wasInSync = this.#isInSync(log);
     const search = new ErasedLetters(log, this.#parts, signal);
     const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
     if (isDone && search.isComplete)
       this.#passes.set(log, { topics, endOffset, wasInSync, search });
     if (search.failure !== undefined) return search.failure.message;
-    if (!isDone) return 'the cleaner could not rewrite the log';
-    const mayCopyErased = !wasInSync && storesByName(replicas.image).size > 0;
-    return mayCopyErased ? 'this replica is not in sync yet' : undefined;
+    return isDone ? undefined : 'the cleaner could not rewrite the log';
   }
 
   /** The markers go with their store. The reason names no topic, as it may be another team's. */

@@ -34,6 +34,8 @@ interface ErasureWork {
   logs(): Log[];
   /** Says why, if something erased may be left. */
   pass(log: Log, signal: AbortSignal): Promise<string | undefined>;
+  /** Whether a log needs another pass within the period, although its last one has succeeded. */
+  isDueEarly?(log: Log): boolean;
 }
 
 /** Gives each log a pass in every period, one log at a time, and repeats a pass that has failed. */
@@ -84,14 +86,16 @@ export class ErasureSchedule {
     let periodMs: number | undefined;
     for (const log of this.#work.logs()) {
       periodMs ??= this.#periodMs();
-      if (this.#isDue(this.#attempts.get(log), periodMs)) await this.#pass(log);
+      if (this.#isDue(log, periodMs)) await this.#pass(log);
     }
   }
 
-  #isDue(last: Attempt | undefined, periodMs: number): boolean {
+  #isDue(log: Log, periodMs: number): boolean {
     const { clock } = this.#parts;
+    const last = this.#attempts.get(log);
     if (last === undefined) return true;
     if ('retryMs' in last) return clock.monotonicMs() >= last.retryMs;
+    if (this.#work.isDueEarly?.(log)) return true;
     // The clock may have jumped back.
     return Math.abs(clock.wallMs() - last.beganMs) >= periodMs;
   }

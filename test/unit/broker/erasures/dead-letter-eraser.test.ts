@@ -71,7 +71,8 @@ test.each([false, true])(
   },
 );
 
-test('a replica that has copied erased events since its pass does not wait for the next', async () => {
+/** A follower has had its pass, and cannot copy the erased event that its leader still has. */
+async function withFollowerBehind() {
   const world = await erasureWorld({}, 3);
   const { cluster, pass } = world;
   const { controllerId } = await world.run(world.admin.describeCluster());
@@ -90,8 +91,21 @@ test('a replica that has copied erased events since its pass does not wait for t
   cluster.servers.wires.cut(hostOf(leader), hostOf(follower));
   await cluster.startNode(follower);
   await pass(3_000);
-  cluster.servers.wires.mend(hostOf(leader), hostOf(follower));
-  await pass(20_000);
+  const reconnect = () => cluster.servers.wires.mend(hostOf(leader), hostOf(follower));
+  return { world, follower, reconnect };
+}
+
+test('a replica that stays behind does not warn of erased events', async () => {
+  const { world, follower } = await withFollowerBehind();
+  await world.pass(90_000);
+  const { log } = world.cluster.servers.node(follower);
+  expect(log.filter(({ message }) => message.includes('erased events'))).toEqual([]);
+});
+
+test('a replica that has copied erased events since its pass does not wait for the next', async () => {
+  const { world, follower, reconnect } = await withFollowerBehind();
+  reconnect();
+  await world.pass(20_000);
   expect(await world.letters()).toContain('SECRET');
   const { partitions } = await world.run(world.admin.describeTopic('q.dead-letters'));
   expect(partitions[0].isrIds).toContain(follower);

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { VarveError } from '../../client/errors.ts';
 import { mapLimited } from '../../env/serial-lane.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
@@ -7,7 +8,7 @@ import type { Archive } from '../archive.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
 import { findErasures } from '../erasures.ts';
-import type { Manifest, TopicBackup } from '../manifest.ts';
+import { type Chunk, chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
 import { unlessDamaged } from '../store.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { allChunksOf, type History, historiesOf } from './history.ts';
@@ -55,10 +56,12 @@ export async function findErased(
         for (const [key, offset] of markers) if (own.get(key) !== offset) later.add(key);
       };
       for (const heir of heirs.flatMap((each) => each[index] ?? []))
-        if (heir.folder !== history.folder || heir.end !== history.end)
-          add(await markersOf(heir).catch(unlessDamaged));
+        if (!isDeepStrictEqual(heir, history)) add(await markersOf(heir).catch(unlessDamaged));
       for (const relative of relatives) {
-        const markers = await liveMarkers(cluster, relative, index);
+        // A restored store has leader epochs of its own.
+        const isOriginal = relative.topic.topicId === backup.topicId;
+        const copied = isOriginal ? chunksOf(history).at(-1) : undefined;
+        const markers = await liveMarkers(cluster, relative, index, copied);
         isCurrent &&= markers !== undefined;
         add(markers);
       }
@@ -83,10 +86,15 @@ async function lastStates(archive: Archive, chosen: Manifest): Promise<TopicBack
 }
 
 /** Undefined if the partition cannot be read, which may be the reason for the restore. */
-async function liveMarkers(cluster: Cluster, { topic, ends }: Relative, partition: number) {
+async function liveMarkers(
+  cluster: Cluster,
+  { topic, ends }: Relative,
+  partition: number,
+  copied: Chunk | undefined,
+) {
   const markers = new Map<string, number>();
   try {
-    for await (const batch of liveBatches(cluster, topic, partition, ends[partition]))
+    for await (const batch of liveBatches(cluster, topic, partition, ends[partition], copied))
       for (const { key, offset } of markersIn(batch)) markers.set(textOf(key), offset);
     return markers;
   } catch (error) {

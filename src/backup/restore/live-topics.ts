@@ -3,6 +3,7 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
+import type { Chunk } from '../manifest.ts';
 import type { SelectedTopic } from './selection.ts';
 
 const READ_BYTES = 4 * 1024 * 1024;
@@ -26,21 +27,28 @@ export const relativesOf = (image: MetadataImage, { backup, limits }: SelectedTo
 export const topicsOnceNamed = (image: MetadataImage, wanted: string | undefined): TopicImage[] =>
   [...image.topics.values()].filter(({ name, deletion }) => (deletion?.name ?? name) === wanted);
 
-/** The committed batches of a partition of the cluster. It makes one attempt. */
+/**
+ * The committed batches of a partition of the cluster. It makes one attempt.
+ *
+ * @param copied the last chunk of a backup. If the log has lost it, new records may lie before
+ *   `from`, so the read begins at the log's start.
+ */
 export async function* liveBatches(
   cluster: Cluster,
   { name, topicId, partitions }: TopicImage,
   partition: number,
   from = 0,
+  copied?: Chunk,
 ): AsyncIterable<BatchView> {
   const { leader, leaderEpoch } = partitions[partition]!;
   if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
   const place = { topicId, partition, leaderEpoch };
-  const query = { partitions: [{ place, copiedTo: 0 }], cutId: '' };
+  const query = { partitions: [{ place, copiedTo: copied?.to ?? 0 }], cutId: '' };
   const ends = await cluster.call(leader, backupMethods.findEnds, query);
-  const { startOffset, endOffset, open } = ends.partitions[0]!;
+  const { startOffset, endOffset, open, copiedEpoch } = ends.partitions[0]!;
+  const first = copied === undefined || copied.lastEpoch === copiedEpoch ? from : 0;
   const opened = new Map(open.map((each) => [each.producerId, each.firstOffset]));
-  for (let fromOffset = Math.max(from, startOffset); fromOffset < endOffset; ) {
+  for (let fromOffset = Math.max(first, startOffset); fromOffset < endOffset; ) {
     const request = { place, fromOffset, endOffset, maxBytes: READ_BYTES };
     const { batches } = await cluster.call(leader, backupMethods.readBatches, request);
     for (const batch of splitBatches(batches)) {

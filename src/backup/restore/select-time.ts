@@ -106,10 +106,15 @@ async function topicAt(
     );
   // Progress comes from the newest backup or the cluster, where those offsets mean other records.
   const diverged = partitions.flatMap((each, at) => (each.divergesLater ? `${topic}-${at}` : []));
-  if (diverged.length > 0 && keepsName(options))
+  if (diverged.length > 0) {
+    const { id } = around.after!;
+    const result = keepsName(options)
+      ? `groups and queues may skip restored records; --backup ${id} without --keep-progress gives them the progress from before the loss`
+      : `a queue of both ${topic} and ${name} may skip restored records; "varve queue reset" hands them out`;
     warnings.push(
-      `${nameList(diverged)}: the log lost records after backup ${around.after!.id} and used their offsets again, so groups and queues may skip restored records; --backup ${around.after!.id} without --keep-progress gives them the progress from before the loss`,
+      `${nameList(diverged)}: the log lost records after backup ${id} and used their offsets again, so ${result}`,
     );
+  }
   if (mayBeTorn)
     warnings.push(
       `a transaction of Kafka's first protocol that was open at that time may be restored in some partitions of ${topic} and not in others`,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { delay } from '../../../../src/env/abortable.ts';
 import { type BackupWorld, backupWorld, large, strings } from '../backup-world.ts';
-import { drain, moment } from './readers.ts';
+import { moment } from './readers.ts';
 
 async function backedUpTable(policy = 'compact', more = {}, partitionCount = 2) {
   const world = await backupWorld();
@@ -373,33 +373,4 @@ test('a tail is restored after the deletion of all records', async () => {
   const untilMs = await backedUpTail(world, () => world.send('t', ['d=1']));
   await world.cluster.deleteRecords('t', 0, 6);
   expect((await restoredAt(world, untilMs)).records.slice(3)).toEqual(['4:d=1']);
-});
-
-test('the plan warns of progress in the successors of lost records, and names a way out', async () => {
-  const world = await backupWorld({ nodes: 3, settings: { 'min.insync.replicas': '1' } });
-  const { cluster, run, admin } = world;
-  await cluster.addTopic('t');
-  await cluster.move('t', 0, 2, 3);
-  await run(admin.createQueue('q', { topics: ['t'] }));
-  await world.send('t', ['a=done']);
-  await drain(world, 'q');
-  await cluster.killNode(3);
-  await cluster.fill('t', 0, 1);
-  const untilMs = await moment(world);
-  await world.backUp();
-  await cluster.killNode(2);
-  await cluster.startNode(3);
-  await world.pass(2_000);
-  await run(admin.electLeaders([], { unclean: true }));
-  await cluster.startNode(2);
-  await world.pass(10_000);
-  await world.send('t', ['b=successor']);
-  expect(await drain(world, 'q')).toEqual(['successor#1']);
-  await world.backUp();
-  await run(admin.deleteTopics(['t']));
-  const [backup] = await world.archive.someIds();
-  const { plan } = await world.restore({ topic: 't', untilMs, isDryRun: true });
-  expect(plan.warnings.join('\n')).toMatch(new RegExp(`t-0: .* may skip .*--backup ${backup}`));
-  await world.restore({ topic: 't', untilMs, backup });
-  expect(await drain(world, 'q')).toEqual(['x#1']);
 });

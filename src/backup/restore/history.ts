@@ -58,13 +58,23 @@ export async function hasDiverged(
   const last = chunksOf(older).at(-1);
   if (newer.stable < older.stable || newer.end < older.end) return true;
   if (last === undefined) return false;
-  const there = chunksWithin(newer, last.to - 1, last.to);
-  for await (const bytes of archive.readChunks(newer.folder, there.slice(0, 1)))
-    return (
-      splitBatches(bytes).find((batch) => batch.nextOffset >= last.to)!.leaderEpoch !==
-      last.lastEpoch
-    );
-  return false;
+  return (await epochBefore(archive, newer, last.to, last.lastEpoch)) !== last.lastEpoch;
+}
+
+/**
+ * The leader epoch of the record before an offset. It is the `expected` one if no chunk has that
+ * record, or if the log goes on in that epoch: its leader had only one log.
+ */
+export async function epochBefore(
+  archive: Archive,
+  history: History,
+  end: number,
+  expected: number,
+): Promise<number> {
+  const [chunk] = chunksWithin(history, end - 1, end);
+  if (chunk === undefined || chunk.lastEpoch === expected) return expected;
+  const batches = splitBatches(await archive.readChunk(history.folder, chunk));
+  return batches.find(({ nextOffset }) => nextOffset >= end)!.leaderEpoch;
 }
 
 /** An empty batch for the offsets from `from` to before `to`. */

@@ -7,7 +7,7 @@ import type { Manifest, TopicBackup } from '../manifest.ts';
 import { unlessDamaged } from '../store.ts';
 
 /** More than a continuous backup keeps of a month. */
-const MAX_BACKUPS = 300;
+export const MAX_BACKUPS = 300;
 
 /** Records that a backup has, and that were gone at the next one. */
 export interface Loss {

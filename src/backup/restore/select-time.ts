@@ -5,7 +5,7 @@ import type { Manifest, TopicBackup } from '../manifest.ts';
 import { batchesOf, type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
 import { type Limit, limitsAt } from './limits.ts';
 import { promisesIn } from './lost-earlier.ts';
-import { keepsName, type RestoreOptions } from './options.ts';
+import type { RestoreOptions } from './options.ts';
 import {
   type Around,
   newestWith,
@@ -104,17 +104,6 @@ async function topicAt(
     warnings.push(
       `${nameList(unsettled)}: a transaction was open at backup ${around.after!.id}, and records were deleted or compacted since, so it may be restored in part, and records behind it may be missing; --backup ${around.after!.id} avoids that`,
     );
-  // Progress comes from the newest backup or the cluster, where those offsets mean other records.
-  const diverged = partitions.flatMap((each, at) => (each.divergesLater ? `${topic}-${at}` : []));
-  if (diverged.length > 0) {
-    const { id } = around.after!;
-    const result = keepsName(options)
-      ? `groups and queues may skip restored records; --backup ${id} without --keep-progress gives them the progress from before the loss`
-      : `a queue of both ${topic} and ${name} may skip restored records; "varve queue reset" hands them out`;
-    warnings.push(
-      `${nameList(diverged)}: the log lost records after backup ${id} and used their offsets again, so ${result}`,
-    );
-  }
   if (mayBeTorn)
     warnings.push(
       `a transaction of Kafka's first protocol that was open at that time may be restored in some partitions of ${topic} and not in others`,
@@ -188,10 +177,6 @@ export interface PartitionAt {
   readonly mayLackOpen?: boolean;
   /** The offsets that were deleted between the backups around the time, and come back. */
   readonly revived: number;
-  /** The log has lost its last records between those backups. */
-  readonly isDiverged: boolean;
-  /** The same between the backup after the time and the newest. */
-  readonly divergesLater: boolean;
 }
 
 /**
@@ -220,13 +205,13 @@ export async function partitionAt(
       older === undefined ||
       history.compactedTo <= (needsOlder ? older.compactedTo : end.laterFrom)
     )
-      return { history, end, revived: 0, isDiverged, divergesLater };
+      return { history, end, revived: 0 };
   }
   const joined = join(older, history);
   const end = await findEnd(archive, joined, untilMs, bounds);
   const revived = Math.min(joined.hole?.from ?? history.start, end.offset) - older.start;
   const mayLackOpen = older.stable < Math.min(older.end, history.start);
-  return { history: joined, end, older, mayLackOpen, revived, isDiverged, divergesLater };
+  return { history: joined, end, older, mayLackOpen, revived };
 }
 
 function continued(after: History, newest: History): History {
@@ -268,11 +253,6 @@ function* doubtsOf(
       ({ history }, at) => (at >= partitionsBefore.length ? history.start : 0),
       (records) =>
         `the first ${records} had been deleted before the backup, and may have been there at that time`,
-    ],
-    [
-      ({ isDiverged }) => Number(isDiverged),
-      () =>
-        `the log has lost records of backup ${before?.id}; --backup ${before?.id} restores those`,
     ],
     [
       ({ mayLackOpen = false }) => Number(mayLackOpen),

@@ -13,6 +13,7 @@ import { topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
+import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
 import { topicsLeft } from './room.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
@@ -48,6 +49,8 @@ export interface Facts {
   readonly schedules: ReadonlyMap<string, ScheduleCount>;
   readonly erased: ReadonlyMap<string, ErasedKeys>;
   readonly lostEarlier: readonly Loss[];
+  /** The warnings of offsets that have meant more than one record. */
+  readonly reusedOffsets: readonly string[];
 }
 
 /** Adds a loss, a repeat or a doubt to the plan. */
@@ -92,6 +95,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
   const schedules = keepsName(options)
     ? await countSchedules(parts, selection, untilMs, nowMs).catch(unlessNeeded)
     : undefined;
+  const metadata = metadataOf(manifest);
   return {
     options,
     nowMs,
@@ -101,11 +105,15 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     // A purge during the read may have taken a part of the progress. Then this lacks the topic.
     cluster: await cluster.snapshot(),
     login: await loginOf(cluster),
-    metadata: metadataOf(manifest),
+    metadata,
     newerMetadata: topic === undefined ? await metadataAfter(archive, manifest) : undefined,
     schedules: schedules ?? new Map(),
     erased: await findErased(parts, image, selection),
     lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic) : [],
+    reusedOffsets: [
+      ...(await divergenceWarnings(archive, selection, options)),
+      ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata) : []),
+    ],
   };
 }
 

@@ -310,7 +310,7 @@ test('records that the log lost behind an open transaction do not replace their 
   await cluster.deleteRecords('t', 0, 1);
   const { records, warnings } = await restoredAt(world, await moment(world));
   expect(records, warnings).toEqual(await world.read('t'));
-  expect(warnings).toMatch('t-0: the log has lost records of backup');
+  expect(warnings).toMatch('t-0: the log lost records after backup');
 });
 
 /** Backs up what `write` puts behind an open transaction. Returns a time after the commit. */

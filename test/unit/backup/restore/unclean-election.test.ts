@@ -4,10 +4,10 @@ import { drain, moment, offsetsOf } from './readers.ts';
 
 const threeNodes = () => backupWorld({ nodes: 3, settings: { 'min.insync.replicas': '1' } });
 
-/** The topic t loses what `write` gives it, after a backup has seen that. */
-async function lose(world: BackupWorld, write: () => Promise<unknown>) {
+/** The topic loses what `write` gives it, after a backup has seen that. */
+async function lose(world: BackupWorld, write: () => Promise<unknown>, topic = 't', at = 0) {
   const { cluster, run, admin } = world;
-  await cluster.move('t', 0, 2, 3);
+  await cluster.move(topic, at, 2, 3);
   await cluster.killNode(3);
   await write();
   const untilMs = await moment(world);
@@ -89,3 +89,65 @@ test.for(['the cluster', 'a newer backup'])(
     expect(warnings).toMatch('erased since: ann');
   },
 );
+
+test('each restore names the last backup before a loss', async () => {
+  const { world, backup } = await passedOver(['t']);
+  const loss = `t-0: the log lost records after backup ${backup}`;
+  for (const more of [{}, { backup, keepsProgress: true }, { untilMs: await moment(world) }])
+    expect(await warningsOf(world, more)).toMatch(loss);
+  expect(await warningsOf(await world.another(), { topic: undefined })).toMatch(loss);
+});
+
+test('a clean election gives no such warning', async () => {
+  const world = await threeNodes();
+  await world.cluster.addTopic('t');
+  await world.run(world.admin.createQueue('q', { topics: ['t'] }));
+  await world.cluster.move('t', 0, 2);
+  await world.send('t', ['k=done']);
+  await drain(world, 'q');
+  await world.backUp();
+  await world.cluster.move('t', 0, 3);
+  await world.send('t', ['k=new']);
+  await world.backUp({ full: true });
+  expect(await warningsOf(await world.another(), { topic: undefined })).not.toMatch('lost');
+});
+
+test.for([1, 3])('one backup has progress in 2 lost records, and %i successors', async (count) => {
+  const world = await threeNodes();
+  const { cluster, run, admin } = world;
+  await cluster.addTopic('t');
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  await world.send('t', ['k=done']);
+  await drain(world, 'q');
+  await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+  await lose(world, async () => {
+    await cluster.fill('t', 0, 2);
+    await world.pass(10_000);
+    expect(await drain(world, 'q')).toHaveLength(2);
+    await run(admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+  });
+  await world.send('t', Array(count).fill('k=successor'));
+  await world.backUp();
+  await world.prune();
+  expect(await drain(world, 'q')).toHaveLength(count);
+  const other = await world.another();
+  const warnings = await warningsOf(other, { topic: undefined });
+  expect(warnings).toMatch(/queue q .* lost .* t-0/);
+  if (count === 1) expect(warnings).toMatch(/group g .* lost .* t-0/);
+});
+
+test('a restore to a time warns of scheduled records that were lost after it', async () => {
+  const world = await threeNodes();
+  await world.cluster.addTopic('t');
+  const schedule = (value: string) =>
+    world.run(world.producer.schedule({ topic: 't', id: 'a', key: 'k', value, delayMs: 900_000 }));
+  await schedule('old');
+  const shards = (await world.backUp()).topics.find(({ name }) => name === '__scheduled')!;
+  const at = shards.partitions.findIndex(({ end }) => end > 0);
+  const { untilMs, backup } = await lose(world, () => schedule('new'), shards.name, at);
+  await world.backUp();
+  await world.run(world.admin.deleteTopic('t'));
+  expect(await warningsOf(world, { untilMs: untilMs + 1_500 })).toMatch(
+    `__scheduled-${at}: the log lost records after backup ${backup}`,
+  );
+});

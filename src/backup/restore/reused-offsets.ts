@@ -14,7 +14,7 @@ import type { Progress } from './progress.ts';
 import { type Selection, topicNamed } from './selection.ts';
 
 /** A file that only a warning needs must not stop a restore. */
-function unlessUnreadable(error: unknown): undefined {
+export function unlessUnreadable(error: unknown): undefined {
   if (!(error instanceof BackupError)) throw error;
 }
 

@@ -13,11 +13,12 @@ import { topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
-import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
+import { divergenceWarnings, staleProgressWarnings, unlessUnreadable } from './reused-offsets.ts';
 import { topicsLeft } from './room.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
 import { readableIds, type Selection, selectNewest } from './selection.ts';
+import { letterWarnings } from './unerased-letters.ts';
 
 export interface Login extends Subject {
   readonly isSuperUser: boolean;
@@ -113,6 +114,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     reusedOffsets: [
       ...(await divergenceWarnings(archive, selection, options)),
       ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata) : []),
+      ...((await letterWarnings(archive, selection).catch(unlessUnreadable)) ?? []),
     ],
   };
 }

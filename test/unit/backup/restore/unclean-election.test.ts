@@ -151,3 +151,26 @@ test('a restore to a time warns of scheduled records that were lost after it', a
     `__scheduled-${at}: the log lost records after backup ${backup}`,
   );
 });
+
+test('the plan names an erased key whose lost event stays as a dead letter', async () => {
+  const world = await threeNodes();
+  const { run, admin, client } = world;
+  await run(admin.createEventStore('t', { partitionCount: 1 }));
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  void client.queue('q').run((job) => job.value !== null && job.reject('no'));
+  const events = client.eventStore('t');
+  const append = (key: string) =>
+    run(events.append(key, ['x'], { expected: 'any' })).then(() => world.pass(10_000));
+  for (const key of ['ann', 'bob']) await append(key);
+  await lose(world, () => append('ann'));
+  for (const key of ['ann', 'bob']) await run(events.erase(key));
+  await world.backUp();
+  await world.prune();
+  const other = await world.another();
+  const warnings = await warningsOf(other, { topic: undefined, isDryRun: false });
+  await other.run(other.client.eventStore('t').erase('ann'));
+  other.cluster.servers.node(1).machine.clock.jumpWall(86_400_000);
+  await other.pass(60_000);
+  expect(await other.cluster.values('q.dead-letters')).toEqual([]);
+  expect(warnings).toMatch(/dead letters .*: ann; erase them again/);
+});

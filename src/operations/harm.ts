@@ -5,6 +5,10 @@ import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import { counted, sizeText, spanText } from '../model/quantities.ts';
 
+/** Neither a reader nor a restore can always tell afterwards that offsets were used again. */
+const UNCLEAN_LOSS =
+  'The acknowledged records that it lacks are lost for good, and new records take their offsets. Groups and projections that have read the lost ones may skip the new ones, also after a restore, until you reset them';
+
 // What a change will delete or weaken, in the words of both the command line and the console. Pure.
 
 export interface Harm {
@@ -156,7 +160,7 @@ const RULES: readonly Rule[] = [
     worse: (before, after) =>
       after.isUnclean &&
       !before.isUnclean &&
-      'will let a replica lead that is behind. The acknowledged records that it lacks are then lost',
+      `will let a replica lead that is behind. ${UNCLEAN_LOSS}`,
   },
 ];
 
@@ -326,7 +330,7 @@ export const harmsOfMode = (before: string | undefined, after: string | undefine
     : [];
 
 export const UNCLEAN_ELECTION: Harm = {
-  text: 'an unclean election lets a replica lead that is behind. The acknowledged records that it lacks are lost for good',
+  text: `an unclean election lets a replica lead that is behind. ${UNCLEAN_LOSS}`,
   deletes: true,
 };
 

@@ -16,13 +16,30 @@ export async function findErasures(
   folder: string,
   chunks: readonly Chunk[],
 ): Promise<Erasures> {
-  const erasures = new Map<string, number>();
+  const markers = await findMarkers(archive, folder, chunks);
+  return new Map(Array.from(markers, ([key, { offset }]) => [key, offset]));
+}
+
+export interface Marker {
+  readonly offset: number;
+  readonly leaderEpoch: number;
+}
+
+/** The last erase marker of each key, by the `textOf` the key. */
+export async function findMarkers(
+  archive: Archive,
+  folder: string,
+  chunks: readonly Chunk[],
+): Promise<Map<string, Marker>> {
+  const markers = new Map<string, Marker>();
   const marked = chunks.filter(({ erases }) => erases);
   // The chunks of several backups may overlap.
   for await (const bytes of archive.readChunks(folder, marked))
-    for (const { key, offset } of splitBatches(bytes).flatMap(markersIn))
-      erasures.set(textOf(key), Math.max(offset, erasures.get(textOf(key)) ?? 0));
-  return erasures;
+    for (const batch of splitBatches(bytes))
+      for (const { key, offset } of markersIn(batch))
+        if (offset > (markers.get(textOf(key))?.offset ?? -1))
+          markers.set(textOf(key), { offset, leaderEpoch: batch.leaderEpoch });
+  return markers;
 }
 
 export const isErased = (erasures: Erasures, { key, offset }: RecordCursor): boolean =>

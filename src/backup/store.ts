@@ -52,7 +52,3 @@ export class MismatchError extends BackupError {
 export class RefusedError extends BackupError {
   override readonly name = 'RefusedError';
 }
-
-export function unlessDamaged(error: unknown): undefined {
-  if (!(error instanceof DamageError)) throw error;
-}

@@ -9,11 +9,11 @@ import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
 import { findErasures } from '../erasures.ts';
 import { type Chunk, chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
-import { unlessDamaged } from '../store.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { allChunksOf, type History, historiesOf } from './history.ts';
 import { liveBatches, type Relative, relativesOf } from './live-topics.ts';
 import type { SelectedTopic, Selection } from './selection.ts';
+import type { UnreadFiles } from './unread-files.ts';
 
 export interface ErasedKeys {
   /** The restore leaves out their events. */
@@ -33,12 +33,13 @@ export async function findErased(
   { archive, cluster }: BackupParts,
   image: MetadataImage,
   { manifest, topics }: Selection,
+  unread: UnreadFiles,
 ): Promise<Map<string, ErasedKeys>> {
   const stores = topics.filter(({ backup }) => backup.configs['key.index'] === 'events');
   if (stores.length === 0) return new Map();
   const markersOf = (history: History) =>
     findErasures(archive, history.folder, allChunksOf(history));
-  const newest = await lastStates(archive, manifest);
+  const newest = await lastStates(archive, manifest, unread);
   const find = async (store: SelectedTopic): Promise<[string, ErasedKeys]> => {
     const { backup, name, histories, limits } = store;
     const isHeir = ({ topicId, origins }: TopicBackup): boolean =>
@@ -56,7 +57,7 @@ export async function findErased(
         for (const [key, offset] of markers) if (own.get(key) !== offset) later.add(key);
       };
       for (const heir of heirs.flatMap((each) => each[index] ?? []))
-        if (!isDeepStrictEqual(heir, history)) add(await markersOf(heir).catch(unlessDamaged));
+        if (!isDeepStrictEqual(heir, history)) add(await markersOf(heir).catch(unread.note));
       for (const relative of relatives) {
         // A restored store has leader epochs of its own.
         const isOriginal = relative.topic.topicId === backup.topicId;
@@ -75,11 +76,15 @@ export async function findErased(
 }
 
 /** Each topic as its last backup has it. The newest one lacks a store that was deleted before. */
-async function lastStates(archive: Archive, chosen: Manifest): Promise<TopicBackup[]> {
+async function lastStates(
+  archive: Archive,
+  chosen: Manifest,
+  unread: UnreadFiles,
+): Promise<TopicBackup[]> {
   const states = new Map(chosen.topics.map((topic) => [topic.topicId, topic]));
   for (const id of (await archive.someIds()).filter((each) => each > chosen.id)) {
     // A damaged backup may be the reason why an older one is restored.
-    const manifest = await archive.manifest(id).catch(unlessDamaged);
+    const manifest = await archive.manifest(id).catch(unread.note);
     for (const topic of manifest?.topics ?? []) states.set(topic.topicId, topic);
   }
   return [...states.values()];

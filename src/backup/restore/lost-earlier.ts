@@ -4,7 +4,7 @@ import { counted } from '../../model/quantities.ts';
 import { type Promises, promisesOf } from '../../operations/harm.ts';
 import type { Archive } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
-import { unlessDamaged } from '../store.ts';
+import type { UnreadFiles } from './unread-files.ts';
 
 /** More than a continuous backup keeps of a month. */
 export const MAX_BACKUPS = 300;
@@ -33,6 +33,7 @@ export async function findLosses(
   ids: readonly string[],
   chosen: Manifest,
   topic: string | undefined,
+  unread: UnreadFiles,
 ): Promise<Loss[]> {
   const losses = new Map<string, Loss>();
   const totals = new Map<string, number>();
@@ -51,19 +52,19 @@ export async function findLosses(
     .filter((each) => each < chosen.id)
     .slice(-MAX_BACKUPS)
     .reverse()) {
-    const manifest = await archive.manifest(id).catch(unlessDamaged);
+    const manifest = await archive.manifest(id).catch(unread.note);
     if (manifest === undefined) continue;
     for (const older of manifest.topics) {
       const { name, topicId, configs } = older;
       const isRoutine = isInternalTopic(name) || configs[DEAD_LETTERS_SETTING] === 'true';
       if (topic === undefined ? isRoutine : name !== topic) continue;
-      const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`));
+      const now = present.get(topicId);
+      const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`), now);
       const loss = { topic: name, backup: id, records };
       keepLargest(losses, loss);
       totals.set(name, (totals.get(name) ?? 0) + records);
       if (2 * records > lostRecords(older, undefined)) keepLargest(large, loss);
       const was = promisesIn(manifest, older);
-      const now = present.get(topicId);
       const is = now === undefined ? was : promisesIn(chosen, now);
       const isEndless = !Number.isFinite(Math.min(was.keptMs, was.keptBytes));
       if (isEndless || was.keptMs !== is.keptMs || was.keptBytes !== is.keptBytes)
@@ -100,10 +101,11 @@ function keepLargest(losses: Map<string, Loss>, loss: Loss & { records: number }
   if (loss.records > (losses.get(loss.topic)?.records ?? 0)) losses.set(loss.topic, loss);
 }
 
-function lostRecords(older: TopicBackup, newer: TopicBackup | undefined): number {
+/** @param now has the last records, which `newer` lacks if the older backup has overtaken it */
+function lostRecords(older: TopicBackup, newer?: TopicBackup, now?: TopicBackup): number {
   const ends =
     newer?.topicId === older.topicId
-      ? newer.partitions.map(({ end }) => end)
+      ? newer.partitions.map(({ end }, at) => Math.max(end, now?.partitions[at]?.end ?? 0))
       : newer?.origins.find(({ topicId }) => topicId === older.topicId)?.ends;
   return older.partitions.reduce((sum, { start, end }, at) => {
     const kept =

@@ -44,7 +44,7 @@ export function planRestore(facts: Facts): Decision {
   const { options, selection, metadata, cluster } = facts;
   const { manifest, around } = selection;
   const isWhole = options.topic === undefined;
-  const warnings = [...selection.warnings, ...facts.reusedOffsets];
+  const warnings = [...selection.warnings, ...facts.reusedOffsets, ...facts.unreadFiles];
   const warn: Warn = (text) => void warnings.push(text);
   if (isWhole)
     checkQueues(

@@ -4,18 +4,19 @@ import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Archive } from '../archive.ts';
-import type { TopicBackup } from '../manifest.ts';
-import { BackupError } from '../store.ts';
+import { type TopicBackup, WRITERS } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { epochBefore, type History, hasDiverged, historiesOf, historyOf } from './history.ts';
 import { MAX_BACKUPS } from './lost-earlier.ts';
 import { hasState, type RestoreOptions } from './options.ts';
 import type { Progress } from './progress.ts';
 import { type Selection, topicNamed } from './selection.ts';
+import type { UnreadFiles } from './unread-files.ts';
 
-/** A file that only a warning needs must not stop a restore. */
-export function unlessUnreadable(error: unknown): undefined {
-  if (!(error instanceof BackupError)) throw error;
+/** A topic, and the moment that its backup shows. */
+interface TopicState {
+  readonly topic: TopicBackup;
+  readonly timeMs: number;
 }
 
 /**
@@ -26,19 +27,22 @@ export async function divergenceWarnings(
   archive: Archive,
   { manifest, topics, around }: Selection,
   options: RestoreOptions,
+  unread: UnreadFiles,
 ): Promise<string[]> {
   const scheduled = hasState(options) ? topicNamed(manifest, SCHEDULED_TOPIC) : undefined;
   const wanted = new Set([scheduled?.topicId, ...topics.map(({ backup }) => backup.topicId)]);
   const sources = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
   const ids = new Set([...sources, ...(await archive.ids()).slice(-MAX_BACKUPS)]);
-  const later = new Map<string, TopicBackup>();
+  const later = new Map<string, TopicState[]>();
   const warnings: string[] = [];
   for (const id of [...ids].sort().reverse()) {
-    const older = await archive.manifest(id).catch(unlessUnreadable);
+    const older = await archive.manifest(id).catch(unread.note);
     const names: string[] = [];
     for (const topic of older?.topics.filter(({ topicId }) => wanted.has(topicId)) ?? []) {
-      names.push(...(await divergedIn(archive, topic, later.get(topic.topicId))));
-      later.set(topic.topicId, topic);
+      const own = { topic, timeMs: older!.timeMs };
+      const next = later.get(topic.topicId) ?? [];
+      names.push(...(await divergedIn(archive, own, next, unread)));
+      later.set(topic.topicId, [own, ...next.slice(0, WRITERS.length - 1)]);
     }
     if (names.length > 0)
       warnings.push(
@@ -48,14 +52,25 @@ export async function divergenceWarnings(
   return warnings;
 }
 
-async function divergedIn(archive: Archive, topic: TopicBackup, later: TopicBackup | undefined) {
+async function divergedIn(
+  archive: Archive,
+  { topic, timeMs }: TopicState,
+  later: readonly TopicState[],
+  unread: UnreadFiles,
+) {
   const names = await mapLimited(
     [...historiesOf(topic).entries()],
     AT_A_TIME,
     async ([at, older]) => {
-      const newer = historyOf(later, at);
+      // A slow backup gets a higher id than those that overtake it, and has fewer records.
+      const next = later.find(
+        (each) =>
+          each.timeMs >= timeMs ||
+          (each.topic.partitions[at]?.leaderEpoch ?? -1) > older.leaderEpoch,
+      );
+      const newer = historyOf(next?.topic, at);
       if (newer === undefined || continues(newer, older)) return [];
-      const isDiverged = await hasDiverged(archive, older, newer).catch(unlessUnreadable);
+      const isDiverged = await hasDiverged(archive, older, newer).catch(unread.note);
       return isDiverged ? [`${topic.name}-${at}`] : [];
     },
   );
@@ -86,10 +101,13 @@ export async function staleProgressWarnings(
   { topics }: Selection,
   saved: Progress,
   metadata: readonly MetadataRecord[],
+  unread: UnreadFiles,
 ): Promise<string[]> {
   const backups = topics.map(({ backup }) => backup);
   const positions = [...positionsIn(saved, backups, metadata)];
-  const found = await mapLimited(positions, AT_A_TIME, (each) => isStale(archive, each));
+  const found = await mapLimited(positions, AT_A_TIME, (each) =>
+    isStale(archive, each).catch(unread.note),
+  );
   const stale = positions.filter((_, at) => found[at]);
   return Array.from(
     Map.groupBy(stale, ({ kind, name }) => `${kind} ${name}`),
@@ -100,13 +118,17 @@ export async function staleProgressWarnings(
   );
 }
 
-async function isStale(archive: Archive, { topic, partition, offset, leaderEpoch }: Position) {
+async function isStale(
+  archive: Archive,
+  { kind, topic, partition, offset, leaderEpoch }: Position,
+) {
   const history = historyOf(topic, partition);
   if (history === undefined || offset <= history.start) return false;
   if (offset > history.end) return true;
   if (leaderEpoch < 0) return false;
-  const epoch = await epochBefore(archive, history, offset, leaderEpoch).catch(unlessUnreadable);
-  return epoch !== undefined && epoch > leaderEpoch;
+  const epoch = await epochBefore(archive, history, offset, leaderEpoch);
+  // A second election may bring back older records. A group may commit the next record's epoch.
+  return kind === 'queue' ? epoch !== leaderEpoch : epoch > leaderEpoch;
 }
 
 function* positionsIn(
@@ -126,7 +148,8 @@ function* positionsIn(
     for (const topic of jobTopicsOf(queue).flatMap((name) => known.get(`/${name}`) ?? []))
       for (const partition of topic.partitions.keys()) {
         const head = queues.get(`${queue.queueId}/${topic.topicId}/${partition}`)?.head;
-        const [offset, leaderEpoch] = [head?.nextOffset ?? 0, head?.epochs.at(-1)?.epoch ?? -1];
+        const offset = head?.nextOffset ?? 0;
+        const leaderEpoch = head?.epochs.findLast((each) => each.startOffset < offset)?.epoch ?? -1;
         yield { kind: 'queue', name: queue.name, topic, partition, offset, leaderEpoch };
       }
 }

@@ -7,18 +7,19 @@ import type { Archive } from '../archive.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
 import { filesOf, type Manifest } from '../manifest.ts';
-import { DamageError, unlessDamaged } from '../store.ts';
+import { DamageError } from '../store.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
 import { topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
 import { hasState, keepsName, type RestoreOptions } from './options.ts';
 import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
-import { divergenceWarnings, staleProgressWarnings, unlessUnreadable } from './reused-offsets.ts';
+import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
 import { topicsLeft } from './room.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
 import { readableIds, type Selection, selectNewest } from './selection.ts';
 import { letterWarnings } from './unerased-letters.ts';
+import { UnreadFiles } from './unread-files.ts';
 
 export interface Login extends Subject {
   readonly isSuperUser: boolean;
@@ -52,6 +53,8 @@ export interface Facts {
   readonly lostEarlier: readonly Loss[];
   /** The warnings of offsets that have meant more than one record. */
   readonly reusedOffsets: readonly string[];
+  /** The warning of files that the plan had to do without. */
+  readonly unreadFiles: readonly string[];
 }
 
 /** Adds a loss, a repeat or a doubt to the plan. */
@@ -97,6 +100,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     ? await countSchedules(parts, selection, untilMs, nowMs).catch(unlessNeeded)
     : undefined;
   const metadata = metadataOf(manifest);
+  const unread = new UnreadFiles();
   return {
     options,
     nowMs,
@@ -107,24 +111,29 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     cluster: await cluster.snapshot(),
     login: await loginOf(cluster),
     metadata,
-    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest) : undefined,
+    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : undefined,
     schedules: schedules ?? new Map(),
-    erased: await findErased(parts, image, selection),
-    lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic) : [],
+    erased: await findErased(parts, image, selection, unread),
+    lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic, unread) : [],
     reusedOffsets: [
-      ...(await divergenceWarnings(archive, selection, options)),
-      ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata) : []),
-      ...((await letterWarnings(archive, selection).catch(unlessUnreadable)) ?? []),
+      ...(await divergenceWarnings(archive, selection, options, unread)),
+      ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
+      ...((await letterWarnings(archive, selection).catch(unread.note)) ?? []),
     ],
+    unreadFiles: unread.warnings(),
   };
 }
 
 const metadataOf = ({ metadata }: Manifest): MetadataRecord[] =>
   metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64')));
 
-async function metadataAfter(archive: Archive, chosen: Manifest): Promise<Facts['newerMetadata']> {
+async function metadataAfter(
+  archive: Archive,
+  chosen: Manifest,
+  unread: UnreadFiles,
+): Promise<Facts['newerMetadata']> {
   for (const id of (await archive.someIds()).filter((each) => each > chosen.id).reverse()) {
-    const manifest = await archive.manifest(id).catch(unlessDamaged);
+    const manifest = await archive.manifest(id).catch(unread.note);
     if (manifest !== undefined) return metadataOf(manifest);
   }
   return undefined;

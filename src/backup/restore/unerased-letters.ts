@@ -5,9 +5,9 @@ import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { bytesOf, textOf } from '../../schedule/stored-records.ts';
 import type { Archive } from '../archive.ts';
-import { type Erasures, findErasures } from '../erasures.ts';
+import { findMarkers, type Marker } from '../erasures.ts';
 import { folderOf, type Manifest } from '../manifest.ts';
-import { allChunksOf, batchesOf, epochBefore, type History, historiesOf } from './history.ts';
+import { allChunksOf, batchesOf, historiesOf } from './history.ts';
 import type { Selection } from './selection.ts';
 
 /**
@@ -18,11 +18,11 @@ export async function letterWarnings(
   archive: Archive,
   { manifest, topics }: Selection,
 ): Promise<string[]> {
-  const stores = new Map<string, { name: string; history: History; markers: Erasures }>();
+  const stores = new Map<string, { name: string; markers: Map<string, Marker> }>();
   for (const { name, backup, histories } of topics)
     for (const history of name === backup.name ? histories : []) {
-      const markers = await findErasures(archive, history.folder, allChunksOf(history));
-      if (markers.size > 0) stores.set(history.folder, { name, history, markers });
+      const markers = await findMarkers(archive, history.folder, allChunksOf(history));
+      if (markers.size > 0) stores.set(history.folder, { name, markers });
     }
   if (stores.size === 0) return [];
   const keys = new Map<string, Set<string>>();
@@ -30,9 +30,9 @@ export async function letterWarnings(
     const { topicId, partition, offset, leaderEpoch } = origin;
     const store = stores.get(folderOf(topicId, partition));
     const marker = store?.markers.get(key);
-    if (marker === undefined || offset < marker || leaderEpoch === undefined) continue;
-    const { name, history } = store!;
-    if ((await epochBefore(archive, history, marker + 1, leaderEpoch)) > leaderEpoch)
+    if (marker === undefined || offset < marker.offset || leaderEpoch === undefined) continue;
+    const { name } = store!;
+    if (marker.leaderEpoch > leaderEpoch)
       keys.set(name, (keys.get(name) ?? new Set<string>()).add(`${bytesOf(key)}`));
   }
   return Array.from(

@@ -1,4 +1,8 @@
 import { expect, test } from 'vitest';
+import { manifestName, timeOf } from '../../../../src/backup/archive.ts';
+import { createBackup } from '../../../../src/backup/create.ts';
+import { BackupError } from '../../../../src/backup/store.ts';
+import { FileError } from '../../../../src/env/ports.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
 import { drain, moment, offsetsOf } from './readers.ts';
 
@@ -173,4 +177,97 @@ test('the plan names an erased key whose lost event stays as a dead letter', asy
   await other.pass(60_000);
   expect(await other.cluster.values('q.dead-letters')).toEqual([]);
   expect(warnings).toMatch(/dead letters .*: ann; erase them again/);
+});
+
+test('a queue is named if a second election has brought back older records', async () => {
+  const world = await threeNodes();
+  const { cluster, run, admin } = world;
+  await cluster.addTopic('t');
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  await world.send('t', ['k=done']);
+  await drain(world, 'q');
+  for (const { name, partitions } of (await world.backUp()).topics)
+    for (const at of name === 't' ? [] : partitions.keys()) await cluster.move(name, at, 1);
+  await cluster.move('t', 0, 2, 3);
+  await cluster.killNode(3);
+  await cluster.fill('t', 0, 2);
+  const swap = async (from: number, to: number) => {
+    await cluster.killNode(from);
+    await cluster.startNode(to);
+    await world.pass(2_000);
+    await run(admin.electLeaders([], { unclean: true }));
+    await world.pass(10_000);
+  };
+  await swap(2, 3);
+  await world.send('t', ['k=lost']);
+  expect(await drain(world, 'q')).toEqual(['lost#1']);
+  await swap(3, 2);
+  await world.backUp();
+  expect(await drain(world, 'q')).toHaveLength(2);
+  const other = await world.another();
+  const warnings = await warningsOf(other, { topic: undefined, isDryRun: false });
+  expect(await drain(other, 'q')).toHaveLength(1);
+  expect(warnings).toMatch(/queue q .* lost .* t-0/);
+});
+
+test('more dead letters of a key that was erased and used again cost no more reads', async () => {
+  const world = await threeNodes();
+  const { run, admin, client, cluster } = world;
+  await run(admin.createEventStore('t', { partitionCount: 1 }));
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  void client.queue('q').run((job) => job.value !== null && job.reject('no'));
+  const events = client.eventStore('t');
+  await cluster.move('t', 0, 2);
+  await run(events.append('ann', ['x'], { expected: 'any' }));
+  await run(events.erase('ann'));
+  await run(events.append('ann', Array(100).fill('x'), { expected: 'any' }));
+  await cluster.move('t', 0, 3);
+  await run(events.append('bob', ['x'], { expected: 'any' }));
+  await world.pass(10_000);
+  await world.backUp();
+  let reads = 0;
+  world.store.before = (action) => action === 'get' && reads++;
+  expect(await warningsOf(await world.another(), { topic: undefined })).not.toMatch('lost');
+  expect(reads).toBeLessThan(20);
+});
+
+test.for([new BackupError('it is archived'), new FileError('EIO', 'a file', 'read')])(
+  'an older backup that cannot be read stops no restore, and is named: %s',
+  async (error) => {
+    const { world, backup } = await passedOver(['t']);
+    world.store.before = (_, name) => name === manifestName(backup) && Promise.reject(error);
+    for (const more of [{ backup: (await world.archive.ids()).at(-1) }, {}])
+      expect(await warningsOf(world, more)).toMatch(error.message);
+  },
+);
+
+test('a newer backup on a bad sector stops no restore of an older one', async () => {
+  const world = await backupWorld();
+  await world.run(world.admin.createEventStore('t', { partitionCount: 1 }));
+  const { id: backup } = await world.backUp();
+  const newer = manifestName((await world.backUp()).id);
+  world.store.before = (_, name) =>
+    name === newer && Promise.reject(new FileError('EIO', name, 'read'));
+  expect(await warningsOf(await world.another(), { topic: undefined, backup })).toMatch(newer);
+});
+
+test('a --full that other backups have overtaken is no loss', async () => {
+  const world = await backupWorld();
+  await world.cluster.addTopic('t');
+  await world.send('t', ['k=v']);
+  await world.backUp();
+  const parts = world.partsOf(world.client);
+  const overtake = async (_: string, name: string) => {
+    if (!name.startsWith('data/')) return;
+    world.store.heal();
+    await world.producer.send({ topic: 't', key: 'k', value: 'v' });
+    await createBackup(parts);
+    world.store.before = overtake;
+  };
+  world.store.before = overtake;
+  const { id, timeMs } = await world.backUp({ full: true });
+  world.store.heal();
+  expect(timeOf(id)).toBeGreaterThan(timeMs);
+  await world.backUp();
+  expect(await warningsOf(world, { as: 'u' })).not.toMatch(/lost|lacks/);
 });

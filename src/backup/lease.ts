@@ -181,6 +181,9 @@ export async function whileReading<T>(
       const holder = hash('sha256', target).slice(0, 16);
       kept = ids.map((backup) => new Lease(parts, { kind: 'restore', holder, backup }));
       for (const lease of kept) await lease.take();
+      // After an outage of the store, a prune may have found the first lease expired.
+      await all.waitFor('a prune', isPrune);
+      for (const id of ids) await parts.archive.someIds(id);
       await all.release();
     });
     for (const lease of kept) await lease.release();

@@ -98,6 +98,9 @@ test('backups of the last release are continued, and that release harms no new o
     expect(contentOf(each)).toEqual(before);
   }
   expect(await succeed(['backup', 'verify', place])).toContain('all is whole: 3 backups');
+  await using empty = await startBroker();
+  const plan = ['backup', 'restore', place, '--backup', id, '--dry-run'];
+  expect((await command([...plan, '--brokers', empty.address])).stderr).toContain('one moment');
   expect([await restored(place, '--backup', id), await restored(place)]).toEqual([
     'old\n',
     'old\nnew\n',

@@ -51,7 +51,12 @@ export function planRestore(facts: Facts): Decision {
       cluster.image,
       metadata.filter((each) => each.type === 'queue'),
     );
-  if (manifest.isLoose)
+  if (facts.overtakenBy !== undefined)
+    warn(
+      `backup ${manifest.id} ended last, but another has a later time, and may have newer records, progress and rights; --backup ${facts.overtakenBy} restores that one`,
+    );
+  // The versions that wrote no generation did not fix one moment either.
+  if (manifest.isLoose || manifest.generation === undefined)
     warn(
       `backup ${manifest.id} does not show one moment, so it may have a record without an earlier one of another partition`,
     );

@@ -3,11 +3,10 @@ import { COORDINATOR_TOPICS, topicByName } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
-import type { Archive } from '../archive.ts';
+import { type Archive, timeOf } from '../archive.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
-import { filesOf, type Manifest } from '../manifest.ts';
-import { DamageError } from '../store.ts';
+import { filesOf, type Manifest, WRITERS } from '../manifest.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
 import { topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
@@ -44,13 +43,15 @@ export interface Facts {
   readonly metadata: readonly MetadataRecord[];
   /** That of the newest backup, if a whole cluster is restored from an older one. */
   readonly newerMetadata: readonly MetadataRecord[] | undefined;
-  /** Undefined if its files are damaged. */
+  /** Undefined if its files cannot be read. */
   readonly saved: Progress | undefined;
   readonly live: Progress;
   /** By the new name of the topic, here and below. */
   readonly schedules: ReadonlyMap<string, ScheduleCount>;
   readonly erased: ReadonlyMap<string, ErasedKeys>;
   readonly lostEarlier: readonly Loss[];
+  /** The id of a backup that ended before the chosen one, and shows a later moment. */
+  readonly overtakenBy: string | undefined;
   /** The warnings of offsets that have meant more than one record. */
   readonly reusedOffsets: readonly string[];
   /** The warning of files that the plan had to do without. */
@@ -80,10 +81,12 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
 
   const isQueued =
     as !== undefined && [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(as));
-  // Damaged state must not stand between the operator and the records.
-  const unlessNeeded = (error: unknown): undefined => {
-    if (hasState(options) || !(error instanceof DamageError)) throw error;
-    parts.warn(`${error.message}, so the plan lacks groups, queues or scheduled records`);
+  const unread = new UnreadFiles(() => archive.manifest(manifest.id));
+  // Unreadable state must not stand between the operator and the records.
+  const unlessNeeded = async (error: unknown): Promise<undefined> => {
+    if (hasState(options)) throw error;
+    const reason = await unread.reasonOf(error);
+    parts.warn(`${reason}, so the plan lacks groups, queues or scheduled records`);
   };
   const saved = await readProgress(inBackup(archive, manifest), {
     groups: keepsName(options),
@@ -100,7 +103,6 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     ? await countSchedules(parts, selection, untilMs, nowMs).catch(unlessNeeded)
     : undefined;
   const metadata = metadataOf(manifest);
-  const unread = new UnreadFiles();
   return {
     options,
     nowMs,
@@ -115,6 +117,7 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     schedules: schedules ?? new Map(),
     erased: await findErased(parts, image, selection, unread),
     lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic, unread) : [],
+    overtakenBy: isNewest ? await overtakerOf(archive, ids, manifest, unread) : undefined,
     reusedOffsets: [
       ...(await divergenceWarnings(archive, selection, options, unread)),
       ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
@@ -135,6 +138,23 @@ async function metadataAfter(
   for (const id of (await archive.someIds()).filter((each) => each > chosen.id).reverse()) {
     const manifest = await archive.manifest(id).catch(unread.note);
     if (manifest !== undefined) return metadataOf(manifest);
+  }
+  return undefined;
+}
+
+async function overtakerOf(
+  archive: Archive,
+  ids: readonly string[],
+  chosen: Manifest,
+  unread: UnreadFiles,
+): Promise<string | undefined> {
+  for (const id of ids
+    .filter((each) => each < chosen.id)
+    .slice(1 - WRITERS.length)
+    .reverse()) {
+    if (timeOf(id) <= chosen.timeMs) continue;
+    const manifest = await archive.manifest(id).catch(unread.note);
+    if (manifest !== undefined && manifest.timeMs > chosen.timeMs) return id;
   }
   return undefined;
 }

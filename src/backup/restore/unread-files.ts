@@ -5,14 +5,24 @@ import { BackupError } from '../store.ts';
 /** A file that only a warning needs must not stop a restore, but the plan must tell of it. */
 export class UnreadFiles {
   readonly #reasons = new Set<string>();
+  readonly #probe: () => Promise<unknown>;
 
-  readonly note = (error: unknown): undefined => {
-    // An error with a cause says that the store does not answer. Each file would take minutes.
-    const isOfFile =
-      error instanceof FileError || (error instanceof BackupError && error.cause === undefined);
-    if (!isOfFile) throw error;
-    this.#reasons.add(error.message);
+  /** @param probe reads a file that is known to be good */
+  constructor(probe: () => Promise<unknown>) {
+    this.#probe = probe;
+  }
+
+  readonly note = async (error: unknown): Promise<undefined> => {
+    this.#reasons.add(await this.reasonOf(error));
   };
+
+  /** @throws if the whole store fails, as each further file might take minutes */
+  async reasonOf(error: unknown): Promise<string> {
+    if (!(error instanceof FileError || error instanceof BackupError)) throw error;
+    // S3 gives the same errors for one bad object as in an outage.
+    await this.#probe();
+    return error.message;
+  }
 
   warnings(): string[] {
     const [first, ...rest] = this.#reasons;

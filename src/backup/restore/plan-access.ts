@@ -44,7 +44,10 @@ export function planAccess(
   };
   const users = [...planUsers(access, saved, whyKept, warn)];
   const rights = [...planRights(access, saved, whyKept, warn)];
-  if (newerMetadata !== undefined) warnOfRevived(saved, accessIn(newerMetadata), users, warn);
+  const revived = new Set<string>();
+  for (const newer of newerMetadata)
+    warnOfRevived(saved, accessIn(newer), users, (text) => revived.add(text));
+  for (const text of revived) warn(text);
   const records: AccessRecord[] = [];
   for (const { user: name, fate } of users) {
     // A new user in place of a new password also ends the connections of the old one.

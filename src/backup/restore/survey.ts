@@ -3,10 +3,10 @@ import { COORDINATOR_TOPICS, topicByName } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
-import { type Archive, timeOf } from '../archive.ts';
+import type { Archive } from '../archive.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupParts } from '../create.ts';
-import { filesOf, type Manifest, WRITERS } from '../manifest.ts';
+import { filesOf, type Manifest } from '../manifest.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
 import { topicsOnceNamed } from './live-topics.ts';
 import { findLosses, type Loss } from './lost-earlier.ts';
@@ -16,7 +16,7 @@ import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
 import { topicsLeft } from './room.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
-import { readableIds, type Selection, selectNewest } from './selection.ts';
+import { overtakerOf, readableIds, type Selection, selectNewest } from './selection.ts';
 import { letterWarnings } from './unerased-letters.ts';
 import { UnreadFiles } from './unread-files.ts';
 
@@ -41,8 +41,8 @@ export interface Facts {
   /** Without the topics that an earlier run has completed. */
   readonly selection: Selection;
   readonly metadata: readonly MetadataRecord[];
-  /** That of the newest backup, if a whole cluster is restored from an older one. */
-  readonly newerMetadata: readonly MetadataRecord[] | undefined;
+  /** That of the newest backups, if a whole cluster is restored from an older one. */
+  readonly newerMetadata: readonly (readonly MetadataRecord[])[];
   /** Undefined if its files cannot be read. */
   readonly saved: Progress | undefined;
   readonly live: Progress;
@@ -113,11 +113,11 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     cluster: await cluster.snapshot(),
     login: await loginOf(cluster),
     metadata,
-    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : undefined,
+    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : [],
     schedules: schedules ?? new Map(),
     erased: await findErased(parts, image, selection, unread),
     lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic, unread) : [],
-    overtakenBy: isNewest ? await overtakerOf(archive, ids, manifest, unread) : undefined,
+    overtakenBy: (await overtakerOf(archive, ids, manifest, unread.note))?.id,
     reusedOffsets: [
       ...(await divergenceWarnings(archive, selection, options, unread)),
       ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
@@ -135,28 +135,14 @@ async function metadataAfter(
   chosen: Manifest,
   unread: UnreadFiles,
 ): Promise<Facts['newerMetadata']> {
-  for (const id of (await archive.someIds()).filter((each) => each > chosen.id).reverse()) {
-    const manifest = await archive.manifest(id).catch(unread.note);
-    if (manifest !== undefined) return metadataOf(manifest);
-  }
-  return undefined;
-}
-
-async function overtakerOf(
-  archive: Archive,
-  ids: readonly string[],
-  chosen: Manifest,
-  unread: UnreadFiles,
-): Promise<string | undefined> {
-  for (const id of ids
-    .filter((each) => each < chosen.id)
-    .slice(1 - WRITERS.length)
-    .reverse()) {
-    if (timeOf(id) <= chosen.timeMs) continue;
-    const manifest = await archive.manifest(id).catch(unread.note);
-    if (manifest !== undefined && manifest.timeMs > chosen.timeMs) return id;
-  }
-  return undefined;
+  const ids = await archive.someIds();
+  let last: Manifest | undefined;
+  for (const id of ids.filter((each) => each > chosen.id).reverse())
+    last ??= await archive.manifest(id).catch(unread.note);
+  // Both count, as a clock that was set back makes the last one look overtaken, too.
+  return [last, await overtakerOf(archive, ids, last ?? chosen, unread.note)]
+    .filter((each) => each !== undefined)
+    .map(metadataOf);
 }
 
 async function loginOf({ client }: Cluster): Promise<Login> {

@@ -8,7 +8,14 @@ import { isPassing } from './cluster.ts';
 import { type BackupParts, Copies, type Job, passOver, type Series } from './copies.ts';
 import { type Break, type CopyParts, copyPartition, endOf, resume } from './copy-partition.ts';
 import { type Cut, type CutPartition, takeCut } from './cut.ts';
-import { isMakingRoom, isPrune, LapsedError, Lease, type LeaseParts } from './lease.ts';
+import {
+  isFinishing,
+  isMakingRoom,
+  isPrune,
+  LapsedError,
+  Lease,
+  type LeaseParts,
+} from './lease.ts';
 import { topicsWithGaps } from './losses.ts';
 import {
   filesOf,
@@ -24,7 +31,7 @@ import { AT_A_TIME } from './transfer.ts';
 /** Each round copies only what the one before has left, so the rounds get short. */
 const MAX_ROUNDS = 20;
 const MAX_ATTEMPTS = 10;
-/** A backup that overtakes another has a later id, too, but not by so much. */
+/** The clocks of the machines that make backups may differ, but not by so much. */
 const MAX_SKEW_MS = 30 * 60_000;
 const METADATA_TYPES = ['user', 'acl', 'quota', 'access-file', 'group-config', 'queue'];
 
@@ -103,6 +110,7 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
       `backup ${series?.lastId} has vanished from ${archive.store.location}, so its records are copied again; check that the disk is still mounted, and who removes files there`,
     );
   const lease = new Lease(leaseParts(parts), { kind: writer, clusterId, backup: base?.id });
+  const finish = new Lease(leaseParts(parts), { kind: 'finish' });
   await lease.take();
   try {
     const { live } = await lease.others();
@@ -117,18 +125,22 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
       );
     const isInWay = series === undefined ? isPrune : isMakingRoom;
     if (live.some(isInWay)) await lease.waitFor('a prune', isInWay);
+    if (series !== undefined && live.some(isFinishing))
+      await lease.waitFor('the end of another backup', isFinishing);
     // A prune that has missed the lease spares only the newest backup.
     if ((await archive.ids()).at(-1) !== lastId && writer !== 'full') return undefined;
     const copies = new Copies(parts, job, base);
     await copies.load();
     try {
-      return await copyAndComplete(parts, job, lease, copies, { manifest: base, lastId });
+      const newest = { manifest: base, lastId };
+      return await copyAndComplete(parts, job, { lease, finish }, copies, newest);
     } catch (error) {
       // Packs get new names, so each further attempt would add all these records again.
       if (!(error instanceof MismatchError)) await copies.save().catch(() => {});
       throw error;
     }
   } finally {
+    await finish.release();
     await lease.release();
   }
 }
@@ -136,28 +148,21 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
 async function copyAndComplete(
   parts: BackupParts,
   job: Job,
-  lease: Lease,
+  { lease, finish }: Record<'lease' | 'finish', Lease>,
   copies: Copies,
   base: Newest,
 ): Promise<Manifest | undefined> {
   const { archive, cluster } = parts;
   const { writer, series } = job;
   if (series === undefined) await copies.save();
-  const isMerged = series !== undefined || base.manifest?.isContinuous === true;
-  const copy = () => copyCluster(parts, copies, isMerged);
-  let { cut, partitions } = await copy();
-  // This backup will be the newest, so it must not lag far behind those that have ended meanwhile.
-  if (series === undefined && (await archive.ids()).at(-1) !== base.lastId)
-    ({ cut, partitions } = await copy());
-  await copies.pack(partitions);
-  const content = manifestOf(cut, partitions);
-  if (content.clusterId !== job.clusterId)
-    throw otherCluster(archive, job.clusterId, content.clusterId);
-  if (series === undefined) {
-    await copies.save();
-    await archive.checkSizes(filesOf(content.topics));
+  let copied = await copyUnlessOvertaken(parts, job, copies, base);
+  for (let round = 2; copied === undefined; round++) {
+    if (series !== undefined || round > MAX_ATTEMPTS) return undefined;
+    // The second round may still be long, so a continuous backup gives way only to the third.
+    if (round === 3) await finish.take();
+    copied = await copyUnlessOvertaken(parts, job, copies, base);
   }
-  const newest = await newestOf(parts, job, base.manifest, base.lastId);
+  const { cut, content, newest } = copied;
   const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
   // It would bring back the files that a --full has just replaced.
   if (generation < generationOf(newest)) return undefined;
@@ -170,6 +175,7 @@ async function copyAndComplete(
   await archive.complete(manifest);
   // After a pause in between, the next attempt checks the files.
   lease.check();
+  await finish.release();
   if (writer === 'full') {
     // A continuous backup that is just ending may not have seen this one.
     const running = (await lease.others()).live.filter(({ kind }) => kind === 'continuous');
@@ -181,6 +187,28 @@ async function copyAndComplete(
   await copies.forget();
   for (const text of doubtsOf(cut, manifest, newest)) parts.warn(text);
   return manifest;
+}
+
+/**
+ * Undefined if another backup has ended meanwhile. That one may show a later moment, and restores
+ * and prunes take the order of the ids for that of the moments.
+ */
+async function copyUnlessOvertaken(parts: BackupParts, job: Job, copies: Copies, base: Newest) {
+  const { archive } = parts;
+  const { series } = job;
+  const lastId = series === undefined ? (await archive.ids()).at(-1) : base.lastId;
+  const isMerged = series !== undefined || base.manifest?.isContinuous === true;
+  const { cut, partitions } = await copyCluster(parts, copies, isMerged);
+  await copies.pack(partitions);
+  const content = manifestOf(cut, partitions);
+  if (content.clusterId !== job.clusterId)
+    throw otherCluster(archive, job.clusterId, content.clusterId);
+  if (series === undefined) {
+    await copies.save();
+    await archive.checkSizes(filesOf(content.topics));
+  }
+  const newest = await newestOf(parts, job, base.manifest, base.lastId);
+  return newest.lastId === lastId ? { cut, content, newest } : undefined;
 }
 
 function* doubtsOf(cut: Cut, manifest: Manifest, before: Newest): Iterable<string> {

@@ -14,7 +14,8 @@ const RENEW_MS = 10_000;
 /** The holder trusts its lease for a shorter time than the others, as a request takes a while. */
 const TRUST_MS = 40_000;
 const POLL_MS = 500;
-const NAME = /^leases\/(create|full|continuous|read|restore|prune),([\w-]+),([^,]*),([\w.]*),$/;
+const NAME =
+  /^leases\/(create|full|continuous|finish|read|restore|prune),([\w-]+),([^,]*),([\w.]*),$/;
 
 export interface LeaseParts {
   readonly archive: Archive;
@@ -25,8 +26,8 @@ export interface LeaseParts {
 
 /** What a lease says. All of it is in the name of an empty file, which fits on a full disk. */
 export interface Claim {
-  /** `read` needs all backups. */
-  readonly kind: 'create' | 'full' | 'continuous' | 'read' | 'restore' | 'prune';
+  /** `read` needs all backups. No continuous backup begins during a `finish`. */
+  readonly kind: 'create' | 'full' | 'continuous' | 'finish' | 'read' | 'restore' | 'prune';
   readonly holder?: string | undefined;
   /** The cluster that the holder copies. */
   readonly clusterId?: string | undefined;
@@ -148,6 +149,8 @@ function leasesAt(nowMs: number, files: Iterable<StoredObject>): Leases {
 }
 
 export const isPrune = ({ kind }: Claim): boolean => kind === 'prune';
+
+export const isFinishing = ({ kind }: Claim): boolean => kind === 'finish';
 
 /** A prune that gives up unfinished backups. Even a continuous backup waits for it. */
 export const MAKING_ROOM: Claim = { kind: 'prune', backup: 'unfinished' };

@@ -58,13 +58,13 @@ export async function findLosses(
       const { name, topicId, configs } = older;
       const isRoutine = isInternalTopic(name) || configs[DEAD_LETTERS_SETTING] === 'true';
       if (topic === undefined ? isRoutine : name !== topic) continue;
-      const now = present.get(topicId);
-      const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`), now);
+      const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`));
       const loss = { topic: name, backup: id, records };
       keepLargest(losses, loss);
       totals.set(name, (totals.get(name) ?? 0) + records);
       if (2 * records > lostRecords(older, undefined)) keepLargest(large, loss);
       const was = promisesIn(manifest, older);
+      const now = present.get(topicId);
       const is = now === undefined ? was : promisesIn(chosen, now);
       const isEndless = !Number.isFinite(Math.min(was.keptMs, was.keptBytes));
       if (isEndless || was.keptMs !== is.keptMs || was.keptBytes !== is.keptBytes)
@@ -101,11 +101,10 @@ function keepLargest(losses: Map<string, Loss>, loss: Loss & { records: number }
   if (loss.records > (losses.get(loss.topic)?.records ?? 0)) losses.set(loss.topic, loss);
 }
 
-/** @param now has the last records, which `newer` lacks if the older backup has overtaken it */
-function lostRecords(older: TopicBackup, newer?: TopicBackup, now?: TopicBackup): number {
+function lostRecords(older: TopicBackup, newer: TopicBackup | undefined): number {
   const ends =
     newer?.topicId === older.topicId
-      ? newer.partitions.map(({ end }, at) => Math.max(end, now?.partitions[at]?.end ?? 0))
+      ? newer.partitions.map(({ end }) => end)
       : newer?.origins.find(({ topicId }) => topicId === older.topicId)?.ends;
   return older.partitions.reduce((sum, { start, end }, at) => {
     const kept =

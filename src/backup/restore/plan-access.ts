@@ -44,10 +44,7 @@ export function planAccess(
   };
   const users = [...planUsers(access, saved, whyKept, warn)];
   const rights = [...planRights(access, saved, whyKept, warn)];
-  const revived = new Set<string>();
-  for (const newer of newerMetadata)
-    warnOfRevived(saved, accessIn(newer), users, (text) => revived.add(text));
-  for (const text of revived) warn(text);
+  if (newerMetadata !== undefined) warnOfRevived(saved, accessIn(newerMetadata), users, warn);
   const records: AccessRecord[] = [];
   for (const { user: name, fate } of users) {
     // A new user in place of a new password also ends the connections of the old one.

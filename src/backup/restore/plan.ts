@@ -51,10 +51,6 @@ export function planRestore(facts: Facts): Decision {
       cluster.image,
       metadata.filter((each) => each.type === 'queue'),
     );
-  if (facts.overtakenBy !== undefined)
-    warn(
-      `backup ${manifest.id} ended last, but another has a later time, and may have newer records, progress and rights; --backup ${facts.overtakenBy} restores that one`,
-    );
   // The versions that wrote no generation did not fix one moment either.
   if (manifest.isLoose || manifest.generation === undefined)
     warn(

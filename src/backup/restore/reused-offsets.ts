@@ -4,7 +4,7 @@ import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Archive } from '../archive.ts';
-import { type TopicBackup, WRITERS } from '../manifest.ts';
+import type { TopicBackup } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { epochBefore, type History, hasDiverged, historiesOf, historyOf } from './history.ts';
 import { MAX_BACKUPS } from './lost-earlier.ts';
@@ -12,12 +12,6 @@ import { hasState, type RestoreOptions } from './options.ts';
 import type { Progress } from './progress.ts';
 import { type Selection, topicNamed } from './selection.ts';
 import type { UnreadFiles } from './unread-files.ts';
-
-/** A topic, and the moment that its backup shows. */
-interface TopicState {
-  readonly topic: TopicBackup;
-  readonly timeMs: number;
-}
 
 /**
  * After an unclean election an offset means different records in two backups. Whatever keeps an
@@ -33,16 +27,14 @@ export async function divergenceWarnings(
   const wanted = new Set([scheduled?.topicId, ...topics.map(({ backup }) => backup.topicId)]);
   const sources = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
   const ids = new Set([...sources, ...(await archive.ids()).slice(-MAX_BACKUPS)]);
-  const later = new Map<string, TopicState[]>();
+  const later = new Map<string, TopicBackup>();
   const warnings: string[] = [];
   for (const id of [...ids].sort().reverse()) {
     const older = await archive.manifest(id).catch(unread.note);
     const names: string[] = [];
     for (const topic of older?.topics.filter(({ topicId }) => wanted.has(topicId)) ?? []) {
-      const own = { topic, timeMs: older!.timeMs };
-      const next = later.get(topic.topicId) ?? [];
-      names.push(...(await divergedIn(archive, own, next, unread)));
-      later.set(topic.topicId, [own, ...next.slice(0, WRITERS.length - 1)]);
+      names.push(...(await divergedIn(archive, topic, later.get(topic.topicId), unread)));
+      later.set(topic.topicId, topic);
     }
     if (names.length > 0)
       warnings.push(
@@ -54,21 +46,15 @@ export async function divergenceWarnings(
 
 async function divergedIn(
   archive: Archive,
-  { topic, timeMs }: TopicState,
-  later: readonly TopicState[],
+  topic: TopicBackup,
+  later: TopicBackup | undefined,
   unread: UnreadFiles,
 ) {
   const names = await mapLimited(
     [...historiesOf(topic).entries()],
     AT_A_TIME,
     async ([at, older]) => {
-      // A slow backup gets a higher id than those that overtake it, and has fewer records.
-      const next = later.find(
-        (each) =>
-          each.timeMs >= timeMs ||
-          (each.topic.partitions[at]?.leaderEpoch ?? -1) > older.leaderEpoch,
-      );
-      const newer = historyOf(next?.topic, at);
+      const newer = historyOf(later, at);
       if (newer === undefined || continues(newer, older)) return [];
       const isDiverged = await hasDiverged(archive, older, newer).catch(unread.note);
       return isDiverged ? [`${topic.name}-${at}`] : [];

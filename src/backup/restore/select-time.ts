@@ -9,7 +9,6 @@ import type { RestoreOptions } from './options.ts';
 import {
   type Around,
   newestWith,
-  overtakerOf,
   recordsOf,
   type Selection,
   selectNewest,
@@ -28,7 +27,9 @@ export async function selectTime(
 ): Promise<Selection> {
   const { topic, untilMs } = options;
   const { manifest: newest } = await selectNewest(archive, ids, options);
-  const { before, after } = await backupsAround(archive, ids, untilMs);
+  const read = (id: string | undefined) => (id === undefined ? undefined : archive.manifest(id));
+  const before = await read(ids.findLast((id) => timeOf(id) <= untilMs));
+  const after = await read(ids.find((id) => timeOf(id) > untilMs));
   const idIn = (manifest: Manifest | undefined) => topicNamed(manifest, topic)?.topicId;
   let selection: Selection | undefined;
   for (const topicId of new Set([after, before, newest].flatMap((each) => idIn(each) ?? []))) {
@@ -46,22 +47,6 @@ export async function selectTime(
   if (other === undefined) return selection!;
   const doubt = `backup ${other.id} has another topic of the name ${topic}; --backup ${other.id} takes that one`;
   return { ...selection!, warnings: [...selection!.warnings, doubt] };
-}
-
-/** The id of an overtaken backup is later than the moment that it shows. */
-async function backupsAround(
-  archive: Archive,
-  ids: readonly string[],
-  untilMs: number,
-): Promise<Around> {
-  const lastId = ids.findLast((id) => timeOf(id) <= untilMs);
-  const last = lastId === undefined ? undefined : await archive.manifest(lastId);
-  const before = last && ((await overtakerOf(archive, ids, last)) ?? last);
-  for (const id of ids.filter((each) => timeOf(each) > untilMs)) {
-    const after = await archive.manifest(id);
-    if (before === undefined || after.timeMs >= before.timeMs) return { before, after };
-  }
-  return { before };
 }
 
 async function topicAt(

@@ -1,7 +1,7 @@
 import { VarveError } from '../../client/errors.ts';
 import { COORDINATOR_TOPICS, type MetadataImage, topicsByName } from '../../metadata/image.ts';
-import { type Archive, timeOf } from '../archive.ts';
-import { type Manifest, type TopicBackup, WRITERS } from '../manifest.ts';
+import type { Archive } from '../archive.ts';
+import type { Manifest, TopicBackup } from '../manifest.ts';
 import { type History, historiesOf } from './history.ts';
 import { type Limit, noLimit } from './limits.ts';
 import { backupIn, type RestoreOptions } from './options.ts';
@@ -63,23 +63,6 @@ export async function readableIds(
     .map(({ restore }) => backupIn(restore!.source))
     .find((id) => ids.includes(id));
   return begun === undefined ? ids : ids.filter((id) => id <= begun);
-}
-
-/** Of the backups that ended before a slow one and show a later moment, the latest. */
-export async function overtakerOf(
-  archive: Archive,
-  ids: readonly string[],
-  slow: Manifest,
-  onUnreadable?: (error: unknown) => Promise<undefined>,
-): Promise<Manifest | undefined> {
-  let latest = slow;
-  const earlier = ids.filter((id) => id < slow.id).slice(1 - WRITERS.length);
-  for (const id of earlier.reverse()) {
-    if (timeOf(id) <= latest.timeMs) break;
-    const manifest = await archive.manifest(id).catch(onUnreadable);
-    if (manifest !== undefined && manifest.timeMs > latest.timeMs) latest = manifest;
-  }
-  return latest === slow ? undefined : latest;
 }
 
 export async function newestWith(

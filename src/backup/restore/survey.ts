@@ -16,7 +16,7 @@ import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
 import { topicsLeft } from './room.ts';
 import { WaitingRecords } from './schedules.ts';
 import { selectTime } from './select-time.ts';
-import { overtakerOf, readableIds, type Selection, selectNewest } from './selection.ts';
+import { readableIds, type Selection, selectNewest } from './selection.ts';
 import { letterWarnings } from './unerased-letters.ts';
 import { UnreadFiles } from './unread-files.ts';
 
@@ -41,8 +41,8 @@ export interface Facts {
   /** Without the topics that an earlier run has completed. */
   readonly selection: Selection;
   readonly metadata: readonly MetadataRecord[];
-  /** That of the newest backups, if a whole cluster is restored from an older one. */
-  readonly newerMetadata: readonly (readonly MetadataRecord[])[];
+  /** That of the newest backup, if a whole cluster is restored from an older one. */
+  readonly newerMetadata: readonly MetadataRecord[] | undefined;
   /** Undefined if its files cannot be read. */
   readonly saved: Progress | undefined;
   readonly live: Progress;
@@ -50,8 +50,6 @@ export interface Facts {
   readonly schedules: ReadonlyMap<string, ScheduleCount>;
   readonly erased: ReadonlyMap<string, ErasedKeys>;
   readonly lostEarlier: readonly Loss[];
-  /** The id of a backup that ended before the chosen one, and shows a later moment. */
-  readonly overtakenBy: string | undefined;
   /** The warnings of offsets that have meant more than one record. */
   readonly reusedOffsets: readonly string[];
   /** The warning of files that the plan had to do without. */
@@ -113,11 +111,10 @@ export async function survey(parts: BackupParts, options: RestoreOptions): Promi
     cluster: await cluster.snapshot(),
     login: await loginOf(cluster),
     metadata,
-    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : [],
+    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : undefined,
     schedules: schedules ?? new Map(),
     erased: await findErased(parts, image, selection, unread),
     lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic, unread) : [],
-    overtakenBy: (await overtakerOf(archive, ids, manifest, unread.note))?.id,
     reusedOffsets: [
       ...(await divergenceWarnings(archive, selection, options, unread)),
       ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
@@ -135,14 +132,11 @@ async function metadataAfter(
   chosen: Manifest,
   unread: UnreadFiles,
 ): Promise<Facts['newerMetadata']> {
-  const ids = await archive.someIds();
-  let last: Manifest | undefined;
-  for (const id of ids.filter((each) => each > chosen.id).reverse())
-    last ??= await archive.manifest(id).catch(unread.note);
-  // Both count, as a clock that was set back makes the last one look overtaken, too.
-  return [last, await overtakerOf(archive, ids, last ?? chosen, unread.note)]
-    .filter((each) => each !== undefined)
-    .map(metadataOf);
+  for (const id of (await archive.someIds()).filter((each) => each > chosen.id).reverse()) {
+    const manifest = await archive.manifest(id).catch(unread.note);
+    if (manifest !== undefined) return metadataOf(manifest);
+  }
+  return undefined;
 }
 
 async function loginOf({ client }: Cluster): Promise<Login> {

@@ -269,6 +269,21 @@ test('a run that overtakes a --full at its very end builds on it all the same', 
   expect([generation, world.made.at(-1)!.generation]).toEqual([1, 1]);
 });
 
+test.for([true, false])('a run gives way to a backup that is slower; full: %s', async (full) => {
+  const world = await running(1, 1_000);
+  const { store, env, archive } = world;
+  await world.rounds(2);
+  store.before = (action, name) =>
+    action === 'put' && name.includes('unfinished') && delay(3_000, env.timers);
+  const slow = await world.backUp({ full });
+  await world.rounds(2);
+  await world.stop();
+  expect(slow.id).toBe(idOf(slow.timeMs));
+  expect((await archive.ids()).at(-1)! > slow.id).toBe(true);
+  expect([...store.objects.keys()].filter((name) => name.startsWith('leases/'))).toEqual([]);
+  await expectWhole(world);
+});
+
 test('backups go on when the topic that has filled the destination is deleted', async () => {
   const world = await running();
   const { store } = world;

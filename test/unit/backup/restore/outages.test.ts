@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { manifestName } from '../../../../src/backup/archive.ts';
-import { createBackup } from '../../../../src/backup/create.ts';
 import { pruneBackups } from '../../../../src/backup/prune.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { S3Store } from '../../../../src/backup/s3-store.ts';
@@ -106,23 +105,4 @@ test('a restore changes nothing if its backup was pruned during an outage', asyn
   const error = await world.run(restoring.catch(String));
   expect(await world.run(world.admin.listTopics())).toHaveLength(1);
   expect(error).toMatch(`has no backup ${ids[0]}`);
-});
-
-test('the plan names a backup that has overtaken the newest', async () => {
-  const { world } = await withBackups(1);
-  const parts = world.partsOf(world.client);
-  let later = '';
-  let saves = 0;
-  world.store.before = async (action, name) => {
-    if (action !== 'put' || !name.includes('unfinished-full') || ++saves < 2) return;
-    world.store.heal();
-    await delay(1_000, world.env.timers);
-    await world.admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]);
-    later = (await createBackup(parts)).id;
-  };
-  const { id, timeMs } = await world.backUp({ full: true });
-  expect((await world.archive.manifest(later)).timeMs).toBeGreaterThan(timeMs);
-  const { manifest, plan } = await (await world.another()).restore();
-  expect(manifest.id).toBe(id);
-  expect(plan.warnings.join()).toMatch(`--backup ${later}`);
 });

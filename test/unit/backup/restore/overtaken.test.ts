@@ -4,7 +4,7 @@ import type { Manifest } from '../../../../src/backup/manifest.ts';
 import { delay } from '../../../../src/env/abortable.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
 
-/** Three backups. Only `fast` has the change, though `slow` has the highest id. */
+/** Three backups. The change and `fast` come while `slow` is about to end. */
 async function overtake(change: (world: BackupWorld) => Promise<unknown>) {
   const world = await backupWorld();
   const pause = () => delay(1_000, world.env.timers);
@@ -47,14 +47,16 @@ test.for([-1, 0, 1])('a restore to %i ms after the fast backup has its schedules
   expect(plan.schedules, plan.warnings.join()).toMatchObject([{ records: 1 }]);
 });
 
-test('a restore to a time names the fast backup while the slow one is the last', async () => {
-  const { world, fast } = await overtake(send);
-  const { plan } = await world.restore({ topic: 't', as: 'u', untilMs: fast.timeMs + 500 });
-  expect(plan.warnings.join()).toMatch(`--backup ${fast.id}`);
+test('the backup that ends last shows the latest moment', async () => {
+  const { world, slow } = await overtake(send);
+  const { manifest, plan } = await world.restore({ topic: 't', as: 'u' });
+  expect(manifest.id).toBe(slow.id);
+  expect(await world.read('u')).toEqual(['0:k=old', '1:k=new']);
+  expect(plan.warnings).toEqual([]);
 });
 
-test.for(['first', 'slow'] as const)('the %s backup revives no user unnoticed', async (which) => {
-  const { world, ...backups } = await overtake(({ admin }) => admin.deleteUser('ann'));
-  const { plan } = await (await world.another()).restore({ backup: backups[which].id });
+test('the first backup revives no user unnoticed', async () => {
+  const { world, first } = await overtake(({ admin }) => admin.deleteUser('ann'));
+  const { plan } = await (await world.another()).restore({ backup: first.id });
   expect(plan.warnings.join()).toMatch(/\bann\b/);
 });

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { manifestName, timeOf } from '../../../../src/backup/archive.ts';
-import { createBackup } from '../../../../src/backup/create.ts';
+import { manifestName } from '../../../../src/backup/archive.ts';
 import { BackupError } from '../../../../src/backup/store.ts';
 import { FileError } from '../../../../src/env/ports.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
@@ -249,25 +248,4 @@ test('a newer backup on a bad sector stops no restore of an older one', async ()
   world.store.before = (_, name) =>
     name === newer && Promise.reject(new FileError('EIO', name, 'read'));
   expect(await warningsOf(await world.another(), { topic: undefined, backup })).toMatch(newer);
-});
-
-test('a --full that other backups have overtaken is no loss', async () => {
-  const world = await backupWorld();
-  await world.cluster.addTopic('t');
-  await world.send('t', ['k=v']);
-  await world.backUp();
-  const parts = world.partsOf(world.client);
-  const overtake = async (_: string, name: string) => {
-    if (!name.startsWith('data/')) return;
-    world.store.heal();
-    await world.producer.send({ topic: 't', key: 'k', value: 'v' });
-    await createBackup(parts);
-    world.store.before = overtake;
-  };
-  world.store.before = overtake;
-  const { id, timeMs } = await world.backUp({ full: true });
-  world.store.heal();
-  expect(timeOf(id)).toBeGreaterThan(timeMs);
-  await world.backUp();
-  expect(await warningsOf(world, { as: 'u' })).not.toMatch(/lost|lacks/);
 });

@@ -31,6 +31,10 @@ import { AT_A_TIME } from './transfer.ts';
 /** Each round copies only what the one before has left, so the rounds get short. */
 const MAX_ROUNDS = 20;
 const MAX_ATTEMPTS = 10;
+/** A backup is catching up while each round takes less than this share of the one before. */
+const CATCHING_UP = 0.9;
+/** Other backups do not wait for one whose rounds take longer. */
+const MAX_FINISH_MS = 5 * 60_000;
 /** The clocks of the machines that make backups may differ, but not by so much. */
 const MAX_SKEW_MS = 30 * 60_000;
 const METADATA_TYPES = ['user', 'acl', 'quota', 'access-file', 'group-config', 'queue'];
@@ -125,8 +129,7 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
       );
     const isInWay = series === undefined ? isPrune : isMakingRoom;
     if (live.some(isInWay)) await lease.waitFor('a prune', isInWay);
-    if (series !== undefined && live.some(isFinishing))
-      await lease.waitFor('the end of another backup', isFinishing);
+    if (live.some(isFinishing)) await lease.waitFor('the end of another backup', isFinishing);
     // A prune that has missed the lease spares only the newest backup.
     if ((await archive.ids()).at(-1) !== lastId && writer !== 'full') return undefined;
     const copies = new Copies(parts, job, base);
@@ -155,17 +158,10 @@ async function copyAndComplete(
   const { archive, cluster } = parts;
   const { writer, series } = job;
   if (series === undefined) await copies.save();
-  let copied = await copyUnlessOvertaken(parts, job, copies, base);
-  for (let round = 2; copied === undefined; round++) {
-    if (series !== undefined || round > MAX_ATTEMPTS) return undefined;
-    // The second round may still be long, so a continuous backup gives way only to the third.
-    if (round === 3) await finish.take();
-    copied = await copyUnlessOvertaken(parts, job, copies, base);
-  }
+  const copied = await catchUp(parts, job, finish, copies, base);
+  if (copied === undefined) return undefined;
   const { cut, content, newest } = copied;
   const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
-  // It would bring back the files that a --full has just replaced.
-  if (generation < generationOf(newest)) return undefined;
   const id = idOf(
     Math.max(cut.timeMs, newest.lastId === undefined ? 0 : timeOf(newest.lastId) + 1),
   );
@@ -190,13 +186,37 @@ async function copyAndComplete(
 }
 
 /**
- * Undefined if another backup has ended meanwhile. That one may show a later moment, and restores
- * and prunes take the order of the ids for that of the moments.
+ * Copies in rounds until no other backup has ended during one. That backup may show a later moment,
+ * and restores and prunes take the order of the ids for that of the moments.
  */
-async function copyUnlessOvertaken(parts: BackupParts, job: Job, copies: Copies, base: Newest) {
+async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copies, base: Newest) {
+  const { clock } = parts.cluster.env;
+  let before = base;
+  let lastMs = Number.POSITIVE_INFINITY;
+  for (let stalls = 0; stalls < MAX_ATTEMPTS; ) {
+    const beganMs = clock.monotonicMs();
+    const copied = await copyRound(parts, job, copies, base);
+    const newest = await newestOf(parts, job, before.manifest, before.lastId);
+    // It would bring back the files that a --full has just replaced.
+    if (job.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;
+    if (newest.lastId === before.lastId) return { ...copied, newest };
+    const tookMs = clock.monotonicMs() - beganMs;
+    if (tookMs >= CATCHING_UP * lastMs) {
+      if (tookMs > MAX_FINISH_MS)
+        throw new BackupError(
+          `this backup is too slow to catch up with the others in ${parts.archive.store.location}; run it again at a higher rate, or stop the others meanwhile`,
+        );
+      if (++stalls === 1) await finish.take();
+    }
+    before = newest;
+    lastMs = tookMs;
+  }
+  return undefined;
+}
+
+async function copyRound(parts: BackupParts, job: Job, copies: Copies, base: Newest) {
   const { archive } = parts;
   const { series } = job;
-  const lastId = series === undefined ? (await archive.ids()).at(-1) : base.lastId;
   const isMerged = series !== undefined || base.manifest?.isContinuous === true;
   const { cut, partitions } = await copyCluster(parts, copies, isMerged);
   await copies.pack(partitions);
@@ -207,8 +227,7 @@ async function copyUnlessOvertaken(parts: BackupParts, job: Job, copies: Copies,
     await copies.save();
     await archive.checkSizes(filesOf(content.topics));
   }
-  const newest = await newestOf(parts, job, base.manifest, base.lastId);
-  return newest.lastId === lastId ? { cut, content, newest } : undefined;
+  return { cut, content };
 }
 
 function* doubtsOf(cut: Cut, manifest: Manifest, before: Newest): Iterable<string> {

@@ -26,7 +26,7 @@ export interface LeaseParts {
 
 /** What a lease says. All of it is in the name of an empty file, which fits on a full disk. */
 export interface Claim {
-  /** `read` needs all backups. No continuous backup begins during a `finish`. */
+  /** `read` needs all backups. No backup begins during a `finish`. */
   readonly kind: 'create' | 'full' | 'continuous' | 'finish' | 'read' | 'restore' | 'prune';
   readonly holder?: string | undefined;
   /** The cluster that the holder copies. */

@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest';
+import { continueSeries, createBackup } from '../../../src/backup/create.ts';
+import { filesOf, type Manifest } from '../../../src/backup/manifest.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
+import { delay } from '../../../src/env/abortable.ts';
+import { backupWorld } from './backup-world.ts';
+
+const series = () => ({ everyMs: 30_000, trusted: undefined, damaged: new Set<string>() });
+const kinds = {
+  create: createBackup,
+  full: (parts) => createBackup(parts, true),
+  continuous: (parts) => continueSeries(parts, series()),
+} satisfies Record<string, typeof createBackup>;
+type Kind = keyof typeof kinds;
+
+/** Each round of the slow backup takes the next of `roundsMs`. The last one repeats. */
+async function race(slow: Kind, fast: Kind, everyMs: number, roundsMs: number[]) {
+  const world = await backupWorld();
+  const { env, client, producer } = world;
+  world.store.nowMs = () => env.clock.wallMs();
+  await world.cluster.addTopic('t');
+  await world.send('t', ['k=v']);
+  const transfer = new Transfer(env);
+  transfer.moved = () => delay(roundsMs.length > 1 ? roundsMs.shift()! : roundsMs[0]!, env.timers);
+  let result: Manifest | Error | undefined;
+  const end = (outcome: Manifest | Error) => {
+    result = outcome;
+  };
+  void kinds[slow]({ ...world.partsOf(client), transfer }).then(end, end);
+  let longestMs = 0;
+  while (result === undefined) {
+    await world.pass(everyMs);
+    const beganMs = env.clock.wallMs();
+    await world.run(kinds[fast](world.partsOf(client)));
+    longestMs = Math.max(longestMs, env.clock.wallMs() - beganMs);
+    await world.run(producer.send({ topic: 't', key: 'k', value: 'v' }));
+  }
+  return { world, result, longestMs };
+}
+
+test.for([
+  ['full', 'create'],
+  ['continuous', 'create'],
+  ['continuous', 'continuous'],
+] as const)('a slow %s ends beside a fast %s, and leaves no stray pack', async ([slow, fast]) => {
+  const { world, result } = await race(slow, fast, 400, [1_000]);
+  expect(result).not.toBeInstanceOf(Error);
+  const { archive, store } = world;
+  const all = await Promise.all((await archive.ids()).map((id) => archive.manifest(id)));
+  const ends = all.map(({ topics }) => topics.find(({ name }) => name === 't')!.partitions[0]!.end);
+  expect(ends).toEqual(ends.toSorted((a, b) => a - b));
+  const named = all.flatMap(({ topics }) => [...filesOf(topics).values()].map(({ name }) => name));
+  expect(named).toEqual(expect.arrayContaining(store.dataFiles.filter((n) => /packs/.test(n))));
+});
+
+test('no backup waits for one whose rounds still get shorter', async () => {
+  const rounds = [80_000, 40_000, 20_000, 10_000, 5_000];
+  const { result, longestMs } = await race('full', 'continuous', 3_000, rounds);
+  expect(result).not.toBeInstanceOf(Error);
+  expect(longestMs).toBeLessThan(6_000);
+});
+
+test('a backup that cannot catch up fails, and holds up no other', async () => {
+  const { result, longestMs } = await race('full', 'continuous', 100_000, [310_000]);
+  expect(longestMs).toBeLessThan(1_000);
+  expect(String(result)).toMatch('too slow to catch up');
+});

@@ -171,6 +171,11 @@ async function copyAndComplete(
   await archive.complete(manifest);
   // After a pause in between, the next attempt checks the files.
   lease.check();
+  const rival = (await archive.ids()).find((each) => each > (newest.lastId ?? '') && each !== id);
+  if (rival !== undefined)
+    parts.warn(
+      `backups ${id} and ${rival} ended together, so a restore may take the older for the newer if the clocks of their machines differ; the next backup corrects that`,
+    );
   await finish.release();
   if (writer === 'full') {
     // A continuous backup that is just ending may not have seen this one.

@@ -65,3 +65,19 @@ test('a backup that cannot catch up fails, and holds up no other', async () => {
   expect(longestMs).toBeLessThan(1_000);
   expect(String(result)).toMatch('too slow to catch up');
 });
+
+test('a backup warns of one that has ended while it wrote its manifest', async () => {
+  const world = await backupWorld();
+  await world.backUp();
+  await world.pass(1_000);
+  expect(world.warnings).toEqual([]);
+  let rival = '';
+  world.store.before = async (action, name) => {
+    if (action !== 'put' || !/^backups\/\d/.test(name)) return;
+    world.store.heal();
+    await delay(500, world.env.timers);
+    rival = (await createBackup(world.partsOf(world.client))).id;
+  };
+  const { id } = await world.backUp();
+  expect(world.warnings).toEqual([expect.stringContaining(`${id} and ${rival} ended together`)]);
+});

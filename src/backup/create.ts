@@ -37,6 +37,8 @@ const CATCHING_UP = 0.9;
 const MAX_FINISH_MS = 5 * 60_000;
 /** The clocks of the machines that make backups may differ, but not by so much. */
 const MAX_SKEW_MS = 30 * 60_000;
+/** How far an id may follow one that lies in the future. */
+const MAX_STEP_MS = 1_000;
 const METADATA_TYPES = ['user', 'acl', 'quota', 'access-file', 'group-config', 'queue'];
 
 const BREAKS: { readonly [reason in Break]: string | undefined } = {
@@ -162,9 +164,10 @@ async function copyAndComplete(
   if (copied === undefined) return undefined;
   const { cut, content, newest } = copied;
   const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
-  const id = idOf(
-    Math.max(cut.timeMs, newest.lastId === undefined ? 0 : timeOf(newest.lastId) + 1),
-  );
+  const lastMs = newest.lastId === undefined ? 0 : timeOf(newest.lastId);
+  // With a fixed step, two backups that end together would write the same manifest file.
+  const stepMs = lastMs > cut.timeMs ? 1 + (cluster.env.random.uint32() % MAX_STEP_MS) : 1;
+  const id = idOf(Math.max(cut.timeMs, lastMs + stepMs));
   const manifest = { id, ...content, generation, ...(series && { isContinuous: true as const }) };
   cluster.signal?.throwIfAborted();
   lease.check();
@@ -201,6 +204,11 @@ async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copi
   for (let stalls = 0; stalls < MAX_ATTEMPTS; ) {
     const beganMs = clock.monotonicMs();
     const copied = await copyRound(parts, job, copies, base);
+    // Another continuous backup may have built on these packs, and been pruned with them since.
+    if (job.series === undefined || before !== base) {
+      await copies.save();
+      await parts.archive.checkSizes(filesOf(copied.content.topics));
+    }
     const newest = await newestOf(parts, job, before.manifest, before.lastId);
     // It would bring back the files that a --full has just replaced.
     if (job.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;
@@ -228,10 +236,6 @@ async function copyRound(parts: BackupParts, job: Job, copies: Copies, base: New
   const content = manifestOf(cut, partitions);
   if (content.clusterId !== job.clusterId)
     throw otherCluster(archive, job.clusterId, content.clusterId);
-  if (series === undefined) {
-    await copies.save();
-    await archive.checkSizes(filesOf(content.topics));
-  }
   return { cut, content };
 }
 

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest';
-import { continueSeries, createBackup } from '../../../src/backup/create.ts';
+import { idOf } from '../../../src/backup/archive.ts';
+import { continueSeries, createBackup, leaseParts } from '../../../src/backup/create.ts';
 import { filesOf, type Manifest } from '../../../src/backup/manifest.ts';
+import { pruneBackups } from '../../../src/backup/prune.ts';
+import { thinning } from '../../../src/backup/prune-rules.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { backupWorld } from './backup-world.ts';
@@ -66,18 +69,53 @@ test('a backup that cannot catch up fails, and holds up no other', async () => {
   expect(String(result)).toMatch('too slow to catch up');
 });
 
-test('a backup warns of one that has ended while it wrote its manifest', async () => {
+test.for([0, 60_000])(
+  'backups that end together warn, with the last id %i ms ahead',
+  async (ms) => {
+    const world = await backupWorld();
+    const first = await world.backUp();
+    await world.archive.complete({ ...first, id: idOf(first.timeMs + ms) });
+    await world.pass(1_000);
+    expect(world.warnings).toEqual([]);
+    let rival = '';
+    world.store.before = async (action, name) => {
+      if (action !== 'put' || !/^backups\/\d/.test(name)) return;
+      world.store.heal();
+      await delay(500, world.env.timers);
+      rival = (await createBackup(world.partsOf(world.client))).id;
+    };
+    const { id } = await world.backUp();
+    expect(world.warnings).toEqual([expect.stringContaining(`${id} and ${rival} ended together`)]);
+  },
+);
+
+test('an overtaken continuous backup does not end without packs that were thinned out', async () => {
   const world = await backupWorld();
-  await world.backUp();
-  await world.pass(1_000);
-  expect(world.warnings).toEqual([]);
-  let rival = '';
-  world.store.before = async (action, name) => {
-    if (action !== 'put' || !/^backups\/\d/.test(name)) return;
-    world.store.heal();
-    await delay(500, world.env.timers);
-    rival = (await createBackup(world.partsOf(world.client))).id;
+  const { env, client, archive, store } = world;
+  const parts = world.partsOf(client);
+  store.nowMs = () => env.clock.wallMs();
+  await world.cluster.addTopic('t');
+  await world.run(kinds.continuous(parts));
+  await world.send('t', ['k=v']);
+  // The slow one takes long enough to save its list, and the fast one builds on that.
+  store.before = async (action, name) => {
+    if (action !== 'get' || !name.includes('unfinished')) return;
+    store.heal();
+    await delay(21_000, env.timers);
   };
-  const { id } = await world.backUp();
-  expect(world.warnings).toEqual([expect.stringContaining(`${id} and ${rival} ended together`)]);
+  const held = Promise.withResolvers<void>();
+  const transfer = new Transfer(env);
+  transfer.moved = () => held.promise;
+  const own = series();
+  const slow = continueSeries({ ...parts, transfer }, own).catch(() => continueSeries(parts, own));
+  await world.pass(22_000);
+  const packs = store.dataFiles;
+  await world.run(kinds.continuous(parts));
+  await world.pass(240_000);
+  await world.run(kinds.continuous(parts));
+  const stays = thinning(env.clock.wallMs() + 7_200_000);
+  await world.run(pruneBackups(leaseParts(parts), { stays }));
+  expect(store.dataFiles).not.toEqual(expect.arrayContaining(packs));
+  held.resolve();
+  await archive.checkSizes(filesOf((await world.run(slow)).topics));
 });

@@ -119,3 +119,15 @@ test('an overtaken continuous backup does not end without packs that were thinne
   held.resolve();
   await archive.checkSizes(filesOf((await world.run(slow)).topics));
 });
+
+test('the clock catches up with an id in the future, also with three backups a second', async () => {
+  const world = await backupWorld();
+  const parts = world.partsOf(world.client);
+  let last = await world.backUp();
+  await world.archive.complete({ ...last, id: idOf(last.timeMs + 3_000) });
+  for (let made = 0; made < 40; made++) {
+    await world.pass(333);
+    last = await world.run(continueSeries(parts, { ...series(), everyMs: 1_000 }));
+  }
+  expect(last.id).toBe(idOf(last.timeMs));
+});

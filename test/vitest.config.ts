@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { effort } from './support/effort.ts';
 
 // Workers, and the programs that tests start, inherit this. Each would otherwise strip the types of
 // all sources again.
@@ -40,7 +41,7 @@ const alone = (name: string, include: string, globalSetup: string[] = []) => ({
 });
 
 /** Much more than a test takes: other work may share the machine. */
-const MAX_WAIT_MS = 180_000;
+const MAX_WAIT_MS = effort(900_000);
 
 /** Where `.ci/run` wants the counts. */
 const results = process.env['VARVE_TEST_RESULTS'];

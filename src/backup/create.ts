@@ -164,12 +164,7 @@ async function copyAndComplete(
   if (copied === undefined) return undefined;
   const { cut, content, newest } = copied;
   const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
-  const lastMs = newest.lastId === undefined ? 0 : timeOf(newest.lastId);
-  // With longer steps, the ids of frequent backups would stay ahead of the clock for good.
-  const maxStepMs = series ? Math.min(MAX_STEP_MS, Math.ceil(series.everyMs / 4)) : MAX_STEP_MS;
-  // With a fixed step, two backups that end together would write the same manifest file.
-  const stepMs = lastMs > cut.timeMs ? 1 + (cluster.env.random.uint32() % maxStepMs) : 1;
-  const id = idOf(Math.max(cut.timeMs, lastMs + stepMs));
+  const id = nextId(parts, job, cut, newest);
   const manifest = { id, ...content, generation, ...(series && { isContinuous: true as const }) };
   cluster.signal?.throwIfAborted();
   lease.check();
@@ -193,6 +188,15 @@ async function copyAndComplete(
   await copies.forget();
   for (const text of doubtsOf(cut, manifest, newest)) parts.warn(text);
   return manifest;
+}
+
+function nextId({ cluster }: BackupParts, { series }: Job, cut: Cut, newest: Newest): string {
+  const lastMs = newest.lastId === undefined ? 0 : timeOf(newest.lastId);
+  // With longer steps, the ids of frequent backups would stay ahead of the clock for good.
+  const maxStepMs = series ? Math.min(MAX_STEP_MS, Math.ceil(series.everyMs / 4)) : MAX_STEP_MS;
+  // With a fixed step, two backups that end together would write the same manifest file.
+  const stepMs = lastMs > cut.timeMs ? 1 + (cluster.env.random.uint32() % maxStepMs) : 1;
+  return idOf(Math.max(cut.timeMs, lastMs + stepMs));
 }
 
 /**

@@ -5,11 +5,11 @@ import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import { counted, sizeText, spanText } from '../model/quantities.ts';
 
+// What a change will delete or weaken, in the words of both the command line and the console. Pure.
+
 /** Neither a reader nor a restore can always tell afterwards that offsets were used again. */
 const UNCLEAN_LOSS =
   'The acknowledged records that it lacks are lost for good, and new records take their offsets. Groups and projections that have read the lost ones may skip the new ones, also after a restore, until you reset them';
-
-// What a change will delete or weaken, in the words of both the command line and the console. Pure.
 
 export interface Harm {
   /** One or two sentences, without a capital at the start or a stop at the end. */

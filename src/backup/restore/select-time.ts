@@ -192,8 +192,7 @@ export async function partitionAt(
   { untilMs, isStrict }: Pick<TimeOptions, 'untilMs' | 'isStrict'>,
   needsOlder = false,
 ): Promise<PartitionAt> {
-  const divergesLater = after !== undefined && (await hasDiverged(archive, after, newest));
-  const history = divergesLater ? after : continued(after ?? newest, newest);
+  const history = after === undefined ? newest : await continued(archive, after, newest);
   const isDiverged = before !== undefined && (await hasDiverged(archive, before, history));
   const older = isDiverged ? undefined : before;
   const bounds = isStrict
@@ -214,7 +213,8 @@ export async function partitionAt(
   return { history: joined, end, older, mayLackOpen, revived };
 }
 
-function continued(after: History, newest: History): History {
+async function continued(archive: Archive, after: History, newest: History): Promise<History> {
+  if (await hasDiverged(archive, after, newest)) return after;
   const { start, compactedTo } = after;
   if (newest.start === start && newest.compactedTo === compactedTo) return newest;
   const joined = join(after, newest);

@@ -210,8 +210,7 @@ async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copi
   for (let stalls = 0; stalls < MAX_ATTEMPTS; ) {
     const beganMs = clock.monotonicMs();
     const copied = await copyRound(parts, job, copies, base);
-    // Another continuous backup may have built on these packs, and been pruned with them since.
-    if (job.series === undefined || before !== base) {
+    if (job.series === undefined) {
       await copies.save();
       await parts.archive.checkSizes(filesOf(copied.content.topics));
     }

@@ -92,8 +92,8 @@ interface Uses {
 async function plan(archive: Archive, leases: Leases, newest: string, options: PruneOptions) {
   const uses: Uses = { needed: new Set(), released: new Set() };
   const heldBy = new Set<string>();
-  const holds = (needs: (lease: Leases['live'][number]) => boolean): boolean => {
-    const holders = leases.live.filter(needs);
+  const holds = (isHolder: (lease: Leases['live'][number]) => boolean): boolean => {
+    const holders = leases.live.filter(isHolder);
     for (const { name } of holders) heldBy.add(name);
     return holders.length > 0;
   };
@@ -115,10 +115,7 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
   const { removed, kept, lost } = await sortBackups(
     archive,
     uses,
-    (each) =>
-      options.stays(each) ||
-      each.id >= newest ||
-      holds(({ kind, backup }) => kind === 'read' || backup === each.id),
+    (each) => options.stays(each) || each.id >= newest || holds((claim) => needs(claim, each.id)),
   );
   const stored = await archive.files('data/');
   if (removed.length > 0) checkNewest(await archive.manifest(kept.at(-1)!), stored);
@@ -143,6 +140,13 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
     files,
   };
 }
+
+/**
+ * A continuous backup also needs those that have overtaken it. They may have built on its packs,
+ * which would go with them.
+ */
+const needs = ({ kind, backup = '' }: Claim, id: string): boolean =>
+  kind === 'read' || backup === id || (kind === 'continuous' && backup < id);
 
 /** Reads each manifest once, and has three of them in memory. */
 async function sortBackups(archive: Archive, uses: Uses, stays: Rule) {

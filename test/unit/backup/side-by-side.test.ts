@@ -89,7 +89,7 @@ test.for([0, 60_000])(
   },
 );
 
-test('an overtaken continuous backup does not end without packs that were thinned out', async () => {
+test('thinning spares the packs of a continuous backup that another has overtaken', async () => {
   const world = await backupWorld();
   const { env, client, archive, store } = world;
   const parts = world.partsOf(client);
@@ -106,8 +106,7 @@ test('an overtaken continuous backup does not end without packs that were thinne
   const held = Promise.withResolvers<void>();
   const transfer = new Transfer(env);
   transfer.moved = () => held.promise;
-  const own = series();
-  const slow = continueSeries({ ...parts, transfer }, own).catch(() => continueSeries(parts, own));
+  const slow = kinds.continuous({ ...parts, transfer });
   await world.pass(22_000);
   const packs = store.dataFiles;
   await world.run(kinds.continuous(parts));
@@ -115,9 +114,10 @@ test('an overtaken continuous backup does not end without packs that were thinne
   await world.run(kinds.continuous(parts));
   const stays = thinning(env.clock.wallMs() + 7_200_000);
   await world.run(pruneBackups(leaseParts(parts), { stays }));
-  expect(store.dataFiles).not.toEqual(expect.arrayContaining(packs));
+  expect(store.dataFiles).toEqual(expect.arrayContaining(packs));
   held.resolve();
   await archive.checkSizes(filesOf((await world.run(slow)).topics));
+  expect((await world.run(pruneBackups(leaseParts(parts), { stays }))).removed).not.toEqual([]);
 });
 
 test('the clock catches up with an id in the future, also with three backups a second', async () => {

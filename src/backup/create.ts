@@ -1,13 +1,10 @@
-import { forEachLimited } from '../env/serial-lane.ts';
-import { imageRecords, topicsByName } from '../metadata/image.ts';
-import { encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
+import { topicsByName } from '../metadata/image.ts';
 import { nameList } from '../model/name-list.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import { type Archive, idOf, timeOf } from './archive.ts';
-import { isPassing } from './cluster.ts';
 import { type BackupParts, Copies, type Job, passOver, type Series } from './copies.ts';
-import { type Break, type CopyParts, copyPartition, endOf, resume } from './copy-partition.ts';
-import { type Cut, type CutPartition, takeCut } from './cut.ts';
+import { copyCluster } from './copy-cluster.ts';
+import type { Cut } from './cut.ts';
 import {
   isFinishing,
   isMakingRoom,
@@ -17,19 +14,10 @@ import {
   type LeaseParts,
 } from './lease.ts';
 import { topicsWithGaps } from './losses.ts';
-import {
-  filesOf,
-  folderOf,
-  type Manifest,
-  type PartitionBackup,
-  type PartitionCopy,
-} from './manifest.ts';
+import { filesOf, type Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
 import { BackupError, MismatchError } from './store.ts';
-import { AT_A_TIME } from './transfer.ts';
 
-/** Each round copies only what the one before has left, so the rounds get short. */
-const MAX_ROUNDS = 20;
 const MAX_ATTEMPTS = 10;
 /** A backup is catching up while each round takes less than this share of the one before. */
 const CATCHING_UP = 0.9;
@@ -39,13 +27,6 @@ const MAX_FINISH_MS = 5 * 60_000;
 const MAX_SKEW_MS = 30 * 60_000;
 /** How far an id may follow one that lies in the future. */
 const MAX_STEP_MS = 1_000;
-const METADATA_TYPES = ['user', 'acl', 'quota', 'access-file', 'group-config', 'queue'];
-
-const BREAKS: { readonly [reason in Break]: string | undefined } = {
-  diverged: 'its log no longer has the records of the last backup',
-  tombstones: 'it has dropped tombstones that the last backup never saw',
-  outgrown: undefined,
-};
 
 export type { BackupParts };
 
@@ -205,11 +186,14 @@ function nextId({ cluster }: BackupParts, { series }: Job, cut: Cut, newest: New
  */
 async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copies, base: Newest) {
   const { clock } = parts.cluster.env;
+  const isMerged = job.series !== undefined || base.manifest?.isContinuous === true;
   let before = base;
   let lastMs = Number.POSITIVE_INFINITY;
   for (let stalls = 0; stalls < MAX_ATTEMPTS; ) {
     const beganMs = clock.monotonicMs();
-    const copied = await copyRound(parts, job, copies, base);
+    const copied = await copyCluster(parts, copies, isMerged);
+    if (copied.content.clusterId !== job.clusterId)
+      throw otherCluster(parts.archive, job.clusterId, copied.content.clusterId);
     if (job.series === undefined) {
       await copies.save();
       await parts.archive.checkSizes(filesOf(copied.content.topics));
@@ -230,18 +214,6 @@ async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copi
     lastMs = tookMs;
   }
   return undefined;
-}
-
-async function copyRound(parts: BackupParts, job: Job, copies: Copies, base: Newest) {
-  const { archive } = parts;
-  const { series } = job;
-  const isMerged = series !== undefined || base.manifest?.isContinuous === true;
-  const { cut, partitions } = await copyCluster(parts, copies, isMerged);
-  await copies.pack(partitions);
-  const content = manifestOf(cut, partitions);
-  if (content.clusterId !== job.clusterId)
-    throw otherCluster(archive, job.clusterId, content.clusterId);
-  return { cut, content };
 }
 
 function* doubtsOf(cut: Cut, manifest: Manifest, before: Newest): Iterable<string> {
@@ -287,85 +259,3 @@ const otherCluster = ({ store }: Archive, owner: string, clusterId: string): Err
   new MismatchError(
     `${store.location} has backups of cluster ${owner}, and this is cluster ${clusterId}; give each cluster a destination of its own`,
   );
-
-/**
- * Takes a cut and copies up to it. If a log has changed under the copy, the next round takes a new
- * cut.
- */
-async function copyCluster(parts: BackupParts, copies: Copies, isMerged: boolean) {
-  const { cluster, transfer } = parts;
-  for (let round = 1; ; round++) {
-    const cut = await cluster.retry(() =>
-      takeCut(cluster, ({ folder }) => endOf(copies.byFolder.get(folder))),
-    );
-    transfer.totalBytes = transfer.doneBytes;
-    for (const log of cut.partitions) {
-      const known = copies.byFolder.get(log.folder);
-      const { copy, broken } = resume(known, log, log.led.leaderEpoch, isMerged);
-      if (broken && BREAKS[broken]) parts.warn(`${log.name} is copied anew: ${BREAKS[broken]}`);
-      const begunMs = known === undefined || broken ? cut.timeMs : known.begunMs;
-      copies.byFolder.set(log.folder, { ...copy, begunMs });
-      transfer.totalBytes += bytesLeft(log, copy);
-    }
-    const partitions = new Map<string, PartitionBackup>();
-    let lastError: unknown;
-    let failure: unknown;
-    // Compaction spoils a cut after a while, so its partitions come first.
-    const inOrder = cut.partitions.toSorted((a, b) => Number(b.compacted) - Number(a.compacted));
-    await forEachLimited(inOrder, AT_A_TIME, async (log) => {
-      const { folder } = log;
-      const onCopied = (copy: PartitionCopy) => copies.set(folder, copy);
-      const write: CopyParts['write'] = (facts, batches) =>
-        failure === undefined ? copies.write(folder, facts, batches) : Promise.reject(failure);
-      if (failure !== undefined) return;
-      try {
-        const begun = copies.byFolder.get(folder)!;
-        partitions.set(folder, await copyPartition(log, begun, { ...parts, write, onCopied }));
-      } catch (error) {
-        if (!isPassing(error) || round === MAX_ROUNDS) failure ??= error;
-        lastError = error;
-      }
-    });
-    // Only now, as no file may be written after the lease has ended.
-    if (failure !== undefined) throw failure;
-    if (lastError === undefined) return { cut, partitions };
-  }
-}
-
-function bytesLeft(
-  { startOffset, endOffset, sizeBytes }: CutPartition,
-  copy: PartitionCopy,
-): number {
-  const left = endOffset - Math.max(startOffset, endOf(copy));
-  return left <= 0 ? 0 : Math.round((sizeBytes * left) / (endOffset - startOffset));
-}
-
-function manifestOf(
-  { image, timeMs, accessMode, topicDefaults, whyLoose }: Cut,
-  copied: ReadonlyMap<string, PartitionBackup>,
-): Omit<Manifest, 'id'> {
-  const topics = topicsByName(image).filter(({ topicId }) => copied.has(folderOf(topicId, 0)));
-  return {
-    clusterId: image.cluster!.clusterId,
-    timeMs,
-    accessMode,
-    topicDefaults,
-    settings: Object.fromEntries(image.brokerConfigs.get(null) ?? []),
-    ...(whyLoose !== undefined && { isLoose: true }),
-    nextProducerId: image.nextProducerId,
-    metadata: [...imageRecords(image)]
-      .filter(({ type }) => METADATA_TYPES.includes(type))
-      .map((record) => Buffer.from(encodeMetadataRecord(record)).toString('base64')),
-    topics: topics.map(({ name, topicId, nameAtUpgrade, configs, restore, partitions }) => ({
-      nameAtUpgrade,
-      name,
-      topicId,
-      configs: Object.fromEntries(configs),
-      origins: restore?.origins ?? [],
-      replicationFactor: Math.max(
-        ...partitions.map(({ replicas, removing }) => replicas.length - removing.length),
-      ),
-      partitions: partitions.map((_, index) => copied.get(folderOf(topicId, index))!),
-    })),
-  };
-}

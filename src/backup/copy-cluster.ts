@@ -1,0 +1,112 @@
+import { forEachLimited } from '../env/serial-lane.ts';
+import { imageRecords, topicsByName } from '../metadata/image.ts';
+import { encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
+import { isPassing } from './cluster.ts';
+import type { BackupParts, Copies } from './copies.ts';
+import { type Break, type CopyParts, copyPartition, endOf, resume } from './copy-partition.ts';
+import { type Cut, type CutPartition, takeCut } from './cut.ts';
+import { folderOf, type Manifest, type PartitionBackup, type PartitionCopy } from './manifest.ts';
+import { AT_A_TIME } from './transfer.ts';
+
+/** Each round copies only what the one before has left, so the rounds get short. */
+const MAX_ROUNDS = 20;
+const METADATA_TYPES = ['user', 'acl', 'quota', 'access-file', 'group-config', 'queue'];
+
+const BREAKS: { readonly [reason in Break]: string | undefined } = {
+  diverged: 'its log no longer has the records of the last backup',
+  tombstones: 'it has dropped tombstones that the last backup never saw',
+  outgrown: undefined,
+};
+
+/** Stores all records up to a new cut. No backup counts until `content` is stored as a manifest. */
+export async function copyCluster(
+  parts: BackupParts,
+  copies: Copies,
+  isMerged: boolean,
+): Promise<{ readonly cut: Cut; readonly content: Omit<Manifest, 'id'> }> {
+  const { cut, partitions } = await copyPartitions(parts, copies, isMerged);
+  await copies.pack(partitions);
+  return { cut, content: manifestOf(cut, partitions) };
+}
+
+/**
+ * Takes a cut and copies up to it. If a log has changed under the copy, the next round takes a new
+ * cut.
+ */
+async function copyPartitions(parts: BackupParts, copies: Copies, isMerged: boolean) {
+  const { cluster, transfer } = parts;
+  for (let round = 1; ; round++) {
+    const cut = await cluster.retry(() =>
+      takeCut(cluster, ({ folder }) => endOf(copies.byFolder.get(folder))),
+    );
+    transfer.totalBytes = transfer.doneBytes;
+    for (const log of cut.partitions) {
+      const known = copies.byFolder.get(log.folder);
+      const { copy, broken } = resume(known, log, log.led.leaderEpoch, isMerged);
+      if (broken && BREAKS[broken]) parts.warn(`${log.name} is copied anew: ${BREAKS[broken]}`);
+      const begunMs = known === undefined || broken ? cut.timeMs : known.begunMs;
+      copies.byFolder.set(log.folder, { ...copy, begunMs });
+      transfer.totalBytes += bytesLeft(log, copy);
+    }
+    const partitions = new Map<string, PartitionBackup>();
+    let lastError: unknown;
+    let failure: unknown;
+    // Compaction spoils a cut after a while, so its partitions come first.
+    const inOrder = cut.partitions.toSorted((a, b) => Number(b.compacted) - Number(a.compacted));
+    await forEachLimited(inOrder, AT_A_TIME, async (log) => {
+      const { folder } = log;
+      const onCopied = (copy: PartitionCopy) => copies.set(folder, copy);
+      const write: CopyParts['write'] = (facts, batches) =>
+        failure === undefined ? copies.write(folder, facts, batches) : Promise.reject(failure);
+      if (failure !== undefined) return;
+      try {
+        const begun = copies.byFolder.get(folder)!;
+        partitions.set(folder, await copyPartition(log, begun, { ...parts, write, onCopied }));
+      } catch (error) {
+        if (!isPassing(error) || round === MAX_ROUNDS) failure ??= error;
+        lastError = error;
+      }
+    });
+    // Only now, as no file may be written after the lease has ended.
+    if (failure !== undefined) throw failure;
+    if (lastError === undefined) return { cut, partitions };
+  }
+}
+
+function bytesLeft(
+  { startOffset, endOffset, sizeBytes }: CutPartition,
+  copy: PartitionCopy,
+): number {
+  const left = endOffset - Math.max(startOffset, endOf(copy));
+  return left <= 0 ? 0 : Math.round((sizeBytes * left) / (endOffset - startOffset));
+}
+
+function manifestOf(
+  { image, timeMs, accessMode, topicDefaults, whyLoose }: Cut,
+  copied: ReadonlyMap<string, PartitionBackup>,
+): Omit<Manifest, 'id'> {
+  const topics = topicsByName(image).filter(({ topicId }) => copied.has(folderOf(topicId, 0)));
+  return {
+    clusterId: image.cluster!.clusterId,
+    timeMs,
+    accessMode,
+    topicDefaults,
+    settings: Object.fromEntries(image.brokerConfigs.get(null) ?? []),
+    ...(whyLoose !== undefined && { isLoose: true }),
+    nextProducerId: image.nextProducerId,
+    metadata: [...imageRecords(image)]
+      .filter(({ type }) => METADATA_TYPES.includes(type))
+      .map((record) => Buffer.from(encodeMetadataRecord(record)).toString('base64')),
+    topics: topics.map(({ name, topicId, nameAtUpgrade, configs, restore, partitions }) => ({
+      nameAtUpgrade,
+      name,
+      topicId,
+      configs: Object.fromEntries(configs),
+      origins: restore?.origins ?? [],
+      replicationFactor: Math.max(
+        ...partitions.map(({ replicas, removing }) => replicas.length - removing.length),
+      ),
+      partitions: partitions.map((_, index) => copied.get(folderOf(topicId, index))!),
+    })),
+  };
+}

@@ -71,6 +71,8 @@ export class Projection<State> implements api.Projection<State> {
   readonly #done = quietResolvers<void>();
   /** All that `#run` calls runs within it. */
   readonly #scope = { isOver: false };
+  /** The store's `close` runs within it. */
+  readonly #storeScope = { isOver: false };
   readonly #closing = new Closing();
   #replay: AnyReplay | undefined;
   #state: State;
@@ -129,7 +131,8 @@ export class Projection<State> implements api.Projection<State> {
 
   get done(): Promise<void> {
     this.#awaited.add('done');
-    return this.#done.promise;
+    // The store's `close` would wait for itself.
+    return currentScopes().includes(this.#storeScope) ? this.#running : this.#done.promise;
   }
 
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
@@ -206,7 +209,8 @@ export class Projection<State> implements api.Projection<State> {
     } finally {
       this.#caughtUp.reject(closedError('projection'));
       this.#waits.end(closedError('projection'));
-      await store?.close?.();
+      await runInScope(this.#storeScope, () => store?.close?.());
+      this.#storeScope.isOver = true;
       this.#parts.onClosed();
     }
   }

@@ -178,6 +178,17 @@ describe('the last save of a projection', () => {
     expect(steps).toEqual(['saved', 'closed', 'done']);
   });
 
+  test("is followed by a store's `close` that may await `done`", async () => {
+    const steps: string[] = [];
+    const { projection, run } = await saving(
+      () => steps.push('saved'),
+      () => projection.done.then(() => steps.push('closed')),
+    );
+    void projection.close();
+    await run(projection.done);
+    expect(steps).toEqual(['saved', 'closed']);
+  });
+
   test('is awaited after the signal, also if it is slow', async () => {
     const steps: string[] = [];
     const { projection, run } = await saving(() => steps.push('saved'));

@@ -72,6 +72,6 @@ func replay(job Job) (any, error) {
 	}
 	defer nc.Close()
 	start := time.Now()
-	read, err := readAll(js, job.Records, start.Add(time.Hour))
+	read, err := readAll(js, job, start.Add(time.Hour))
 	return Run{Records: read, Seconds: time.Since(start).Seconds()}, err
 }

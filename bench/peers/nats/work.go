@@ -133,7 +133,7 @@ func fetch(job Job) (any, error) {
 		runs := make([]Run, job.Clients)
 		err := each(job.Clients, func(client int) error {
 			for time.Since(start) < limit {
-				read, err := readAll(streams[client], job.Records, start.Add(limit))
+				read, err := readAll(streams[client], job, start.Add(limit))
 				if err != nil {
 					return err
 				}
@@ -150,8 +150,8 @@ func fetch(job Job) (any, error) {
 	return readFor(seconds(job.Seconds))
 }
 
-// readAll reads up to records messages, at least something, and says how many when the time is up.
-func readAll(js jetstream.JetStream, records int, end time.Time) (uint64, error) {
+// readAll reads the job's records, at least something, and says how many when the time is up.
+func readAll(js jetstream.JetStream, job Job, end time.Time) (uint64, error) {
 	consumer, err := js.OrderedConsumer(context.Background(), streamName,
 		jetstream.OrderedConsumerConfig{})
 	if err != nil {
@@ -159,16 +159,18 @@ func readAll(js jetstream.JetStream, records int, end time.Time) (uint64, error)
 	}
 	some, done := make(chan struct{}), make(chan struct{})
 	var read, touched atomic.Uint64
+	// The server cuts off a client for which 64 MiB are pending.
+	pulled := min(10_000, (32<<20)/max(1, job.RecordBytes))
 	consuming, err := consumer.Consume(func(msg jetstream.Msg) {
 		touched.Add(uint64(msg.Data()[0]))
 		count := read.Add(1)
 		if count == 1 {
 			close(some)
 		}
-		if count == uint64(records) {
+		if count == uint64(job.Records) {
 			close(done)
 		}
-	}, jetstream.PullMaxMessages(10_000))
+	}, jetstream.PullMaxMessages(pulled))
 	if err != nil {
 		return 0, err
 	}
@@ -182,7 +184,7 @@ func readAll(js jetstream.JetStream, records int, end time.Time) (uint64, error)
 	case <-done:
 	case <-time.After(time.Until(end)):
 	}
-	return min(read.Load(), uint64(records)), nil
+	return min(read.Load(), uint64(job.Records)), nil
 }
 
 // summarize tells the count, and the mean, the percentiles and the most in ms.

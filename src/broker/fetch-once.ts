@@ -68,7 +68,15 @@ interface Reading {
   readonly end: PartitionEnd | null;
   /** There was more to read. */
   readonly hasMore: boolean;
+  /** A batch was read in vain, as the answer had no room for it. */
+  readonly isWasted?: boolean;
 }
+
+/**
+ * After so many wasted reads an answer counts as full. It would otherwise cost a read of the disk
+ * for each further partition.
+ */
+const MAX_WASTED_READS = 4;
 
 /** The result of a read, or the question with which to read on because it brought no record. */
 type Step = Reading | FetchQuestion;
@@ -160,9 +168,10 @@ export class FetchOnce {
   async #readAll(): Promise<Reading[]> {
     const readings: Reading[] = [];
     let bytes = 0;
+    let wasted = 0;
     try {
       for (const question of this.#questions) {
-        let step: Step = question;
+        let step: Step = wasted < MAX_WASTED_READS ? question : { ...question, maxBytes: 0 };
         while (!('answer' in step)) {
           if (this.#isCancelled) return readings;
           const next: Step | Promise<Step> = this.#read(step, bytes);
@@ -170,6 +179,7 @@ export class FetchOnce {
         }
         readings.push(step);
         bytes += step.answer.bytes;
+        if (step.isWasted) wasted++;
       }
     } catch (error) {
       release(readings);
@@ -215,7 +225,7 @@ export class FetchOnce {
       }
       if (bytes > maxBytes && !mayExceed) {
         giveBack?.();
-        return nothing(partition, from, isolation);
+        return { ...nothing(partition, from, isolation), isWasted: bytes > roomBytes };
       }
       const source = partition.topicPartition;
       const aborts = aborted?.listFor(read, from);

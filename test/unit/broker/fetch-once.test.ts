@@ -410,3 +410,15 @@ test('a disk that cannot be read is the error of that partition', async () => {
   t.world.machine.disk.plan({ operation: 'read', path: /t-0/, code: 'EIO', times: 9 });
   expect(told(await t.fetch([ask(0, 0), ask(1, 0)]))).toEqual(['KAFKA_STORAGE_ERROR', 'NONE 0-0']);
 });
+
+test('an answer that is nearly full does not read all further partitions', async () => {
+  const world = await BrokerWorld.open({ 'log.retention.ms': '-1', ...NO_CACHE });
+  await world.createTopic('t', 20);
+  const fetches = new Fetches(world);
+  const questions = Array.from({ length: 20 }, (_, partition) => ask(partition, 0));
+  for (const { partition } of questions) await fetches.produce(partition, 1);
+  const answers = await fetches.fetch(questions, { maxBytes: 2 * BATCH + 100 });
+  expect(answers.map(({ bytes }) => bytes)).toEqual([BATCH, BATCH, ...Array(18).fill(0)]);
+  expect(answers.at(-1)!.offsets).toMatchObject({ highWatermark: 1 });
+  expect(fetches.reads).toBe(6);
+});

@@ -194,7 +194,8 @@ async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copi
     const copied = await copyCluster(parts, copies, isMerged);
     if (copied.content.clusterId !== job.clusterId)
       throw otherCluster(parts.archive, job.clusterId, copied.content.clusterId);
-    if (job.series === undefined) {
+    // A continuous backup saves these requests while it is alone in the destination.
+    if (job.series === undefined || before !== base) {
       await copies.save();
       await parts.archive.checkSizes(filesOf(copied.content.topics));
     }

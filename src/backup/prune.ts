@@ -119,14 +119,15 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
   );
   const stored = await archive.files('data/');
   if (removed.length > 0) checkNewest(await archive.manifest(kept.at(-1)!), stored);
-  const isPacking = leases.live.some(({ kind }) => kind === 'continuous');
   const files = [...stored.values(), ...lists.values()].filter(({ name, modifiedMs }) => {
     const isPack = name.startsWith(PACKS);
     const isChunk = !isPack && name.startsWith('data/');
-    const isInWay = options.makesRoom && (isChunk || (isPack && !isPacking));
+    const isInWay = options.makesRoom && (isChunk || isPack);
     const isOld = isInWay || modifiedMs < leases.nowMs - STRAY_MS;
     if (uses.needed.has(name)) return false;
     if (!uses.released.has(name) && !(isOld && OWN_FILE.test(name))) return false;
+    // Continuous backups share one list, which may lack the packs of a backup that is running.
+    if (isPack) return uses.released.has(name) || !holds(({ kind }) => kind === 'continuous');
     // Such a backup may write the same records again, under the same name.
     return !(isChunk && holds(({ kind }) => kind === 'create' || kind === 'full'));
   });

@@ -120,6 +120,34 @@ test('thinning spares the packs of a continuous backup that another has overtake
   expect((await world.run(pruneBackups(leaseParts(parts), { stays }))).removed).not.toEqual([]);
 });
 
+test('a prune spares the day-old packs with which a continuous backup has gone on', async () => {
+  const world = await backupWorld();
+  const { env, client, archive, store } = world;
+  const parts = world.partsOf(client);
+  store.nowMs = () => env.clock.wallMs() - 25 * 3_600_000;
+  await world.cluster.addTopic('t');
+  await world.run(kinds.continuous(parts));
+  await world.send('t', ['k=v']);
+  store.before = async (action, name) => {
+    if (action === 'put' && /^backups\/\d/.test(name)) throw new Error('down');
+  };
+  await expect(world.run(kinds.continuous(parts))).rejects.toThrow('down');
+  store.heal();
+  store.nowMs = () => env.clock.wallMs();
+  await world.send('t', ['k=w']);
+  const held = Promise.withResolvers<void>();
+  const transfer = new Transfer(env);
+  transfer.moved = () => held.promise;
+  const slow = kinds.continuous({ ...parts, transfer });
+  await world.pass(1_000);
+  // The second of these removes the list of the interrupted backup, without building on it.
+  await world.run(kinds.create(parts));
+  await world.run(kinds.continuous(parts));
+  await world.run(pruneBackups(leaseParts(parts), { stays: () => true }));
+  held.resolve();
+  await archive.checkSizes(filesOf((await world.run(slow)).topics));
+});
+
 test('the clock catches up with an id in the future, also with three backups a second', async () => {
   const world = await backupWorld();
   const parts = world.partsOf(world.client);

@@ -119,6 +119,11 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
   );
   const stored = await archive.files('data/');
   if (removed.length > 0) checkNewest(await archive.manifest(kept.at(-1)!), stored);
+  // Continuous backups share one list, which may lack the packs of one that is running. Those are
+  // younger than its base.
+  const mayOwn = ({ kind, backup = '' }: Claim, packMs: number): boolean =>
+    kind === 'continuous' &&
+    packMs > (lists.get(manifestName(backup))?.modifiedMs ?? Number.NEGATIVE_INFINITY) - STRAY_MS;
   const files = [...stored.values(), ...lists.values()].filter(({ name, modifiedMs }) => {
     const isPack = name.startsWith(PACKS);
     const isChunk = !isPack && name.startsWith('data/');
@@ -126,8 +131,7 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
     const isOld = isInWay || modifiedMs < leases.nowMs - STRAY_MS;
     if (uses.needed.has(name)) return false;
     if (!uses.released.has(name) && !(isOld && OWN_FILE.test(name))) return false;
-    // Continuous backups share one list, which may lack the packs of a backup that is running.
-    if (isPack) return uses.released.has(name) || !holds(({ kind }) => kind === 'continuous');
+    if (isPack) return uses.released.has(name) || !holds((claim) => mayOwn(claim, modifiedMs));
     // Such a backup may write the same records again, under the same name.
     return !(isChunk && holds(({ kind }) => kind === 'create' || kind === 'full'));
   });

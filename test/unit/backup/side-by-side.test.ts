@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { idOf } from '../../../src/backup/archive.ts';
 import { continueSeries, createBackup, leaseParts } from '../../../src/backup/create.ts';
-import { filesOf, type Manifest } from '../../../src/backup/manifest.ts';
+import { Lease } from '../../../src/backup/lease.ts';
+import { filesOf, type Manifest, packName } from '../../../src/backup/manifest.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { thinning } from '../../../src/backup/prune-rules.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
@@ -146,6 +147,21 @@ test('a prune spares the day-old packs with which a continuous backup has gone o
   await world.run(pruneBackups(leaseParts(parts), { stays: () => true }));
   held.resolve();
   await archive.checkSizes(filesOf((await world.run(slow)).topics));
+});
+
+test('a continuous backup that never rests keeps no stray pack for good', async () => {
+  const world = await backupWorld();
+  const { env, client, store } = world;
+  const parts = leaseParts(world.partsOf(client));
+  const stray = packName('x'.repeat(22));
+  store.nowMs = () => env.clock.wallMs() - 25 * 3_600_000;
+  await world.run(store.put(stray, new Uint8Array(1)));
+  store.nowMs = () => env.clock.wallMs();
+  const { id } = await world.backUp();
+  await world.run(new Lease(parts, { kind: 'continuous', backup: id }).take());
+  expect(store.dataFiles).toContain(stray);
+  await world.run(pruneBackups(parts, { stays: () => true }));
+  expect(store.dataFiles).not.toContain(stray);
 });
 
 test('the clock catches up with an id in the future, also with three backups a second', async () => {

@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from 'node:util';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { Archive } from '../../../src/backup/archive.ts';
 import { Cluster, isPassing } from '../../../src/backup/cluster.ts';
 import { backUpContinuously } from '../../../src/backup/continuous.ts';
@@ -19,7 +19,7 @@ import { EXISTS } from '../whole/topic-events.ts';
 import { type Ledger, NEVER } from './ledger.ts';
 import { watched } from './links.ts';
 import { demand, type Outcome } from './outcome.ts';
-import { groupOffsets } from './state-checks.ts';
+import { groupOffsets, NOW } from './state-checks.ts';
 
 class Outage extends Error {}
 
@@ -145,23 +145,30 @@ export class Operator {
         const { topics, access, queues, brokerConfigs } = (await parts.cluster.snapshot()).image;
         const own = [...topics.values()].filter(({ name }) => !COORDINATOR_TOPICS.has(name));
         const files = [...this.#store.objects.keys()];
-        const offsets = await groupOffsets(parts.cluster.client);
         return [
           own.map(({ name, configs, restore }) => [name, configs, restore]),
           access,
           queues,
           brokerConfigs,
           files,
-          offsets,
         ];
       };
       const before = await state();
+      const offsets = await groupOffsets(parts.cluster.client);
       ({ plan } = await restoreBackup(parts, { ...options, isDryRun: true }));
+      const changes: unknown[] = (await state()).flatMap((after, at) =>
+        isDeepStrictEqual(after, before[at]) ? [] : { before: before[at], after },
+      );
+      const offsetsAfter = await groupOffsets(parts.cluster.client);
+      // Copies follow the traffic at once, so the marker of its last commit may arrive meanwhile.
+      for (const [at, offset] of options.as ? offsetsAfter : [])
+        if (this.#ledger.offsetsAt(at, NOW).includes(offset)) offsets.set(at, offset);
+      if (!isDeepStrictEqual(offsets, offsetsAfter)) changes.push({ offsets, offsetsAfter });
       demand(
         { company, options },
         'a dry run changes nothing',
-        isDeepStrictEqual(before, await state()),
-        plan.backup,
+        changes.length === 0,
+        inspect(changes, { depth: 5 }),
       );
     });
     company.count('dry runs');

@@ -14,7 +14,7 @@ import {
 import { answerOf, demand, demandWarning, type Outcome } from './outcome.ts';
 import { type Found, rangeOf } from './record-checks.ts';
 
-const NOW: Span = { fromMs: NEVER, toMs: NEVER };
+export const NOW: Span = { fromMs: NEVER, toMs: NEVER };
 const START: Span = { fromMs: 0, toMs: 0 };
 
 /** By partition of the orders. */

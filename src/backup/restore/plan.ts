@@ -121,7 +121,7 @@ function planSchedules(
       );
     if (uncertain > 0)
       warn(
-        `for at least ${counted(uncertain, 'scheduled record')} of ${topic} the backups cannot tell what waited at that time, as compaction has left only a later state`,
+        `for about ${counted(uncertain, 'scheduled record')} of ${topic} the backups cannot tell what waited at that time, as compaction has left only a later state, or the times of a backup and a broker disagree`,
       );
     return records + uncertain === 0 ? [] : { topic, ...count };
   });

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { idOf } from '../../../../src/backup/archive.ts';
 import { EndFinder } from '../../../../src/backup/restore/time-end.ts';
 import { backupWorld } from '../backup-world.ts';
 import { moment } from './readers.ts';
@@ -136,6 +137,15 @@ test('scheduled records are those of that time', async () => {
     '2:cancelled=then',
     '3:replaced=then',
   ]);
+});
+
+test("the plan counts schedules that changed between a backup's time and its cut", async () => {
+  const { world, untilMs } = await schedulesAroundATime();
+  const manifest = await world.backUp();
+  await world.archive.complete({ ...manifest, id: idOf(untilMs - 1), timeMs: untilMs - 1 });
+  const { plan } = await (await world.another()).restore({ topic: 't', untilMs });
+  expect(plan.schedules[0].uncertain).toBeGreaterThanOrEqual(3);
+  expect(plan.warnings).toContainEqual(expect.stringContaining('cannot tell what waited'));
 });
 
 test('the plan counts the scheduled records whose state of that time is compacted away', async () => {

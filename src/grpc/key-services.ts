@@ -39,9 +39,12 @@ export const appendService = (
   itemsOf: ({ appends }) => appends,
   bytesOf: ({ records, conditions }) => bytesOfRecords(records) + bytesOfKeys(conditions),
   async run(append) {
-    const result = await broker.appendToKeys(append);
-    const error = result.conflicts.length > 0 ? CONFLICT : undefined;
-    return { correlationId: append.correlationId, error, ...result };
+    const { correlationId } = append;
+    // Hot path: a spread would copy the fields one by one.
+    const { versions, conflicts, duplicate, endOffset, timestampMs } =
+      await broker.appendToKeys(append);
+    const error = conflicts.length > 0 ? CONFLICT : undefined;
+    return { correlationId, error, versions, conflicts, duplicate, endOffset, timestampMs };
   },
   refused: ({ correlationId }, { error, message }) => ({
     correlationId,

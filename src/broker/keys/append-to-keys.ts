@@ -3,7 +3,7 @@ import { offsetOf, type Pointer } from '../../log/derived/keys/entries.ts';
 import type { Appended } from '../../log/write/log-appender.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
-import { ID_HEADER } from '../../records/append-id.ts';
+import { withAppendId } from '../../records/append-id.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { MemoryBudget } from '../memory-budget.ts';
@@ -45,8 +45,8 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
   const bytes = 2 * batch.length + ITEM_OVERHEAD_BYTES;
   if (!parts.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
-    let forgotten: Pointer = -1;
-    const ofOtherKeys: Pointer[] = [];
+    // For each of `idKeys`, an entry of the id that is forgotten, or that of a write to other keys.
+    const dismissed: Pointer[] = [];
     for (let tables = keyed.currentTables; ; tables = undefined) {
       tables ??= await keyed.tables();
       const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
@@ -55,23 +55,16 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
       // From here to the append nothing waits, so no other record can come between.
       if (newest === undefined || keyed.currentTables !== tables) continue;
       // The id comes first: the version that a repeat expects is outdated by its own first attempt.
-      const other = idKeys.findIndex(
-        (_, at) => at > 0 && newest[conditions.length + at]! > (ofOtherKeys[at] ?? -1),
-      );
-      if (other > 0) {
-        const pointer = newest[conditions.length + other]!;
-        const result = await reordered(keyed, offsetOf(pointer), records);
-        const isKnown =
-          result && (await keyed.remembers(tables, idKeys[other]!, offsetOf(pointer)));
-        if (isKnown) return result;
-        if (result === undefined || isKnown === false) ofOtherKeys[other] = pointer;
-        continue;
-      }
-      const stored = newest[conditions.length] ?? -1;
-      if (stored > forgotten) {
-        const isKnown = await keyed.remembers(tables, records[0]!.key, offsetOf(stored));
-        if (isKnown) return await repeated(keyed, offsetOf(stored), records);
-        if (isKnown === false) forgotten = stored;
+      // The first key comes last: under it any write with the id counts, whatever its other keys.
+      let found = idKeys.length - 1;
+      while (found >= 0 && newest[conditions.length + found]! <= (dismissed[found] ?? -1)) found--;
+      if (found >= 0) {
+        const pointer = newest[conditions.length + found]!;
+        const isKnown = await keyed.remembers(tables, idKeys[found]!, offsetOf(pointer));
+        const resultAt = found === 0 ? repeated : reordered;
+        const result = isKnown && (await resultAt(keyed, offsetOf(pointer), records));
+        if (result) return result;
+        if (isKnown !== undefined) dismissed[found] = pointer;
         continue;
       }
       const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
@@ -109,12 +102,8 @@ function batchOf(
 ): Uint8Array {
   const builder = new BatchBuilder({ compression: Compression.none });
   for (const { key, value = null, headers: given } of records) {
-    // A record that was read may be appended again. The id of its first append must not count for
-    // this one.
-    const headers = given
-      .filter((header) => header.key !== ID_HEADER)
-      .map((header) => ({ key: header.key, value: header.value ?? null }));
-    if (id !== undefined && builder.recordCount === 0) headers.push({ key: ID_HEADER, value: id });
+    const own = given.map((header) => ({ key: header.key, value: header.value ?? null }));
+    const headers = withAppendId(own, builder.recordCount === 0 ? id : undefined);
     builder.append({ key, value, headers, timestampMs });
   }
   return builder.build();
@@ -166,8 +155,11 @@ async function reordered(
   return isSame ? { ...resultOf(keyed, stored, true), endOffset } : undefined;
 }
 
-const distinctKeys = (records: readonly KeyRecord[]): Uint8Array[] =>
-  (records.length === 1 ? records : [...byKey(records).values()]).map(({ key }) => key);
+function distinctKeys(records: readonly KeyRecord[]): Uint8Array[] {
+  const first = records[0]!.key;
+  if (records.every(({ key }) => key === first || Buffer.compare(key, first) === 0)) return [first];
+  return Array.from(byKey(records).values(), ({ key }) => key);
+}
 
 async function conflicting(
   keyed: KeyedPartition,

@@ -1,5 +1,5 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
-import { ID_HEADER } from '../../records/append-id.ts';
+import { withAppendId } from '../../records/append-id.ts';
 import type { RecordHeader } from '../../records/record.ts';
 import type { KeyAppended, KeyHeader, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { Expected, Version, WriteOptions, Written } from '../api/keys.ts';
@@ -61,34 +61,33 @@ export class Append {
   readonly #id: string;
   readonly #hasGivenId: boolean;
 
+  // Hot path: called for each append.
   constructor(topic: KeyedTopic, changes: readonly Change[], options: WriteOptions) {
     const { tracing } = topic.client.parts.env;
     const given = options.headers === undefined ? [] : headersOf(options.headers);
     const shared = (tracing?.withContext(given) ?? given).map(copyOf);
-    const records = changes.flatMap(({ key, values, headers: own }) =>
-      values.map((value, at) => {
+    const sharedBytes = shared.reduce(plusSize, 0);
+    const records: KeyRecord[] = [];
+    let parts = changes.length;
+    let bytes = ITEM_BYTES + topic.name.length;
+    for (const { key, values, headers: own } of changes) {
+      bytes += key.bytes.length * (1 + values.length);
+      for (let at = 0; at < values.length; at++) {
+        const value = values[at];
         const headers = own === undefined ? shared : overridden(shared, own[at]!.map(copyOf));
-        return { key: key.bytes, value, headers, offset: 0, timestampMs: 0 };
-      }),
-    );
+        records.push({ key: key.bytes, value, headers, offset: 0, timestampMs: 0 });
+        parts += 1 + headers.length;
+        bytes += (value?.length ?? 0) + (own ? headers.reduce(plusSize, 0) : sharedBytes);
+      }
+    }
     if (records.length === 0)
       throw argumentError(`an append to ${topic.name} has no event; give at least one`);
-    const parts = records.reduce((sum, { headers }) => sum + 1 + headers.length, changes.length);
     if (parts > MAX_PARTS) {
       const message = `an append to ${topic.name} has ${parts} keys, events and headers; at most ${MAX_PARTS} fit`;
       throw new VarveError('MESSAGE_TOO_LARGE', message);
     }
     this.#id = checkedId(options.id) ?? topic.client.newId();
-    this.#bytes = topic.checkSize(
-      records.reduce(
-        (sum, record) => record.headers.reduce(plusSize, plusSize(sum, record)),
-        ITEM_BYTES,
-      ) +
-        changes.reduce((sum, { key }) => sum + key.bytes.length, 0) +
-        parts * PART_BYTES +
-        Buffer.byteLength(this.#id) +
-        topic.name.length,
-    );
+    this.#bytes = topic.checkSize(bytes + parts * PART_BYTES + Buffer.byteLength(this.#id));
     this.#topic = topic;
     this.#changes = changes;
     this.#records = records;
@@ -160,8 +159,7 @@ export class Append {
   /** Its records as a broker stores them, from this offset on and at this time. */
   storedAt(baseOffset: number, timestampMs: number): KeyRecord[] {
     return this.#records.map(({ key, value, headers: given }, at) => {
-      const headers = given.filter((header) => header.key !== ID_HEADER);
-      if (at === 0) headers.push({ key: ID_HEADER, value: Buffer.from(this.#id) });
+      const headers = withAppendId(given, at === 0 ? Buffer.from(this.#id) : undefined);
       return { key, value, headers, offset: baseOffset + at, timestampMs };
     });
   }
@@ -230,10 +228,8 @@ export function checkedId(id: string | undefined): string | undefined {
   throw argumentError(`\`id\` must have 1 to ${MAX_ID_BYTES} bytes, not ${bytes}`);
 }
 
-const plusSize = (
-  sum: number,
-  part: { key: Uint8Array | string; value?: Uint8Array | undefined },
-): number => sum + Buffer.byteLength(part.key) + (part.value?.length ?? 0);
+const plusSize = (sum: number, { key, value }: KeyHeader): number =>
+  sum + Buffer.byteLength(key) + (value?.length ?? 0);
 
 /** The bytes leave later, and the program may reuse its buffer meanwhile. */
 const copyOf = ({ key, value }: RecordHeader): KeyHeader => ({

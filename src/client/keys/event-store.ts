@@ -187,11 +187,10 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const { codec } = this.#topic;
     if (!Array.isArray(events))
       throw argumentError('the events of an append are a list; write [event] for one');
-    return {
-      key: codec.key(key),
-      expected: checkedExpected(expected),
-      ...codec.events(events, eventHeaders),
-    };
+    const encoded = codec.key(key);
+    const checked = checkedExpected(expected);
+    const { values, headers } = codec.events(events, eventHeaders);
+    return { key: encoded, expected: checked, values, headers };
   }
 
   async *#recordsOf(

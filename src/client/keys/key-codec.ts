@@ -86,7 +86,8 @@ export class KeyCodec {
   }
 
   events(events: readonly unknown[], ofCall: EventHeaders<never> | undefined): EncodedEvents {
-    const values = Array.from(events, (event) => this.value(event));
+    const values: Uint8Array[] = [];
+    for (const event of events) values.push(this.value(event));
     const ofStore = this.#eventHeaders;
     if (checkedEventHeaders(ofCall) === undefined && ofStore === undefined) return { values };
     const headers = values.map((bytes, index) => {

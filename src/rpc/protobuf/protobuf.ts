@@ -477,7 +477,8 @@ export class ProtobufWriter {
     }
     let rest = value;
     while (rest >= 0x80) {
-      this.#byte((rest % 128) | 0x80);
+      // `&` is exact beyond 32 bits, too. After one timestamp, `%` would be slow for all numbers.
+      this.#byte((rest & 0x7f) | 0x80);
       rest = Math.floor(rest / 128);
     }
     this.#byte(rest);

@@ -18,6 +18,9 @@ const TOPIC_CHECK_MS = 10_000;
 /** After this long the coordinator is left to end the session by itself. */
 const LEAVE_MS = 500;
 
+/** A group's description hides the partitions of a topic on which the caller has no right. */
+const clientIdFor = (topic: string): string => `varve-projection-${topic}`;
+
 /**
  * Elects one member of a group: the one that has partition 0 of the topic. Members read nothing and
  * commit nothing.
@@ -59,6 +62,12 @@ export class Election {
     return this.#session.commit([]);
   }
 
+  /** Whether a member of the group subscribes to this topic. */
+  async hasMemberFor(topic: string): Promise<boolean> {
+    const { members } = await this.#parts.admin.describeGroup(this.#settings.group);
+    return members.some(({ clientId }) => clientId === clientIdFor(topic));
+  }
+
   /** Another member is elected at once. */
   leave(): Promise<void> {
     this.#left ??= this.#leave();
@@ -95,7 +104,7 @@ export class Election {
       topics: [topic],
       topicPattern: '',
       instanceId: '',
-      clientId: 'varve-projection',
+      clientId: clientIdFor(topic),
       rack: '',
       rebalanceTimeoutMs: settings.sessionTimeoutMs,
     };

@@ -20,7 +20,7 @@ import { StoredProgress } from './stored-progress.ts';
 export type NamedOptions = NamedProjectionOptions<unknown, Serialization, Serialization>;
 
 const RETRY_MS = 200;
-/** A mistake in the store looks like an outage, so the warning must not be missed. */
+const RIVAL_POLL_MS = 1_000;
 const WARN_AGAIN_MS = 60_000;
 
 /**
@@ -39,13 +39,10 @@ export class ElectedWriter implements DatabaseWriter {
   #election: Election | undefined;
   /** Set while this instance follows the topics. */
   #term: AbortSignal | undefined;
-  /** The last term in which this instance has committed. */
-  #writtenIn: AbortSignal | undefined;
   #isStoreChecked = false;
   /** The last transaction may have failed only because the database has ended it. */
   #mayRepeat = false;
   #hasFailed = false;
-  #startedMs = 0;
   /** When this instance found the database down or last made way for that, and when it warned. */
   #outage: { sinceMs: number; warnedMs: number } | undefined;
   #hasResigned = false;
@@ -95,14 +92,20 @@ export class ElectedWriter implements DatabaseWriter {
 
   /** A wrong option, topic or database fails a standby now, and not when it has to take over. */
   async #start(): Promise<Election> {
-    const { open } = this.#parts;
+    const { open, logger } = this.#parts;
     await using replay = open('earliest', () => undefined);
     const places = await orAbort(replay.lastPlaces(), this.#ended);
-    await this.#store.load().catch((error: unknown) => {
-      throw error instanceof Unreachable ? error.cause : error;
-    });
+    let stored: Stored | undefined;
+    try {
+      stored = await this.#store.load();
+      await this.#store.checkComparison(stored);
+    } catch (err) {
+      if (!(err instanceof Unreachable)) throw err;
+      if (stored === undefined || this.#store.hasEverBegun) throw err.cause;
+      // In SQLite, the active instance may just have the only lock.
+      logger.warn({ err }, 'the store cannot begin a transaction; that fails an active instance');
+    }
     const election = this.#join();
-    this.#startedMs = this.#parts.clock.monotonicMs();
     this.#progress.begin(places);
     return election;
   }
@@ -130,12 +133,8 @@ export class ElectedWriter implements DatabaseWriter {
       // An instance that was frozen before the load must not clear the rows of a newer version.
       await orAbort(election.confirm(), term);
       if (term.aborted) return;
-      const { checkpoint } = stored;
-      const isOther = checkpoint !== undefined && checkpoint.version !== this.#options.version;
-      if (isOther && this.#writtenIn === elected) return await this.#standBack(term);
-      await this.#follow(stored, term, () => {
-        this.#writtenIn = elected;
-      });
+      if (await this.#standBack(election, stored, term)) return;
+      await this.#follow(stored, term);
     } catch (err) {
       if (this.#ended.aborted && err instanceof Unreachable) return;
       if (this.#ended.aborted && !(err instanceof Fenced)) throw err;
@@ -150,12 +149,12 @@ export class ElectedWriter implements DatabaseWriter {
     }
   }
 
-  /** @throws what the store has failed with at the start, when that is most likely a mistake */
+  /** @throws what the store has failed with, if it has never worked */
   #noteOutage(err: Unreachable): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    if (!this.#isStoreChecked && nowMs - this.#startedMs < this.#sessionTimeoutMs) throw err.cause;
+    if (!this.#store.hasEverBegun) throw err.cause;
     if (this.#outage === undefined || nowMs - this.#outage.warnedMs > WARN_AGAIN_MS) {
-      this.#outage = { sinceMs: nowMs, warnedMs: nowMs };
+      this.#outage = { sinceMs: this.#outage?.sinceMs ?? nowMs, warnedMs: nowMs };
       this.#parts.logger.warn({ err }, 'the projection waits for its database');
     }
     if (nowMs - this.#outage.sinceMs < this.#sessionTimeoutMs) return;
@@ -169,16 +168,30 @@ export class ElectedWriter implements DatabaseWriter {
     void this.#election!.leave();
   }
 
-  /** Two versions that are both elected would clear each other's rows for ever. */
-  async #standBack(term: AbortSignal): Promise<void> {
-    this.#parts.logger.warn(
-      {},
-      'an instance with another `version` and another first topic has taken over; this one stands by until it is restarted',
+  /**
+   * The group elects one instance for each first topic, and two versions would clear each other's
+   * rows for ever. So the one that has built the rows goes first. True if this one has waited.
+   */
+  async #standBack(
+    election: Election,
+    { checkpoint }: Stored,
+    term: AbortSignal,
+  ): Promise<boolean> {
+    const { topics, logger, timers } = this.#parts;
+    if (checkpoint === undefined || checkpoint.version === this.#options.version) return false;
+    const { topic } = checkpoint;
+    const hasRival = (): Promise<boolean> => orAbort(election.hasMemberFor(topic), term);
+    if (topic === topics[0] || !(await hasRival())) return false;
+    logger.warn(
+      { topic },
+      'an instance with another `version` and another first topic has the rows; this one stands by until that has ended',
     );
-    await orAbort(new Promise(() => {}), term);
+    do await delay(RIVAL_POLL_MS, timers, term);
+    while (await hasRival());
+    return true;
   }
 
-  async #follow(loaded: Stored, term: AbortSignal, onCommit: () => void): Promise<void> {
+  async #follow(loaded: Stored, term: AbortSignal): Promise<void> {
     const { version } = this.#options;
     let stored = loaded;
     // Rows without a checkpoint would count twice.
@@ -191,7 +204,6 @@ export class ElectedWriter implements DatabaseWriter {
       if (records.length === 0 && !mustClear && JSON.stringify(checkpoint) === stored.text) return;
       stored = await this.#commit(stored, checkpoint, mustClear, records);
       mustClear = false;
-      onCommit();
       this.#hasFailed = false;
       this.#outage = undefined;
       this.#progress.committed(stored.checkpoint);

@@ -1,6 +1,6 @@
 import type { DatabaseStore } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';
-import { argumentError } from '../errors.ts';
+import { argumentError, VarveError } from '../errors.ts';
 
 /** Another instance has changed the checkpoint. */
 export class Fenced extends Error {
@@ -24,6 +24,10 @@ export interface Stored {
   readonly checkpoint: Checkpoint | undefined;
 }
 
+const ROLLBACK = 'a test of the store rolls back';
+/** Another text that means the same, in case that it stays. */
+const probeOf = ({ text }: Stored): string => ` ${text}`;
+
 /**
  * Runs the transactions of a named projection. Each begins with a compare-and-set of the checkpoint,
  * so only one of two instances that go on from the same checkpoint commits.
@@ -32,6 +36,7 @@ export class FencedStore<Tx> {
   readonly #store: DatabaseStore<Tx>;
   readonly #name: string;
   readonly #idleTimeoutMs: number;
+  #hasEverBegun = false;
 
   constructor(store: DatabaseStore<Tx>, name: string, idleTimeoutMs: number) {
     for (const method of ['load', 'transaction', 'compareAndSet'] as const) {
@@ -43,6 +48,11 @@ export class FencedStore<Tx> {
     this.#store = store;
     this.#name = name;
     this.#idleTimeoutMs = idleTimeoutMs;
+  }
+
+  /** Until a transaction has begun, a failure of the store is more likely a mistake than an outage. */
+  get hasEverBegun(): boolean {
+    return this.#hasEverBegun;
   }
 
   async load(): Promise<Stored> {
@@ -69,20 +79,28 @@ export class FencedStore<Tx> {
     return { text, checkpoint: to };
   }
 
+  /** Refuses a store that fails or does not compare. It changes no row, so a standby may call it. */
+  async checkComparison(from: Stored): Promise<void> {
+    const rollback = new Error(ROLLBACK);
+    await this.#transaction(async (tx) => {
+      if (!(await this.#compareAndSet(tx, 'not the stored text', probeOf(from)))) throw rollback;
+      throw argumentError(
+        '`store.compareAndSet` has returned true for another text than the stored one; it must update the row only WHERE it has the expected text',
+      );
+    }).catch((error: unknown) => {
+      if (error !== rollback) throw error;
+    });
+  }
+
   /**
    * Refuses a store that does not compare, or does not roll back. It would work until the day on
    * which an instance freezes.
    */
   async check(from: Stored): Promise<void> {
-    // It means the same, in case that it stays.
-    const probe = ` ${from.text}`;
-    const rollback = new Error('a test of the store rolls back');
+    await this.checkComparison(from);
+    const probe = probeOf(from);
+    const rollback = new Error(ROLLBACK);
     await this.#transaction(async (tx) => {
-      if (await this.#compareAndSet(tx, 'not the stored text', probe)) {
-        throw argumentError(
-          '`store.compareAndSet` has returned true for another text than the stored one; it must update the row only WHERE it has the expected text',
-        );
-      }
       throw (await this.#compareAndSet(tx, from.text, probe)) ? rollback : new Fenced();
     }).catch((error: unknown) => error === rollback || this.#explain(error, from));
     if ((await this.load()).text !== probe) return;
@@ -117,6 +135,7 @@ export class FencedStore<Tx> {
       // A store may repeat a transaction.
       outcome = undefined;
       hasBegun = true;
+      this.#hasEverBegun = true;
       try {
         await work(tx);
         outcome = 'done';
@@ -147,7 +166,8 @@ async function orUnreachable<T>(call: () => T | Promise<T>): Promise<T> {
   try {
     return await call();
   } catch (cause) {
-    throw new Unreachable(cause);
+    const isMistake = VarveError.is(cause) && cause.code === 'INVALID_ARGUMENT';
+    throw isMistake ? cause : new Unreachable(cause);
   }
 }
 

@@ -1,6 +1,7 @@
 import type { DatabaseStore, PostgresConnection, PostgresPool } from '../api/projection.ts';
 import { argumentError } from '../errors.ts';
 import { Unreachable } from './fenced-store.ts';
+import { lend } from './lent-connection.ts';
 
 const TABLE = 'varve_checkpoints';
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (name text PRIMARY KEY, checkpoint text NOT NULL)`;
@@ -11,6 +12,15 @@ const UPDATE = `UPDATE ${TABLE} SET checkpoint = $3 WHERE name = $1 AND checkpoi
 const UNDEFINED_TABLE = '42P01';
 /** What `CREATE TABLE IF NOT EXISTS` fails with when another instance creates the table meanwhile. */
 const CREATED_MEANWHILE: readonly unknown[] = ['23505', '42P07', '42710'];
+/** A missing right, column or schema. Unlike an outage, it does not pass. */
+const MISTAKES: readonly unknown[] = ['42501', '42703', '3F000'];
+
+function explain(error: unknown): never {
+  if (!MISTAKES.includes(Object(error).code)) throw error;
+  throw argumentError(
+    `${Object(error).message}; the role needs SELECT, INSERT and UPDATE on the table of \`${CREATE}\``,
+  );
+}
 
 /**
  * Keeps the checkpoints of named projections in the table `varve_checkpoints`, which it creates if
@@ -40,9 +50,9 @@ export function postgresStore<Connection extends PostgresConnection = PostgresCo
   return {
     async load(name) {
       for (;;) {
-        const text = await select(name);
+        const text = await select(name).catch(explain);
         if (text !== undefined) return text;
-        if ((await pool.query(INSERT, [name])).rowCount === 1) return '';
+        if ((await pool.query(INSERT, [name]).catch(explain)).rowCount === 1) return '';
       }
     },
 
@@ -60,7 +70,7 @@ export function postgresStore<Connection extends PostgresConnection = PostgresCo
         await connection.query(
           `BEGIN; SET LOCAL idle_in_transaction_session_timeout = ${Number(idleTimeoutMs)}`,
         );
-        await work(connection);
+        await lend(connection, work);
         // PostgreSQL answers so, without an error, if a statement of the transaction has failed.
         if ((await connection.query('COMMIT')).command === 'ROLLBACK') {
           throw argumentError(
@@ -82,6 +92,6 @@ export function postgresStore<Connection extends PostgresConnection = PostgresCo
     },
 
     compareAndSet: async (connection, { name, expected, next }) =>
-      (await connection.query(UPDATE, [name, expected, next])).rowCount === 1,
+      (await connection.query(UPDATE, [name, expected, next]).catch(explain)).rowCount === 1,
   };
 }

@@ -100,12 +100,14 @@ export class StoredProgress {
 
   #settleBy(checkpoint: Checkpoint | undefined): void {
     if (checkpoint === undefined) return;
+    const places = this.#places ?? [];
+    const ids = new Map(checkpointsOf(checkpoint).map(({ topic, topicId }) => [topic, topicId]));
+    // The offsets of an earlier topic of the same name say nothing.
+    if (places.some(({ topic, topicId }) => ids.has(topic) && ids.get(topic) !== topicId)) return;
     this.#parts.waits.settle(CONFIRMED, (place) => offsetIn(checkpoint, place));
-    if (this.#places === undefined || this.#places.length === 0) return;
-    const ids = new Set(checkpointsOf(checkpoint).map(({ topicId }) => topicId));
     const isIn = (place: LastPlace): boolean =>
-      ids.has(place.topicId) && (offsetIn(checkpoint, place) ?? 0) > place.offset;
-    if (!this.#places.every(isIn)) return;
+      ids.has(place.topic) && (offsetIn(checkpoint, place) ?? 0) > place.offset;
+    if (places.length === 0 || !places.every(isIn)) return;
     this.#places = [];
     this.#parts.onCaughtUp();
   }

@@ -131,6 +131,73 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       await set();
     },
 
+    'no query of `write` leaves its transaction': async ({ pool }) => {
+      await pool.query('CREATE TABLE strays ()');
+      const run = (work) => postgresStore(pool).transaction(work, LIMIT);
+      const INSERT = 'INSERT INTO strays DEFAULT VALUES';
+      const twice = (tx) => tx.query(INSERT).then(() => tx.query(INSERT));
+      let branch: Promise<unknown> | undefined;
+      const failing = (tx) => {
+        branch = twice(tx);
+        return Promise.all([branch, Promise.reject(new Error('lookup'))]);
+      };
+      await rejects(run(failing), /lookup/);
+      await rejects(branch!, /after its transaction/);
+      await rejects(
+        run((tx) => void twice(tx).catch(() => {})),
+        /while a query runs/,
+      );
+      for (const end of ['BEGIN', ' commit', { text: 'ROLLBACK' }])
+        await rejects(
+          run((tx) => twice(tx).then(() => tx.query(end))),
+          /a transaction already/,
+        );
+      await run(async (tx) => {
+        for (const text of ['SAVEPOINT s', INSERT, 'ROLLBACK TO s', INSERT]) await tx.query(text);
+      });
+      strictEqual((await pool.query('SELECT FROM strays')).rowCount, 1);
+    },
+
+    "a new version waits for the old one without a right on that one's topic": async ({ pool }) => {
+      await using broker = await startBroker({
+        topics: { old: 'events', next: 'events' },
+        users: { old: 'secret', next: 'secret' },
+        grants: ['old', 'next'].map((user) => ({
+          user,
+          consumer: user,
+          group: 'moved.projection',
+        })),
+      });
+      const connect = (username) => broker.connect({ auth: { username, password: 'secret' } });
+      const options = { name: 'moved', store: postgresStore(pool), clear() {}, write() {} };
+      await using old = await connect('old');
+      await using next = await connect('next');
+      await old.databaseProjection('old', options).caughtUp;
+      const projection = next.databaseProjection('next', { ...options, version: 2 });
+      const start = { topic: 'next', partition: 0, offset: -1 };
+      await rejects(projection.reached(start, { timeoutMs: 1_000 }), /the wait for offset/);
+      await old.close();
+      await projection.reached(start);
+    },
+
+    'a right that is lost is no outage': async ({ client, wallets, pool }) => {
+      await pool.query('CREATE ROLE stranger');
+      const store = postgresStore(pool);
+      let role = 'NONE';
+      const compareAndSet = (tx, change) =>
+        tx.query(`SET LOCAL ROLE ${role}`).then(() => store.compareAndSet(tx, change));
+      await using projection = client.databaseProjection('wallets', {
+        name: 'rights',
+        store: { ...store, compareAndSet },
+        clear() {},
+        write() {},
+      });
+      await projection.caughtUp;
+      role = 'stranger';
+      const written = await wallets.append('di', [{ amount: 1 }], { expected: 'any' });
+      await rejects(projection.reached(written), /permission denied.*the role needs/);
+    },
+
     'an error that `write` swallows is no commit, and a single connection is no pool': async ({
       pool,
     }) => {

@@ -319,18 +319,54 @@ test('a transaction that fails now and then is tried again', async () => {
   expect(db.rows).toEqual([0, 1, 2]);
 });
 
-test("two versions that are both elected do not keep clearing each other's rows", async () => {
-  const { db, start, append, pass } = await instancesWorld();
+test('a version with another first topic stands by until the one with the rows has ended', async () => {
+  const { db, start, append, run, pass } = await instancesWorld();
   const clears = [];
   const of = (version) => ({ version, clear: (tx) => clears.push(version) && tx.rows.splice(0) });
-  await append();
-  const instances = [await start(of(1)), await start(of(2), ['t', 'e'])];
+  const [old, next] = [await start(of(1)), await start(of(2), ['t', 'e'])];
   for (let count = 0; count < 3; count++) await append().then(() => pass(1_000));
-  expect([clears, db.rows, active(...instances)]).toEqual([
-    [1, 2],
-    [0, 1, 2, 3],
-    [false, true],
+  expect([clears, active(old, next)]).toEqual([[1], [true, false]]);
+  await run(old.projection.close());
+  await run(next.projection.reached(await append()));
+  const rolledBack = await start(of(1));
+  await run(next.projection.close());
+  await run(rolledBack.projection.reached(await append()));
+  expect([clears, db.rows]).toEqual([
+    [1, 2, 1],
+    [0, 1, 2, 3, 4],
   ]);
+});
+
+const broken = (method) => (store) => ({
+  store: { ...store, [method]: () => Promise.reject(new Error('syntax error')) },
+});
+
+test.each(['load', 'compareAndSet'])(
+  'a mistake in `%s` fails a standby at its start',
+  async (method) => {
+    const { start, failure } = await instancesWorld();
+    await start();
+    const { projection } = await start(broken(method));
+    expect((await failure(projection.done)).message).toBe('syntax error');
+  },
+);
+
+test('a standby that cannot begin a transaction warns, and fails when it takes over', async () => {
+  const { start, run, pass, failure } = await instancesWorld();
+  const [first, second] = [await start(), await start(broken('transaction'))];
+  await pass(10_000);
+  expect(second.warnings()).toEqual([expect.stringContaining('cannot begin')]);
+  await run(first.projection.close());
+  expect((await failure(second.projection.done)).message).toBe('syntax error');
+});
+
+test('the checkpoint of an earlier topic of the same name reaches no write', async () => {
+  const { db, client, append, failure } = await instancesWorld();
+  db.text = JSON.stringify({ topic: 'e', topicId: 'earlier', offsets: [9, 9] });
+  const written = await append();
+  const options = { name: 'totals', store: db.store, write() {}, clear() {} };
+  const reached = client.databaseProjection('e', options).reached(written);
+  expect((await failure(reached)).code).toBe('INCONSISTENT_TOPIC_ID');
 });
 
 test('all instances outlast a database that can only be read', async () => {

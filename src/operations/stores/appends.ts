@@ -1,5 +1,5 @@
 import { Compression } from '../../codec/compression.ts';
-import { beginsAppend } from '../../records/append-id.ts';
+import { beginsAppend, ID_HEADER } from '../../records/append-id.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { NewRecord, RecordHeader } from '../../records/record.ts';
@@ -39,9 +39,16 @@ export const cursorOf = (batch: BatchView): RecordCursor =>
 /**
  * The appends from an offset to an end, without erased events. An append begins with its batch or
  * with its id. Each record of a plain producer stands alone, unless it follows an id.
+ *
+ * @param idsFromMs in an append of this time or later, a marker stands for each erased key
  */
 // Hot path: called for each event of a store.
-export function appendsOf(piece: ReadStoreResponse, from: number, end: number): Append[] {
+export function appendsOf(
+  piece: ReadStoreResponse,
+  from: number,
+  end: number,
+  idsFromMs: number,
+): Append[] {
   const erased = new Set(piece.erasedOffsets);
   const appends: Append[] = [];
   for (const batch of splitBatches(piece.batches)) {
@@ -50,15 +57,23 @@ export function appendsOf(piece: ReadStoreResponse, from: number, end: number): 
     let isPlain = batch.hasProducer || isCompressed;
     let append: SourceEvent[] | undefined;
     let bytes = 0;
+    let mayRepeat = false;
     for (const cursor = cursorOf(batch); cursor.advance(); ) {
-      const event = eventAt(cursor, cursor.offset);
+      let event = eventAt(cursor, cursor.offset);
       const isFirst = beginsAppend(event);
       isPlain &&= !isFirst;
       if (isFirst || isPlain || bytes > MAX_DECOMPRESSED_APPEND_BYTES) {
         append = undefined;
         bytes = 0;
       }
-      if (event.offset < from || event.offset >= end || erased.has(event.offset)) continue;
+      if (isFirst) mayRepeat = cursor.timestamp >= idsFromMs;
+      if (event.offset < from || event.offset >= end) continue;
+      if (erased.has(event.offset)) {
+        const hasMarker =
+          append !== undefined && Buffer.compare(append.at(-1)!.key, event.key) === 0;
+        if (!mayRepeat || hasMarker) continue;
+        event = markerFor(event);
+      }
       if (isCompressed) bytes += sizeOf(event);
       if (append !== undefined) append.push(event);
       else {
@@ -69,6 +84,19 @@ export function appendsOf(piece: ReadStoreResponse, from: number, end: number): 
   }
   return appends;
 }
+
+/**
+ * Keeps what a store needs to know the repeat of an erased append: its id, its keys and its time.
+ * The key's own marker follows, so the new store forgets and removes this one as it would the event.
+ */
+const markerFor = (event: SourceEvent): SourceEvent => ({
+  ...event,
+  value: null,
+  headers: [
+    { key: ERASE_HEADER, value: new Uint8Array(0) },
+    ...event.headers.filter(({ key }) => key === ID_HEADER),
+  ],
+});
 
 /** About the bytes that an event takes in a batch. */
 export function sizeOf({ key, value, headers }: SourceEvent): number {

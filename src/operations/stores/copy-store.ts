@@ -206,7 +206,7 @@ export class StoreCopy {
     let count = 0;
     for (const [partition, end] of ends.entries()) {
       for await (const piece of old.read(partition, this.#positions[partition]!, end)) {
-        for (const append of appendsOf(piece, this.#positions[partition]!, end)) {
+        for (const append of appendsOf(piece, this.#positions[partition]!, end, old.idsFromMs)) {
           filling.add(partition, append);
           count += append.length;
         }

@@ -19,6 +19,8 @@ const MAX_WAIT_MS = 60_000;
 /** After so long the operator hears what the command waits for. */
 const SILENCE_MS = 5_000;
 const ATTEMPT_MS = 15_000;
+/** The command's clock may be ahead of the brokers' clocks. */
+const CLOCK_MARGIN_MS = 3_600_000;
 const BETWEEN_ATTEMPTS = { firstMs: 50, maxMs: 1_000 };
 
 export interface StoreParts {
@@ -40,14 +42,16 @@ export async function findTopic(parts: StoreParts, name: string): Promise<Store 
   if (error?.code === 'UNKNOWN_TOPIC_OR_PARTITION') return undefined;
   if (error !== undefined) throw error;
   const own = settings!.entries.filter(({ source }) => source === 'topic');
-  const limit = settings!.entries.find((entry) => entry.name === 'max.message.bytes');
+  const numberOf = (setting: string): number =>
+    Number(settings!.entries.find((entry) => entry.name === setting)!.value);
   return new Store(parts, {
     name,
     topicId: topic!.topicId,
     partitionCount: topic!.partitions.length,
     replicationFactor: topic!.partitions[0]!.replicaIds.length,
     configs: Object.fromEntries(own.map((entry) => [entry.name, entry.value])),
-    maxAppendBytes: Number(limit!.value),
+    maxAppendBytes: numberOf('max.message.bytes'),
+    minCompactionLagMs: numberOf('min.compaction.lag.ms'),
   });
 }
 
@@ -75,6 +79,7 @@ export interface StoreTopic {
   /** Its own settings, as they were when it was opened. */
   readonly configs: Configs;
   readonly maxAppendBytes: number;
+  readonly minCompactionLagMs: number;
 }
 
 /** Calls the leaders of one event store, and outlasts their changes. */
@@ -88,6 +93,11 @@ export class Store {
     this.topic = topic;
     this.#parts = parts;
     this.#client = partsOf(parts.client).keys.parts;
+  }
+
+  /** The store has forgotten the ids of erased appends from before this time. */
+  get idsFromMs(): number {
+    return this.#client.env.clock.wallMs() - this.topic.minCompactionLagMs - CLOCK_MARGIN_MS;
   }
 
   /** By partition. Afterwards each leader knows the settings that were changed before. */

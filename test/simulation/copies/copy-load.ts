@@ -18,6 +18,7 @@ export const COPY_COUNTS: readonly string[] = [
   'appends that met a closed store',
   'repeats in a copy',
   'erasures before a copy',
+  'repeats of erased appends in a copy',
 ];
 
 const WRITERS = 4;
@@ -166,6 +167,7 @@ export class CopyLoad implements ClusterLoad {
     await using client = await connected(this.#scene, { requestTimeoutMs: 3_000 });
     const writer = { client, generation: 0 };
     let own: History[] = [];
+    const erased: History[] = [];
     for (let serial = 0; !this.#isOperatorDone; serial++, this.operations++) {
       await this.#pause(random.below(300));
       if (own.length < 4) {
@@ -177,8 +179,9 @@ export class CopyLoad implements ClusterLoad {
         await this.#insist(writer, (store) => store.erase(history.key));
         history.erasedAfter = this.#begun;
         own = own.filter((each) => each !== history);
-      } else if (history.appends.length > 0 && random.chance(0.1))
-        await this.#repeat(writer, history.key, random.pick(history.appends));
+        erased.push(history);
+      } else if (history.appends.length > 0 && random.chance(0.15))
+        await this.#repeat(writer, random.pick([history, history, ...erased.slice(-1)]), random);
       else await this.#append(writer, history, `${name}.${serial}`, 1 + random.below(3));
     }
   }
@@ -192,11 +195,15 @@ export class CopyLoad implements ClusterLoad {
     this.acknowledged++;
   }
 
-  async #repeat(writer: Writer, key: string, { id, values, generation }: Acknowledged) {
+  /** A run is shorter than the time for which a store knows the id of an erased append. */
+  async #repeat(writer: Writer, { key, appends, erasedAfter }: History, random: SimulatedRandom) {
+    const { id, values, generation } = random.pick(appends);
     const { duplicate } = await this.#insist(writer, (store) =>
       store.append(key, values, { id, expected: 'any' }),
     );
     if (writer.generation > generation) this.#count('repeats in a copy');
+    if (writer.generation > (erasedAfter ?? Number.POSITIVE_INFINITY))
+      this.#count('repeats of erased appends in a copy');
     if (!duplicate) this.#report('a copy knows the ids', `${id} of ${key}`);
   }
 

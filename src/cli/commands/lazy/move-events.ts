@@ -189,7 +189,7 @@ async function printEvents(store: Store, ends: number[], context: CommandContext
       partition = index;
       let from = 0;
       for await (const piece of store.read(partition, from, end)) {
-        await printAll(appendsOf(piece, from, end));
+        await printAll(appendsOf(piece, from, end, store.idsFromMs));
         from = piece.nextOffset;
       }
     }
@@ -197,7 +197,7 @@ async function printEvents(store: Store, ends: number[], context: CommandContext
     for (const [index, end] of (await endsOf(store)).entries()) {
       partition = index;
       for await (const piece of store.read(partition, ends[index]!, end)) {
-        const later = appendsOf({ ...piece, erasedOffsets: [] }, ends[index]!, end).flat();
+        const later = appendsOf({ ...piece, erasedOffsets: [] }, ends[index]!, end, 0).flat();
         await printAll(later.filter(isMarker).map((marker) => [marker]));
       }
     }

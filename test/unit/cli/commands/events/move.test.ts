@@ -102,6 +102,43 @@ test('no erased event arrives, and a marker between two runs hides those that ha
   expect(JSON.stringify(await exported('people2'))).not.toMatch(/k[12] 0/);
 });
 
+test.each(['copy', 'import'])(
+  'after %s the repeat of an erased append does what it does in the old store',
+  async (way) => {
+    const [from, to] = [`erased-${way}`, `erased-${way}2`];
+    const longAgo = { key: 'ann', value: 'secret', id: 'long-ago', timestamp: 0 };
+    await run(`events import ${from}`, jsonLines([longAgo]));
+    const append = async (name: string, id: string, ...keys: string[]) => {
+      const writes = keys.map((key) => ({ key, events: [key === 'bob' ? id : 'secret'], ...any }));
+      return (await storeOf(name).appendMany(writes, { id, headers: { of: id } })).duplicate;
+    };
+    await storeOf(from).append('ann', ['secret', 'secret'], { ...any, headers: { h: 'secret' } });
+    await append(from, 'alone', 'ann');
+    await append(from, 'first', 'ann', 'bob');
+    await append(from, 'second', 'bob', 'ann');
+    await storeOf(from).erase('ann');
+    const { stdout } = await run(`events export ${from}`);
+    const moved = await (way === 'copy'
+      ? run(`events copy ${from} ${to}`)
+      : run(`events import ${to}`, stdout));
+    expect(moved.code).toBe(0);
+    const arrived = await run(`consume ${to} --from earliest --until-end --format json`);
+    expect(stdout + arrived.stdout).not.toMatch(/secret|long-ago/);
+    await run(`topic alter ${from} --config allowed.writes=all`);
+    for (const name of [from, to]) {
+      expect(await append(name, 'alone', 'ann')).toBe(true);
+      for (const id of ['first', 'second']) {
+        expect(await append(name, id, 'ann', 'bob')).toBe(true);
+        expect(await append(name, id, 'bob', 'ann')).toBe(true);
+      }
+      expect(await history(name, 'ann')).toEqual([]);
+      expect(await history(name, 'bob')).toHaveLength(2);
+      // A store forgets the id of an erased append after `min.compaction.lag.ms`.
+      expect(await append(name, 'long-ago', 'ann')).toBe(false);
+    }
+  },
+);
+
 test('an append across keys stays in one batch where it can, and the command counts the others', async () => {
   await admin.createEventStore('pairs');
   const [a, ...others] = KEYS as [string, ...string[]];

@@ -14,6 +14,8 @@ const FIELDS = new Set(
 const MAX_ID_BYTES = 256;
 /** A broker's `message.timestamp.after.max.ms`. A time in microseconds is far beyond it. */
 const MAX_AHEAD_MS = 3_600_000;
+/** A day in April 1970. A time in seconds is below it. */
+const MIN_LIKELY_MS = 1e10;
 
 /** The lines of `varve events export` for one append. */
 export function linesOf(partition: number, append: Append): string {
@@ -143,6 +145,12 @@ export class EventLines {
     const timestampMs = timestamp === undefined ? nowMs : timeOf(timestamp);
     if (timestampMs > nowMs + MAX_AHEAD_MS)
       throw new LineError('has a timestamp in the future; a number counts ms since 1970');
+    // A line with `partition` comes from Varve, which has counted in ms.
+    const mayBeSeconds = typeof timestamp !== 'string' && fields['partition'] === undefined;
+    if (mayBeSeconds && timestampMs > 0 && timestampMs < MIN_LIKELY_MS)
+      throw new LineError(
+        `has the timestamp ${timestampMs}, which is in 1970, as a number counts ms; multiply seconds by 1000, or give the time as text`,
+      );
     if (version !== null && !Number.isSafeInteger(version))
       throw new LineError('has a version that is no whole number');
     if (version !== null && (version as number) >= firstVersion)

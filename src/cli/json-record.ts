@@ -36,7 +36,9 @@ export function parseJsonRecord(line: Uint8Array): PlacelessRecord {
 
 export function parseJson(line: Uint8Array): unknown {
   if (!isUtf8(line)) throw new LineError('is not UTF-8');
-  const text = Buffer.from(line.buffer, line.byteOffset, line.length).toString();
+  const whole = Buffer.from(line.buffer, line.byteOffset, line.length).toString();
+  // Each of several files that were joined may begin with a byte order mark.
+  const text = whole.startsWith('\ufeff') ? whole.slice(1) : whole;
   try {
     const json = JSON.parse(text);
     // The second way takes several times as long.
@@ -76,7 +78,7 @@ export function timeOf(json: unknown): number {
       : JSON.parse(JSON.stringify(json));
   if (Number.isSafeInteger(timestampMs) && timestampMs >= 0) return timestampMs;
   throw new LineError(
-    'has a timestamp that is no whole number of ms since 1970, and no time such as "2026-01-31T12:00:00Z"',
+    `has a timestamp that is no whole number of ms since 1970, and no time with a zone such as "2026-01-31T12:00:00Z": ${JSON.stringify(json).slice(0, 50)}`,
   );
 }
 

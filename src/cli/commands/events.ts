@@ -1,21 +1,13 @@
 import { type Command, Option } from 'commander';
 import { recordFields } from '../../codec/record-text.ts';
-import { withoutMark } from '../byte-order-mark.ts';
 import { ChunkedOutput } from '../chunked-output.ts';
 import type { CommandContext } from '../command-context.ts';
 import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { readChunks } from '../input.ts';
-import {
-  addKeyed,
-  addWriting,
-  expectedOption,
-  wholeInput,
-  withKeyedTopic,
-  writeKey,
-} from '../keyed-topics.ts';
-import { isBlank, LineReader } from '../line-reader.ts';
+import { addKeyed, addWriting, expectedOption, withKeyedTopic, writeKey } from '../keyed-topics.ts';
+import { isBlank } from '../line-reader.ts';
 import { anyNumber } from '../option-values.ts';
+import { inputEvents } from './events/input-events.ts';
 import { addMoves } from './events/move.ts';
 import { addKeyedCreate } from './topic/create.ts';
 
@@ -39,7 +31,8 @@ export function addEvents(program: Command, context: CommandContext): void {
     .option('--allow-blank', 'store blank lines and arguments, too')
     .addHelpText('after', APPEND_HELP);
   addWriting(append).action(async (topic, key, given, options) => {
-    const all = given.length > 0 ? given.map((text) => Buffer.from(text)) : await lines(context);
+    const all =
+      given.length > 0 ? given.map((text) => Buffer.from(text)) : await inputEvents(context);
     // A blank event is no JSON, so each later read of its key would fail.
     const events = options.allowBlank ? all : all.filter((event) => !isBlank(event));
     if (events.length < given.length) {
@@ -115,14 +108,4 @@ export function addEvents(program: Command, context: CommandContext): void {
   });
 
   addMoves(noun, context);
-}
-
-async function lines({ input, signal }: CommandContext): Promise<Uint8Array[]> {
-  const bytes = await wholeInput(withoutMark(readChunks(input, signal)), signal);
-  const reader = new LineReader({
-    maxLineBytes: bytes.length,
-    keepsReturns: false,
-    onTooLong() {},
-  });
-  return [...reader.lines(bytes), reader.end()].filter((line) => line !== undefined);
 }

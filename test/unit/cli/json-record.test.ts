@@ -58,6 +58,7 @@ test.each([
   ['{"value":"v","headers":[{"key":"h"}]}', /^has a header that is not like /],
   ['{"value":"v","headers":[{"key":"h","value":"v","x":1}]}', /^has the unknown field "x"/],
   ['{"value":"v","timestamp":"now"}', /^has a timestamp that is no whole number/],
+  ['{"value":"v","timestamp":"2026-01-31 12:00:00"}', /with a zone .*: "2026-01-31 12:00:00"$/],
   ['{"value":"v","timestamp":-1}', /^has a timestamp that is no whole number/],
 ])('%s', (line, message) => {
   expect(() => parse(line)).toThrow(message);

@@ -50,6 +50,9 @@ interface ImportOptions extends TargetOptions {
 /** JSON may take six bytes for one of the largest value. */
 const MAX_LINE_BYTES = 96 * 1024 * 1024;
 
+const JSON_LINES =
+  'give one object in each line, as "jq -c" prints it, or "psql -At" for a SELECT without COPY';
+
 const events = (count: number): string => `${formatCount(count)} event${count === 1 ? '' : 's'}`;
 
 function withStores(
@@ -308,7 +311,9 @@ class Intake {
         const append = this.#lines.take(line);
         if (append !== undefined) this.filling!.add(0, append);
       } catch (error) {
-        throw error instanceof LineError ? badLine(this.#reader.lineNumber, error.message) : error;
+        if (!(error instanceof LineError)) throw error;
+        const advice = error.cause instanceof SyntaxError ? `; ${JSON_LINES}` : '';
+        throw badLine(this.#reader.lineNumber, error.message + advice);
       }
     }
     await this.filling?.pace();

@@ -144,3 +144,23 @@ test('append passes over blank lines, and refuses a blank argument', async () =>
   await run(['table', 'create', 'blanks']);
   expect((await run(['table', 'put', 'blanks', 'k'], { input: '\r\n' })).code).toBe(2);
 });
+
+test('append refuses one JSON value in several lines', async () => {
+  expect(await append('pretty', '--expected none', { input: '{\n  "n": 1\n}\n' })).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('one JSON value in several lines'),
+  });
+  await append('pretty', '--expected none', { input: '\n{"n":1}\n\n' });
+  expect(await valuesOf('pretty')).toEqual(['{"n":1}']);
+});
+
+test.each([
+  ['\ufeffZoë\t1\r\n2\r', /^$/],
+  ['1\r2\r', /^warning: line 1 has a carriage return/],
+  ['1\n\ufeff2\n', /^warning: line 2 has the invisible character U\+FEFF/],
+  [Buffer.from('1\n2\n', 'utf16le'), /^warning: line 1 has the invisible character U\+0000.*\n$/],
+  [Buffer.from('1\nZoë\n', 'latin1'), /^warning: line 2 is not UTF-8/],
+])('append warns of other line ends and encodings: %#', async (input, warning) => {
+  const stderr = expect.stringMatching(warning);
+  expect(await append('odd', '--expected any', { input })).toMatchObject({ code: 0, stderr });
+});

@@ -220,7 +220,7 @@ test('import takes rows as a database prints them and as an editor saves them', 
     '\ufeff{"key":7,"value":{"n":12345678901234567890},"timestamp":"2019-03-01T10:00:00.123456+01:00","id":"c1","append":5,"version":1}',
     '',
     ' {"key":7,"value":[1.10],"timestamp":"2019-03-01 09:00:01+00","id":"c1","append":5,"headers":{"type":"Paid"}}',
-    '{"key":7,"value":"text","timestamp":0,"id":null,"append":null,"headers":null}',
+    '\ufeff{"key":7,"value":"text","timestamp":0,"id":null,"append":null,"headers":null}',
   ].join('\r\n');
   expect(await run('events import rows', input)).toEqual({
     code: 0,
@@ -238,6 +238,7 @@ test('import takes rows as a database prints them and as an editor saves them', 
 
 test.each([
   ['{"key":"k"', 'is not JSON'],
+  ['{"key":"k","value":1,"timestamp":1551430800.000000}', 'has the timestamp 1551430800, which'],
   ['{"value":1}', 'has no key'],
   ['{"key":"k"}', 'has no value'],
   ['{"key":"k","value":1,"stream":1}', 'has the unknown field "stream"'],
@@ -253,6 +254,14 @@ test.each([
   expect(code).toBe(1);
   expect(stderr).toContain(`varve: line 3 ${problem}`);
   expect(stderr).toContain('bad stays closed');
+});
+
+test('import says how to print lines, and takes a time in 1970 as text or from an export', async () => {
+  expect((await run('events import early', ' json_build_object \n')).stderr).toContain('psql -At');
+  const row = { key: 'k', value: 1, timestamp: '1970-01-02' };
+  expect((await run('events import early', jsonLines([row]))).code).toBe(0);
+  await run('events import early2', jsonLines(await exported('early')));
+  expect(await exported('early2')).toMatchObject([{ timestamp: 86_400_000 }]);
 });
 
 test('an import goes on only with the same events, and never doubles one', async () => {

@@ -59,13 +59,12 @@ export interface EntityOptions<State, Event> extends StateOptions<State, Event> 
   readonly maxAttempts?: number;
 }
 
-/** `EntityOptions` whose `apply` may take the context of each event. */
+/** `EntityOptions` whose `apply` takes the context of each event. */
 export interface EntityDefinition<State, Event, Key = unknown>
   extends Omit<EntityOptions<State, Event>, 'apply'> {
-  /**
-   * As in `EntityOptions`. It gets the context if it declares three parameters without a default
-   * value, or only rest parameters.
-   */
+  /** Gives `apply` its third argument. It then runs twice for the events of a command. */
+  readonly withContext: true;
+  /** As in `EntityOptions`, with the context of the event. */
   // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` has this type
   readonly apply: (state: State, event: Event, context: EventContext<Key>) => State | void;
 }

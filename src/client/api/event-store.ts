@@ -1,5 +1,5 @@
 import type { CallOptions } from './calls.ts';
-import type { Entity, EntityDefinition } from './entity.ts';
+import type { Entity, EntityDefinition, EntityOptions } from './entity.ts';
 import type { EventOptions, Expected, Version, Written } from './keys.ts';
 import type { ConsumerRecord } from './records.ts';
 import type { InputOf, OutputOf, Serialization } from './serialization.ts';
@@ -116,10 +116,14 @@ export interface EventStore<V extends Serialization = 'bytes', K extends Seriali
    */
   erase(key: InputOf<K>, options?: EraseOptions): Promise<Appended>;
 
+  /** An entity whose `apply` also gets the key, version, time and headers of each event. */
+  entity<State>(
+    options: EntityDefinition<State, OutputOf<V>, OutputOf<K>>,
+  ): Entity<State, InputOf<K>, InputOf<V>, OutputOf<V>>;
   /**
    * Views each key as a state that follows from its events. Make it once, as it holds the cache.
    */
   entity<State>(
-    options: EntityDefinition<State, OutputOf<V>, OutputOf<K>>,
+    options: EntityOptions<State, OutputOf<V>>,
   ): Entity<State, InputOf<K>, InputOf<V>, OutputOf<V>>;
 }

@@ -1,7 +1,7 @@
 import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/entity.ts';
-import type { CommandResult, Decide, EntityDefinition, EntityState } from '../api/entity.ts';
+import type { CommandResult, Decide, EntityState } from '../api/entity.ts';
 import type { EventOptions } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
@@ -11,11 +11,13 @@ import { Append, checkedId, eventNames, outcomeUnknown } from './append.ts';
 import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
+import type { Definition } from './reducer.ts';
 
 const AFTER_CONFLICT: Backoff = { firstMs: 2, maxMs: 100 };
 const names = {
   initial: true,
   apply: true,
+  withContext: true,
   cacheSize: true,
   clone: true,
   copyState: true,
@@ -31,11 +33,16 @@ export class Entity<State, KeyInput, EventInput, Event>
   readonly #maxAttempts: number;
 
   /** `EventStore.entity` makes entities. */
-  constructor(topic: KeyedTopic, options: EntityDefinition<State, Event, never>) {
+  constructor(topic: KeyedTopic, options: Definition<State, Event, never>) {
     onlyKnown('an entity', options, names);
     this.#topic = topic;
     this.#states = new EntityStates(topic, options);
     this.#maxAttempts = wholeNumber('maxAttempts', options.maxAttempts ?? 100, { min: 1 });
+    if (options.apply.length > 2 && options.withContext === undefined)
+      topic.client.warnOnce(
+        `\`apply\` of an entity of ${topic.name} has a third parameter, and gets nothing for it; add \`withContext: true\` for the context of each event, or give the parameter a default value`,
+        topic.name,
+      );
   }
 
   async load(

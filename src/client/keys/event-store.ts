@@ -1,6 +1,5 @@
 import { ERASE_HEADER } from '../../records/erase-marker.ts';
 import type { CallOptions } from '../api/calls.ts';
-import type { EntityDefinition } from '../api/entity.ts';
 import type * as api from '../api/event-store.ts';
 import type {
   Appended,
@@ -23,6 +22,7 @@ import { Entity } from './entity.ts';
 import { headersIn, type Key, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import { type KeyedTopic, PAGE_EVENTS, type Page } from './keyed-topic.ts';
+import type { Definition } from './reducer.ts';
 import { eraseSnapshot } from './snapshots.ts';
 
 const appendNames = { expected: true, ...eventNames };
@@ -166,7 +166,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
   }
 
   entity<State>(
-    options: EntityDefinition<State, OutputOf<V>, OutputOf<K>>,
+    options: Definition<State, OutputOf<V>, OutputOf<K>>,
   ): Entity<State, InputOf<K>, InputOf<V>, OutputOf<V>> {
     return new Entity(this.#topic, options);
   }

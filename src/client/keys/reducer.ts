@@ -1,12 +1,20 @@
 import { partitionName } from '../../model/ids.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
-import type { EntityDefinition, EventContext } from '../api/entity.ts';
+import type { EntityDefinition, EventContext, StateOptions } from '../api/entity.ts';
 import type { Version } from '../api/keys.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { cloneState } from './clone-state.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
+
+/** The options of an entity with a context or without one. */
+export type Definition<State, Event, Key> = Omit<
+  EntityDefinition<State, Event, Key>,
+  'withContext'
+> & {
+  readonly withContext?: boolean;
+};
 
 /** A state that follows from committed events. */
 export interface Known<State> {
@@ -32,23 +40,27 @@ export class Reducer<State, Event> {
   readonly copies: boolean;
   readonly #topic: Pick<KeyedTopic, 'name' | 'codec'>;
   readonly #apply: EntityDefinition<State, Event, never>['apply'];
+  readonly #withContext: boolean;
   readonly #clone: (state: State) => State;
   readonly #initial: State;
 
-  constructor(
-    topic: Pick<KeyedTopic, 'name' | 'codec'>,
-    options: EntityDefinition<State, Event, never>,
-  ) {
-    const { initial, apply, clone = cloneState, copyState = true } = options;
+  constructor(topic: Pick<KeyedTopic, 'name' | 'codec'>, options: Definition<State, Event, never>) {
+    const { initial, apply, clone = cloneState, copyState = true, withContext = false } = options;
     if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
     if (typeof clone !== 'function') throw argumentError('option `clone` must be a function');
     if (typeof copyState !== 'boolean')
       throw argumentError('option `copyState` must be true or false');
+    if (typeof withContext !== 'boolean')
+      throw argumentError('option `withContext` must be true or false');
     if (!('initial' in options) || typeof initial === 'function')
       throw argumentError('option `initial` must be the state of a key without events');
     this.copies = copyState;
     this.#topic = topic;
-    this.#apply = apply;
+    // A function may have another use for a third argument, even for one that is undefined.
+    this.#apply = withContext
+      ? apply
+      : (state, event) => (apply as StateOptions<State, Event>['apply'])(state, event);
+    this.#withContext = withContext;
     this.#clone = clone;
     this.#initial = clone(initial);
   }
@@ -108,10 +120,9 @@ export class Reducer<State, Event> {
     return contextOf === undefined ? known : undefined;
   }
 
-  /** Undefined if `apply` takes none. A third parameter with a default may mean something else. */
+  /** Undefined if `apply` takes none. */
   #contexts(given: Key): ((record: KeyRecord) => EventContext<never>) | undefined {
-    // A wrapper with rest parameters has the length 0.
-    if (this.#apply.length === 1 || this.#apply.length === 2) return undefined;
+    if (!this.#withContext) return undefined;
     const key = this.#topic.codec.keyOf(given) as never;
     return ({ offset: version, timestampMs, headers }) => ({
       key,

@@ -73,11 +73,9 @@ class Program {
     const copyState = random.chance(0.5);
     // A state that is not copied may have moved on before its caller goes on.
     const notesVersion = !copyState || random.chance(0.5);
-    this.#entity = client.eventStore(EVENTS.name, { value: 'string' }).entity<State>({
+    const store = client.eventStore(EVENTS.name, { value: 'string' });
+    const options = {
       initial: { sum: INITIAL },
-      apply: notesVersion
-        ? (state, event, { version }) => add(Object.assign(state, { version }), event)
-        : add,
       cacheSize,
       copyState,
       snapshots: {
@@ -85,7 +83,14 @@ class Program {
         every: 4,
         schema: Number(notesVersion),
       },
-    });
+    };
+    this.#entity = notesVersion
+      ? store.entity<State>({
+          ...options,
+          withContext: true,
+          apply: (state, event, { version }) => add(Object.assign(state, { version }), event),
+        })
+      : store.entity<State>({ ...options, apply: add });
     this.#history = history;
     this.#random = random;
   }

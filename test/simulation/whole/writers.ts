@@ -32,6 +32,7 @@ export const historiesOf = (client: Client) =>
   client.eventStore(CUSTOMERS, STRINGS).entity({
     initial: [] as { event: string; version: number }[],
     apply: (list, event, { version }) => void list.push({ event, version }),
+    withContext: true,
     copyState: false,
     snapshots: { name: 'history', every: 1, schema: 1 },
   });

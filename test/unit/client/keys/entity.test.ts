@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { cloneState } from '../../../../src/client/keys/clone-state.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { keysWorld, threeNodes } from './keys-world.ts';
@@ -256,19 +256,25 @@ test('close ends loops of commands, and its signal ends a command that hangs', a
   expect(await run(hanging)).toBe('CLOSED');
 });
 
-test('a third parameter of `apply` keeps its default value', async () => {
-  const { store, run } = await keysWorld();
-  const entity = store.entity({ initial: 0, apply: (sum, n, rate = 2) => sum + n * rate });
-  expect((await run(entity.handle('k', () => [5]))).state).toBe(10);
-  const wrapped = store.entity({ initial: 0, apply: (...all) => all[2].key });
+test('without `withContext`, `apply` gets two arguments, once for each event', async () => {
+  const { store, run, warnings } = await keysWorld();
+  const apply = vi.fn((...numbers) => numbers.reduce((a, b) => a + b));
+  expect((await run(store.entity({ initial: 0, apply }).handle('k', () => [5]))).state).toBe(5);
+  expect(apply.mock.calls).toEqual([[0, 5]]);
+  const wrapped = store.entity({ initial: 0, apply: (...all) => all[2].key, withContext: true });
   expect((await run(wrapped.load('k'))).state).toBe('k');
+  expect(warnings()).toEqual([]);
+  const rated = store.entity({ initial: 0, apply: (sum, n, rate) => sum + n * (rate ?? 2) });
+  expect((await run(rated.load('k'))).state).toBe(10);
+  expect(warnings()).toEqual([expect.stringContaining('withContext: true')]);
 });
 
 test.each([true, false])(
   '`apply` gets the same context in a command and in a load (copies: %s)',
   async (copyState) => {
     const { client, store, run } = await keysWorld();
-    const options = { initial: [], apply: (list, _, context) => [...list, context], copyState };
+    const apply = (list, _, context) => [...list, context];
+    const options = { initial: [], apply, withContext: true, copyState };
     await run(store.append('other', [1, 2], ANY));
     const { state } = await run(
       store.entity(options).handle('k', () => ['a', 'b'], {

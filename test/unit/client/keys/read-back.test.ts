@@ -86,7 +86,9 @@ test('`eventHeaders` and `apply` get what the schemas make of event and key', as
     eventHeaders: ({ type }) => ({ type }),
   });
   const apply = (_, __, context) => `${context.key} ${headerText(context, 'type')}`;
-  const { state } = await run(store.entity({ initial: '', apply }).handle('ANN', () => [{}]));
+  const { state } = await run(
+    store.entity({ initial: '', apply, withContext: true }).handle('ANN', () => [{}]),
+  );
   expect(state).toBe('ann paid');
 });
 

@@ -11,7 +11,7 @@ import { Append, checkedId, eventNames, outcomeUnknown } from './append.ts';
 import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
-import type { Definition } from './reducer.ts';
+import type { Definition, Known } from './reducer.ts';
 
 const AFTER_CONFLICT: Backoff = { firstMs: 2, maxMs: 100 };
 const names = {
@@ -91,9 +91,7 @@ export class Entity<State, KeyInput, EventInput, Event>
     let loaded = await states.load(key, { stale: true, appendId }, deadline);
     let isConfirmed = false;
     for (let conflicts = 0; loaded.appendVersion === undefined; isConfirmed = true) {
-      const decision = await deadline.race(
-        decisionOf(decide, states.reducer.handOut(loaded.known)),
-      );
+      const decision = await deadline.race(this.#decide(decide, loaded.known));
       if (decision.events.length === 0) {
         // No append checks this decision, so the state that it rests on must be confirmed.
         const seen = loaded;
@@ -121,6 +119,20 @@ export class Entity<State, KeyInput, EventInput, Event>
       );
     }
     return await this.#repeated(key, loaded, loaded.appendVersion!, deadline);
+  }
+
+  async #decide(
+    decide: Decide<State, EventInput>,
+    known: Known<State>,
+  ): Promise<Decision<EventInput>> {
+    const { reducer } = this.#states;
+    const wasUntouched = reducer.isUntouched(known);
+    const decision = await decisionOf(decide, reducer.handOut(known));
+    // A load may have applied events meanwhile.
+    if (!wasUntouched || known.version !== 'none' || reducer.isUntouched(known)) return decision;
+    throw argumentError(
+      'the function of `handle` has changed the state, which only `apply` may do with `copyState: false`; nothing was stored',
+    );
   }
 
   /** Returns the conflict instead of throwing it, as `apply` may throw anything. */
@@ -213,10 +225,15 @@ export class Entity<State, KeyInput, EventInput, Event>
   }
 }
 
+interface Decision<Event> {
+  readonly events: readonly Event[];
+  readonly refusal?: unknown;
+}
+
 async function decisionOf<State, Event>(
   decide: Decide<State, Event>,
   state: State,
-): Promise<{ readonly events: readonly Event[]; readonly refusal?: unknown }> {
+): Promise<Decision<Event>> {
   let events: readonly Event[];
   try {
     events = await decide(state);

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { partitionName } from '../../model/ids.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { EntityDefinition, EventContext, StateOptions } from '../api/entity.ts';
@@ -74,6 +75,14 @@ export class Reducer<State, Event> {
   /** What the program gets of a state. */
   handOut({ state }: Known<State>): State {
     return this.copies ? this.#clone(state) : state;
+  }
+
+  /**
+   * Whether a state that is not copied is the initial one of a key without events. Only such a state
+   * can be checked for changes at no more cost than it took to make it.
+   */
+  isUntouched({ state, version }: Known<State>): boolean {
+    return !this.copies && version === 'none' && isDeepStrictEqual(state, this.#initial);
   }
 
   /** The state after stored events. It passes over those that the state has already. */

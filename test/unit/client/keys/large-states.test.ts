@@ -98,6 +98,18 @@ test('without copies, racing commands and loads apply each event once', async ()
   expect((await world.run(entities[0].load('other'))).state).toEqual([]);
 });
 
+test('without copies, a first command that changes the state is refused', async () => {
+  const { store, run, failure } = await keysWorld();
+  const entity = store.entity(inPlace);
+  const changing = (list) => [list.push('own')];
+  expect((await failure(entity.handle('k', changing))).message).toContain('has changed the state');
+  expect(await run(entity.load('k'))).toEqual({ state: [], version: 'none' });
+  expect((await run(store.entity(listing).handle('k', changing))).state).toEqual([1]);
+  // The copies of this state never equal each other.
+  const clone = (list) => Object.assign([...list], { own: () => {} });
+  await run(store.entity({ ...inPlace, clone }).handle('other', () => ['a']));
+});
+
 test('without copies, an append that fails leaves the state alone', async () => {
   const { store, run, failure } = await keysWorld();
   const entity = store.entity({ ...inPlace, maxAttempts: 1 });

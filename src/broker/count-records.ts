@@ -26,15 +26,19 @@ const counted = new WeakMap<Log, { revision: number; ranges: Map<number, Counted
  * How many records a reader of committed records would get from an offset on. Markers, aborted
  * records and all behind an open transaction do not count. It counts the first part, and estimates
  * the rest from samples. Without transactions or dead letters, of which some may be erased, or if
- * the log cannot be read, it counts offsets. Rejects only for an unexpected error.
+ * the log cannot be read, it counts offsets. The empty start of a copied store does not count.
+ * Rejects only for an unexpected error.
  */
 export async function countRecords(partition: Partition, offset: number): Promise<number> {
   const { log, lastStableOffset: end } = partition;
   const from = Math.max(offset, log.logStartOffset);
   if (from >= end) return 0;
+  // A store that was filled begins with empty offsets.
+  const hasGaps =
+    log.hasTransactions || log.config.hasDeadLetters || (from === 0 && log.config.copySource);
   // After a restart a log has forgotten the producers that had expired, but a marker may still be
   // its last batch.
-  if (!log.hasTransactions && !log.config.hasDeadLetters && end - from > 1) return end - from;
+  if (!hasGaps && end - from > 1) return end - from;
   const exact = log.config.hasDeadLetters
     ? await countLetters(partition, from, end)
     : await countSome(partition, from, end, EXACT_BYTES);

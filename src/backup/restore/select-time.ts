@@ -113,6 +113,12 @@ async function topicAt(
     warnings.push(
       `${topic} comes from an earlier restore; for a time before that restore it lacks the scheduled records that waited, and may get parts of transactions; the backups of the original avoid that`,
     );
+  // A copy keeps the old timestamps, but not the order between keys.
+  const wasFilled = before?.configs['copy.source'] && before.configs['copy.incomplete'] !== 'true';
+  if (newest.configs['copy.source'] && !wasFilled)
+    warnings.push(
+      `${topic} was filled by a copy or an import; for a time before that had ended, it may get a state that the events never had; the backups of the old store avoid that`,
+    );
   if (changed.length > 0)
     warnings.push(
       `${topic} gets the settings of backup ${(around.before ?? around.after)!.id}, without the later change of ${nameList(changed)}`,

@@ -74,8 +74,19 @@ async function countRecords(
   try {
     const offsets = await offsetsOf(admin, partitions, options);
     const unknown = new Set(offsets.flatMap(({ topic, error }) => (error ? [topic] : [])));
-    for (const { topic, earliest, latest } of offsets) {
-      if (!unknown.has(topic)) counts.set(topic, (counts.get(topic) ?? 0) + latest - earliest);
+    // A copied event store begins with a billion empty offsets, which its leaders do not count.
+    const wide = offsets.filter(({ earliest, latest }) => earliest === 0 && latest >= 1e9);
+    const asked = wide.map(({ topic, partition }) => ({
+      topic,
+      partition,
+      at: 'latest' as const,
+      countFrom: 0,
+    }));
+    const counted = (await admin.listOffsets(asked, options)).map(({ recordCount }) => recordCount);
+    const ofWide = new Map(wide.map((each, at) => [each, counted[at]]));
+    for (const each of offsets) {
+      const count = ofWide.get(each) ?? each.latest - each.earliest;
+      if (!unknown.has(each.topic)) counts.set(each.topic, (counts.get(each.topic) ?? 0) + count);
     }
   } catch (error) {
     if (signal.aborted || !VarveError.is(error)) throw error;

@@ -75,6 +75,27 @@ test('a restore to a time names the keys that it lacks for a later erasure', asy
   expect(warnings).toMatch('1 key erased after that time: bob;');
 });
 
+test('a restore to a time warns unless a backup shows that the store was filled by then', async () => {
+  const world = await backupWorld();
+  await world.run(world.admin.createEventStore('e'));
+  const warned: boolean[] = [];
+  const times = [await moment(world)];
+  for (const set of [
+    {},
+    { 'copy.source': 'import', 'copy.incomplete': 'true' },
+    { 'copy.incomplete': 'false' },
+  ]) {
+    await world.run(
+      world.admin.alterConfigs([{ name: 'e', set: { 'segment.ms': '9000000', ...set } }]),
+    );
+    await world.backUp();
+    times.push(await moment(world));
+  }
+  for (const untilMs of times)
+    warned.push(/filled by a copy/.test(await warningsOf(world, { topic: 'e', as: 'u', untilMs })));
+  expect(warned).toEqual([true, true, true, false]);
+});
+
 test('an erased key is named though the newest backup lacks its marker', async () => {
   const world = await backupWorld();
   await world.run(world.admin.createEventStore('e'));

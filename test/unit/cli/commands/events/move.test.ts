@@ -196,6 +196,17 @@ test('a copy of a copy begins higher again, and so does one of an empty store', 
   }
 });
 
+test('lags, queues and the list of topics do not count the empty offsets of a copy', async () => {
+  await filled('counted', 1);
+  await run('events copy counted counted2 --partitions 2');
+  await admin.resetGroupOffsets('counter', [{ topic: 'counted2', to: 'earliest' }]);
+  const { partitions } = await admin.describeGroup('counter');
+  expect(partitions.reduce((sum, { lag }) => sum + lag, 0)).toBe(120);
+  await admin.createQueue('counting', { topics: ['counted2'] });
+  expect((await admin.describeQueue('counting')).waiting).toBe(120);
+  expect((await run('topic list')).stdout).toMatch(/^counted2 +2 +120 /m);
+});
+
 test('export and import keep every byte', async () => {
   await admin.createEventStore('bytes', { partitionCount: 2 });
   const store = client.eventStore('bytes', { key: 'bytes' });

@@ -68,11 +68,8 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
   #decode(append: FetchedBatch, generation: number): Pulled<K, V> {
     const { reader, batch } = append;
     if (reader.generation !== generation) return undefined;
-    const cursor = this.#decoder.cursorOf(batch, reader);
-    const decoded: (Decoded<K, V> | Promise<Decoded<K, V>>)[] = [];
-    while (this.#decoder.advance(cursor, reader))
-      decoded.push(this.#decoder.decode(cursor, reader));
-    return decoded.some((one) => one instanceof Promise || one instanceof Unreadable)
+    const decoded = this.#decoder.decodeRest(this.#decoder.cursorOf(batch, reader), reader);
+    return decoded instanceof Promise || decoded.some((one) => one instanceof Unreadable)
       ? this.#handOutReadable(append, generation, decoded)
       : this.#handOut(append, decoded as ConsumerRecord<K, V>[]);
   }
@@ -80,11 +77,11 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
   async #handOutReadable(
     append: FetchedBatch,
     generation: number,
-    decoding: readonly (Decoded<K, V> | Promise<Decoded<K, V>>)[],
+    decoding: Decoded<K, V>[] | Promise<Decoded<K, V>[]>,
   ): Promise<AtomicWrite<K, V> | undefined> {
     const { onUnreadable } = this.#decoder;
     const records: ConsumerRecord<K, V>[] = [];
-    for (const one of await Promise.all(decoding)) {
+    for (const one of await decoding) {
       if (append.reader.generation !== generation) break;
       if (!(one instanceof Unreadable)) records.push(one);
       else if (onUnreadable === 'fail') throw one.error;

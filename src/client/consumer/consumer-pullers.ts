@@ -139,16 +139,9 @@ export class BatchPuller<K, V> extends DecodingPuller<K, V, ConsumedBatch<K, V>>
     if (this.current !== undefined) return this.#handOut(this.current);
     const current = this.takeBatch();
     if (current === undefined) return undefined;
-    const { reader, cursor } = current;
-    const decoded: (Decoded<K, V> | Promise<Decoded<K, V>>)[] = [];
-    let isLater = false;
-    while (this.decoder.advance(cursor, reader)) {
-      const record = this.decoder.decode(cursor, reader);
-      isLater ||= record instanceof Promise;
-      decoded.push(record);
-    }
-    if (!isLater) return this.#begin(decoded as Decoded<K, V>[], current);
-    return Promise.all(decoded).then((all) => this.#begin(all, current));
+    const decoded = this.decoder.decodeRest(current.cursor, current.reader);
+    if (decoded instanceof Promise) return decoded.then((all) => this.#begin(all, current));
+    return this.#begin(decoded, current);
   }
 
   #begin(decoded: readonly Decoded<K, V>[], current: Current): Pulled<ConsumedBatch<K, V>> {

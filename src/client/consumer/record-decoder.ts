@@ -87,6 +87,21 @@ export class RecordDecoder<K, V> {
       : this.#deserialize(cursor, reader);
   }
 
+  /** The wanted records from the cursor on; a promise if a schema checks any asynchronously. */
+  decodeRest(
+    cursor: RecordCursor,
+    reader: PartitionReader,
+  ): Decoded<K, V>[] | Promise<Decoded<K, V>[]> {
+    const decoded: (Decoded<K, V> | Promise<Decoded<K, V>>)[] = [];
+    let isLater = false;
+    while (this.advance(cursor, reader)) {
+      const record = this.decode(cursor, reader);
+      isLater ||= record instanceof Promise;
+      decoded.push(record);
+    }
+    return isLater ? Promise.all(decoded) : (decoded as Decoded<K, V>[]);
+  }
+
   // Hot path: no allocation beside the record and its views.
   #deserialize(
     cursor: RecordCursor,

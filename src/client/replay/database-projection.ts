@@ -5,9 +5,9 @@ import type * as api from '../api/projection.ts';
 import type { RecordPlace } from '../api/records.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown } from '../options.ts';
-import { quietResolvers } from '../quiet-resolvers.ts';
 import type { DatabaseWriter, WriterParts } from './database-feed.ts';
 import { ElectedWriter, type NamedOptions } from './elected-writer.ts';
+import { Milestones } from './milestones.ts';
 import { checkVersion, type ProjectionParts, replayNames } from './projection.ts';
 import { RecordWaits } from './record-waits.ts';
 import { type SoleOptions, SoleWriter } from './sole-writer.ts';
@@ -37,14 +37,10 @@ export class DatabaseProjection implements api.DatabaseProjection {
   readonly #parts: ProjectionParts;
   readonly #waits: RecordWaits;
   readonly #writer: DatabaseWriter;
-  readonly #caughtUp = quietResolvers<void>();
-  readonly #done = quietResolvers<void>();
+  readonly #milestones = new Milestones();
   readonly #stop = new AbortController();
   /** All that the writer calls runs within it. */
   readonly #scope = { isOver: false };
-  /** The promises that the program has asked for and that can still bring it a failure. */
-  readonly #awaited = new Set<'caughtUp' | 'done'>();
-  #isCaughtUp = false;
 
   /** `Client.databaseProjection` makes them. */
   constructor(options: AnyDatabaseOptions, parts: ProjectionParts) {
@@ -58,14 +54,14 @@ export class DatabaseProjection implements api.DatabaseProjection {
       open: (from, onWaiting) =>
         parts.replay({ ...replaying, from }, () => runInScope(this.#scope, onWaiting)),
       waits: this.#waits,
-      onCaughtUp: () => this.#wentLive(),
+      onCaughtUp: () => this.#milestones.goLive(),
       stopped: this.#stop.signal,
     };
     this.#writer = isNamed(options)
       ? new ElectedWriter(options, { ...parts, ...writerParts })
       : new SoleWriter(options, writerParts, parts.logger);
     const running = runInScope(this.#scope, () => this.#writer.run());
-    running.then(this.#done.resolve, (error: unknown) => this.#failed(error));
+    running.then(this.#milestones.done.resolve, (error: unknown) => this.#failed(error));
   }
 
   get isActive(): boolean {
@@ -73,13 +69,11 @@ export class DatabaseProjection implements api.DatabaseProjection {
   }
 
   get caughtUp(): Promise<void> {
-    if (!this.#isCaughtUp) this.#awaited.add('caughtUp');
-    return this.#caughtUp.promise;
+    return this.#milestones.handOut('caughtUp');
   }
 
   get done(): Promise<void> {
-    this.#awaited.add('done');
-    return this.#done.promise;
+    return this.#milestones.handOut('done');
   }
 
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
@@ -91,7 +85,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   stop(): void {
     this.#stop.abort();
     // Not at once: `close` would not wait for a `write` that calls this.
-    void this.#done.promise.catch(() => {}).then(() => this.close());
+    void this.#milestones.done.promise.catch(() => {}).then(() => this.close());
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
@@ -100,9 +94,11 @@ export class DatabaseProjection implements api.DatabaseProjection {
     this.#stop.abort();
     // After the signal, `done` does not wait for `write` either.
     if (!isWithin)
-      await orAbort(this.#done.promise, options?.signal).catch(() => this.#done.resolve());
+      await orAbort(this.#milestones.done.promise, options?.signal).catch(() =>
+        this.#milestones.done.resolve(),
+      );
     await this.#writer.release?.();
-    this.#caughtUp.reject(closedError('projection'));
+    this.#milestones.caughtUp.reject(closedError('projection'));
     this.#waits.end(closedError('projection'));
     this.#parts.onClosed();
   }
@@ -111,17 +107,10 @@ export class DatabaseProjection implements api.DatabaseProjection {
     await this.close();
   }
 
-  #wentLive(): void {
-    this.#isCaughtUp = true;
-    this.#awaited.delete('caughtUp');
-    this.#caughtUp.resolve();
-  }
-
   #failed(err: unknown): void {
-    const isHeard = this.#awaited.size > 0 || !this.#waits.isEmpty;
+    const isHeard = this.#milestones.isAwaited || !this.#waits.isEmpty;
     this.#scope.isOver = true;
-    this.#done.reject(err);
-    this.#caughtUp.reject(err);
+    this.#milestones.fail(err);
     this.#waits.end(err);
     const signal = this.#signal;
     if (!isHeard && !(signal?.aborted && err === signal.reason))

@@ -16,7 +16,7 @@ import { argumentError, closedError } from '../errors.ts';
 import type { Election, ElectionSettings } from '../group/election.ts';
 import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, type UnknownOptions } from '../options.ts';
-import { quietResolvers } from '../quiet-resolvers.ts';
+import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
 import { MissedTombstones, type Replay } from './replay.ts';
 import { WholeState } from './whole-state.ts';
@@ -80,11 +80,10 @@ export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State> & AppendOption<State>;
   readonly #parts: ProjectionParts;
   readonly #intervalMs: number;
-  readonly #caughtUp = quietResolvers<void>();
+  readonly #milestones = new Milestones();
   readonly #waits: RecordWaits;
   readonly #whole: WholeState<State>;
   readonly #running: Promise<void>;
-  readonly #done = quietResolvers<void>();
   /** All that `#run` calls runs within it. */
   readonly #scope = { isOver: false };
   readonly #closing = new Closing();
@@ -93,9 +92,6 @@ export class Projection<State> implements api.Projection<State> {
   /** What the program sees while the state is rebuilt. */
   #former: { readonly state: State } | undefined;
   #failure: { readonly error: unknown } | undefined;
-  /** The promises that the program has asked for and that can still bring it a failure. */
-  readonly #awaited = new Set<'caughtUp' | 'done'>();
-  #isCaughtUp = false;
   #isStopped = false;
   /** Records were applied since the last save. */
   #hasChanged = false;
@@ -130,7 +126,7 @@ export class Projection<State> implements api.Projection<State> {
     this.#running = runInScope(this.#scope, () => this.#run());
     this.#running.then(
       () => {
-        if (!this.#closing.hasBegun) this.#done.resolve();
+        if (!this.#closing.hasBegun) this.#milestones.done.resolve();
       },
       (error: unknown) => this.#failed(error),
     );
@@ -145,13 +141,11 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   get caughtUp(): Promise<void> {
-    if (!this.#isCaughtUp) this.#awaited.add('caughtUp');
-    return this.#caughtUp.promise;
+    return this.#milestones.handOut('caughtUp');
   }
 
   get done(): Promise<void> {
-    this.#awaited.add('done');
-    return this.#done.promise;
+    return this.#milestones.handOut('done');
   }
 
   reached(written: RecordPlace, options: CallOptions = {}): Promise<void> {
@@ -226,13 +220,13 @@ export class Projection<State> implements api.Projection<State> {
       if (!this.#isApplying) await this.#save();
     } catch (error) {
       // `close` tells its caller of a failed save. After `stop` only `done` can.
-      if (this.#isStopped) this.#done.reject(error);
+      if (this.#isStopped) this.#milestones.done.reject(error);
       throw error;
     } finally {
-      this.#caughtUp.reject(closedError('projection'));
+      this.#milestones.caughtUp.reject(closedError('projection'));
       this.#waits.end(closedError('projection'));
       // The store's `close` may await `done`.
-      this.#done.resolve();
+      this.#milestones.done.resolve();
       await store?.close?.();
       this.#parts.onClosed();
     }
@@ -265,7 +259,7 @@ export class Projection<State> implements api.Projection<State> {
         if (start === undefined) throw err;
         this.#parts.logger.warn({ err }, 'the projection rebuilds its state');
         await this.#saving?.catch(() => {});
-        if (this.#isCaughtUp) this.#former ??= { state: this.#state };
+        if (this.#milestones.isCaughtUp) this.#former ??= { state: this.#state };
         this.#state = start.state;
         this.#whole.dropCopy();
       }
@@ -340,10 +334,8 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   #wentLive(): void {
-    this.#isCaughtUp = true;
     this.#former = undefined;
-    this.#awaited.delete('caughtUp');
-    this.#caughtUp.resolve();
+    this.#milestones.goLive();
     this.#settleSoon();
   }
 
@@ -351,14 +343,13 @@ export class Projection<State> implements api.Projection<State> {
     this.#scope.isOver = true;
     this.#timer?.cancel();
     this.#due?.reject(err);
-    this.#done.reject(err);
-    this.#caughtUp.reject(err);
+    this.#milestones.fail(err);
     this.#waits.end(err);
     // The program has ended it itself.
     const { signal } = this.#options;
     if (signal?.aborted && err === signal.reason) return;
     this.#failure = { error: err };
-    if (this.#awaited.size === 0) this.#parts.logger.warn({ err }, 'the projection has failed');
+    if (!this.#milestones.isAwaited) this.#parts.logger.warn({ err }, 'the projection has failed');
   }
 
   async #saveDue(due: PromiseWithResolvers<void>): Promise<void> {

@@ -156,12 +156,9 @@ export class Entity<State, KeyInput, EventInput, Event>
     // first. The state may keep its events, so the program gets others.
     const stored = await deadline.race(this.#asRead(encoded.values));
     const next = loaded.version === 'none' ? 0 : loaded.version + 1;
+    const estimate = () => append.storedAt(next, client.parts.env.clock.wallMs());
     let tried = reducer.copies
-      ? reducer.try(key, known, {
-          records: append.storedAt(next, client.parts.env.clock.wallMs()),
-          events: await deadline.race(this.#asRead(encoded.values)),
-          partition,
-        })
+      ? reducer.try(key, known, await deadline.race(this.#asRead(encoded.values)), estimate)
       : undefined;
     const outcome = await append.send(deadline).catch((error: unknown) => {
       if (error instanceof VarveError && error.code === 'VERSION_CONFLICT') return error;

@@ -120,12 +120,18 @@ export class Reducer<State, Event> {
    * Applies events that are not stored yet to a copy. Their versions and times are only estimates,
    * so there is no result if `apply` takes them.
    */
-  try(key: Key, from: Known<State>, { records, events }: Events<Event>): Known<State> | undefined {
+  try(
+    key: Key,
+    from: Known<State>,
+    events: readonly Event[],
+    estimate: () => readonly KeyRecord[],
+  ): Known<State> | undefined {
     const known = this.#copyOf(from);
     const contextOf = this.#contexts(key);
-    for (const [at, record] of records.entries())
-      known.state = this.#step(known.state, events[at]!, contextOf?.(record), (cause) => cause);
-    known.unsaved += records.length;
+    const contexts = contextOf && estimate().map(contextOf);
+    for (const [at, event] of events.entries())
+      known.state = this.#step(known.state, event, contexts?.[at], (cause) => cause);
+    known.unsaved += events.length;
     return contextOf === undefined ? known : undefined;
   }
 

@@ -1,4 +1,5 @@
 import { Compression } from '../../codec/compression.ts';
+import { TimeSlices } from '../../env/time-slices.ts';
 import { offsetOf, type Pointer } from '../../log/derived/keys/entries.ts';
 import type { Appended } from '../../log/write/log-appender.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -50,7 +51,7 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
     for (let tables = keyed.currentTables; ; tables = undefined) {
       tables ??= await keyed.tables();
       const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
-      for (const key of idKeys) hashes.push(tables.hashOfId(tables.hashOfKey(key), id!));
+      for (const { key } of idKeys) hashes.push(tables.hashOfId(tables.hashOfKey(key), id!));
       const newest = tables.newestAtHand(hashes) ?? (await tables.lookUp(hashes))();
       // From here to the append nothing waits, so no other record can come between.
       if (newest === undefined || keyed.currentTables !== tables) continue;
@@ -59,12 +60,19 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
       let found = idKeys.length - 1;
       while (found >= 0 && newest[conditions.length + found]! <= (dismissed[found] ?? -1)) found--;
       if (found >= 0) {
-        const pointer = newest[conditions.length + found]!;
-        const isKnown = await keyed.remembers(tables, idKeys[found]!, offsetOf(pointer));
-        const resultAt = found === 0 ? repeated : reordered;
-        const result = isKnown && (await resultAt(keyed, offsetOf(pointer), records));
-        if (result) return result;
-        if (isKnown !== undefined) dismissed[found] = pointer;
+        // One look-up serves all keys, as thousands of them may have the id from other writes.
+        const slices = new TimeSlices(parts.clock, parts.timers);
+        for (; found >= 0; found--) {
+          const pointer = newest[conditions.length + found]!;
+          if (pointer <= (dismissed[found] ?? -1)) continue;
+          const [{ key }, at] = [idKeys[found]!, offsetOf(pointer)];
+          const isKnown = await slices.run(() => keyed.remembers(tables, key, at));
+          if (isKnown === undefined) break;
+          if (isKnown && found === 0) return await repeated(keyed, at, records);
+          const result = isKnown && (await reordered(keyed, at, idKeys));
+          if (result) return result;
+          dismissed[found] = pointer;
+        }
         continue;
       }
       const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
@@ -142,23 +150,26 @@ async function repeated(
   );
 }
 
-/** The result of the append at an offset, if that has written just the keys of these records. */
+/** The result of the append at an offset, if that has written just these distinct keys. */
 async function reordered(
   keyed: KeyedPartition,
   at: Offset,
-  records: readonly KeyRecord[],
+  ours: readonly Pick<KeyRecord, 'key'>[],
 ): Promise<AppendResult | undefined> {
   await keyed.committed(at);
   const { records: stored, endOffset } = await readAppend(keyed.partition, at);
-  const [theirs, ours] = [byKey(stored), byKey(records)];
-  const isSame = ours.size === theirs.size && [...theirs.keys()].every((key) => ours.has(key));
+  const theirs = byKey(stored);
+  const isSame =
+    theirs.size === ours.length && [...byKey(ours).keys()].every((key) => theirs.has(key));
   return isSame ? { ...resultOf(keyed, stored, true), endOffset } : undefined;
 }
 
-function distinctKeys(records: readonly KeyRecord[]): Uint8Array[] {
+/** One record for each key. */
+function distinctKeys(records: readonly KeyRecord[]): KeyRecord[] {
   const first = records[0]!.key;
-  if (records.every(({ key }) => key === first || Buffer.compare(key, first) === 0)) return [first];
-  return Array.from(byKey(records).values(), ({ key }) => key);
+  if (records.every(({ key }) => key === first || Buffer.compare(key, first) === 0))
+    return [records[0]!];
+  return [...byKey(records).values()];
 }
 
 async function conflicting(

@@ -1,5 +1,6 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { partitionForKey } from '../../../../src/codec/murmur2.ts';
+import { KeyTables } from '../../../../src/log/derived/keys/key-tables.ts';
 import { keyedBatch, makeBatch } from '../../log/log-world.ts';
 import { item } from '../broker-world.ts';
 import { KeysWorld } from './keys-world.ts';
@@ -66,6 +67,17 @@ describe('an append', () => {
       );
     expect(await again('a')).toMatchObject({ duplicate: true, endOffset: 3 });
     expect(await again('b')).toMatchObject({ duplicate: false, endOffset: 5 });
+  });
+
+  test('does not look all its keys up again for each that has its id from another write', async () => {
+    const keys = await KeysWorld.open();
+    const records = Array.from({ length: 40 }, (_, at) => `k${at}=1`);
+    for (const record of records) await keys.append([record], {}, { id: 'run' });
+    using hashOfId = vi.spyOn(KeyTables.prototype, 'hashOfId');
+    expect(await keys.append(['new=1', ...records], {}, { id: 'run' })).toMatch(/^new@40 /);
+    expect(hashOfId.mock.calls.length).toBeLessThan(4 * records.length);
+    const reordered = [...records, 'new=1'];
+    expect(await keys.append(reordered, {}, { id: 'run' })).toMatch(/^duplicate new@40 /);
   });
 
   test('hears of a conflict or a repeat only when the record that it rests on is safe', async () => {

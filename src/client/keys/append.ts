@@ -224,6 +224,8 @@ export function checkedExpected(expected: unknown): Expected {
 export function checkedId(id: string | undefined): string | undefined {
   if (id === undefined) return undefined;
   const bytes = Buffer.byteLength(text('`id`', id));
+  // UTF-8 has one replacement for all lone surrogates, so two such ids would count as one.
+  if (!id.isWellFormed()) throw argumentError('`id` has half a surrogate pair; give valid Unicode');
   if (bytes > 0 && bytes <= MAX_ID_BYTES) return id;
   throw argumentError(`\`id\` must have 1 to ${MAX_ID_BYTES} bytes, not ${bytes}`);
 }

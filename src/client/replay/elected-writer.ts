@@ -51,6 +51,9 @@ export class ElectedWriter implements DatabaseWriter {
     const { name, store, version, sessionTimeoutMs = 5_000, signal } = options;
     if (text('name', name) === '')
       throw argumentError('option `name` is empty; give the name that all instances share');
+    // Two such names would share a group and a checkpoint.
+    if (!name.isWellFormed())
+      throw argumentError('option `name` has half a surrogate pair; give valid Unicode');
     const bounds = { min: 1, max: 2 ** 31 - 1 };
     this.#sessionTimeoutMs = wholeNumber('sessionTimeoutMs', sessionTimeoutMs, bounds);
     this.#options = options;

@@ -155,6 +155,7 @@ test('wrong calls say what would be right', async () => {
     [() => store.append('k', [null], ANY), 'must not be null'],
     [() => store.append(7, [1], ANY), 'must be a string'],
     [() => store.append('k', [1], { ...ANY, id: '' }), '1 to 256 bytes'],
+    [() => store.append('k', [1], { ...ANY, id: 'a\ud83d' }), '`id` has half a surrogate pair'],
     [() => store.append('k', [1], { ...ANY, ID: 'x' }), 'has no `ID`'],
     [() => store.append('k', [1], { ...ANY, timeoutMs: 600_000 }), 'at most 300000'],
     [() => store.appendMany([one('a'), one('a')]), 'twice'],

@@ -267,6 +267,7 @@ test('a name without a store is refused, and so is a store without a name', asyn
   expect(open({ name: 'n', load() {} })).toThrow('needs a `store`');
   expect(open({ store: db.store })).toThrow('name must be a text');
   expect(open({ name: '', store: db.store })).toThrow('`name` is empty');
+  expect(open({ name: 'a\ud83d', store: db.store })).toThrow('half a surrogate pair');
   expect(open({ name: 'n', store: db.store, load() {} })).toThrow('has no `load`');
 });
 

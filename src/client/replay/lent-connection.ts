@@ -1,9 +1,7 @@
 import type { PostgresConnection } from '../api/projection.ts';
 import { argumentError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
-
-/** `ROLLBACK TO` a savepoint stays within the transaction. */
-const BEGINS_OR_ENDS = /^\s*(begin|start|commit|end|abort|rollback(?!\s+(\w+\s+)?to\b))\b/i;
+import { transactionCommandIn } from './transaction-commands.ts';
 
 /**
  * Gives `work` a connection whose queries stay within the open transaction. PostgreSQL would commit
@@ -16,15 +14,19 @@ export async function lend<Connection extends PostgresConnection>(
 ): Promise<void> {
   let isOver = false;
   let running = 0;
+  let refusal: Error | undefined;
   const onAnswer = (): void => void running--;
 
   const query: PostgresConnection['query'] = (...args) => {
-    if (isOver) return refuse('`tx` was used after its transaction; await each query');
-    const [, command] = BEGINS_OR_ENDS.exec(Object(args[0]).text ?? args[0]) ?? [];
-    if (command !== undefined)
-      return refuse(
+    if (isOver)
+      return Promise.reject(argumentError('`tx` was used after its transaction; await each query'));
+    const command = transactionCommandIn(String(Object(args[0]).text ?? args[0]));
+    if (command !== undefined) {
+      refusal = argumentError(
         `\`tx\` is a transaction already, so it refuses ${command}; leave that out, or use a SAVEPOINT`,
       );
+      return Promise.reject(refusal);
+    }
     const answer = connection.query(...args);
     // A cursor or a stream is no promise.
     if (isPromise(answer)) {
@@ -41,8 +43,8 @@ export async function lend<Connection extends PostgresConnection>(
   } finally {
     isOver = true;
   }
+  // If `work` has swallowed it, the checkpoint would pass rows that are missing.
+  if (refusal !== undefined) throw refusal;
   if (running > 0)
     throw argumentError('`write` or `clear` has returned while a query runs; await each query');
 }
-
-const refuse = (message: string): Promise<never> => Promise.reject(argumentError(message));

@@ -147,7 +147,12 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
         run((tx) => void twice(tx).catch(() => {})),
         /while a query runs/,
       );
-      for (const end of ['BEGIN', ' commit', { text: 'ROLLBACK' }])
+      const scripts = [`-- a file\nBEGIN; ${INSERT}; COMMIT;`, `SELECT 1; ROLLBACK; ${INSERT}`];
+      await rejects(
+        run((tx) => tx.query(scripts[0]).catch(() => {})),
+        /a transaction already/,
+      );
+      for (const end of ['BEGIN', ' commit', { text: 'ROLLBACK' }, ...scripts])
         await rejects(
           run((tx) => twice(tx).then(() => tx.query(end))),
           /a transaction already/,

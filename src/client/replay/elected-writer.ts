@@ -60,7 +60,12 @@ export class ElectedWriter implements DatabaseWriter {
     this.#parts = parts;
     this.#store = new FencedStore(store, name, sessionTimeoutMs);
     this.#ended = AbortSignal.any([parts.stopped, this.#end.signal, signal ?? []].flat());
-    this.#progress = new StoredProgress(this.#store, version, this.#ended, parts);
+    this.#progress = new StoredProgress(
+      this.#store,
+      { version, sessionTimeoutMs },
+      this.#ended,
+      parts,
+    );
   }
 
   get isActive(): boolean {

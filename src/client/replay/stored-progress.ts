@@ -7,10 +7,18 @@ import { checkpointsOf, type LastPlace, offsetIn } from './replay.ts';
 
 const FIRST_POLL_MS = 5;
 const MAX_POLL_MS = 100;
+/** After so many session time-outs, the active instance should have stored a checkpoint. */
+const PATIENCE = 3;
 /** A named projection stores a checkpoint only after this check. */
 const CONFIRMED = { confirmTombstones: async () => true };
 
-type Parts = Pick<WriterParts, 'waits' | 'onCaughtUp'> & Pick<ProjectionParts, 'timers' | 'logger'>;
+type Parts = Pick<WriterParts, 'waits' | 'onCaughtUp'> &
+  Pick<ProjectionParts, 'topics' | 'clock' | 'timers' | 'logger'>;
+
+interface Settings {
+  readonly version: Checkpoint['version'];
+  readonly sessionTimeoutMs: number;
+}
 
 /**
  * Settles `caughtUp` and `reached` of a named projection by the stored checkpoint. The active
@@ -18,7 +26,7 @@ type Parts = Pick<WriterParts, 'waits' | 'onCaughtUp'> & Pick<ProjectionParts, '
  */
 export class StoredProgress {
   readonly #store: Pick<FencedStore<unknown>, 'load'>;
-  readonly #version: Checkpoint['version'];
+  readonly #settings: Settings;
   readonly #ended: AbortSignal;
   readonly #parts: Parts;
   /** What `caughtUp` still waits for; undefined before the start. */
@@ -28,15 +36,17 @@ export class StoredProgress {
   #isPolling = false;
   #pollMs = FIRST_POLL_MS;
   #lastWarning: string | undefined;
+  /** Since when each poll has found no checkpoint, or one without a topic. */
+  #lackingSinceMs: number | undefined;
 
   constructor(
     store: Pick<FencedStore<unknown>, 'load'>,
-    version: Checkpoint['version'],
+    settings: Settings,
     ended: AbortSignal,
     parts: Parts,
   ) {
     this.#store = store;
-    this.#version = version;
+    this.#settings = settings;
     this.#ended = ended;
     this.#parts = parts;
   }
@@ -84,18 +94,39 @@ export class StoredProgress {
       await delay(waitMs, this.#parts.timers, this.#ended).catch(() => {});
     }
     this.#isPolling = false;
+    this.#lackingSinceMs = undefined;
   }
 
   #polled(checkpoint: Checkpoint | undefined): void {
-    if (checkpoint === undefined || checkpoint.version === this.#version) {
-      this.#lastWarning = undefined;
+    const { version } = this.#settings;
+    if (checkpoint === undefined || checkpoint.version === version) {
+      this.#warnOfLack(checkpoint);
       this.#settleBy(checkpoint);
     } else if (this.#pollMs === MAX_POLL_MS) {
       // Not at the first look, as this instance may be about to be elected.
       this.#warn(
-        `the database has the rows of version ${checkpoint.version}, so this standby with version ${this.#version} waits until it takes over; to run both at once, give each its own name and tables`,
+        `the database has the rows of version ${checkpoint.version}, so this standby with version ${version} waits until it takes over; to run both at once, give each its own name and tables`,
       );
     }
+  }
+
+  /** The active instance may have another database, or other topics. Then no wait would end. */
+  #warnOfLack(checkpoint: Checkpoint | undefined): void {
+    const stored = checkpoint === undefined ? [] : checkpointsOf(checkpoint);
+    const lacking = this.#parts.topics.find((name) => !stored.some(({ topic }) => topic === name));
+    if (lacking === undefined) {
+      this.#lackingSinceMs = undefined;
+      this.#lastWarning = undefined;
+      return;
+    }
+    const nowMs = this.#parts.clock.monotonicMs();
+    this.#lackingSinceMs ??= nowMs;
+    if (nowMs - this.#lackingSinceMs < PATIENCE * this.#settings.sessionTimeoutMs) return;
+    this.#warn(
+      checkpoint === undefined
+        ? 'the database still has no checkpoint, so this standby waits; if the active instance writes to another database, give each its own `name`'
+        : `the active instance does not read ${lacking}, so this standby waits until it takes over; to run both at once, give each its own name and tables`,
+    );
   }
 
   #settleBy(checkpoint: Checkpoint | undefined): void {

@@ -1,3 +1,4 @@
+import { murmur2 } from '../../codec/murmur2.ts';
 import { orAbort } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
@@ -8,6 +9,8 @@ import { GroupSession, type GroupSessionParts } from './group-session.ts';
 export interface ElectionSettings {
   readonly group: string;
   readonly topic: string;
+  /** Of the member's code. */
+  readonly version: number | string | undefined;
   readonly sessionTimeoutMs: number;
   readonly requestTimeoutMs: number;
 }
@@ -20,6 +23,12 @@ const LEAVE_MS = 500;
 
 /** A group's description hides the partitions of a topic on which the caller has no right. */
 const clientIdFor = (topic: string): string => `varve-projection-${topic}`;
+
+/** A version may be any text, so the id has its hash. No name of a topic has an `@`. */
+const clientIdOf = ({ topic, version }: ElectionSettings): string =>
+  version === undefined
+    ? clientIdFor(topic)
+    : `${clientIdFor(topic)}@${(murmur2(Buffer.from(JSON.stringify(version))) >>> 0).toString(16)}`;
 
 /**
  * Elects one member of a group: the one that has partition 0 of the topic. Members read nothing and
@@ -65,7 +74,14 @@ export class Election {
   /** Whether a member of the group subscribes to this topic. */
   async hasMemberFor(topic: string): Promise<boolean> {
     const { members } = await this.#parts.admin.describeGroup(this.#settings.group);
-    return members.some(({ clientId }) => clientId === clientIdFor(topic));
+    return members.some(({ clientId }) => clientId.split('@')[0] === clientIdFor(topic));
+  }
+
+  /** Whether the group has other members, and all have the topic and the version of this one. */
+  async hasOnlyEquals(): Promise<boolean> {
+    const { members } = await this.#parts.admin.describeGroup(this.#settings.group);
+    const own = clientIdOf(this.#settings);
+    return members.length > 1 && members.every(({ clientId }) => clientId === own);
   }
 
   /** Another member is elected at once. */
@@ -98,13 +114,13 @@ export class Election {
   }
 
   #join(): GroupSession {
-    const { topic, ...settings } = this.#settings;
+    const { topic, version, ...settings } = this.#settings;
     const membership = {
       ...settings,
       topics: [topic],
       topicPattern: '',
       instanceId: '',
-      clientId: clientIdFor(topic),
+      clientId: clientIdOf(this.#settings),
       rack: '',
       rebalanceTimeoutMs: settings.sessionTimeoutMs,
     };

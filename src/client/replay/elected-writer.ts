@@ -46,6 +46,11 @@ export class ElectedWriter implements DatabaseWriter {
   /** When this instance found the database down or last made way for that, and when it warned. */
   #outage: { sinceMs: number; warnedMs: number } | undefined;
   #hasResigned = false;
+  /**
+   * How long the last write took, also one that failed. The next may take twice as long: a successor
+   * can end a slow write, and no instance would ever finish it.
+   */
+  #lastWriteMs = 0;
 
   constructor(options: NamedOptions, parts: WriterParts & ProjectionParts) {
     const { name, store, version, sessionTimeoutMs = 5_000, signal } = options;
@@ -125,6 +130,7 @@ export class ElectedWriter implements DatabaseWriter {
       // A consumer group of the same name must not lose partitions to the projection.
       group: `${this.#options.name}.projection`,
       topic: topics[0]!,
+      version: this.#options.version,
       sessionTimeoutMs: this.#sessionTimeoutMs,
       requestTimeoutMs: this.#options.requestTimeoutMs ?? requestTimeoutMs,
     });
@@ -148,7 +154,7 @@ export class ElectedWriter implements DatabaseWriter {
       if (this.#ended.aborted && !(err instanceof Fenced)) throw err;
       if (err === term.reason) return;
       if (!elected.aborted && !this.#mayRepeat && !isPassing(err)) throw err;
-      if (err instanceof Unreachable) this.#noteOutage(err);
+      if (err instanceof Unreachable) await this.#noteOutage(err, term);
       else logger.warn({ err }, 'the projection goes on from the stored checkpoint, or stands by');
       await delay(RETRY_MS, timers, term).catch(() => {});
     } finally {
@@ -158,7 +164,7 @@ export class ElectedWriter implements DatabaseWriter {
   }
 
   /** @throws what the store has failed with, if it has never worked */
-  #noteOutage(err: Unreachable): void {
+  async #noteOutage(err: Unreachable, term: AbortSignal): Promise<void> {
     const nowMs = this.#parts.clock.monotonicMs();
     if (!this.#store.hasEverBegun) throw err.cause;
     if (this.#outage === undefined || nowMs - this.#outage.warnedMs > WARN_AGAIN_MS) {
@@ -167,11 +173,16 @@ export class ElectedWriter implements DatabaseWriter {
     }
     if (nowMs - this.#outage.sinceMs < this.#sessionTimeoutMs) return;
     this.#outage.sinceMs = nowMs;
-    this.#resign();
+    await this.#makeWay(term);
   }
 
-  /** Another instance may reach the database. This one joins again when its call has ended. */
-  #resign(): void {
+  /**
+   * Another instance may reach the database. This one joins again when its call has ended. It makes
+   * way for no other version, which would clear the rows.
+   */
+  async #makeWay(signal: AbortSignal): Promise<void> {
+    const mayLeave = await orAbort(this.#election!.hasOnlyEquals(), signal).catch(() => false);
+    if (!mayLeave || signal.aborted) return;
     this.#hasResigned = true;
     void this.#election!.leave();
   }
@@ -232,7 +243,7 @@ export class ElectedWriter implements DatabaseWriter {
     }
   }
 
-  #commit(
+  async #commit(
     from: Stored,
     to: Checkpoint,
     mustClear: boolean,
@@ -242,19 +253,35 @@ export class ElectedWriter implements DatabaseWriter {
       if (mustClear) await this.#options.clear(tx);
       if (records.length > 0) await this.#options.write(records as never, tx);
     };
-    // A `clear` may take long. An instance of the old version would take over, and undo it.
-    return this.#timed(() => this.#store.commit(from, to, work), { resigns: !mustClear });
+    const { clock } = this.#parts;
+    const startMs = clock.monotonicMs();
+    try {
+      return await this.#timed(() => this.#store.commit(from, to, work));
+    } finally {
+      this.#lastWriteMs = clock.monotonicMs() - startMs;
+    }
   }
 
-  async #timed<T>(transaction: () => Promise<T>, { resigns } = { resigns: true }): Promise<T> {
-    const { clock, timers, logger } = this.#parts;
+  /** A call that takes long may hang on its connection. */
+  async #watchCall(answered: AbortSignal): Promise<void> {
+    const { timers, logger } = this.#parts;
+    logger.warn(
+      {},
+      'a transaction takes long; it is slow, waits for a lock, or has lost its database',
+    );
+    while (!answered.aborted && !this.#hasResigned && !this.#ended.aborted) {
+      await this.#makeWay(answered);
+      await delay(this.#sessionTimeoutMs, timers, answered).catch(() => {});
+    }
+  }
+
+  async #timed<T>(transaction: () => Promise<T>): Promise<T> {
+    const { clock, timers } = this.#parts;
     const startMs = clock.monotonicMs();
-    const timer = timers.after(2 * this.#sessionTimeoutMs, () => {
-      logger.warn(
-        {},
-        'a transaction takes long; if it waits for the lock of a frozen instance, let the database end idle transactions',
-      );
-      if (resigns) this.#resign();
+    let watch: AbortController | undefined;
+    const timer = timers.after(2 * Math.max(this.#sessionTimeoutMs, this.#lastWriteMs), () => {
+      watch = new AbortController();
+      void this.#watchCall(watch.signal);
     });
     try {
       return await transaction();
@@ -266,6 +293,7 @@ export class ElectedWriter implements DatabaseWriter {
       throw error;
     } finally {
       timer.cancel();
+      watch?.abort();
     }
   }
 }

@@ -402,16 +402,82 @@ test('an instance whose connection hangs makes way for another', async () => {
   expect(db.rows).toEqual([0, 1]);
 });
 
+/** The database does not end its transactions, as they are busy and not idle. */
+const busy = (store) => ({
+  ...store,
+  transaction: (work) => store.transaction(work, { idleTimeoutMs: 600_000 }),
+});
+
+test('an instance whose connection hangs makes way for one that comes later', async () => {
+  const { start, append, run, pass } = await instancesWorld();
+  const first = await start({ version: 'a b' });
+  first.gate.stepsLeft = 0;
+  const written = await append();
+  await pass(20_000);
+  await run((await start({ version: 'a b' })).projection.reached(written));
+  first.gate.wake();
+});
+
+test('neither a slow write nor an outage hands the rows to another version', async () => {
+  const { db, env, start, append, run, pass } = await instancesWorld();
+  const link = { isDown: false };
+  let writeMs = 0;
+  const write = (records, tx) =>
+    delay(writeMs, env.timers).then(() => tx.rows.push(records.length));
+  const next = await start((store) => ({ ...behind(link)(busy(store)), version: 2, write }));
+  const [old, equal] = [await start({ version: 1 }), await start({ version: 2 })];
+  writeMs = 11_000;
+  await run(next.projection.reached(await append()));
+  [writeMs, link.isDown] = [0, true];
+  const written = await append();
+  await pass(20_000);
+  link.isDown = false;
+  await run(next.projection.reached(written));
+  expect([db.rows, active(next, old, equal)]).toEqual([
+    [1, 1],
+    [true, false, false],
+  ]);
+});
+
+test('a slow write that each successor ends is finished at last', async () => {
+  const { db, env, start, append, run } = await instancesWorld();
+  const write = (records, tx) => delay(25_000, env.timers).then(() => tx.rows.push(records.length));
+  let writer: unknown;
+  const options = (store) => {
+    // As in `postgresStore`, an instance that wants the lock ends its holder's transaction.
+    const compareAndSet = (tx, change) => {
+      if (change.expected === db.text) writer = tx;
+      return store.compareAndSet(tx, change);
+    };
+    const unlessEnded = async (records, tx) => {
+      await write(records, tx);
+      if (writer !== tx) throw new Error('terminating connection');
+    };
+    return { store: { ...busy(store), compareAndSet }, write: unlessEnded };
+  };
+  const [first] = [await start(options), await start(options)];
+  await run(first.projection.reached(await append(), { timeoutMs: 100_000 }));
+  expect(db.rows).toEqual([1]);
+});
+
+test.each([
+  ['database', 'another database', { store: new MemoryDatabase().store }, 'e'],
+  ['topic', 'does not read t,', {}, ['e', 't']],
+])('a standby warns once if the active instance lacks its %s', async (_, text, more, topics) => {
+  const { start, pass } = await instancesWorld();
+  await start();
+  const { warnings } = await start(more, topics);
+  expect(warnings()).toEqual([]);
+  await pass(30_000);
+  expect(warnings()).toEqual([expect.stringContaining(text)]);
+});
+
 test('a new version whose `clear` is slow keeps its term beside the old one', async () => {
   const { db, env, start, append, run, pass } = await instancesWorld();
   await append();
   const first = await start();
   const clear = (tx) => delay(11_000, env.timers).then(() => tx.rows.splice(0));
-  const next = await start((store) => ({
-    version: 2,
-    clear,
-    store: { ...store, transaction: (work) => store.transaction(work, { idleTimeoutMs: 60_000 }) },
-  }));
+  const next = await start((store) => ({ version: 2, clear, store: busy(store) }));
   await run(first.projection.close());
   await pass(500);
   const old = await start();

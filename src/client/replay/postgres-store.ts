@@ -1,5 +1,6 @@
 import type { DatabaseStore, PostgresConnection, PostgresPool } from '../api/projection.ts';
 import { argumentError } from '../errors.ts';
+import { lockAndSet } from './checkpoint-lock.ts';
 import { Unreachable } from './fenced-store.ts';
 import { lend } from './lent-connection.ts';
 
@@ -7,7 +8,6 @@ const TABLE = 'varve_checkpoints';
 const CREATE = `CREATE TABLE IF NOT EXISTS ${TABLE} (name text PRIMARY KEY, checkpoint text NOT NULL)`;
 const SELECT = `SELECT checkpoint FROM ${TABLE} WHERE name = $1`;
 const INSERT = `INSERT INTO ${TABLE} VALUES ($1, '') ON CONFLICT DO NOTHING`;
-const UPDATE = `UPDATE ${TABLE} SET checkpoint = $3 WHERE name = $1 AND checkpoint = $2`;
 
 const UNDEFINED_TABLE = '42P01';
 /** What `CREATE TABLE IF NOT EXISTS` fails with when another instance creates the table meanwhile. */
@@ -91,7 +91,6 @@ export function postgresStore<Connection extends PostgresConnection = PostgresCo
       }
     },
 
-    compareAndSet: async (connection, { name, expected, next }) =>
-      (await connection.query(UPDATE, [name, expected, next]).catch(explain)).rowCount === 1,
+    compareAndSet: (connection, change) => lockAndSet(connection, change).catch(explain),
   };
 }

@@ -36,6 +36,48 @@ async function prepare(folder: string) {
 
 const LIMIT = { idleTimeoutMs: 60_000 };
 
+/** Statements during which a client stops to send or to read. PostgreSQL calls neither idle. */
+const FREEZES = {
+  copy: ({ connection }) => connection.query('CREATE TEMP TABLE t (n int); COPY t FROM STDIN'),
+  result: ({ connection }) => connection.query("SELECT repeat('x', 50000000)"),
+};
+
+/** Sets the checkpoint of a name, and freezes with the lock until it is disposed. */
+async function frozenIn(pool, name: string, freeze, { isProjection } = { isProjection: true }) {
+  const store = postgresStore(pool);
+  const change = { name, expected: await store.load(name), next: 'frozen' };
+  const tx = await pool.connect();
+  await tx.query('BEGIN');
+  if (isProjection) await store.compareAndSet(tx, change);
+  else await tx.query('DELETE FROM varve_checkpoints WHERE name = $1', [name]);
+  const { stream } = tx.on('error', () => {}).connection;
+  stream.pause();
+  freeze(tx);
+  return {
+    pid: tx.processID,
+    [Symbol.dispose]() {
+      stream.destroy();
+      tx.release(true);
+    },
+  };
+}
+
+function takeOver(pool, name: string): Promise<unknown> {
+  const store = postgresStore(pool);
+  const set = async (tx) =>
+    strictEqual(await store.compareAndSet(tx, { name, expected: '', next: 'standby' }), true);
+  return store.transaction(set, { idleTimeoutMs: 1_000 });
+}
+
+/** A pool of a new role that is no superuser. */
+async function poolAs(pool, role: string, more = '') {
+  await postgresStore(pool).load(role);
+  await pool.query(`CREATE ROLE ${role} LOGIN ${more}; GRANT ALL ON varve_checkpoints TO ${role}`);
+  const connectionString = pool.options.connectionString.replace('test@', `${role}@`);
+  const own = new pool.constructor({ connectionString });
+  return Object.assign(own, { [Symbol.asyncDispose]: () => own.end() });
+}
+
 export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
   name: 'projections into PostgreSQL',
   prepare,
@@ -103,6 +145,29 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       strictEqual(await store.load('idle'), 'standby');
     },
 
+    'an instance that is frozen within a statement loses its lock to one of its role': async ({
+      pool,
+    }) => {
+      await using own = await poolAs(pool, 'service');
+      for (const [name, freeze] of Object.entries(FREEZES)) {
+        using _ = await frozenIn(own, name, freeze);
+        await takeOver(own, name);
+      }
+    },
+
+    'a lock that an instance may not take away is named with its remedy': async ({ pool }) => {
+      await using blind = await poolAs(pool, 'blind');
+      await using watcher = await poolAs(pool, 'watcher', 'IN ROLE pg_read_all_stats');
+      using other = await frozenIn(pool, 'other', FREEZES.copy);
+      using restore = await frozenIn(pool, 'restore', FREEZES.copy, { isProjection: false });
+      const remedy = ({ pid }) => new RegExp(`SELECT pg_terminate_backend\\(${pid}\\)`);
+      await Promise.all([
+        rejects(takeOver(blind, 'other'), remedy(other)),
+        rejects(takeOver(watcher, 'other'), remedy(other)),
+        rejects(takeOver(pool, 'restore'), remedy(restore)),
+      ]);
+    },
+
     'of two transactions from one checkpoint, the one that waits for the lock is refused': async ({
       pool,
     }) => {
@@ -114,7 +179,7 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
         second = store.transaction(async (other) => {
           strictEqual(await store.compareAndSet(other, change), false);
         }, LIMIT);
-        const waiting = 'SELECT FROM pg_locks WHERE NOT granted';
+        const waiting = "SELECT FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
         await until('the second waits', async () => (await pool.query(waiting)).rowCount > 0);
       }, LIMIT);
       await second;

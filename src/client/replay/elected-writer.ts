@@ -41,6 +41,8 @@ export class ElectedWriter implements DatabaseWriter {
   #term: AbortSignal | undefined;
   #isStoreChecked = false;
   /** The last transaction may have failed only because the database has ended it. */
+  #wasOverdue = false;
+  /** The last transaction has failed for the first time. */
   #mayRepeat = false;
   #hasFailed = false;
   /** When this instance found the database down or last made way for that, and when it warned. */
@@ -141,6 +143,7 @@ export class ElectedWriter implements DatabaseWriter {
   async #serve(election: Election, elected: AbortSignal): Promise<void> {
     const term = AbortSignal.any([elected, this.#ended]);
     const { logger, timers } = this.#parts;
+    this.#wasOverdue = false;
     this.#mayRepeat = false;
     try {
       const stored = await this.#timed(() => this.#store.load());
@@ -150,10 +153,12 @@ export class ElectedWriter implements DatabaseWriter {
       if (await this.#standBack(election, stored, term)) return;
       await this.#follow(stored, term);
     } catch (err) {
-      if (this.#ended.aborted && err instanceof Unreachable) return;
-      if (this.#ended.aborted && !(err instanceof Fenced)) throw err;
-      if (err === term.reason) return;
-      if (!elected.aborted && !this.#mayRepeat && !isPassing(err)) throw err;
+      // The two reasons differ if the term was lost before the projection ended.
+      if (term.aborted && err === term.reason) return;
+      if (this.#ended.aborted && (err === this.#ended.reason || err instanceof Unreachable)) return;
+      // Only a second try could tell a deadlock from a bug, and none follows the end.
+      const willRepeat = this.#mayRepeat && !this.#ended.aborted;
+      if (!elected.aborted && !this.#wasOverdue && !willRepeat && !isPassing(err)) throw err;
       if (err instanceof Unreachable) await this.#noteOutage(err, term);
       else logger.warn({ err }, 'the projection goes on from the stored checkpoint, or stands by');
       await delay(RETRY_MS, timers, term).catch(() => {});
@@ -287,9 +292,9 @@ export class ElectedWriter implements DatabaseWriter {
       return await transaction();
     } catch (error) {
       // One lost connection or deadlock looks like a bug of `write`, but does not come again.
-      const isOverdue = clock.monotonicMs() - startMs >= this.#sessionTimeoutMs;
-      this.#mayRepeat = isOverdue || (!this.#hasFailed && !VarveError.is(error));
-      this.#hasFailed ||= !isOverdue && !isPassing(error);
+      this.#mayRepeat = !this.#hasFailed && !VarveError.is(error);
+      this.#wasOverdue = clock.monotonicMs() - startMs >= this.#sessionTimeoutMs;
+      this.#hasFailed ||= !this.#wasOverdue && !isPassing(error);
       throw error;
     } finally {
       timer.cancel();

@@ -488,3 +488,63 @@ test('a new version whose `clear` is slow keeps its term beside the old one', as
     [true, false],
   ]);
 });
+
+// Seed 133 of the whole suite.
+test('an instance that was deposed during its load closes without a failure', async () => {
+  const { start, run, pass, silence } = await instancesWorld();
+  const [first, second] = [await start(), await start()];
+  second.gate.stepsLeft = 0;
+  await run(first.projection.close());
+  await pass(100);
+  silence(second);
+  await pass(10_000);
+  second.projection.stop();
+  second.gate.wake();
+  await run(second.projection.done);
+});
+
+test('an instance that was deposed during its load ends with the reason of its signal', async () => {
+  const { start, run, pass, failure, silence } = await instancesWorld();
+  const controller = new AbortController();
+  const [first, second] = [await start(), await start({ signal: controller.signal })];
+  second.gate.stepsLeft = 0;
+  await run(first.projection.close());
+  await pass(100);
+  silence(second);
+  await pass(10_000);
+  controller.abort('enough');
+  second.gate.wake();
+  expect(await failure(second.projection.done)).toBe('enough');
+});
+
+test('a transaction that the database has ended is only a warning at `stop`', async () => {
+  const { db, start, append, run, pass } = await instancesWorld();
+  const { projection, gate, warnings } = await start();
+  gate.stepsLeft = 1;
+  await append();
+  await pass(6_000);
+  projection.stop();
+  gate.wake();
+  await run(projection.done);
+  expect([db.rows, warnings()]).toEqual([[], [expect.stringContaining('stored checkpoint')]]);
+});
+
+test('a `write` that fails after `stop` has no second try, and rejects `done`', async () => {
+  const { start, append, pass, failure } = await instancesWorld();
+  const { projection, gate } = await start({ write: () => Promise.reject(new Error('bug')) });
+  gate.stepsLeft = 1;
+  await append();
+  await pass(100);
+  projection.stop();
+  gate.wake();
+  expect((await failure(projection.done)).message).toBe('bug');
+});
+
+test('a `write` that rejects without a reason is tried only twice', async () => {
+  const { start, append, failure } = await instancesWorld();
+  let calls = 0;
+  const write = () => Promise.reject(++calls < 5 ? undefined : new Error('tried too often'));
+  const { projection } = await start({ write });
+  await append();
+  expect([await failure(projection.done), calls]).toEqual([undefined, 2]);
+});

@@ -147,9 +147,9 @@ export class UnknownOptions {
     else onlyKnown(`\`${call}\``, given, names);
   }
 
-  tell(text: string): void {
+  tell(text: string, outcome = 'an unknown option is ignored'): void {
     if (!this.#isNew(text)) return;
-    this.#logger.warn({ err: argumentError(text) }, 'an unknown option is ignored');
+    this.#logger.warn({ err: argumentError(text) }, outcome);
   }
 }
 

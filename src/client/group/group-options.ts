@@ -3,7 +3,15 @@ import type { GroupConsumerOptions } from '../api/group.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { type ConsumerSettings, consumerSettings } from '../consumer/consumer-options.ts';
 import { argumentError } from '../errors.ts';
-import { milliseconds, oneOf, onlyKnown, text, topicName, wholeNumber } from '../options.ts';
+import {
+  milliseconds,
+  oneOf,
+  onlyKnown,
+  text,
+  topicName,
+  type UnknownOptions,
+  wholeNumber,
+} from '../options.ts';
 import type { GroupSessionSettings } from './group-session.ts';
 import { brokerPattern } from './topic-pattern.ts';
 
@@ -54,7 +62,7 @@ export const groupOptionNames: {
 /** Checks the options and fills in what is not given. */
 export function groupSettings(
   options: GroupConsumerOptions<Serialization, Serialization>,
-  defaults: { readonly requestTimeoutMs: number },
+  defaults: { readonly requestTimeoutMs: number; readonly unknown?: UnknownOptions },
 ): GroupSettings {
   onlyKnown('a member of a group', options, groupOptionNames);
   const { group, from = 'earliest', commit = 'auto', commitIntervalMs = 500 } = options;
@@ -62,6 +70,14 @@ export function groupSettings(
   const { instanceId = '', clientId = 'varve', closeTimeoutMs = 10_000 } = options;
   if (text('group', group) === '') {
     throw argumentError('option `group` is empty; give the id of a group');
+  }
+  // UTF-8 has one replacement for all lone surrogates. A refusal would break released programs.
+  for (const [name, id] of Object.entries({ group, instanceId })) {
+    if (text(name, id).isWellFormed()) continue;
+    defaults.unknown?.tell(
+      `option \`${name}\` has half a surrogate pair; give valid Unicode`,
+      'different ids may count as one',
+    );
   }
   for (const name of ['onAssigned', 'onRevoked'] as const) {
     if (options[name] !== undefined && typeof options[name] !== 'function')
@@ -78,7 +94,7 @@ export function groupSettings(
       group,
       ...subscriptionOf(options.topics),
       rack: fetching.rack,
-      instanceId: text('instanceId', instanceId),
+      instanceId,
       clientId: text('clientId', clientId),
       sessionTimeoutMs: timeout('sessionTimeoutMs', sessionTimeoutMs),
       rebalanceTimeoutMs: timeout('rebalanceTimeoutMs', rebalanceTimeoutMs),

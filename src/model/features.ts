@@ -76,6 +76,9 @@ export const HAND_OVER_LEVEL = 5;
 /** Nodes that know this level forward a call to the node it names, whatever the cluster's level. */
 export const FORWARDING_LEVEL = 6;
 
+/** Nodes of this level take many relayed streams inside one. */
+export const MULTIPLEX_LEVEL = 6;
+
 export const rangeOf = (
   features: readonly FeatureRange[],
   name: string,

@@ -197,7 +197,7 @@ export class InProcessEnd implements MessageStream {
   }
 }
 
-export function tooLarge(message: Uint8Array, limit: number): RpcStatus {
+export function tooLarge(message: { readonly length: number }, limit: number): RpcStatus {
   return {
     code: RpcCode.RESOURCE_EXHAUSTED,
     message: `a message of ${message.length} bytes is larger than the ${limit} that the peer accepts`,

@@ -1,12 +1,18 @@
 import type { Client, ClientOptions } from '../../client/api/client.ts';
 import type { Env, Timer } from '../../env/ports.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import { checkFeature } from '../../metadata/require-feature.ts';
 import type { Caller } from '../../model/caller.ts';
+import { MULTIPLEX_LEVEL } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
+import { fetchMethod } from '../../rpc/api/log-service.ts';
+import { workMethod } from '../../rpc/api/queue-service.ts';
+import { groupMethods } from '../../rpc/api/services.ts';
 import { onBehalfOf } from '../../rpc/callers.ts';
 import { InProcessChannel } from '../../rpc/in-process/in-process-channel.ts';
 import { InProcessListener } from '../../rpc/in-process/in-process-listener.ts';
 import { HandlerTable } from '../../rpc/method.ts';
+import { Multiplexer } from '../../rpc/multiplex/multiplexer.ts';
 import type { NodeChannels } from '../../rpc/node-channels.ts';
 import { closingWith } from '../../rpc/stream-owner.ts';
 import {
@@ -21,7 +27,7 @@ import {
   type StreamEvents,
 } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import { relayed, serveRelay } from './relay.ts';
+import { CARRIER, relayed, serveRelay } from './relay.ts';
 
 export interface NodeRoutesParts {
   readonly env: Env;
@@ -37,6 +43,8 @@ export interface NodeRoutesParts {
 const NODE = 'node ';
 const CLOSED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the channel was closed' };
 const WATCH_MS = 1_000;
+/** Each reader, member and worker has such streams. Their clients send little, and never pause. */
+const CARRIED = [fetchMethod, groupMethods.join, workMethod].map(({ path }) => path);
 
 const outOfService = (nodeId: number): RpcStatus => ({
   code: RpcCode.UNAVAILABLE,
@@ -54,6 +62,8 @@ export class NodeRoutes {
   readonly #parts: NodeRoutesParts;
   /** The routes with open calls to other nodes, and whether the last look found that node gone. */
   readonly #watched = new Map<Route, boolean>();
+  /** By method, so that no heartbeat of a member waits behind records. */
+  readonly #multiplexers = new WeakMap<Channel, Map<string, Multiplexer>>();
   #timer: Timer | undefined;
   #self: Channel | undefined;
 
@@ -66,9 +76,12 @@ export class NodeRoutes {
    * port, and open ones end. It opens no connection of its own: `close` only ends its open calls.
    */
   to(nodeId: number, caller: Omit<Caller, 'signal'>): Channel {
-    const route = this.#route(nodeId, caller, (isBusy) => {
-      if (!isBusy) this.#watched.delete(route);
-      else if (nodeId !== this.#parts.broker.nodeId) this.#watch(route);
+    const route = new Route(nodeId, caller, {
+      channel: () => this.#channelOf(nodeId),
+      onBusy: (isBusy) => {
+        if (!isBusy) this.#watched.delete(route);
+        else if (nodeId !== this.#parts.broker.nodeId) this.#watch(route);
+      },
     });
     return route;
   }
@@ -82,8 +95,13 @@ export class NodeRoutes {
     // A node that nobody asks for it starts faster without the client.
     const { openClient } = await import('../../client/client.ts');
     // The client has a watch of its own, which waits until another node leads.
-    const connect = (route: string): Channel =>
-      this.#route(Number(route.slice(NODE.length)), caller);
+    const connect = (route: string): Channel => {
+      const nodeId = Number(route.slice(NODE.length));
+      return new Route(nodeId, caller, {
+        channel: () => this.#channelOf(nodeId),
+        carrierOf: (method) => this.#multiplexerOf(nodeId, method),
+      });
+    };
     const host = {
       addressOf: routeTo,
       isInService: (nodeId: number) => this.isInService(nodeId),
@@ -99,12 +117,20 @@ export class NodeRoutes {
     return (this.#parts.broker.image.brokers.get(nodeId as NodeId)?.state ?? 'fenced') !== 'fenced';
   }
 
-  #route(
-    nodeId: number,
-    caller: Omit<Caller, 'signal'>,
-    onBusy?: (isBusy: boolean) => void,
-  ): Route {
-    return new Route(nodeId, onBehalfOf(caller), () => this.#channelOf(nodeId as NodeId), onBusy);
+  /** Undefined if streams of this method go to that node one by one. */
+  #multiplexerOf(nodeId: number, method: string): Multiplexer | undefined {
+    const { env, logger, broker, maxMessageBytes } = this.#parts;
+    const isKnown = checkFeature(broker.image, MULTIPLEX_LEVEL, '') === null;
+    if (!isKnown || nodeId === broker.nodeId || !CARRIED.includes(method)) return undefined;
+    const channel = this.#channelOf(nodeId);
+    const byMethod = this.#multiplexers.get(channel) ?? new Map<string, Multiplexer>();
+    this.#multiplexers.set(channel, byMethod);
+    if (!byMethod.has(method)) {
+      const reportUnexpected = (err: unknown): void => logger.error({ err }, 'unexpected error');
+      const parts = { timers: env.timers, reportUnexpected, maxMessageBytes };
+      byMethod.set(method, new Multiplexer(channel, CARRIER, parts));
+    }
+    return byMethod.get(method);
   }
 
   #watch(route: Route): void {
@@ -126,13 +152,13 @@ export class NodeRoutes {
     this.#timer.unref();
   }
 
-  #channelOf(nodeId: NodeId): Channel {
+  #channelOf(nodeId: number): Channel {
     const { broker, peers } = this.#parts;
     if (nodeId === broker.nodeId) {
       this.#self ??= this.#openSelf();
       return this.#self;
     }
-    const channel = this.isInService(nodeId) ? peers?.to(nodeId) : undefined;
+    const channel = this.isInService(nodeId) ? peers?.to(nodeId as NodeId) : undefined;
     if (channel !== undefined) return channel;
     return this.#inProcess(() => {
       throw new RpcError({ ...outOfService(nodeId), neverSent: true, isRefused: true });
@@ -158,27 +184,27 @@ export class NodeRoutes {
   }
 }
 
+interface RouteParts {
+  channel(): Channel;
+  /** What opens the streams of a method, if the channel does not. */
+  carrierOf?(method: string): Multiplexer | undefined;
+  /** Called when its first call opens, and when its last one has ended. */
+  onBusy?(isBusy: boolean): void;
+}
+
 /** The calls of one caller to one node, on the connection that all callers share. */
 class Route implements Channel {
   readonly nodeId: number;
   readonly #caller: string;
-  readonly #channel: () => Channel;
-  readonly #onBusy: ((isBusy: boolean) => void) | undefined;
+  readonly #parts: RouteParts;
   /** Each ends an open call or stream. */
   readonly #ends = new Set<(status: RpcStatus) => void>();
   #isClosed = false;
 
-  /** @param onBusy called when its first call opens, and when its last one has ended */
-  constructor(
-    nodeId: number,
-    caller: string,
-    channel: () => Channel,
-    onBusy?: (isBusy: boolean) => void,
-  ) {
+  constructor(nodeId: number, caller: Omit<Caller, 'signal'>, parts: RouteParts) {
     this.nodeId = nodeId;
-    this.#caller = caller;
-    this.#channel = channel;
-    this.#onBusy = onBusy;
+    this.#caller = onBehalfOf(caller);
+    this.#parts = parts;
   }
 
   async unary(method: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
@@ -195,7 +221,7 @@ class Route implements Channel {
     signal?.addEventListener('abort', abort);
     try {
       const limits = { timeoutMs, signal: over.signal, onBehalfOf };
-      return await this.#channel().unary(path, request, limits);
+      return await this.#parts.channel().unary(path, request, limits);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       const isEnded = error.status.code === RpcCode.CANCELLED;
@@ -212,7 +238,8 @@ class Route implements Channel {
       remove();
       return this.#explained(status);
     });
-    const stream = this.#channel().stream(path, watched, { onBehalfOf });
+    const opener = this.#parts.carrierOf?.(method) ?? this.#parts.channel();
+    const stream = opener.stream(path, watched, { onBehalfOf });
     const remove = this.#add((status) => stream.fail(status));
     if (this.#isClosed) stream.fail(CLOSED);
     return stream;
@@ -229,10 +256,10 @@ class Route implements Channel {
   }
 
   #add(end: (status: RpcStatus) => void): () => void {
-    if (this.#ends.add(end).size === 1) this.#onBusy?.(true);
+    if (this.#ends.add(end).size === 1) this.#parts.onBusy?.(true);
     return () => {
       this.#ends.delete(end);
-      if (this.#ends.size === 0) this.#onBusy?.(false);
+      if (this.#ends.size === 0) this.#parts.onBusy?.(false);
     };
   }
 

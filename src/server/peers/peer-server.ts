@@ -50,7 +50,7 @@ import { listening } from '../listeners/listening.ts';
 import { CopyGuard } from '../storage/copy-guard.ts';
 import type { DataDirectory } from '../storage/data-directory.ts';
 import { PeerGate, type PeerGateOptions } from './peer-gate.ts';
-import { isRelayed, serveRelay } from './relay.ts';
+import { isRelayed, serveCarriers, serveRelay } from './relay.ts';
 
 /** The memory for messages from peers. It fits the chunks of two snapshots, and other traffic. */
 const MEMORY_BYTES = 4 * PEER_MESSAGE_BYTES_MAX;
@@ -202,7 +202,7 @@ export class PeerServer {
    * @param broker undefined until the node has made it
    */
   async listen(node: ControllerNode, broker: () => Broker | undefined): Promise<void> {
-    const { transport, onRefused } = this.#parts;
+    const { env, logger, transport, onRefused } = this.#parts;
     const { listener, tls, gate } = this.#options;
     const table = new HandlerTable(onRefused);
     serveController(table, node);
@@ -214,6 +214,11 @@ export class PeerServer {
     servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);
     servePeers(table, transactionPeerMethods, () => broker()?.services.transactions.service);
     serveRelay(table, this.#parts.grpcHandlers);
+    serveCarriers(table, {
+      timers: env.timers,
+      reportUnexpected: (err) => logger.error({ err }, 'unexpected error'),
+      maxMessageBytes: MAX_ANSWER_BYTES,
+    });
     this.#peers.addHandlers(table);
     this.#bootstrap.addHandlers(table);
     if (tls !== undefined) this.gate.guard(table);

@@ -4,12 +4,17 @@ import { fetchMethod, produceMethod } from '../../rpc/api/log-service.ts';
 import { adminMethods, groupMethods, transactionMethods } from '../../rpc/api/services.ts';
 import { forwardedCaller } from '../../rpc/callers.ts';
 import type { HandlerTable } from '../../rpc/method.ts';
+import type { CarrierParts } from '../../rpc/multiplex/carrier.ts';
+import { demultiplex } from '../../rpc/multiplex/multiplexer.ts';
 import type { CallContext, ServerHandlers } from '../../rpc/transport.ts';
 
 /** Paths on the peer port differ, so that a client with the wrong port is still refused. */
 const PREFIX = '/varve.internal.relay.';
 /** These carry any method. The header that names the caller names the method, too. */
 const ANY = { unary: `${PREFIX}Relay/Call`, streams: `${PREFIX}Relay/Stream` } as const;
+
+/** Carries other streams of the relay. */
+export const CARRIER: string = `${PREFIX}Relay/Carry`;
 
 const ownPaths = (methods: readonly { readonly path: string }[]): ReadonlyMap<string, string> =>
   new Map(methods.map(({ path }) => [path, path.replace('/varve.', PREFIX)]));
@@ -62,6 +67,12 @@ export function serveRelay(
       handlerIn(grpcHandlers()?.streams, method ?? methodOf(context))(stream, believed(context)),
     );
   }
+}
+
+/** Serves the streams of the relay inside `CARRIER`, too. Call it after `serveRelay`. */
+export function serveCarriers(table: HandlerTable, parts: CarrierParts): void {
+  const handlers = new Map([...table.streams].filter(([path]) => isRelayed(path)));
+  table.streams.set(CARRIER, (wire, context) => demultiplex(wire, context, handlers, parts));
 }
 
 function handlerIn<T>(handlers: ReadonlyMap<string, T> | undefined, method: string): T {

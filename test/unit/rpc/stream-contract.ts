@@ -15,8 +15,13 @@ import {
   type World,
 } from './transport-world.ts';
 
-/** What every `Transport` does with streams. */
-export function streamContract(makeTransport: MakeTransport): void {
+/**
+ * What every `Transport` does with streams.
+ *
+ * @param isCarried they share a carrier, so a pause holds up nobody, the sender checks sizes, and
+ *   the carrier's end is an outage
+ */
+export function streamContract(makeTransport: MakeTransport, { isCarried = false } = {}): void {
   const opened: World[] = [];
 
   async function open(onOpen?: (side: ServerSide) => void): Promise<World> {
@@ -99,7 +104,7 @@ export function streamContract(makeTransport: MakeTransport): void {
 
     test('keeps the order of pieces that a client sends around the first answer', async () => {
       const { client, stream, server } = await openStream(await open());
-      const large = new Uint8Array(300_000);
+      const large = new Uint8Array(isCarried ? 30_000 : 300_000);
       let count = 0;
       const send = (): void => {
         const number = bytes(count++);
@@ -249,7 +254,9 @@ export function streamContract(makeTransport: MakeTransport): void {
       const client = new Recorder();
       channel.stream(STREAM, client);
       expect(client.closes).toEqual([]);
-      expect((await client.closed()).code).toBe(RpcCode.CANCELLED);
+      expect((await client.closed()).code).toBe(
+        isCarried ? RpcCode.UNAVAILABLE : RpcCode.CANCELLED,
+      );
     });
 
     test('whose handler refuses it closes with that outcome', async () => {
@@ -293,7 +300,9 @@ export function streamContract(makeTransport: MakeTransport): void {
       const { client, stream, server } = await openStream(await open());
       stream.send(new Uint8Array(MAX_MESSAGE_BYTES + 1));
       expect((await client.closed()).code).toBe(RpcCode.RESOURCE_EXHAUSTED);
-      expect((await server.closed()).code).toBe(RpcCode.RESOURCE_EXHAUSTED);
+      expect((await server.closed()).code).toBe(
+        isCarried ? RpcCode.CANCELLED : RpcCode.RESOURCE_EXHAUSTED,
+      );
       expect(server.messages).toEqual([]);
     });
 
@@ -301,7 +310,9 @@ export function streamContract(makeTransport: MakeTransport): void {
       const { client, server } = await openStream(await open());
       server.stream.send(new Uint8Array(MAX_MESSAGE_BYTES + 1));
       expect((await client.closed()).code).toBe(RpcCode.RESOURCE_EXHAUSTED);
-      expect((await server.closed()).code).toBe(RpcCode.CANCELLED);
+      expect((await server.closed()).code).toBe(
+        isCarried ? RpcCode.RESOURCE_EXHAUSTED : RpcCode.CANCELLED,
+      );
     });
 
     test('closes once, and tells its owner nothing after that', async () => {
@@ -326,6 +337,8 @@ export function streamContract(makeTransport: MakeTransport): void {
       }
     });
   });
+
+  if (isCarried) return;
 
   describe('back pressure', () => {
     const CHUNK = 256 * 1024;

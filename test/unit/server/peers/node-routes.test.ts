@@ -59,3 +59,47 @@ test('calls and streams end when their node hangs and drops out of service', asy
   await cluster.pass(10);
   expect(stream.closes).toMatchObject([gone]);
 });
+
+test.for([
+  { level: 6, streams: ['Relay/Carry', 'Relay/Carry'] },
+  {
+    level: 5,
+    streams: [...Array(3).fill('Relay/Stream'), ...Array(3).fill('v1.LogService/Fetch')],
+  },
+])('the members of a node share streams from level 6 on: $level', async ({ level, streams }) => {
+  const cluster = await ServerCluster.started(1, [1]);
+  const limits = { maxMessageBytes: 1 << 20 };
+  const channel = cluster.transport.connect(`${hostOf(1)}:9093`, limits);
+  const opened = [];
+  const counting = {
+    unary: (...given) => channel.unary(...given),
+    stream: (path, ...given) => {
+      opened.push(path.replace('/varve.internal.relay.', ''));
+      return channel.stream(path, ...given);
+    },
+  };
+  const { image } = cluster.node(1).server.broker;
+  const features = new Map([['metadata.version', level]]);
+  const routes = new NodeRoutes({
+    env: cluster.clients.env,
+    logger,
+    broker: { nodeId: 9, image: { ...image, features } } as never,
+    handlers: new HandlerTable(),
+    ...limits,
+    peers: { to: () => counting } as never,
+  });
+  const caller = { principal: 'User:ANONYMOUS', host: '::1', clientId: '' };
+  const client = await cluster.run(routes.openClient(caller, { brokers: [routeTo(1)] }));
+  await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 1 }));
+  await cluster.run(client.producer({ value: 'string' }).send({ topic: 't', value: 'x' }));
+  opened.length = 0;
+  const firsts = ['a', 'b', 'c'].map((group) =>
+    client
+      .consumer({ group, topics: ['t'], value: 'string' })
+      [Symbol.asyncIterator]()
+      .next(),
+  );
+  const values = (await cluster.run(Promise.all(firsts))).map(({ value }) => value.value);
+  expect(values).toEqual(['x', 'x', 'x']);
+  expect(opened.sort()).toEqual(streams);
+});

@@ -1,0 +1,204 @@
+import { totalLength } from '../../codec/pieces.ts';
+import type { Timers } from '../../env/ports.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
+import { tooLarge } from '../in-process/in-process-stream.ts';
+import { StreamOwner } from '../stream-owner.ts';
+import { type MessageStream, RpcCode, type RpcStatus, type StreamEvents } from '../transport.ts';
+import {
+  decodeFrame,
+  encodeFrame,
+  FRAME_HEAD_BYTES,
+  type Frame,
+  FrameKind,
+  headOf,
+} from './frames.ts';
+
+export interface CarrierParts {
+  readonly timers: Timers;
+  readonly reportUnexpected: (error: unknown) => void;
+  /** The largest frame that the peer takes. A larger one would end all streams. */
+  readonly maxMessageBytes: number;
+}
+
+interface CarrierEvents {
+  onOpen?(frame: Frame): void;
+  /** Its last stream has closed. */
+  onEmpty?(): void;
+}
+
+export const PEER_IS_GONE: RpcStatus = {
+  code: RpcCode.CANCELLED,
+  message: 'the peer cancelled the stream or its connection ended',
+};
+const OK: RpcStatus = { code: RpcCode.OK, message: '' };
+
+/** What a paused stream may hold, as much as the window of an HTTP/2 stream. */
+const MAX_UNREAD_BYTES = 2 * 1024 * 1024;
+/** So that empty frames count, too. */
+const FRAME_OVERHEAD_BYTES = 256;
+
+/** One side of the stream that carries others. */
+export class Carrier implements StreamEvents {
+  readonly side: 'client' | 'server';
+  readonly parts: CarrierParts;
+  /** Set it before the first event. */
+  wire!: MessageStream;
+  /** The streams that wait for the wire's drain. */
+  readonly waiting: Set<CarriedStream> = new Set();
+  readonly #events: CarrierEvents;
+  readonly #streams = new Map<number, CarriedStream>();
+
+  constructor(side: 'client' | 'server', parts: CarrierParts, events: CarrierEvents) {
+    this.side = side;
+    this.parts = parts;
+    this.#events = events;
+  }
+
+  get size(): number {
+    return this.#streams.size;
+  }
+
+  add(id: number): CarriedStream {
+    if (this.#streams.has(id)) throw new ApiError(Errors.INVALID_REQUEST, `stream ${id} is open`);
+    const stream = new CarriedStream(id, this);
+    this.#streams.set(id, stream);
+    return stream;
+  }
+
+  remove(id: number): void {
+    this.#streams.delete(id);
+    if (this.#streams.size === 0) this.#events.onEmpty?.();
+  }
+
+  onMessage(bytes: Uint8Array): void {
+    const frame = decodeFrame(bytes);
+    if (frame.kind === FrameKind.open) this.#events.onOpen?.(frame);
+    else this.#streams.get(frame.id)?.receive(frame);
+  }
+
+  onDrain(): void {
+    const waiting = [...this.waiting];
+    this.waiting.clear();
+    for (const stream of waiting) stream.drained();
+  }
+
+  onEnd(): void {
+    this.wire.end();
+  }
+
+  onClose(status: RpcStatus): void {
+    for (const stream of this.#streams.values()) stream.cut(status);
+  }
+}
+
+/** One side of a stream in a carrier. A pause does not hold up its peer, but fills a buffer. */
+export class CarriedStream implements MessageStream {
+  readonly owner: StreamOwner;
+  readonly #id: number;
+  readonly #carrier: Carrier;
+  readonly #unread: Frame[] = [];
+  #unreadBytes = 0;
+  #isPaused = false;
+  #sentEnd = false;
+  #isOver = false;
+
+  constructor(id: number, carrier: Carrier) {
+    this.#id = id;
+    this.#carrier = carrier;
+    this.owner = new StreamOwner((error) => this.threw(error));
+  }
+
+  send(message: Uint8Array): boolean {
+    return this.sendPieces([message], ignore);
+  }
+
+  sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
+    if (this.#sentEnd || this.#isOver) return false;
+    const { wire, waiting } = this.#carrier;
+    const { maxMessageBytes } = this.#carrier.parts;
+    const length = totalLength(pieces);
+    if (length + FRAME_HEAD_BYTES > maxMessageBytes)
+      this.fail(tooLarge({ length }, maxMessageBytes - FRAME_HEAD_BYTES));
+    else if (wire.sendPieces([headOf(this.#id, length), ...pieces], sent)) return true;
+    else waiting.add(this);
+    return false;
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    if (this.#unread.length > 0) this.#carrier.parts.timers.nextTurn(() => this.#deliver());
+  }
+
+  end(): void {
+    if (this.#carrier.side === 'server') this.fail(OK);
+    if (this.#sentEnd || this.#isOver) return;
+    this.#sentEnd = true;
+    this.#carrier.wire.send(encodeFrame({ id: this.#id, kind: FrameKind.end }));
+  }
+
+  fail(status: RpcStatus): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    const { code, errorCode = 0, message: detail } = status;
+    const frame = { id: this.#id, kind: FrameKind.close, code, errorCode, detail };
+    this.#carrier.wire.send(encodeFrame(frame));
+    this.#carrier.parts.timers.nextTurn(() => this.#close(status));
+  }
+
+  /** Its owner has thrown this. */
+  threw(error: unknown): void {
+    if (!isOutcome(error)) this.#carrier.parts.reportUnexpected(error);
+    this.fail(rpcStatusOf(error));
+  }
+
+  drained(): void {
+    if (!this.#sentEnd && !this.#isOver) this.owner.drain();
+  }
+
+  receive(frame: Frame): void {
+    if (this.#isOver) return;
+    const { kind, code, errorCode, detail: message } = frame;
+    if (kind === FrameKind.close && this.#carrier.side === 'server') this.cut(PEER_IS_GONE);
+    else if (kind === FrameKind.close && code !== RpcCode.OK)
+      this.cut({ code: code as RpcCode, message, ...(errorCode === 0 ? {} : { errorCode }) });
+    else if (this.#unreadBytes > MAX_UNREAD_BYTES)
+      this.fail(rpcStatusOfError(Errors.BROKER_OVERLOADED, 'a paused stream holds too much'));
+    else {
+      this.#unread.push(frame);
+      this.#unreadBytes += frame.message.length + FRAME_OVERHEAD_BYTES;
+      this.#deliver();
+    }
+  }
+
+  /** Closes it at once, without a word to the peer. */
+  cut(status: RpcStatus): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#close(status);
+  }
+
+  #deliver(): void {
+    // The owner may pause, end or fail the stream in each of these calls.
+    while (!this.#isPaused && !this.#isOver && this.#unread.length > 0) {
+      const { kind, message } = this.#unread.shift()!;
+      this.#unreadBytes -= message.length + FRAME_OVERHEAD_BYTES;
+      if (kind === FrameKind.message) this.owner.message(message);
+      else this.owner.end();
+      if (kind === FrameKind.close) this.cut(OK);
+    }
+  }
+
+  #close(status: RpcStatus): void {
+    this.#unread.length = 0;
+    this.#carrier.waiting.delete(this);
+    this.#carrier.remove(this.#id);
+    this.owner.close(status);
+  }
+}
+
+const ignore = (): void => {};

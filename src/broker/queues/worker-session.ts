@@ -75,11 +75,14 @@ export class WorkerSession implements Worker {
     if (this.isClosed || this.#isLeaving) return;
     if (capacity < 0 || capacity > MAX_CAPACITY)
       throw invalid(`the capacity of a worker must be from 0 to ${MAX_CAPACITY}, not ${capacity}`);
+    const isSame = capacity === this.#capacity && holdsSuspect === this.#holdsSuspectElsewhere;
     this.#capacity = capacity;
     this.#holdsSuspectElsewhere = holdsSuspect;
     this.#silentChecks = 0;
     this.#owesAnswer ||= acknowledgements.length === 0;
-    this.#wake();
+    // A wake looks at all workers of the queue, which a mere heartbeat is not worth.
+    if (isSame && acknowledgements.length === 0) this.flush();
+    else this.#wake();
     for (const acknowledgement of acknowledgements) this.#acknowledge(acknowledgement);
   }
 

@@ -13,7 +13,7 @@ import { Delivery } from './delivery.ts';
 
 /** So many fit into a request also with the longest errors. */
 const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
-const HEARTBEATS_PER_LOCK = 10;
+export const HEARTBEATS_PER_LOCK = 10;
 
 export interface WorkEvents {
   onJobs(deliveries: readonly Delivery[]): void;

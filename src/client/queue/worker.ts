@@ -6,8 +6,11 @@ import { Fifo } from '../fifo.ts';
 import type { Delivery } from './delivery.ts';
 import { LeaderStreams, type WorkerParts } from './leader-streams.ts';
 import { Prefetch } from './prefetch.ts';
+import { HEARTBEATS_PER_LOCK } from './work-stream.ts';
 
 const TICK_MS = 100;
+/** A worker without jobs only sends heartbeats. */
+const IDLE_TICK_MS = 1_000;
 /** How long a closing worker waits for its last confirmations. */
 const CONFIRM_TIMEOUT_MS = 5_000;
 
@@ -36,6 +39,7 @@ export class Worker {
   /** It begins a tick late, so that the brokers have taken back the other suspects by then. */
   #waitingSuspect: Delivery | undefined;
   #tick: Timer;
+  #tickMs = TICK_MS;
   #ticks = 0;
   #isFlushDue = false;
   #wake: (() => void) | undefined;
@@ -152,6 +156,7 @@ export class Worker {
   }
 
   #onJobs(deliveries: readonly Delivery[]): void {
+    if (this.#tickMs > TICK_MS) this.#tickIn(TICK_MS);
     for (const delivery of deliveries) {
       delivery.arrivedTick = this.#ticks;
       if (!delivery.job.suspect) this.#arrived.push(delivery);
@@ -173,8 +178,12 @@ export class Worker {
   }
 
   #onTick(): void {
-    this.#tick = this.#parts.env.timers.after(TICK_MS, () => this.#onTick());
+    const passedMs = this.#tickMs;
+    const { streams, lockMs } = this.#leaders;
     this.#prefetch.update();
+    const isIdle = streams.size > 0 && this.#jobCount + this.#prefetch.jobs === 0;
+    const idleMs = Math.min(IDLE_TICK_MS, Math.floor(lockMs / HEARTBEATS_PER_LOCK));
+    this.#tickIn(isIdle ? Math.max(TICK_MS, idleMs) : TICK_MS);
     this.#endOverdue();
     // Each broker may fill all the room. What cannot begin here soon may begin elsewhere.
     if (this.#running.size >= this.#concurrency) this.#releaseArrived(this.#ticks);
@@ -186,8 +195,18 @@ export class Worker {
     }
     this.#ticks++;
     this.#flush();
-    const { streams, lockMs } = this.#leaders;
-    for (const stream of streams) stream.tick(TICK_MS, this.#parts.env.clock.monotonicMs(), lockMs);
+    for (const stream of streams)
+      stream.tick(passedMs, this.#parts.env.clock.monotonicMs(), lockMs);
+  }
+
+  #tickIn(ms: number): void {
+    this.#tick.cancel();
+    this.#tickMs = ms;
+    this.#tick = this.#parts.env.timers.after(ms, () => this.#onTick());
+  }
+
+  get #jobCount(): number {
+    return this.#running.size + this.#arrived.size + (this.#waitingSuspect ? 1 : 0);
   }
 
   #endOverdue(): void {
@@ -230,8 +249,7 @@ export class Worker {
   #flush(): void {
     this.#isFlushDue = false;
     const { streams } = this.#leaders;
-    const busy = this.#running.size + this.#arrived.size + (this.#waitingSuspect ? 1 : 0);
-    const room = Math.max(0, this.#concurrency + this.#prefetch.jobs - busy);
+    const room = Math.max(0, this.#concurrency + this.#prefetch.jobs - this.#jobCount);
     for (const stream of streams)
       stream.flush(this.#state === 'working' ? room : 0, this.#suspect?.isHeld === true);
     if (this.#state === 'finishing' && this.#running.size === 0) {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
 
 test('four workers share a topic of one partition', async () => {
@@ -229,4 +229,16 @@ test('a description names dead letters that have no leader', async () => {
   await cluster.killNode(2);
   const { obstacles } = await run(admin.describeQueue('q'));
   expect(obstacles).toEqual([expect.stringContaining('the dead letters cannot be counted')]);
+});
+
+test('an idle worker ticks ten times more slowly, and times its next job as exactly', async () => {
+  const { work, send, pass, env, dead } = await queueWorld({ attempts: 1 });
+  work(hang, { timeoutMs: 150 });
+  await pass(1_100);
+  const after = vi.spyOn(env.timers, 'after');
+  await pass(60_000);
+  expect(after.mock.calls.filter(([ms]) => ms === 100)).toEqual([]);
+  await send([1]);
+  await pass(300);
+  expect(await dead()).toEqual([expect.stringContaining('was not finished within 150 ms')]);
 });

@@ -178,7 +178,8 @@ export class FetchSession {
       return;
     }
     const reader: Reader = {
-      start,
+      // The id is a view, which would keep the request in memory, and all that shares its buffer.
+      start: { ...start, topicId: found.partition.topicIdBytes },
       partition: found.partition,
       nextOffset: offset(start.offset),
       waiter: null,
@@ -449,10 +450,10 @@ function afterLoss(
   { log, isLed }: Partition,
   { offset: position, lastEpoch = NO_LEADER_EPOCH }: FetchStart,
 ): Offset | undefined {
-  // A follower may just not have the records yet.
-  if (!isLed) return undefined;
   const end = log.leaderEpochs.endOffsetFor(lastEpoch as LeaderEpoch, log.logEndOffset);
   if (end === undefined || end.endOffset >= position) return undefined;
+  // A follower may just not have the records yet, unless it has others in their place.
+  if (!isLed && end.endOffset >= log.highWatermark) return undefined;
   return offset(Math.max(end.endOffset, log.logStartOffset));
 }
 

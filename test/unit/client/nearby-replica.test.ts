@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
+import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+import { Recorder } from '../rpc/transport-world.ts';
 
 const IDS = [1, 2, 3];
 const RACKS = { 1: 'a', 2: 'b', 3: 'c' };
@@ -84,6 +86,30 @@ test('a follower that is not in sync sends its readers back', async () => {
   await until(2);
   expect((await partition()).isrIds).not.toContain(near);
   expect(values).toEqual(['1', '2']);
+});
+
+test('a follower tells a reader of lost records, if it has others in their place', async () => {
+  const { cluster, send, partition, leaderId, others } = await racked(36);
+  await send('1');
+  cluster.crash(leaderId);
+  for (const value of ['2', '3', '4']) await send(value);
+  await cluster.pass(1_000);
+  const now = await partition();
+  const follower = others.find((id) => id !== now.leaderId);
+  const firstAnswer = async (lastEpoch) => {
+    const reader = new Recorder();
+    const channel = cluster.transport.connect(`${hostOf(follower)}:9095`, { maxMessageBytes: 1e6 });
+    const empty = fetchMethod.request.decode(new Uint8Array());
+    const place = { topic: 't', partition: 0, topicId: new Uint8Array(), leaderEpoch: -1 };
+    const positions = [{ ...place, offset: 3, lastEpoch, clientRack: RACKS[follower] }];
+    const request = { ...empty, correlationId: 1, creditBytes: 1e5, positions };
+    channel.stream(fetchMethod.path, reader).send(fetchMethod.request.encode(request));
+    await cluster.pass(100);
+    return fetchMethod.response.decode(reader.messages[0]).partitions[0];
+  };
+  // This reader claims three records of the first leader, of which the log has kept one.
+  expect(await firstAnswer(0)).toMatchObject({ resumeOffset: 1 });
+  expect((await firstAnswer(now.leaderEpoch)).error).toBeUndefined();
 });
 
 test('without the setting, or without a rack, the leader serves', async () => {

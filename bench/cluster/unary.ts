@@ -1,3 +1,5 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -70,6 +72,8 @@ export async function runUnary(
 
 async function compare(nodes: ClusterNodes, client: Client, rounds: number): Promise<void> {
   const channels = nodes.ids.map((id) => dial(nodes.address(id)));
+  const bareServer = fork(new URL('bare-server.ts', import.meta.url), [`${PER_CALL}`]);
+  const bare = dial((await once(bareServer, 'message'))[0]);
   const producer = client.producer();
   const rows = new Map<string, [unary: number, own: number][]>();
   // The first round warms up.
@@ -84,10 +88,12 @@ async function compare(nodes: ClusterNodes, client: Client, rounds: number): Pro
       },
     ];
     const readers = [unaryReader(channels, topic), ownReader(client, topic)];
+    const bareReaders = [unaryReader([bare], topic), readers[1]];
     const measures: Record<string, (side: number) => Promise<number>> = {
       'Send, 1 caller, records/s': (side) => sendRate(senders[side]!, 1),
       'Send, 6 callers, records/s': (side) => sendRate(senders[side]!, 6),
       'Consume, 1 group, records/s': (side) => readRate(readers[side]!, 1),
+      'Consume at a bare server, records/s': (side) => readRate(bareReaders[side]!, 1),
       'Consume, 3 groups, records/s': (side) => readRate(readers[side]!, 3),
       'Send of one record, p50 in µs': (side) => latency(senders[side]!),
     };
@@ -103,7 +109,8 @@ async function compare(nodes: ClusterNodes, client: Client, rounds: number): Pro
     );
     console.log(`${name}: ${unary}, the client ${own}, ratio ${usual} (${least} to ${most})`);
   }
-  await Promise.all(channels.map((channel) => channel.close()));
+  await Promise.all([...channels, bare].map((channel) => channel.close()));
+  bareServer.disconnect();
 }
 
 /** Makes the function with which one caller sends `count` records. */

@@ -79,7 +79,7 @@ export function openStream<Request, Response>(
     stream.fail(malformedAnswer(error)),
   );
   const stream = channel.stream(method.path, decoding);
-  return encodingStream(stream, method.request);
+  return new EncodingStream(stream, method.request);
 }
 
 /** Called with the response to each call. */
@@ -142,7 +142,7 @@ export class HandlerTable implements ServerHandlers {
     this.streams.set(method.path, (stream, context) =>
       decodingEvents(
         method.request,
-        handler(encodingStream(stream, method.response), context),
+        handler(new EncodingStream(stream, method.response), context),
         (error) => stream.fail(rpcStatusOf(this.#refuse(error, context))),
       ),
     );
@@ -178,16 +178,39 @@ function decodeOr<T, Refused>(
   }
 }
 
-function encodingStream<Out>(stream: MessageStream, codec: MessageCodec<Out>): TypedStream<Out> {
-  return {
-    send: (message) => stream.send(codec.encode(message)),
-    sendShared: (message, sent) =>
-      stream.sendPieces(codec.encodePieces?.(message) ?? [codec.encode(message)], sent),
-    pause: () => stream.pause(),
-    resume: () => stream.resume(),
-    end: () => stream.end(),
-    fail: (status) => stream.fail(status),
-  };
+class EncodingStream<Out> implements TypedStream<Out> {
+  readonly #stream: MessageStream;
+  readonly #codec: MessageCodec<Out>;
+
+  constructor(stream: MessageStream, codec: MessageCodec<Out>) {
+    this.#stream = stream;
+    this.#codec = codec;
+  }
+
+  send(message: Out): boolean {
+    return this.#stream.send(this.#codec.encode(message));
+  }
+
+  sendShared(message: Out, sent: () => void): boolean {
+    const pieces = this.#codec.encodePieces?.(message) ?? [this.#codec.encode(message)];
+    return this.#stream.sendPieces(pieces, sent);
+  }
+
+  pause(): void {
+    this.#stream.pause();
+  }
+
+  resume(): void {
+    this.#stream.resume();
+  }
+
+  end(): void {
+    this.#stream.end();
+  }
+
+  fail(status: RpcStatus): void {
+    this.#stream.fail(status);
+  }
 }
 
 function decodingEvents<In>(

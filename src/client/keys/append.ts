@@ -42,6 +42,8 @@ const MAX_ID_BYTES = 256;
  * decoded request.
  */
 const MAX_PARTS = 10_000;
+const HALF_A_PAIR =
+  'an `id` has half a surrogate pair, so another write may count as its repeat; give valid Unicode';
 const PART_BYTES = 64;
 /**
  * How long a leader waits for its replicas. Then it answers, and the client looks for another
@@ -87,6 +89,8 @@ export class Append {
       throw new VarveError('MESSAGE_TOO_LARGE', message);
     }
     this.#id = checkedId(options.id) ?? topic.client.newId();
+    // UTF-8 has one replacement for all lone surrogates. A refusal would break released programs.
+    if (options.id?.isWellFormed() === false) topic.client.warnOnce(HALF_A_PAIR, topic.name);
     this.#bytes = topic.checkSize(bytes + parts * PART_BYTES + Buffer.byteLength(this.#id));
     this.#topic = topic;
     this.#changes = changes;
@@ -224,8 +228,6 @@ export function checkedExpected(expected: unknown): Expected {
 export function checkedId(id: string | undefined): string | undefined {
   if (id === undefined) return undefined;
   const bytes = Buffer.byteLength(text('`id`', id));
-  // UTF-8 has one replacement for all lone surrogates, so two such ids would count as one.
-  if (!id.isWellFormed()) throw argumentError('`id` has half a surrogate pair; give valid Unicode');
   if (bytes > 0 && bytes <= MAX_ID_BYTES) return id;
   throw argumentError(`\`id\` must have 1 to ${MAX_ID_BYTES} bytes, not ${bytes}`);
 }

@@ -25,6 +25,14 @@ test('an append needs the version of its key, and 0 is one', async () => {
   expect(headerText(record, 'by')).toBe('ann');
 });
 
+test('an id that was cut within a character serves, with one warning', async () => {
+  const { store, run, values, warnings } = await keysWorld();
+  for (const id of ['a\ud83d', 'a\ud83d', 'b\ud83d'])
+    await run(store.append('k', [1], { ...ANY, id }));
+  expect(await values(store.read('k'))).toEqual([1, 1]);
+  expect(warnings()).toEqual([expect.stringContaining('half a surrogate pair')]);
+});
+
 test('appendMany writes and checks several keys, all or none', async () => {
   const { store, run, failure, values } = await keysWorld();
   await run(store.append('stock', [1], ANY));
@@ -155,7 +163,6 @@ test('wrong calls say what would be right', async () => {
     [() => store.append('k', [null], ANY), 'must not be null'],
     [() => store.append(7, [1], ANY), 'must be a string'],
     [() => store.append('k', [1], { ...ANY, id: '' }), '1 to 256 bytes'],
-    [() => store.append('k', [1], { ...ANY, id: 'a\ud83d' }), '`id` has half a surrogate pair'],
     [() => store.append('k', [1], { ...ANY, ID: 'x' }), 'has no `ID`'],
     [() => store.append('k', [1], { ...ANY, timeoutMs: 600_000 }), 'at most 300000'],
     [() => store.appendMany([one('a'), one('a')]), 'twice'],

@@ -1,4 +1,4 @@
-import type { RpcStatus, StreamEvents } from './transport.ts';
+import { RpcCode, type RpcStatus, type StreamEvents } from './transport.ts';
 
 /**
  * Sits between a transport and a stream's owner, and enforces the contract of `StreamEvents`:
@@ -64,3 +64,10 @@ export const closingWith = (
   onEnd: () => events.onEnd(),
   onClose: (status) => events.onClose(onClose(status)),
 });
+
+export const OK: RpcStatus = { code: RpcCode.OK, message: '' };
+
+export const PEER_IS_GONE: RpcStatus = {
+  code: RpcCode.CANCELLED,
+  message: 'the peer cancelled the stream or its connection ended',
+};

@@ -233,8 +233,6 @@ export class Dispatcher implements LeadEvents {
     const { lockMs } = this.queue;
     this.#checkTimer = this.#parts.timers.after(lockMs / CHECKS_PER_LOCK, () => {
       for (const worker of this.#workers) worker.check(lockMs);
-      // A job also becomes due when the wall clock jumps.
-      this.wake();
       if (this.#workers.size > 0) this.#checkLater();
       else this.#checkTimer = undefined;
     });

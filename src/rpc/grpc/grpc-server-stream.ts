@@ -3,7 +3,7 @@ import { totalLength } from '../../codec/pieces.ts';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { realTime } from '../../env/real-time.ts';
 import { isOutcome, rpcStatusOf } from '../error-message.ts';
-import { StreamOwner } from '../stream-owner.ts';
+import { OK, PEER_IS_GONE, StreamOwner } from '../stream-owner.ts';
 import {
   type Admitted,
   type CallContext,
@@ -24,11 +24,6 @@ import { type SendingCall, SendQueue, type UnsentMessages } from './unsent-messa
 const FAIL_GRACE_MS = 5_000;
 /** How long a peer may take to read the messages before OK. */
 const END_GRACE_MS = 60_000;
-
-const PEER_IS_GONE: RpcStatus = {
-  code: RpcCode.CANCELLED,
-  message: 'the peer cancelled the stream or its connection ended',
-};
 
 export type StreamHandler = (stream: MessageStream, context: CallContext) => StreamEvents;
 
@@ -135,7 +130,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
 
   end(): void {
     if (this.#outcome !== undefined) return;
-    this.#finish({ code: RpcCode.OK, message: '' });
+    this.#finish(OK);
     this.#resetTimer = this.#timers.after(END_GRACE_MS, () => {
       this.#outcome = PEER_IS_GONE;
       resetCall(this.#call);

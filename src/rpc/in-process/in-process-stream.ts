@@ -3,15 +3,8 @@ import { realTime } from '../../env/real-time.ts';
 import { isOutcome, rpcStatusOf } from '../error-message.ts';
 import { SendGauge } from '../grpc/send-gauge.ts';
 import { joined } from '../plain-bytes.ts';
-import { StreamOwner } from '../stream-owner.ts';
+import { OK, PEER_IS_GONE, StreamOwner } from '../stream-owner.ts';
 import { type MessageStream, RpcCode, type RpcStatus, type StreamEvents } from '../transport.ts';
-
-const OK: RpcStatus = { code: RpcCode.OK, message: '' };
-
-const PEER_IS_GONE: RpcStatus = {
-  code: RpcCode.CANCELLED,
-  message: 'the peer cancelled the stream',
-};
 
 export interface InProcessEndOptions {
   readonly side: 'client' | 'server';

@@ -1,6 +1,6 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import { CALLER_GONE } from '../error-message.ts';
-import { closingWith } from '../stream-owner.ts';
+import { closingWith, PEER_IS_GONE } from '../stream-owner.ts';
 import {
   type CallContext,
   type Channel,
@@ -11,7 +11,7 @@ import {
   type ServerHandlers,
   type StreamEvents,
 } from '../transport.ts';
-import { Carrier, type CarrierParts, PEER_IS_GONE } from './carrier.ts';
+import { Carrier, type CarrierParts } from './carrier.ts';
 import { encodeFrame, type Frame, FrameKind } from './frames.ts';
 
 /** Of one carrier. The memory budget of its client ends them long before this. */

@@ -43,7 +43,10 @@ const multiplexing =
     };
   };
 
-describe.for([GrpcTransport, InProcessTransport])('streams inside one of $name', (Transport) => {
+describe.for([
+  { kind: 'gRPC', Transport: GrpcTransport },
+  { kind: 'in-process', Transport: InProcessTransport },
+])('streams inside one $kind stream', ({ Transport }) => {
   streamContract(multiplexing(Transport), { isCarried: true });
 
   const worlds = [];
@@ -93,6 +96,14 @@ describe.for([GrpcTransport, InProcessTransport])('streams inside one of $name',
     expect(paused.client.messages).toEqual([]);
     servers[0].stream.resume();
     await until(() => paused.client.messages.length > 0);
+  });
+
+  test('go on beside one whose error is longer than any message', async () => {
+    const { clients, servers } = await openStreams(2);
+    servers[0].stream.fail({ code: RpcCode.ABORTED, message: 'x'.repeat(2 * MAX_MESSAGE_BYTES) });
+    expect((await clients[0].client.closed()).code).toBe(RpcCode.ABORTED);
+    clients[1].stream.send(bytes(1));
+    await until(() => clients[1].client.messages.length > 0);
   });
 
   test('all wait for a full carrier, and all hear when it has room', async () => {

@@ -1,6 +1,6 @@
 import type { DatabaseStore, PostgresConnection, PostgresPool } from '../api/projection.ts';
 import { argumentError } from '../errors.ts';
-import { lockAndSet } from './checkpoint-lock.ts';
+import { CheckpointLocks } from './checkpoint-lock.ts';
 import { Unreachable } from './fenced-store.ts';
 import { lend } from './lent-connection.ts';
 
@@ -34,6 +34,7 @@ export function postgresStore<Connection extends PostgresConnection = PostgresCo
   // A `Client` of `pg` has these methods, too, but would mix other queries into the transaction.
   if (typeof pool?.connect !== 'function' || typeof pool.totalCount !== 'number')
     throw argumentError('`postgresStore` takes a `Pool` of the package `pg`');
+  const locks = new CheckpointLocks();
 
   async function select(name: string): Promise<string | undefined> {
     try {
@@ -91,6 +92,6 @@ export function postgresStore<Connection extends PostgresConnection = PostgresCo
       }
     },
 
-    compareAndSet: (connection, change) => lockAndSet(connection, change).catch(explain),
+    compareAndSet: (connection, change) => locks.lockAndSet(connection, change).catch(explain),
   };
 }

@@ -55,12 +55,28 @@ async function frozenIn(pool, name: string, freeze, { isProjection } = { isProje
   freeze(tx);
   return {
     pid: tx.processID,
+    commitCopy() {
+      tx.connection.endCopyFrom();
+      tx.connection.query('COMMIT');
+    },
     [Symbol.dispose]() {
       stream.destroy();
       tx.release(true);
     },
   };
 }
+
+/** A healthy `COPY` whose client takes this long. */
+const slowCopy = (tx, ms: number) =>
+  new Promise((resolve, reject) => {
+    tx.query({
+      submit: (connection) => FREEZES.copy({ connection }),
+      handleCopyInResponse: (connection) => setTimeout(() => connection.endCopyFrom(), ms),
+      handleCommandComplete() {},
+      handleReadyForQuery: resolve,
+      handleError: reject,
+    });
+  });
 
 function takeOver(pool, name: string): Promise<unknown> {
   const store = postgresStore(pool);
@@ -153,6 +169,56 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
         using _ = await frozenIn(own, name, freeze);
         await takeOver(own, name);
       }
+    },
+
+    'a frozen instance loses its lock to one that has set a role, which keeps that role': async ({
+      pool,
+    }) => {
+      await using own = await poolAs(pool, 'member', 'NOINHERIT');
+      await pool.query(`CREATE ROLE keeper ROLE member; ALTER ROLE member SET role = keeper;
+        GRANT ALL ON varve_checkpoints TO keeper; REVOKE ALL ON varve_checkpoints FROM member`);
+      using _ = await frozenIn(own, 'role', FREEZES.copy);
+      // Only the role that was set may update the row.
+      await takeOver(own, 'role');
+    },
+
+    'two instances with a slow COPY do not end each other for ever': async ({ pool }) => {
+      await using own = await poolAs(pool, 'slow');
+      const instance = async () => {
+        const store = postgresStore(own);
+        const write = async (tx) => {
+          if (await store.compareAndSet(tx, { name: 'slow', expected: '', next: 'written' }))
+            await slowCopy(tx, 1_000);
+        };
+        for (let tries = 0; (await store.load('slow')) === ''; tries++) {
+          if (tries === 20) throw new Error('no write comes to its end');
+          await store.transaction(write, { idleTimeoutMs: 300 }).catch(() => {});
+        }
+      };
+      await Promise.all([instance(), instance()]);
+    },
+
+    'a holder that commits just before it would be ended keeps its connection': async ({
+      pool,
+    }) => {
+      const store = postgresStore(pool);
+      using holder = await frozenIn(pool, 'woken', FREEZES.copy);
+      const delayed = (tx) => ({
+        async query(text, values) {
+          if (text.includes('pg_terminate_backend')) {
+            holder.commitCopy();
+            await until('the holder commits', async () => (await store.load('woken')) !== '');
+          }
+          return tx.query(text, values);
+        },
+      });
+      const change = { name: 'woken', expected: '', next: 'standby' };
+      await store.transaction(
+        async (tx) => strictEqual(await store.compareAndSet(delayed(tx) as never, change), false),
+        { idleTimeoutMs: 1_000 },
+      );
+      const found = await pool.query('SELECT FROM pg_stat_activity WHERE pid = $1', [holder.pid]);
+      strictEqual(found.rowCount, 1);
     },
 
     'a lock that an instance may not take away is named with its remedy': async ({ pool }) => {

@@ -103,7 +103,7 @@ export class FilledPartition {
     if (this.#unchecked === undefined) return;
     const { name } = this.#store.topic;
     throw refused(
-      `${name} has other events than the first ${this.positionIn(0)} of this input; give the events of the earlier import in the same order, or delete ${name} and import again`,
+      `${name} has other events than the first ${this.positionIn(0)} of this input; give the events of the earlier import in the same order, or delete ${name} and import again; two exports of one store can differ, so export to a file and import that`,
     );
   }
 

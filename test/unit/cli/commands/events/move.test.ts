@@ -285,7 +285,9 @@ test('an import goes on only with the same events, and never doubles one', async
   await expect(history('long', 'k0')).rejects.toThrow('still being filled');
   expect((await run('events import long', jsonLines(rows.slice(0, 290)))).code).toBe(0);
   for (const other of [rows.slice(1), rows.slice(0, 9), rows.with(5, { key: 'k5', value: 'x' })])
-    expect((await run('events import long', jsonLines(other))).stderr).toContain('other events');
+    expect((await run('events import long', jsonLines(other))).stderr).toMatch(
+      /other events.*export to a file/,
+    );
   for (const _ of [0, 1])
     expect((await run('events import long', whole)).stdout).toContain('has 300 events');
   const values = (await Array.fromAsync(storeOf('long').read('k0'))).map(({ value }) => value);

@@ -4,7 +4,7 @@ import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { readChunks } from '../../input.ts';
 import { wholeInput } from '../../keyed-topics.ts';
-import { isBlank, LineReader } from '../../line-reader.ts';
+import { LineReader } from '../../line-reader.ts';
 
 /** Other line ends and encodings leave these in a line, and so do files that were joined. */
 const STRAY = /^\ufeff|[^\t\P{Cc}]/u;
@@ -22,9 +22,9 @@ export async function inputEvents({
     onTooLong() {},
   });
   const lines = [...reader.lines(bytes), reader.end()].filter((line) => line !== undefined);
-  if (lines.filter((line) => !isBlank(line)).length > 1 && isJson(bytes)) {
+  if (hasJsonAcrossLines(Buffer.from(bytes).toString())) {
     const message =
-      'the input is one JSON value in several lines, and each line would become an event; nothing was stored. Put each event in one line, as "jq -c" does';
+      'the input has one JSON value in several lines, and each line would become an event; nothing was stored. Put each event in one line, as "jq -c" does';
     throw new CommandError(ExitCode.usage, message);
   }
   // An event may be any bytes, so this is no reason to refuse it.
@@ -45,9 +45,29 @@ function oddityOf(line: Uint8Array): string | undefined {
   return `has the invisible character U+${stray.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
 }
 
-function isJson(bytes: Uint8Array): boolean {
+/** Whether the text is a series of JSON values up to one that takes several lines. */
+function hasJsonAcrossLines(text: string): boolean {
+  let from = 0;
+  let depth = 0;
+  let isInString = false;
+  for (let at = 0; at < text.length; at++) {
+    const char = text[at]!;
+    if (char === '"') isInString = !isInString;
+    else if (isInString) at += char === '\\' ? 1 : 0;
+    else if ('{['.includes(char)) depth++;
+    else if ('}]'.includes(char) ? --depth === 0 : char === '\n' && depth === 0) {
+      const value = text.slice(from, at + 1).trim();
+      if (value !== '' && !isJson(value)) return false;
+      if (value.includes('\n')) return true;
+      from = at + 1;
+    }
+  }
+  return false;
+}
+
+function isJson(text: string): boolean {
   try {
-    JSON.parse(Buffer.from(bytes).toString());
+    JSON.parse(text);
     return true;
   } catch {
     return false;

@@ -155,6 +155,17 @@ test('append refuses one JSON value in several lines', async () => {
 });
 
 test.each([
+  ['{\n  "n": 1\n}\n{\n  "n": 2\n}\n', 2],
+  ['1\n"["\n{}\n\n[\r\n  "\\"]"\r\n]\r\n', 2],
+  ['{\n  "n": 1\n}{\n  "n":', 2],
+  ['{"n":"{"}\n[1]\n', 0],
+  ['some text\n{\n}\n', 0],
+  ['[a\nb]\n', 0],
+])('append of the values %j ends with %i', async (input, code) => {
+  expect((await append('series', '--expected any', { input })).code).toBe(code);
+});
+
+test.each([
   ['\ufeffZoë\t1\r\n2\r', /^$/],
   ['1\r2\r', /^warning: line 1 has a carriage return/],
   ['1\n\ufeff2\n', /^warning: line 2 has the invisible character U\+FEFF/],

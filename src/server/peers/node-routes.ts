@@ -6,7 +6,6 @@ import type { Caller } from '../../model/caller.ts';
 import { MULTIPLEX_LEVEL } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { fetchMethod } from '../../rpc/api/log-service.ts';
-import { workMethod } from '../../rpc/api/queue-service.ts';
 import { groupMethods } from '../../rpc/api/services.ts';
 import { onBehalfOf } from '../../rpc/callers.ts';
 import { InProcessChannel } from '../../rpc/in-process/in-process-channel.ts';
@@ -43,8 +42,11 @@ export interface NodeRoutesParts {
 const NODE = 'node ';
 const CLOSED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the channel was closed' };
 const WATCH_MS = 1_000;
-/** Each reader, member and worker has such streams. Their clients send little, and never pause. */
-const CARRIED = [fetchMethod, groupMethods.join, workMethod].map(({ path }) => path);
+/**
+ * Each reader and member has such streams. Their clients send little, and never pause. A worker has
+ * streams of its own, as its locks would end while its heartbeats wait behind the jobs of others.
+ */
+const CARRIED = [fetchMethod.path, groupMethods.join.path];
 
 const outOfService = (nodeId: number): RpcStatus => ({
   code: RpcCode.UNAVAILABLE,

@@ -14,6 +14,8 @@ export interface GatewayNode {
   readonly nodeId: number;
   readonly env: ClientEnv;
   readonly logger: Logger;
+  /** `queued.max.request.bytes`. */
+  readonly requestMemoryBytes: number;
   readonly routes: {
     to(nodeId: number, caller: Caller): Channel;
     openClient(caller: Caller, options: Partial<ClientOptions>): Promise<Client>;

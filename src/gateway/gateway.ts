@@ -3,7 +3,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import { type RecordMethods, recordMethods } from '../rpc/api/record-service.ts';
 import type { ReadRequest, ReadResponse } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Method } from '../rpc/method.ts';
-import { RpcCode, RpcError, type RpcStatus } from '../rpc/transport.ts';
+import { type CallContext, RpcCode, RpcError, type RpcStatus } from '../rpc/transport.ts';
 import { type Call, demandOn, type GatewayNode, MAX_WAIT_MS, TIMEOUT_MS } from './call.ts';
 import { Clients } from './clients.ts';
 import type { GatewayConfig } from './gateway-config.ts';
@@ -11,6 +11,7 @@ import { groupOf } from './group-source.ts';
 import { append, readKey } from './keys.ts';
 import { Members } from './members.ts';
 import { queueOf } from './queue-source.ts';
+import { RunningWrites } from './running-writes.ts';
 import { Sends } from './send.ts';
 import { Sessions } from './sessions.ts';
 import { answerTo, invalid } from './statuses.ts';
@@ -26,7 +27,11 @@ type Handler<Request> = (
   request: Request,
   caller: Caller,
   bytes: Uint8Array,
+  context: CallContext,
 ) => Promise<() => Uint8Array>;
+
+/** What a decoded record, value or header takes while it is written. */
+const PART_BYTES = 600;
 
 const cursorOfMember = ({ cursor }: { readonly cursor: string }): MemberCursor | undefined =>
   cursor === '' ? undefined : memberCursor.read(cursor);
@@ -46,6 +51,7 @@ export class Gateway {
   readonly #sessions: Sessions;
   readonly #reads: TopicReads;
   readonly #members: Members;
+  readonly #writes: RunningWrites;
   readonly #forwards = new Set<{ close(): Promise<void> }>();
   #isClosed = false;
 
@@ -55,12 +61,19 @@ export class Gateway {
     this.#sessions = new Sessions(memoryBytes, node.env.timers, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
     this.#members = new Members(this.#sessions);
+    this.#writes = new RunningWrites(node.requestMemoryBytes);
     const sends = new Sends();
     this.handlers = {
-      send: this.#handler(recordMethods.send, (call, request, _, bytes) =>
-        sends.send(call, request, bytes),
+      send: this.#limited(
+        this.#handler(recordMethods.send, (call, request, _, bytes) =>
+          sends.send(call, request, bytes),
+        ),
+        ({ records }) => records.reduce((sum, { headers }) => sum + 1 + headers.length, 0),
       ),
-      append: this.#handler(recordMethods.append, append),
+      append: this.#limited(
+        this.#handler(recordMethods.append, append),
+        ({ values, headers }) => values.length + headers.length,
+      ),
       read: this.#handler(
         recordMethods.read,
         (call, request, cursor) => this.#read(call, request, cursor),
@@ -95,6 +108,22 @@ export class Gateway {
     for (const route of this.#forwards) void route.close();
     await this.#clients.close(late.signal);
     timer.cancel();
+  }
+
+  #limited<Request>(
+    write: Handler<Request>,
+    partsOf: (request: Request) => number,
+  ): Handler<Request> {
+    return (request, caller, bytes, context) => {
+      // Its batches, and the messages that bring them to the leaders.
+      const keptBytes = 2 * bytes.length + PART_BYTES * (1 + partsOf(request));
+      const chargedBytes = context.lowerReserve?.(keptBytes) ?? keptBytes;
+      return this.#writes
+        .run(caller, chargedBytes, () => write(request, caller, bytes, context))
+        .catch((error: unknown) => {
+          throw error instanceof ApiError ? answerTo(error) : error;
+        });
+    };
   }
 
   /** @param cursorOf reads a cursor that names the node with its session */

@@ -146,13 +146,18 @@ export class GrpcApi {
    */
   addCall<Request>(
     { path, request }: Method<Request, unknown>,
-    serve: (request: Request, caller: Caller, bytes: Uint8Array) => Promise<() => Uint8Array>,
+    serve: (
+      request: Request,
+      caller: Caller,
+      bytes: Uint8Array,
+      context: CallContext,
+    ) => Promise<() => Uint8Array>,
     { waits }: { readonly waits: boolean },
   ): void {
     const method = { path, request, response: { encode: (give: () => Uint8Array) => give() } };
     this.handlers.unary.set(path, (bytes, context) =>
       this.#answerIfAdmitted(method, bytes, context, async (request) => {
-        const answer = await serve(request, callerOf(context), bytes);
+        const answer = await serve(request, callerOf(context), bytes, context);
         if (waits) checkAdmitted(context, false);
         return answer;
       }),

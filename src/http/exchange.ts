@@ -26,6 +26,8 @@ export class Exchange {
   readonly #aborter = new AbortController();
   #deadline: Timer | undefined;
   #heldBytes = 0;
+  /** The part of them that is for decoding the request. */
+  #reserveBytes = 0;
   #isBodyLate = false;
 
   constructor(
@@ -87,6 +89,21 @@ export class Exchange {
       Errors.BROKER_OVERLOADED,
       `requests and answers take all the memory that they may; ${bytes} bytes more do not fit`,
     );
+  }
+
+  /** Like `hold`, for memory that `lowerReserve` may give back. */
+  reserve(bytes: number): void {
+    this.hold(bytes);
+    this.#reserveBytes += bytes;
+  }
+
+  /** As in `CallContext`. */
+  lowerReserve(bytes: number): number {
+    const spareBytes = Math.max(0, this.#reserveBytes - bytes);
+    this.#reserveBytes -= spareBytes;
+    this.#heldBytes -= spareBytes;
+    this.#limits.memory.give(spareBytes);
+    return this.#heldBytes;
   }
 
   noteRefusal(limit: string, detail?: string): void {
@@ -181,6 +198,7 @@ export class Exchange {
   #release(): void {
     const bytes = this.#heldBytes;
     this.#heldBytes = 0;
+    this.#reserveBytes = 0;
     this.#deadline?.cancel();
     this.#limits.memory.give(bytes);
   }

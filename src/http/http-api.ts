@@ -151,7 +151,8 @@ export class HttpApi {
     // After DNS rebinding, a page's GET looks like curl's. But it cannot pass TLS or log in.
     const isOpen = !credentials.connection.isEncrypted && admission.principal === ANONYMOUS;
     if (query !== undefined && isOpen) checkHost(request.headers, this.#parts.allowedHosts);
-    return { peer: credentials.peer, signal, admission };
+    const lowerReserve = (bytes: number): number => exchange.lowerReserve(bytes);
+    return { peer: credentials.peer, signal, admission, lowerReserve };
   }
 
   async #answer(exchange: Exchange, head: RequestHead, context: CallContext): Promise<void> {
@@ -218,7 +219,7 @@ export class HttpApi {
       body = await this.#inZlib(exchange, () => this.#unpack(exchange, body));
       exchange.hold(body.length);
     }
-    exchange.hold(unaryHeapBytes(body.length));
+    exchange.reserve(unaryHeapBytes(body.length));
     return body;
   }
 

@@ -268,6 +268,11 @@ export interface CallContext {
   readonly caller?: Caller;
   /** What `ServerHandlers.admit` has returned. */
   readonly admission?: Admission | undefined;
+  /**
+   * A listener reserves memory for the worst request of a unary call's size. This lowers the reserve
+   * to what the decoded request needs, and returns all the bytes that the call is then charged.
+   */
+  readonly lowerReserve?: ((bytes: number) => number) | undefined;
 }
 
 /**

@@ -31,7 +31,7 @@ import { divertPlain } from './first-byte.ts';
 import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
 import { replaceDecoder, resetCall, setUpSessions, streamOf } from './grpc-internals.ts';
 import { checkedGrpcLibrary, grpcLibraryInUse } from './grpc-library.ts';
-import { GrpcServerCall, peerName } from './grpc-server-call.ts';
+import { type AdmittedCall, GrpcServerCall, peerName } from './grpc-server-call.ts';
 import { GrpcServerStream } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
@@ -77,7 +77,7 @@ class GrpcListener implements Listener {
   readonly #options: ListenOptions;
   readonly #service: ServerHandlers;
   /** Of unary calls, by their headers. */
-  readonly #admissions = new WeakMap<Metadata, Admitted>();
+  readonly #admissions = new WeakMap<Metadata, AdmittedCall>();
   readonly #server: Server;
   readonly #guard: ConnectionGuard;
   readonly #standard: StandardServices;
@@ -313,7 +313,8 @@ class GrpcListener implements Listener {
             this.#intakes.set(intake, end);
             intake.open();
             const begin = (admission: Admitted): void => {
-              this.#admissions.set(metadata, admission);
+              const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
+              this.#admissions.set(metadata, { admission, lowerReserve });
               if (!isOver) pass(metadata);
             };
             if (isHealth(path)) pass(metadata);

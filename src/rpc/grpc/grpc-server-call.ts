@@ -1,10 +1,12 @@
 import type { ServerUnaryCall, sendUnaryData } from '@grpc/grpc-js';
 import { CALLER_GONE, isOutcome, rpcStatusOf } from '../error-message.ts';
-import type { Admitted, CallContext, RpcStatus } from '../transport.ts';
+import type { CallContext, RpcStatus } from '../transport.ts';
 import { routingIn } from './grpc-headers.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 
 export type UnaryHandler = (request: Uint8Array, context: CallContext) => Promise<Uint8Array>;
+
+export type AdmittedCall = Pick<CallContext, 'admission' | 'lowerReserve'>;
 
 /** Callbacks from calls and streams to their listener. */
 export interface ServerCallbacks {
@@ -35,12 +37,12 @@ export class GrpcServerCall {
     });
   }
 
-  async run(handler: UnaryHandler, admission: Admitted): Promise<void> {
+  async run(handler: UnaryHandler, admitted: AdmittedCall | undefined): Promise<void> {
     const context = {
       peer: peerName(this.#call.getPeer()),
       signal: this.#gone.signal,
       ...routingIn(this.#call.metadata),
-      admission,
+      ...admitted,
     };
     try {
       const response = await handler(this.#call.request, context);

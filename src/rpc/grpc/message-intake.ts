@@ -43,6 +43,8 @@ export class MessageIntake {
   #callBytes = 0;
   #arrivingBytes = 0;
   readonly #waiting: number[] = [];
+  /** The part of the last message's charge that is for unpacking and decoding it. */
+  #reserveBytes = 0;
   #isClosed = false;
   #ticks = 0;
   /** This side has stopped reading, so the rest of a message is not due. */
@@ -87,6 +89,16 @@ export class MessageIntake {
     if (bytes !== undefined) this.#limits.memory.give(bytes);
   }
 
+  /** As in `CallContext`. */
+  lowerReserve(bytes: number): number {
+    if (this.#waiting.length !== 1) return bytes;
+    const spareBytes = Math.max(0, this.#reserveBytes - bytes);
+    this.#reserveBytes -= spareBytes;
+    this.#waiting[0]! -= spareBytes;
+    this.#limits.memory.give(spareBytes);
+    return this.#callBytes + this.#waiting[0]!;
+  }
+
   /** Takes in nothing more, and gives all memory back. */
   close(): void {
     this.#isClosed = true;
@@ -126,7 +138,8 @@ export class MessageIntake {
       // charged.
       const inflatedBytes = this.#header[0] === 0 ? 0 : maxMessageBytes;
       const keptBytes = this.isKept ? unaryHeapBytes(Math.max(bytes, inflatedBytes)) : 0;
-      this.#charge(MESSAGE_OVERHEAD_BYTES + inflatedBytes + keptBytes);
+      this.#reserveBytes = inflatedBytes + keptBytes;
+      this.#charge(MESSAGE_OVERHEAD_BYTES + this.#reserveBytes);
     }
     return count;
   }

@@ -53,6 +53,7 @@ async function open(
   return new Gateway(config, {
     ...parts,
     nodeId: broker.nodeId,
+    requestMemoryBytes: broker.api.memory.limitBytes,
     topic: (name) => topicByName(broker.image, name),
     maxBatchBytes: batchLimits(broker, topicDefaults),
     requireLevel: (level, needs) => requireFeature(broker.image, level, needs),

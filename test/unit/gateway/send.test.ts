@@ -238,3 +238,23 @@ test('a request gets through that takes long under its quota', async () => {
     await ask('send', { user: 'ann', records: [{ value: Buffer.alloc(300_000) }] });
   expect((await drain('read')).values).toHaveLength(3);
 });
+
+test('the writes of a caller over its quota leave room for others, and all are stored', async () => {
+  const settings = { 'queued.max.request.bytes': '4000000' };
+  const { begin, ask, refusal, user, run, admin, pass } = await gatewayWorld(1, { settings });
+  await user('ann', { producer: 't' });
+  await run(admin.setQuota({ user: 'ann' }, { producerByteRate: 100_000 }));
+  await pass(100);
+  const request = { node: 1, user: 'ann', records: [{ value: Buffer.alloc(100_000) }] };
+  const outcomes = Promise.allSettled(numbers(20).map(() => begin('send', request)));
+  await pass(500);
+  await ask('send', { ...request, user: 'root' });
+  const refused = (await run(outcomes)).flatMap(({ reason }) => reason?.status ?? []);
+  expect(refused.length).toBeGreaterThan(10);
+  expect(refused.length).toBeLessThan(17);
+  for (const status of refused)
+    expect(status).toMatchObject({ code: 14, message: expect.stringContaining('of User:ann') });
+  await ask('send', request);
+  const huge = { records: numbers(4).map(() => ({ value: Buffer.alloc(500_000) })) };
+  expect(await refusal('send', huge)).toMatch(/^INVALID_ARGUMENT: .*queued.max.request.bytes/);
+});

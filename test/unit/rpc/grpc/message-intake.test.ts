@@ -124,3 +124,16 @@ test('the call itself counts, and a request that is kept as much as it may come 
   poor.it.open();
   expect(poor.world).toEqual({ held: 0, refusals: ['BROKER_OVERLOADED'] });
 });
+
+test('a decoded request gives back the reserve that it does not need, once', () => {
+  const { it, world } = intake();
+  it.isKept = true;
+  it.open();
+  it.write(frame(noise(50_000)));
+  const reserved = world.held;
+  expect(it.lowerReserve(10_000_000)).toBe(reserved);
+  expect([it.lowerReserve(1_000), it.lowerReserve(1_000)]).toEqual([world.held, world.held]);
+  expect(world.held).toBe(16_384 + 512 + 50_000 + 1_000);
+  it.close();
+  expect([it.lowerReserve(0), world.held]).toEqual([0, 0]);
+});

@@ -162,7 +162,7 @@ async function attemptOn(
   deadline: Deadline,
 ): Promise<KeyAnswer | VarveError> {
   const attempt = stream.send(call);
-  const watch = deadline.watch(() => attempt.settle(undefined));
+  const watch = deadline.watch(() => stream.withdraw(attempt));
   const outcome = await attempt.outcome;
   deadline.unwatch(watch);
   if (outcome === undefined || outcome instanceof VarveError) {

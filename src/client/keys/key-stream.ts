@@ -141,6 +141,8 @@ export class KeyStream implements TypedStreamEvents<unknown> {
    */
   readonly #sent = new Slots<Attempt>();
   #bytes = 0;
+  /** Of the unsent items whose calls have ended since the last sweep. */
+  #withdrawnBytes = 0;
   #mayWrite = true;
   #isFlushDue = false;
   #isClosed = false;
@@ -184,6 +186,18 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     this.#unsent.push(attempt);
     this.#flushSoon();
     return attempt;
+  }
+
+  /** Its call has ended. A broker that does not read must not make such items pile up. */
+  withdraw(attempt: Attempt): void {
+    attempt.settle(undefined);
+    if (!attempt.isSent) this.#withdrawnBytes += attempt.call.bytes;
+    if (2 * this.#withdrawnBytes <= this.#bytes) return;
+    this.#withdrawnBytes = 0;
+    this.#unsent.remove(({ isAwaited, call }) => {
+      if (!isAwaited) this.#bytes -= call.bytes;
+      return !isAwaited;
+    });
   }
 
   /** Ends the stream as if it had broken, so that its calls try again. */

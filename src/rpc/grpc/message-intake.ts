@@ -9,6 +9,8 @@ const CALL_BYTES = 16 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 512;
 /** Smaller pieces are copied into blocks, as a view of each would cost many times its bytes. */
 const SMALL_PIECE_BYTES = 1024;
+/** gRPC compresses with deflate, which needs at least two bits for 258 bytes. */
+const MAX_DEFLATE_RATIO = 1032;
 const BLOCK_BYTES = 8 * 1024;
 const MIN_BLOCK_BYTES = 256;
 
@@ -136,7 +138,8 @@ export class MessageIntake {
     } else {
       // The size of a compressed message is known only when it is unpacked, so the largest is
       // charged.
-      const inflatedBytes = this.#header[0] === 0 ? 0 : maxMessageBytes;
+      const inflatedBytes =
+        this.#header[0] === 0 ? 0 : Math.min(maxMessageBytes, MAX_DEFLATE_RATIO * bytes);
       const keptBytes = this.isKept ? unaryHeapBytes(Math.max(bytes, inflatedBytes)) : 0;
       this.#reserveBytes = inflatedBytes + keptBytes;
       this.#charge(MESSAGE_OVERHEAD_BYTES + this.#reserveBytes);

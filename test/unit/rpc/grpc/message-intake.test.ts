@@ -1,3 +1,4 @@
+import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import type { ProtocolError } from '../../../../src/model/errors.ts';
 import { MessageIntake } from '../../../../src/rpc/grpc/message-intake.ts';
@@ -81,9 +82,9 @@ test('empty messages count, and a compressed one counts as much as may come out 
   expect(many.it.write(Buffer.alloc(5 * 1000))).toEqual([]);
   expect(many.world.refusals).toEqual(['BROKER_OVERLOADED']);
   const bomb = intake({ budgetBytes: 150_000 });
-  expect(bomb.it.write(frame(noise(10), 1))).toHaveLength(1);
+  expect(bomb.it.write(frame(noise(100), 1))).toHaveLength(1);
   expect(bomb.world.held).toBeGreaterThan(100_000);
-  bomb.it.write(frame(noise(10), 1));
+  bomb.it.write(frame(noise(100), 1));
   expect(bomb.world.refusals).toEqual(['BROKER_OVERLOADED']);
 });
 
@@ -136,4 +137,12 @@ test('a decoded request gives back the reserve that it does not need, once', () 
   expect(world.held).toBe(16_384 + 512 + 50_000 + 1_000);
   it.close();
   expect([it.lowerReserve(0), world.held]).toEqual([0, 0]);
+});
+
+test('a small compressed message is charged what it can become', () => {
+  const { it, world } = intake({ maxMessageBytes: 16_000_000 });
+  const packed = gzipSync(Buffer.alloc(10_000_000), { level: 9 });
+  it.write(frame(packed, 1));
+  expect(world.held).toBeGreaterThan(10_000_000);
+  expect(world.held).toBeLessThan(11_000_000);
 });

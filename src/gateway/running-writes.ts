@@ -1,11 +1,12 @@
-import type { Caller } from '../model/caller.ts';
+import { ANONYMOUS, type Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { invalid } from './statuses.ts';
 
 /** Of the node's memory for requests. One write may take more while no other runs. */
 const ALL_SHARE = 1 / 2;
-const USER_SHARE = 3 / 8;
-const CLIENT_SHARE = 1 / 4;
+/** A user may hold so many times what is still free of that, so some is left for the next one. */
+const USER_TIMES = 3;
+const CLIENT_TIMES = 1;
 /** A write needs the rest to store its batches. */
 const LONE_SHARE = 3 / 4;
 
@@ -16,8 +17,9 @@ const LONE_SHARE = 3 / 4;
  */
 export class RunningWrites {
   readonly #limitBytes: number;
-  /** Of all callers, of each user, and of each client id of a user. */
+  /** Of each user, and of each client id of a user. */
   readonly #bytes = new Map<string, number>();
+  #allBytes = 0;
 
   /** @param limitBytes `queued.max.request.bytes` */
   constructor(limitBytes: number) {
@@ -34,18 +36,14 @@ export class RunningWrites {
       throw invalid(
         `the request takes ${bytes} bytes of memory, which is too much of the node's ${this.#limitBytes} (queued.max.request.bytes); send less at a time, or raise that setting`,
       );
-    const shares = new Map([
-      ['', ALL_SHARE],
-      [JSON.stringify([principal]), USER_SHARE],
-      [JSON.stringify([principal, clientId]), CLIENT_SHARE],
-    ]);
-    for (const [key, share] of shares) {
+    const shares = new Map([[JSON.stringify([principal, clientId]), CLIENT_TIMES]]);
+    // Without logins all programs are this user.
+    if (principal !== ANONYMOUS) shares.set(JSON.stringify([principal]), USER_TIMES);
+    const freeBytes = ALL_SHARE * this.#limitBytes - this.#allBytes;
+    if (this.#allBytes > 0 && bytes > freeBytes) throw overloaded('this node');
+    for (const [key, times] of shares) {
       const taken = this.#bytes.get(key);
-      if (taken === undefined || taken + bytes <= share * this.#limitBytes) continue;
-      throw new ApiError(
-        Errors.BROKER_OVERLOADED,
-        `the running writes of ${key === '' ? 'this node' : principal} take their share of queued.max.request.bytes; repeat the request, and make fewer at once`,
-      );
+      if (taken !== undefined && taken + bytes > times * freeBytes) throw overloaded(principal);
     }
     this.#count(shares, bytes);
     try {
@@ -56,6 +54,7 @@ export class RunningWrites {
   }
 
   #count(shares: ReadonlyMap<string, number>, growth: number): void {
+    this.#allBytes += growth;
     for (const key of shares.keys()) {
       const bytes = (this.#bytes.get(key) ?? 0) + growth;
       if (bytes === 0) this.#bytes.delete(key);
@@ -63,3 +62,9 @@ export class RunningWrites {
     }
   }
 }
+
+const overloaded = (whose: string): ApiError =>
+  new ApiError(
+    Errors.BROKER_OVERLOADED,
+    `the running writes of ${whose} take their share of queued.max.request.bytes; repeat the request, and make fewer at once`,
+  );

@@ -6,7 +6,7 @@ test('a client id, a user and all callers each have their share, which they get 
   const stored = Promise.withResolvers<void>();
   const running: Promise<unknown>[] = [];
   /** How many writes of this size begin. */
-  const fill = (principal, clientId, bytes = 50) => {
+  const fill = (principal, clientId, bytes) => {
     let count = 0;
     for (let i = 0; i < 20; i++) {
       const write = () => {
@@ -17,9 +17,8 @@ test('a client id, a user and all callers each have their share, which they get 
     }
     return count;
   };
-  expect([fill('ann', 'a'), fill('ann', 'b'), fill('bob', 'a'), fill('eve', 'a')]).toEqual([
-    4, 2, 2, 0,
-  ]);
+  expect(['a', 'b', 'c', 'd'].map((id) => fill('ann', id, 20))).toEqual([10, 5, 0, 0]);
+  expect(['a', 'b', 'c', 'd'].map((id) => fill('User:ANONYMOUS', id, 20))).toEqual([3, 1, 1, 0]);
   stored.reject(new Error('the leader is away'));
   await Promise.all(running);
   expect([fill('eve', 'a', 601), fill('eve', 'a', 600)]).toEqual([0, 1]);

@@ -3,7 +3,7 @@ import type { Timers } from '../env/ports.ts';
 
 /** V8 frees young buffers after 64 MB. With less headroom it collects the whole heap first. */
 const BUSY_HEADROOM_BYTES = 85e6;
-const QUIET_HEADROOM_BYTES = 12e6;
+const QUIET_HEADROOM_BYTES = 8e6;
 const MAX_HEADROOM_BYTES = 500e6;
 /** A larger heap takes too long to collect it often. */
 const SMALL_HEAP_BYTES = 120e6;

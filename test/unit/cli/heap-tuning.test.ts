@@ -9,7 +9,7 @@ test('a small heap gets room for buffers, and a large one grows by a bounded num
 });
 
 test('a quiet heap gets little room, unless it is large', () => {
-  expect(headroomsMb([20, 80, 200, 1000], false)).toEqual([12, 12, 240, 500]);
+  expect(headroomsMb([20, 80, 200, 1000], false)).toEqual([8, 8, 240, 500]);
 });
 
 test('a process is busy while its buffers rise and fall, and quiet ten looks later', () => {

@@ -208,7 +208,8 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   }
 
   onMessage(response: unknown): void {
-    this.silence.reset();
+    // A broker greets a throttled stream each second. That must not keep an unused one open.
+    if (this.awaits(() => true)) this.silence.reset();
     for (const answer of this.kind.answersOf(response)) {
       const attempt = this.#sent.remove(answer.correlationId);
       this.#bytes -= attempt?.call.bytes ?? 0;

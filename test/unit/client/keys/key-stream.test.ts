@@ -26,3 +26,18 @@ test('a stream that the broker does not read lets go of the items whose calls ha
   stream.onDrain();
   expect(sent).toEqual(['first', 'awaited']);
 });
+
+test('the messages of the broker count against silence only while a call waits', () => {
+  const env = { clock: { monotonicMs: () => 0 }, timers: { nextTurn() {} } };
+  const to = { nodeId: 1, channel: { stream() {} }, name: '', maxMessageBytes: 1e6 };
+  const stream = new KeyStream(APPENDS, env, to);
+  const isSilentAfterGreeting = () => {
+    stream.silence.tick(3_000, 0, 2_000);
+    stream.onMessage({ appends: [] });
+    return stream.silence.exceeds(2_000);
+  };
+  const attempt = stream.send({ item: {}, bytes: 1_000, isInDoubt: false });
+  expect(isSilentAfterGreeting()).toBe(false);
+  stream.withdraw(attempt);
+  expect(isSilentAfterGreeting()).toBe(true);
+});

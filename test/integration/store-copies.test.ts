@@ -79,7 +79,8 @@ test('an import and a copy go on after kill -9 of the command and of a broker, u
     const key = `k${at % KEYS}`;
     owed[key] ??= [];
     owed[key].push(at);
-    return `${JSON.stringify({ key, value: `${at}`.padEnd(600), id: at, timestamp: at })}\n`;
+    const timestamp = Date.UTC(2020, 0) + at;
+    return `${JSON.stringify({ key, value: `${at}`.padEnd(600), id: at, timestamp })}\n`;
   });
   const first = start('events import old --partitions 2');
   first.child.stdin!.on('error', () => {}).write(lines.slice(0, -1).join(''));

@@ -105,7 +105,7 @@ export class StoredProgress {
     } else if (this.#pollMs === MAX_POLL_MS) {
       // Not at the first look, as this instance may be about to be elected.
       this.#warn(
-        `the database has the rows of version ${checkpoint.version}, so this standby with version ${version} waits until it takes over; to run both at once, give each its own name and tables`,
+        `the database has the rows of version ${checkpoint.version ?? 'none'}, so this standby with version ${version ?? 'none'} waits until it takes over; to run both at once, give each its own name and tables`,
       );
     }
   }

@@ -31,23 +31,29 @@ export function hasJsonForm(value: unknown): boolean {
 /**
  * Whether JSON reads a value back as it is.
  *
- * @param allowsForms true if the form of `hasJsonForm` is as good
+ * @param allows that an undefined field goes missing; with `forms`, also the form of `hasJsonForm`
  */
 // Hot path: it allocates nothing.
-export function survivesJson(value: unknown, allowsForms: boolean, depth = 0): boolean {
+export function survivesJson(
+  value: unknown,
+  allows: 'nothing' | 'missing' | 'forms',
+  depth = 0,
+): boolean {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return true;
   if (typeof value !== 'object') return Number.isFinite(value);
   if (depth === MAX_DEPTH) return false;
+  const allowsForms = allows === 'forms';
   if ('toJSON' in value && typeof value.toJSON === 'function')
     return allowsForms && hasJsonForm(value);
   if (Array.isArray(value)) {
-    for (const item of value) if (!survivesJson(item, allowsForms, depth + 1)) return false;
+    for (const item of value) if (!survivesJson(item, allows, depth + 1)) return false;
     return true;
   }
   if (!isPlain(value) && !(allowsForms && hasFields(value))) return false;
   for (const name in value) {
     const field = value[name];
-    if (field !== undefined && !survivesJson(field, allowsForms, depth + 1)) return false;
+    if (field === undefined && allows !== 'nothing') continue;
+    if (!survivesJson(field, allows, depth + 1)) return false;
   }
   return true;
 }

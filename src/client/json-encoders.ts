@@ -32,7 +32,7 @@ export const jsonEncoder =
   (what: string, { isStrict, warn }: ReadBack): TextEncoder =>
   (value, topic) => {
     const text = jsonText(value, what);
-    if (survivesJson(value, !isStrict)) return text;
+    if (survivesJson(value, isStrict ? 'missing' : 'forms')) return text;
     for (const change of differences(value, JSON.parse(text)))
       if (isStrict || !hasJsonForm(change.was))
         warn(`${readsAs(what, change)}; ${PLAIN_DATA}`, topic);
@@ -73,9 +73,13 @@ export function schemaEncoder(
     const result = tolerantly(parsed);
     if (result.issues === undefined) return differences(output, result.value);
     const [change] = differences(stored, parsed);
+    const unchanged =
+      store === 'output'
+        ? "it must accept its own output; or give `store: 'input'`"
+        : 'JSON leaves out a field that is undefined, so make it optional, or give null';
     const remedy =
       change === undefined
-        ? "it must accept its own output; or give `store: 'input'`"
+        ? unchanged
         : `JSON turns ${what}${change.place} from ${kindOf(change.was)} into ${kindOf(change.is)}, so let the schema read that, as \`z.coerce.date()\` does for a Date`;
     return `the schema could not read the stored ${what} back (${describeIssues(result.issues)}): ${remedy}`;
   };
@@ -96,7 +100,8 @@ export function schemaEncoder(
     const output = outputOf(value);
     const text = jsonText(value, what);
     const made = differences(value, output);
-    if (made.length === 0 && survivesJson(value, false)) return text;
+    // A schema may take an undefined field, and refuse a missing one.
+    if (made.length === 0 && survivesJson(value, 'nothing')) return text;
     const changes = readBack(value, text, output);
     if (typeof changes === 'string') {
       if (isStrict) throw failure(changes);

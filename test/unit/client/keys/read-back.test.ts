@@ -25,6 +25,15 @@ test('a value that its schema could not read is refused, and a producer warns on
   expect(warnings()).toEqual([expect.stringContaining('value.at from a Date')]);
 });
 
+test('an undefined field is refused if the schema needs it, as JSON leaves it out', async () => {
+  const { client, run, failure, warnings } = await keysWorld();
+  const append = (note) =>
+    client.eventStore('e', { value: z.object({ note }) }).append('k', [{ note: undefined }], ANY);
+  expect((await failure(append(z.unknown()))).message).toMatch(/note: .*make it optional/);
+  expect(await run(append(z.unknown().optional()))).toMatchObject({ version: 0 });
+  expect(warnings()).toEqual([]);
+});
+
 test('a default and a dropped field are each warned of once, and the input is stored', async () => {
   const { client, run, values, store, warnings } = await keysWorld();
   const given = { cents: 5, card: '4242' };

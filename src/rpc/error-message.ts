@@ -33,6 +33,9 @@ export function fromErrorMessage(message: ErrorMessage): ApiError {
   return new ApiError(error, message.message || error.message);
 }
 
+/** Peers limit the size of all trailers, often to 8 KiB, and a character can take nine bytes. */
+export const STATUS_CHARACTERS = 512;
+
 export function rpcStatusOfError(error: ProtocolError, detail?: string): RpcStatus {
   return { code: RpcCode[error.grpc], message: detail || error.message, errorCode: error.code };
 }

@@ -1,5 +1,6 @@
 import type { StatusObject } from '@grpc/grpc-js';
 import { errorByCode } from '../../model/errors.ts';
+import { STATUS_CHARACTERS } from '../error-message.ts';
 import { RpcCode, type RpcStatus } from '../transport.ts';
 import { grpcLibraryInUse } from './grpc-library.ts';
 
@@ -14,9 +15,6 @@ import { grpcLibraryInUse } from './grpc-library.ts';
 const CODE_TRAILER = 'varve-error-code';
 const NAME_TRAILER = 'varve-error-name';
 const RETRIABLE_TRAILER = 'varve-error-retriable';
-
-/** Peers limit the size of all trailers, often to 8 KiB, and a character can take nine bytes. */
-const MESSAGE_CHARACTERS = 512;
 
 /**
  * How grpc-js words the reset of a stream: in general, during a write, and with ENHANCE_YOUR_CALM
@@ -36,7 +34,7 @@ export function toGrpcStatus(status: RpcStatus): StatusObject {
     metadata.set(RETRIABLE_TRAILER, String(error.retriable));
   }
   // `slice` may leave half a surrogate pair, which would make the percent-encoding throw.
-  const details = status.message.slice(0, MESSAGE_CHARACTERS).toWellFormed();
+  const details = status.message.slice(0, STATUS_CHARACTERS).toWellFormed();
   return { code: status.code, details, metadata };
 }
 

@@ -1,7 +1,7 @@
 import { totalLength } from '../../codec/pieces.ts';
 import type { Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
+import { isOutcome, rpcStatusOf, rpcStatusOfError, STATUS_CHARACTERS } from '../error-message.ts';
 import { tooLarge } from '../in-process/in-process-stream.ts';
 import { OK, PEER_IS_GONE, StreamOwner } from '../stream-owner.ts';
 import { type MessageStream, RpcCode, type RpcStatus, type StreamEvents } from '../transport.ts';
@@ -29,8 +29,6 @@ interface CarrierEvents {
 
 /** What a paused stream may hold, as much as the window of an HTTP/2 stream. */
 const MAX_UNREAD_BYTES = 2 * 1024 * 1024;
-/** As in a status of gRPC. A frame that the peer refuses would end all streams. */
-const DETAIL_CHARACTERS = 512;
 /** So that empty frames count, too. */
 const FRAME_OVERHEAD_BYTES = 256;
 
@@ -141,7 +139,8 @@ export class CarriedStream implements MessageStream {
     if (this.#isOver) return;
     this.#isOver = true;
     const { code, errorCode = 0 } = status;
-    const detail = status.message.slice(0, DETAIL_CHARACTERS);
+    // A frame that the peer refuses would end all streams.
+    const detail = status.message.slice(0, STATUS_CHARACTERS);
     const frame = { id: this.#id, kind: FrameKind.close, code, errorCode, detail };
     this.#carrier.wire.send(encodeFrame(frame));
     this.#carrier.parts.timers.nextTurn(() => this.#close(status));

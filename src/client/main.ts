@@ -60,9 +60,11 @@ export type {
 } from './api/admin-groups.ts';
 export type {
   JobFilter,
+  QueueChanges,
   QueueDescription,
   QueueMethods,
   QueuePartition,
+  QueueRate,
   QueueReset,
   QueueSettings,
   QueueSpec,

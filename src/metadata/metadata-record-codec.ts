@@ -53,7 +53,7 @@ import {
   writePartition,
   writePartitionChange,
 } from './partition-record-codec.ts';
-import { readQueue, writeQueue } from './queues.ts';
+import { queueVersion, readQueue, writeQueue } from './queue-record-codec.ts';
 import {
   readCount,
   readFlag,
@@ -113,7 +113,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
 const releasedVersions: ReadonlyMap<number, readonly [oldest: number, newest: number]> = new Map([
   [typeNumbers['register-broker'], [2, 3]],
   [typeNumbers.partition, [1, 3]],
-  [typeNumbers.queue, [1, 2]],
+  [typeNumbers.queue, [1, 3]],
   [typeNumbers['partition-change'], [1, 2]],
 ]);
 
@@ -126,7 +126,7 @@ function versionOf(record: MetadataRecord): number {
     case 'partition-change':
       return partitionChangeVersion(record);
     case 'queue':
-      return record.holds === undefined ? 1 : 2;
+      return queueVersion(record);
     default:
       return 1;
   }
@@ -139,7 +139,7 @@ function versionOf(record: MetadataRecord): number {
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
   if (typeNumbers[type] >= typeNumbers['snapshot-table']) return LIFE_CYCLE_LEVEL;
-  if (type === 'queue' && record.holds !== undefined) return LIFE_CYCLE_LEVEL;
+  if (type === 'queue' && queueVersion(record) > 1) return LIFE_CYCLE_LEVEL;
   if (type === 'rename-topic')
     return record.deletion?.deletedBy === undefined ? UNDELETE_LEVEL : LIFE_CYCLE_LEVEL;
   if (typeNumbers[type] >= typeNumbers.acl) return ACCESS_LEVEL;
@@ -201,7 +201,11 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         headers count int32, and of each name text | values count int32, and of each text |
  *                         starts count int32, and of each topic id | partition int32 | offset int64 | epoch int64;
  *                         in version 2 also, for holds by an admin, ended holds and deleted readers:
- *                         count int32, and of each text
+ *                         count int32, and of each text; in version 3 instead a flag int8 for each of
+ *                         these parts, and then those that it has: the holds of version 2 |
+ *                         paused int8, rate's jobs int32, rate's ms int32, concurrency int32,
+ *                         priorities count int32, and of each topic text, priority int32 |
+ *                         altered settings count int32, and of each text
  *     16 remove-queue     name text
  *     17 acl              principal text | host text | name text | resource int8 | pattern int8 (0 literal,
  *                         1 prefixed) | operation int8 | permission int8 (0 allow, 1 deny)

@@ -196,6 +196,22 @@ export interface QueueRecord {
   readonly starts: readonly QueueStart[];
   /** Missing if all its lists are empty. */
   readonly holds?: QueueHolds;
+  /** Missing if all have their defaults. Read them with `controlsOf`. */
+  readonly controls?: QueueControls;
+  /** The settings that `alterQueue` has set, and `createQueue` leaves alone. Missing if none. */
+  readonly altered?: readonly string[];
+}
+
+/** What holds back the jobs of a whole queue, and which of them go first. */
+export interface QueueControls {
+  readonly isPaused: boolean;
+  /** The most jobs that begin in `ratePerMs`; 0 for no limit. */
+  readonly rateJobs: number;
+  readonly ratePerMs: number;
+  /** The most jobs that run at a time; 0 for no limit. */
+  readonly concurrency: number;
+  /** From 0 to 100, and higher goes first. A topic that is not named has 0. */
+  readonly priorities: ReadonlyArray<{ readonly topic: string; readonly priority: number }>;
 }
 
 /** What rights have done to a queue's hold on the retention of its topics. */

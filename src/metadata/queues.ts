@@ -1,18 +1,20 @@
-import type { ByteReader } from '../codec/reader.ts';
-import type { ByteWriter } from '../codec/writer.ts';
 import type { TopicId } from '../model/ids.ts';
-import type { QueueRecord, QueueStart } from './metadata-records.ts';
-import {
-  readCount,
-  readFlag,
-  readList,
-  readLong,
-  readText,
-  readTopicId,
-  writeText,
-} from './record-fields.ts';
+import type { QueueControls, QueueRecord, QueueStart } from './metadata-records.ts';
+
+export type { QueueControls };
 
 export type QueueImage = Omit<QueueRecord, 'type'>;
+
+export const NO_CONTROLS: QueueControls = {
+  isPaused: false,
+  rateJobs: 0,
+  ratePerMs: 1_000,
+  concurrency: 0,
+  priorities: [],
+};
+
+export const controlsOf = ({ controls }: Pick<QueueImage, 'controls'>): QueueControls =>
+  controls ?? NO_CONTROLS;
 
 /** The topic in which the coordinators of queues store which jobs are unfinished. */
 export const QUEUE_STATE_TOPIC = '__queue_state';
@@ -72,70 +74,3 @@ export function startIn(
     );
   return startIndexes.get(starts)!.get(`${topicId}/${partition}`);
 }
-
-export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
-  writeText(out, queue.name);
-  out.int64(queue.queueId);
-  writeTexts(out, queue.topics);
-  out.int32(queue.attempts);
-  for (const ms of [queue.firstBackoffMs, queue.maxBackoffMs, queue.lockMs]) out.int64(ms);
-  writeText(out, queue.deadLetters);
-  out.int8(Number(queue.holdRetention));
-  out.int8(Number(queue.ordersKeys));
-  out.int8(Number(queue.hasFixedTopics));
-  writeTexts(out, queue.filter.keys);
-  out.int32(queue.filter.headers.length);
-  for (const { name, values } of queue.filter.headers) {
-    writeText(out, name);
-    writeTexts(out, values);
-  }
-  out.int32(queue.starts.length);
-  for (const { topicId, partition, offset, epoch } of queue.starts) {
-    out.utf8(topicId);
-    out.int32(partition);
-    out.int64(offset);
-    out.int64(epoch);
-  }
-  if (queue.holds === undefined) return;
-  const { byAdmin, ended, deletedReaders } = queue.holds;
-  for (const texts of [byAdmin, ended, deletedReaders]) writeTexts(out, texts);
-}
-
-function writeTexts(out: ByteWriter, texts: readonly string[]): void {
-  out.int32(texts.length);
-  for (const text of texts) writeText(out, text);
-}
-
-export const readQueue = (reader: ByteReader, version: number): QueueRecord => ({
-  type: 'queue',
-  name: readText(reader),
-  queueId: readLong(reader),
-  topics: readTexts(reader),
-  attempts: readCount(reader),
-  firstBackoffMs: readLong(reader),
-  maxBackoffMs: readLong(reader),
-  lockMs: readLong(reader),
-  deadLetters: readText(reader),
-  holdRetention: readFlag(reader),
-  ordersKeys: readFlag(reader),
-  hasFixedTopics: readFlag(reader),
-  filter: {
-    keys: readTexts(reader),
-    headers: readList(reader, 8, () => ({ name: readText(reader), values: readTexts(reader) })),
-  },
-  starts: readList(reader, 42, () => ({
-    topicId: readTopicId(reader),
-    partition: readCount(reader),
-    offset: readLong(reader),
-    epoch: readLong(reader),
-  })),
-  ...(version > 1 && {
-    holds: {
-      byAdmin: readTexts(reader),
-      ended: readTexts(reader),
-      deletedReaders: readTexts(reader),
-    },
-  }),
-});
-
-const readTexts = (reader: ByteReader): string[] => readList(reader, 4, () => readText(reader));

@@ -20,7 +20,7 @@ export interface FeatureRange {
  *    queues, scheduled records, users, ACLs, quotas and transactions. Deleted topics are kept for a
  *    while.
  * 6. What depends on a topic follows it through erasure, deletion and purge. Topics can forbid
- * their deletion.
+ * their deletion. Queues can be paused, and have limits and priorities.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -69,6 +69,9 @@ export const LIFE_CYCLE_LEVEL = 6;
 
 /** From this level on, every leader lets an epoch begin at a fingerprint. */
 export const FINGERPRINT_LEVEL = 6;
+
+/** From this level on, every broker obeys the pause, limits and priorities of a queue. */
+export const QUEUE_CONTROLS_LEVEL = 6;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

@@ -183,32 +183,55 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
     key: text,
     value: fc.option(text),
   }),
-  fc.record({
-    type: fc.constant('queue' as const),
-    name: text,
-    queueId: fc.maxSafeNat(),
-    topics: fc.array(text),
-    attempts: fc.nat(),
-    deadLetters: text,
-    holdRetention: fc.boolean(),
-    ordersKeys: fc.boolean(),
-    hasFixedTopics: fc.boolean(),
-    filter: fc.record({
-      keys: fc.array(text),
-      headers: fc.array(fc.record({ name: text, values: fc.array(text) })),
-    }),
-    starts: fc.array(
-      fc.record({
-        topicId: anyTopicId,
-        partition: fc.nat(),
-        offset: fc.maxSafeNat(),
-        epoch: fc.maxSafeNat(),
+  fc
+    .record({
+      type: fc.constant('queue' as const),
+      name: text,
+      queueId: fc.maxSafeNat(),
+      topics: fc.array(text),
+      attempts: fc.nat(),
+      deadLetters: text,
+      holdRetention: fc.boolean(),
+      ordersKeys: fc.boolean(),
+      hasFixedTopics: fc.boolean(),
+      filter: fc.record({
+        keys: fc.array(text),
+        headers: fc.array(fc.record({ name: text, values: fc.array(text) })),
       }),
+      starts: fc.array(
+        fc.record({
+          topicId: anyTopicId,
+          partition: fc.nat(),
+          offset: fc.maxSafeNat(),
+          epoch: fc.maxSafeNat(),
+        }),
+      ),
+      firstBackoffMs: fc.maxSafeNat(),
+      maxBackoffMs: fc.maxSafeNat(),
+      lockMs: fc.maxSafeNat(),
+    })
+    .chain((queue) =>
+      fc
+        .record(
+          {
+            holds: fc.record({
+              byAdmin: fc.array(text),
+              ended: fc.array(text),
+              deletedReaders: fc.array(text),
+            }),
+            controls: fc.record({
+              isPaused: fc.boolean(),
+              rateJobs: fc.nat(),
+              ratePerMs: fc.nat(),
+              concurrency: fc.nat(),
+              priorities: fc.array(fc.record({ topic: text, priority: fc.nat() })),
+            }),
+            altered: fc.array(text),
+          },
+          { requiredKeys: [] },
+        )
+        .map((parts) => ({ ...queue, ...parts })),
     ),
-    firstBackoffMs: fc.maxSafeNat(),
-    maxBackoffMs: fc.maxSafeNat(),
-    lockMs: fc.maxSafeNat(),
-  }),
   fc.record({ type: fc.constantFrom('remove-queue', 'remove-user'), name: text }),
   fc.record({
     type: fc.constantFrom('acl', 'remove-acl'),

@@ -1,6 +1,7 @@
 import { imageRecords, type MetadataImage } from '../../metadata/image.ts';
 import { encodeMetadataRecord, levelOf } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { firstVersionOf } from '../../metadata/queue-record-codec.ts';
 import { BACKUP_LEVEL } from '../../model/features.ts';
 
 /** The records of a snapshot that a command can read. Its backups must not stop at an upgrade. */
@@ -15,10 +16,8 @@ function atBackupLevel(record: MetadataRecord): MetadataRecord | [] {
   switch (record.type) {
     case 'feature-level':
       return { ...record, level: Math.min(record.level, BACKUP_LEVEL) };
-    case 'queue': {
-      const { holds: _, ...queue } = record;
-      return queue;
-    }
+    case 'queue':
+      return firstVersionOf(record);
     case 'rename-topic':
       return record.deletion
         ? { ...record, deletion: { ...record.deletion, deletedBy: undefined } }

@@ -1,4 +1,4 @@
-import { deadLettersOf } from '../../controller/queues/queues.ts';
+import { deadLettersOf } from '../../controller/queues/queue-settings.ts';
 import { QUEUE_SETTINGS, shareSettings } from '../../controller/queues/share-settings.ts';
 import { ownGroupSettings } from '../../controller/settings/alter-group-configs.ts';
 import type { MetadataImage } from '../../metadata/image.ts';

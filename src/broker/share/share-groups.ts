@@ -1,5 +1,5 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
-import { checkQueueName, deadLettersOf } from '../../controller/queues/queues.ts';
+import { checkQueueName, deadLettersOf } from '../../controller/queues/queue-settings.ts';
 import { shareSetting, startAgeMs } from '../../controller/queues/share-settings.ts';
 import { partitionOfKey } from '../../coordinator/shard-topic.ts';
 import type { Clock } from '../../env/ports.ts';

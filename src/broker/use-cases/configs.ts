@@ -1,6 +1,6 @@
 import { accessSettings, modeOf } from '../../access/access-config.ts';
 import { ChangePlan } from '../../controller/change-plan.ts';
-import { deadLettersOf } from '../../controller/queues/queues.ts';
+import { deadLettersOf } from '../../controller/queues/queue-settings.ts';
 import { shareSetting, shareSettings } from '../../controller/queues/share-settings.ts';
 import { alterBrokerConfigs } from '../../controller/settings/alter-broker-configs.ts';
 import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';

@@ -1,6 +1,11 @@
-import { deadLettersOf, describeQueue } from '../../controller/queues/queues.ts';
+import { changesRecords, checkAlterLevel } from '../../controller/queues/alter-queue.ts';
+import { deadLettersOf } from '../../controller/queues/queue-settings.ts';
+import { checkControlsLevel, describeQueue } from '../../controller/queues/queues.ts';
+import { topicByName } from '../../metadata/image.ts';
 import { errorOf } from '../../model/refusal.ts';
 import type {
+  AlterQueueRequest,
+  AlterQueueResponse,
   CreateQueueRequest,
   CreateQueueResponse,
   DeleteQueueRequest,
@@ -15,6 +20,7 @@ import type {
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
+import { checkNoJobsIn } from './removed-topics.ts';
 import { listRetentionHolds } from './retention-holds.ts';
 import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
 import { type UseCaseTable, watchRights } from './use-case.ts';
@@ -25,6 +31,7 @@ import { type UseCaseTable, watchRights } from './use-case.ts';
  */
 export interface QueueUseCases {
   createQueue(request: CreateQueueRequest): Promise<CreateQueueResponse>;
+  alterQueue(request: AlterQueueRequest): Promise<AlterQueueResponse>;
   resetQueue(request: ResetQueueRequest): Promise<ResetQueueResponse>;
   deleteQueue(request: DeleteQueueRequest): Promise<DeleteQueueResponse>;
   /** All queues if no name is given. */
@@ -37,25 +44,57 @@ export interface QueueUseCases {
 /** What a share consumer needs in Kafka. */
 const toWorkOn = (queue: string): Needs => [onGroup('Read', queue), onTopicsOfQueue(queue)];
 
+/**
+ * The records of its topics can end among the dead letters, so the caller must be allowed to read
+ * them, also those that the queue keeps.
+ */
+const toSetUp = (name: string, topics: readonly string[], deadLetters = ''): Needs => [
+  onGroup('AlterConfigs', name),
+  ...topics.map((topic) => onTopic('Read', topic)),
+  (image) => onTopicsOfQueue(name)(image).filter((right) => topicByName(image, right.name)),
+  ({ queues }) =>
+    onDeadLetters(deadLetters || queues.get(name)?.deadLetters || deadLettersOf(name)),
+];
+
+/** For the audit log: the fields that a request has set. */
+const given = (fields: object): object =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value?.length !== 0));
+
 export const queueUseCases: UseCaseTable<QueueUseCases> = {
   createQueue: {
-    // The records of these topics can end among the dead letters, so the creator must be allowed to
-    // read them.
-    needs: ({ name, topics, deadLetters }) => [
-      onGroup('AlterConfigs', name),
-      ...topics.map((topic) => onTopic('Read', topic)),
-      ({ queues }) =>
-        onDeadLetters(deadLetters || queues.get(name)?.deadLetters || deadLettersOf(name)),
-    ],
-    changes: ({ name, topics, deadLetters, validateOnly }) =>
-      validateOnly ? [] : [{ queue: name, topics, deadLetters }],
+    needs: ({ name, topics, deadLetters }) => toSetUp(name, topics, deadLetters),
+    changes: ({ name, topics, deadLetters, validateOnly, rate, concurrency, priorities }) =>
+      validateOnly
+        ? []
+        : [{ queue: name, topics, deadLetters, ...given({ rate, concurrency, priorities }) }],
     async run(context, request) {
       const { controller, caller, metadata } = context;
+      // A released controller would ignore them.
+      checkControlsLevel(metadata.image, request);
       const isKnown = metadata.image.queues.has(request.name);
       const quota = mutationQuota(context, request.validateOnly || isKnown);
       const refusal = quota.take(TOPICS_OF_A_QUEUE);
       if (refusal !== undefined) throw errorOf(refusal);
       return await quota.settle(controller.createQueue(request, caller), () => TOPICS_OF_A_QUEUE);
+    },
+  },
+  alterQueue: {
+    needs: (request) =>
+      changesRecords(request)
+        ? toSetUp(request.name, request.addTopics, request.deadLetters)
+        : [onGroup('AlterConfigs', request.name)],
+    changes: ({ name, validateOnly, starts: _, dropJobs, ...changes }) =>
+      validateOnly ? [] : [{ queue: name, ...given(changes), ...(dropJobs && { dropJobs }) }],
+    async run(context, request) {
+      const { controller, caller, metadata } = context;
+      const { name, removeTopics, dropJobs, deadLetters, validateOnly } = request;
+      checkAlterLevel(metadata.image);
+      if (removeTopics.length > 0 && !dropJobs) await checkNoJobsIn(context, name, removeTopics);
+      const createsTopic = !!deadLetters && !topicByName(metadata.image, deadLetters);
+      const quota = mutationQuota(context, validateOnly || !createsTopic);
+      const refusal = quota.take(1);
+      if (refusal !== undefined) throw errorOf(refusal);
+      return await quota.settle(controller.alterQueue(request, caller), () => 1);
     },
   },
   resetQueue: {

@@ -1,9 +1,12 @@
+import { METADATA_VERSION, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { hasControls } from '../../rpc/api/queue-controls.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Queue, QueuePartition, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Position } from '../api/admin-groups.ts';
 import type {
+  QueueChanges,
   QueueDescription,
   QueueReset,
   QueueSettings,
@@ -23,7 +26,7 @@ import { type RedriveClient, redrive } from '../queue/redrive.ts';
 import { Retry } from '../retry.ts';
 import type { TopicQueries } from './admin-calls.ts';
 import { offsetsOf, placesOf } from './positions.ts';
-import { requestOf, settingsOf } from './queue-spec.ts';
+import { alterRequestOf, requestOf, settingsOf } from './queue-spec.ts';
 
 type QueueClient = { admin(): TopicQueries } & RedriveClient;
 
@@ -62,18 +65,30 @@ export class QueueAdmin {
   ): Promise<QueueSettings> {
     const { validateOnly = false, ...call } = options;
     const settings = requestOf(name, spec);
-    const to = startPosition(spec.from ?? 'earliest');
-    // A call at each start of a service must not depend on partitions that the queue has already.
-    const [known] = to === 'earliest' ? [settings] : await this.#list([name], call);
-    const added = settings.topics.filter((topic) => !known?.topics.includes(topic));
-    const starts = await this.#startsOf(
-      added.map((topic) => ({ topic, to })),
-      call,
-    );
-    const request = { ...settings, starts, validateOnly };
-    const { queue } = await this.#channels.callAny(
+    if (hasControls(settings))
+      await this.#requireControls('a pause, limits and priorities of a queue need', call);
+    const starts = await this.#startsOfNew(name, settings.topics, spec.from, call);
+    const { queue, warnings } = await this.#channels.callAny(
       adminMethods.createQueue,
-      request,
+      { ...settings, starts, validateOnly },
+      this.#limits(options),
+    );
+    for (const warning of warnings) this.#logger.warn({ queue: name }, warning);
+    return settingsOf(queue!);
+  }
+
+  async alter(
+    name: string,
+    changes: QueueChanges,
+    options: CallOptions & ValidateOption,
+  ): Promise<QueueSettings> {
+    const { validateOnly = false, ...call } = options;
+    const request = alterRequestOf(name, changes);
+    await this.#requireControls('altering, pausing and resuming a queue need', call);
+    const starts = await this.#startsOfNew(name, request.addTopics, changes.from, call);
+    const { queue } = await this.#channels.callAny(
+      adminMethods.alterQueue,
+      { ...request, starts, validateOnly },
       this.#limits(options),
     );
     return settingsOf(queue!);
@@ -130,6 +145,34 @@ export class QueueAdmin {
       limit,
       { ...call, timeoutMs },
       this.#logger,
+    );
+  }
+
+  /** A released node would ignore new fields, or say only that it lacks a method. */
+  async #requireControls(needs: string, options: CallOptions): Promise<void> {
+    const limits = { ...this.#limits(options), attemptTimeoutMs: READ_ATTEMPT_MS };
+    const found = await this.#channels.callAny(adminMethods.getCapabilities, {}, limits);
+    if ((found.metadataVersions?.level ?? 0) >= QUEUE_CONTROLS_LEVEL) return;
+    throw new VarveError(
+      'UNSUPPORTED_VERSION',
+      `${needs} ${METADATA_VERSION} ${QUEUE_CONTROLS_LEVEL}; update all nodes, then run "varve cluster upgrade"`,
+    );
+  }
+
+  async #startsOfNew(
+    name: string,
+    topics: readonly string[],
+    from: QueueSpec['from'],
+    options: CallOptions,
+  ): Promise<QueueStart[]> {
+    const to = startPosition(from ?? 'earliest');
+    if (to === 'earliest') return [];
+    // A call at each start of a service must not depend on partitions that the queue has already.
+    const [known] = await this.#list([name], options);
+    const added = topics.filter((topic) => !known?.topics.includes(topic));
+    return await this.#startsOf(
+      added.map((topic) => ({ topic, to })),
+      options,
     );
   }
 
@@ -203,6 +246,7 @@ export class QueueAdmin {
         oldestMs,
         heldTopics,
         ...(queue.unheldTopics.length > 0 && { unheldTopics: queue.unheldTopics }),
+        ...(queue.altered.length > 0 && { altered: queue.altered }),
         obstacles,
         deniedTopics: denied.map(({ name: topic, error }) => ({ topic, message: error!.message })),
         partitions,

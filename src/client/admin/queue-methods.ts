@@ -9,6 +9,21 @@ export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethod
       return await queues.create(name, spec, options);
     },
 
+    async alterQueue(name, changes, options = {}) {
+      calls.check('alterQueue', options, 'validateOnly');
+      return await queues.alter(name, changes, options);
+    },
+
+    async pauseQueue(name, options = {}) {
+      calls.check('pauseQueue', options);
+      await queues.alter(name, { paused: true }, options);
+    },
+
+    async resumeQueue(name, options = {}) {
+      calls.check('resumeQueue', options);
+      await queues.alter(name, { paused: false }, options);
+    },
+
     async listQueues(options = {}) {
       calls.check('listQueues', options);
       return await queues.list(options);

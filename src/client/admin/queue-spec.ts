@@ -1,11 +1,14 @@
-import type { CreateQueueRequest, Queue, QueueFilter } from '../../rpc/generated/varve/v1/admin.ts';
-import type { JobFilter, QueueSettings, QueueSpec } from '../api/admin-queues.ts';
+import type {
+  AlterQueueRequest,
+  CreateQueueRequest,
+  Queue,
+  QueueFilter,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import type { JobFilter, QueueChanges, QueueSettings, QueueSpec } from '../api/admin-queues.ts';
 import { argumentError } from '../errors.ts';
 import { oneOf, onlyKnown, text, topicName, wholeNumber } from '../options.ts';
 
-const specNames = {
-  topics: true,
-  from: true,
+const settingNames = {
   order: true,
   filter: true,
   attempts: true,
@@ -13,43 +16,125 @@ const specNames = {
   deadLetters: true,
   lockMs: true,
   holdRetention: true,
+  rate: true,
+  concurrency: true,
+  priorities: true,
 };
+const specNames = { topics: true, from: true, ...settingNames, paused: true };
+const changeNames = {
+  addTopics: true,
+  from: true,
+  removeTopics: true,
+  dropJobs: true,
+  ...settingNames,
+  paused: true,
+};
+const INT32_MAX = 2 ** 31 - 1;
 
-export function requestOf(
-  name: string,
-  spec: QueueSpec,
-): Omit<CreateQueueRequest, 'starts' | 'validateOnly'> {
+type Unplaced<Request> = Omit<Request, 'starts' | 'validateOnly'>;
+
+export function requestOf(name: string, spec: QueueSpec): Unplaced<CreateQueueRequest> {
   onlyKnown('a new queue', spec, specNames);
-  const { topics, order = 'none', filter = {}, backoff = {}, deadLetters, holdRetention } = spec;
-  onlyKnown('`backoff`', backoff, { firstMs: true, maxMs: true });
+  const { topics, rate, concurrency } = spec;
   if (!Array.isArray(topics)) throw argumentError('a queue needs `topics`, a list of names');
-  if (holdRetention !== undefined && typeof holdRetention !== 'boolean')
-    throw argumentError(
-      `holdRetention must be true or false, not ${JSON.stringify(holdRetention)}`,
-    );
-  const number = (what: string, value: number | undefined, max = Number.MAX_SAFE_INTEGER) =>
-    value === undefined ? undefined : wholeNumber(what, value, { min: 0, max });
+  const fields = fieldsOf({
+    ...spec,
+    rate: rate ?? undefined,
+    concurrency: concurrency ?? undefined,
+  });
   return {
+    ...fields,
     name: text('the name of a queue', name),
     topics: topics.map(topicName),
-    ordersKeys: oneOf('order', order, ['key', 'none']) === 'key',
-    filter: filterOf(filter),
-    attempts: number('attempts', spec.attempts, 2 ** 31 - 1),
-    firstBackoffMs: number('backoff.firstMs', backoff.firstMs),
-    maxBackoffMs: number('backoff.maxMs', backoff.maxMs),
-    lockMs: number('lockMs', spec.lockMs),
-    deadLetters: deadLetters === undefined ? '' : topicName(deadLetters),
-    holdRetention,
+    ordersKeys: fields.ordersKeys ?? false,
+    deadLetters: fields.deadLetters ?? '',
+    paused: fields.paused ?? false,
   };
 }
 
-function filterOf(filter: JobFilter): QueueFilter {
-  // A function, a Map or a RegExp has no options, and would pass for a filter that takes
-  // everything.
-  const plain = <T extends object>(what: string, given: T, example: string): T => {
-    if (Object.prototype.toString.call(given) === '[object Object]') return given;
-    throw argumentError(`${what} must be an object such as ${example}`);
+export function alterRequestOf(name: string, changes: QueueChanges): Unplaced<AlterQueueRequest> {
+  onlyKnown('the changes of a queue', changes, changeNames);
+  const { addTopics = [], removeTopics = [], dropJobs, from } = changes;
+  if (!Array.isArray(addTopics) || !Array.isArray(removeTopics))
+    throw argumentError('`addTopics` and `removeTopics` must be lists of names');
+  if (from !== undefined && addTopics.length === 0)
+    throw argumentError('`from` counts only for `addTopics`; `resetQueue` moves a queue');
+  if (dropJobs && removeTopics.length === 0)
+    throw argumentError('`dropJobs` counts only for `removeTopics`');
+  const [values, unset] = splitNulls(changes, (name) => name in settingNames);
+  const [priorities, unranked] = splitNulls(plainPriorities(changes.priorities ?? {}), () => true);
+  return {
+    ...fieldsOf({ ...values, priorities } as Settings),
+    name: text('the name of a queue', name),
+    unset: [...unset, ...unranked.map((topic) => `priorities.${topic}`)],
+    addTopics: addTopics.map(topicName),
+    removeTopics: removeTopics.map(topicName),
+    dropJobs: flag('dropJobs', dropJobs) ?? false,
   };
+}
+
+/** An object without the nulls that it may have, and their names. */
+function splitNulls(given: object, mayBeNull: (name: string) => boolean): [object, string[]] {
+  const { nulls = [], values = [] } = Object.groupBy(Object.entries(given), ([name, value]) =>
+    value === null && mayBeNull(name) ? 'nulls' : 'values',
+  );
+  return [Object.fromEntries(values), nulls.map(([name]) => name)];
+}
+
+type Settings = {
+  readonly [name in keyof typeof settingNames | 'paused']?:
+    | NonNullable<QueueSpec[name]>
+    | undefined;
+};
+
+/** The fields that both requests have. The controller checks the ranges. */
+function fieldsOf(settings: Settings) {
+  const { order, filter, backoff = {}, deadLetters, rate, priorities = {} } = settings;
+  onlyKnown('`backoff`', backoff, { firstMs: true, maxMs: true });
+  if (rate !== undefined)
+    onlyKnown('`rate`', plain('rate', rate, '{ jobs: 100, perMs: 1000 }'), {
+      jobs: true,
+      perMs: true,
+    });
+  const number = (what: string, value: number | undefined, max = Number.MAX_SAFE_INTEGER) =>
+    value === undefined ? undefined : wholeNumber(what, value, { min: 0, max });
+  return {
+    ordersKeys: order === undefined ? undefined : oneOf('order', order, ['key', 'none']) === 'key',
+    filter: filter === undefined ? undefined : filterOf(filter),
+    attempts: number('attempts', settings.attempts, INT32_MAX),
+    firstBackoffMs: number('backoff.firstMs', backoff.firstMs),
+    maxBackoffMs: number('backoff.maxMs', backoff.maxMs),
+    lockMs: number('lockMs', settings.lockMs),
+    deadLetters: deadLetters === undefined ? undefined : topicName(deadLetters),
+    holdRetention: flag('holdRetention', settings.holdRetention),
+    paused: flag('paused', settings.paused),
+    rate: rate && {
+      jobs: wholeNumber('rate.jobs', rate.jobs, { min: 1, max: INT32_MAX }),
+      perMs: number('rate.perMs', rate.perMs, INT32_MAX),
+    },
+    concurrency: number('concurrency', settings.concurrency, INT32_MAX),
+    priorities: Object.entries(plainPriorities(priorities)).map(([topic, priority]) => ({
+      topic,
+      priority: wholeNumber(`priorities.${topic}`, priority, { min: 0, max: 100 }),
+    })),
+  };
+}
+
+function flag(what: string, value: boolean | undefined): boolean | undefined {
+  if (value === undefined || typeof value === 'boolean') return value;
+  throw argumentError(`${what} must be true or false, not ${JSON.stringify(value)}`);
+}
+
+/** A function, a Map or a RegExp has no options, and would pass for an empty object. */
+function plain<T extends object>(what: string, given: T, example: string): T {
+  if (Object.prototype.toString.call(given) === '[object Object]') return given;
+  throw argumentError(`${what} must be an object such as ${example}`);
+}
+
+const plainPriorities = <T extends object>(given: T): T =>
+  plain('priorities', given, '{ urgent: 2, mail: 1 }');
+
+function filterOf(filter: JobFilter): QueueFilter {
   onlyKnown('`filter`', plain('filter', filter, "{ key: 'eu.*' }"), { key: true, headers: true });
   const { key, headers = {} } = filter;
   return {
@@ -83,5 +168,11 @@ export function settingsOf(queue: Queue): QueueSettings {
     deadLetters: queue.deadLetters,
     lockMs: queue.lockMs,
     holdRetention: queue.holdRetention,
+    rate: queue.rate === undefined ? null : { jobs: queue.rate.jobs, perMs: queue.rate.perMs! },
+    concurrency: queue.concurrency ?? null,
+    priorities: Object.fromEntries(
+      queue.priorities.map(({ topic, priority }) => [topic, priority]),
+    ),
+    paused: queue.paused,
   };
 }

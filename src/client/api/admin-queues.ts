@@ -35,6 +35,59 @@ export interface QueueSpec {
   readonly lockMs?: number;
   /** False lets retention delete jobs that are not finished. */
   readonly holdRetention?: boolean;
+  /** How many jobs may begin, in all workers together. There is no limit by default. */
+  readonly rate?: QueueRate | null;
+  /** The most jobs that run at a time, in all workers together. There is no limit by default. */
+  readonly concurrency?: number | null;
+  /** By topic, from 0 (the default) to 100. The jobs of a higher priority go first. */
+  readonly priorities?: Readonly<Record<string, number>>;
+  /** Whether a new queue begins paused. It neither pauses nor resumes one that exists. */
+  readonly paused?: boolean;
+}
+
+/** A limit on how many jobs begin. */
+export interface QueueRate {
+  /** The most jobs. */
+  readonly jobs: number;
+  /** In this time; 1,000 by default, and a day at most. */
+  readonly perMs?: number;
+}
+
+/**
+ * The changes that `alterQueue` takes; `QueueSpec` explains the settings. Null gives a setting its
+ * default, so it lifts a limit, and lets `createQueue` set it again.
+ */
+export interface QueueChanges {
+  /** The topics that the queue is to read, too. */
+  readonly addTopics?: readonly string[];
+  /** Where it begins in those; `'earliest'` by default. */
+  readonly from?: StartPosition;
+  /** The topics that it is to read no more. The call fails if they have unfinished jobs. */
+  readonly removeTopics?: readonly string[];
+  /** True removes those topics in spite of their unfinished jobs. */
+  readonly dropJobs?: boolean;
+  /** Whether the jobs of a key keep their order. */
+  readonly order?: 'key' | 'none' | null;
+  /** Replaces the whole filter. */
+  readonly filter?: JobFilter | null;
+  /** How often a job is tried. */
+  readonly attempts?: number | null;
+  /** The one that is left out stays as it is. */
+  readonly backoff?: { readonly firstMs?: number; readonly maxMs?: number } | null;
+  /** The dead letters in the earlier topic stay there. Null keeps the topic. */
+  readonly deadLetters?: string | null;
+  /** How long a worker may be silent. */
+  readonly lockMs?: number | null;
+  /** Whether retention stops at the oldest unfinished job. */
+  readonly holdRetention?: boolean | null;
+  /** Replaces the whole rate. */
+  readonly rate?: QueueRate | null;
+  /** The most jobs that run at a time. */
+  readonly concurrency?: number | null;
+  /** The topics that are left out keep theirs. */
+  readonly priorities?: Readonly<Record<string, number | null>> | null;
+  /** True pauses the queue, and false resumes it. */
+  readonly paused?: boolean;
 }
 
 /** A queue with all its settings. */
@@ -48,6 +101,10 @@ export interface QueueSettings extends Required<Omit<QueueSpec, 'from'>> {
     readonly key?: readonly string[];
     readonly headers?: Readonly<Record<string, readonly string[]>>;
   };
+  /** How many jobs may begin; null without a limit. */
+  readonly rate: Required<QueueRate> | null;
+  /** True while no job begins. */
+  readonly paused: boolean;
 }
 
 /** The unfinished jobs of one partition. */
@@ -106,6 +163,8 @@ export interface QueueDescription extends QueueSettings {
    * are any.
    */
   readonly unheldTopics?: readonly string[];
+  /** The settings that `alterQueue` has set and `createQueue` leaves alone, if there are any. */
+  readonly altered?: readonly string[];
   /** Why partitions make no progress. The counts may lack the jobs of such a partition. */
   readonly obstacles: readonly string[];
   /**
@@ -135,13 +194,30 @@ export interface RedriveOptions extends CallOptions {
 export interface QueueMethods {
   /**
    * Creates a queue, or gives an existing one these settings. Those that are left out get their
-   * defaults, except `deadLetters`.
+   * defaults, except `deadLetters`. An existing queue keeps its other topics, its pause, and what
+   * `alterQueue` has set. The call warns where the queue then differs from what it names.
    */
   createQueue(
     name: string,
     spec: QueueSpec,
     options?: CallOptions & ValidateOption,
   ): Promise<QueueSettings>;
+
+  /**
+   * Changes only the settings that it names, all or none. They then hold against `createQueue`
+   * until they are set to null.
+   */
+  alterQueue(
+    name: string,
+    changes: QueueChanges,
+    options?: CallOptions & ValidateOption,
+  ): Promise<QueueSettings>;
+
+  /** Makes the brokers hand out no more jobs of a queue. Workers finish those that they have. */
+  pauseQueue(name: string, options?: CallOptions): Promise<void>;
+
+  /** Ends the pause of a queue. */
+  resumeQueue(name: string, options?: CallOptions): Promise<void>;
 
   /** The queues with their settings. `describeQueue` also counts jobs. */
   listQueues(options?: CallOptions): Promise<QueueSettings[]>;

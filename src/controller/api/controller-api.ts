@@ -34,6 +34,7 @@ import {
   reassignPartitions,
 } from '../partitions/reassign-partitions.ts';
 import { recreatePartition } from '../partitions/recreate-partition.ts';
+import { alterQueue } from '../queues/alter-queue.ts';
 import { createQueue, deleteQueue, resetQueue } from '../queues/queues.ts';
 import { changeShareGroup } from '../queues/share-groups.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
@@ -160,6 +161,7 @@ export interface ControllerApi extends QuorumApi {
   /** Gives up all records of a partition whose brokers are lost for good. */
   readonly beginPartitionAnew: AdminCall<'beginPartitionAnew'>;
   readonly createQueue: AdminCall<'createQueue'>;
+  readonly alterQueue: AdminCall<'alterQueue'>;
   readonly resetQueue: AdminCall<'resetQueue'>;
   readonly deleteQueue: AdminCall<'deleteQueue'>;
   changeShareGroup(
@@ -389,10 +391,18 @@ export const operations: {
     run: ({ controller, caller }, request) =>
       controller.plan(
         request.validateOnly,
-        (plan, context) => ({
-          queue: createQueue(plan, request, context, caller),
-        }),
+        (plan, context) => createQueue(plan, request, context, caller),
         askedBy(caller, 'a queue'),
+      ),
+  },
+  alterQueue: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller, caller }, request) =>
+      controller.plan(
+        request.validateOnly,
+        (plan, context) => ({ queue: alterQueue(plan, request, context, caller) }),
+        askedBy(caller, 'a change of a queue'),
       ),
   },
   resetQueue: {

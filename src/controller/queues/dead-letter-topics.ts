@@ -12,7 +12,7 @@ import {
 } from '../../metadata/queues.ts';
 import type { ChangePlan } from '../change-plan.ts';
 import { MIN_COMPACTION_LAG_MS } from '../topics/keyed-topics.ts';
-import { deadLettersOf } from './queues.ts';
+import { deadLettersOf } from './queue-settings.ts';
 
 const LAG = 'max.compaction.lag.ms';
 const DAY_MS = 86_400_000;

@@ -1,20 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Subject } from '../../access/decision.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
-import type { MetadataRecord, QueueFilter, QueueStart } from '../../metadata/metadata-records.ts';
+import type { MetadataRecord, QueueStart } from '../../metadata/metadata-records.ts';
 import {
   holdsRetentionOf,
   jobTopicsOf,
+  NO_CONTROLS,
   type QueueImage,
   redriveTopicOf,
 } from '../../metadata/queues.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
-import { KAFKA_SETTINGS_LEVEL } from '../../model/features.ts';
+import { KAFKA_SETTINGS_LEVEL, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
 import { orThrow } from '../../model/refusal.ts';
-import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
+import { hasControls } from '../../rpc/api/queue-controls.ts';
 import type {
   CreateQueueRequest,
+  CreateQueueResponse,
   DeleteQueueResponse,
   Queue,
   ResetQueueRequest,
@@ -24,14 +26,19 @@ import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { createTopics } from '../topics/create-topics.ts';
 import { checkProtection } from '../topics/deletion-protection.ts';
 import { hasVersions } from '../topics/keyed-topics.ts';
+import {
+  checkQueueName,
+  checkTopicCount,
+  deadLettersOf,
+  declaredSettings,
+  MAX_TOPICS,
+  publicSettingsOf,
+  type QueueSettings,
+  settingNamesOf,
+} from './queue-settings.ts';
 import { askForHolds } from './retention-holds.ts';
 
 const MAX_QUEUES = 10_000;
-const MAX_TOPICS = 100;
-const MAX_FILTER_TEXTS = 100;
-const MAX_FILTER_TEXT_BYTES = 1_000;
-/** Each may cost a search in the key of each record. */
-const MAX_FILTER_STARS = 200;
 /** They are part of the queue's record. */
 const MAX_STARTS = 20_000;
 /** A dead letter is not compressed, and has more headers than its record. */
@@ -39,7 +46,9 @@ const MESSAGE_BYTES = `${8 * 1024 * 1024}`;
 const FOR_EVER = { 'retention.ms': '-1', 'retention.bytes': '-1' };
 
 /**
- * Creates a queue with the topics that it needs, or gives an existing one these settings.
+ * Creates a queue with the topics that it needs, or gives an existing one these settings. Services
+ * call it at each start, also in versions that were rolled back. So it takes no topic away, resumes
+ * no queue, and leaves alone what `alterQueue` has set.
  *
  * @throws ApiError
  */
@@ -48,14 +57,39 @@ export function createQueue(
   request: CreateQueueRequest,
   context: DecisionContext,
   caller: Subject,
-): Queue {
-  checkVersion(plan.image);
-  const known = plan.image.queues.get(request.name);
-  const settings = settingsOf(request, known);
-  checkNamedTopics(plan.image, settings, known);
+): CreateQueueResponse {
+  const { image } = plan;
+  const { name } = request;
+  checkVersion(image);
+  checkControlsLevel(image, request);
+  const known = image.queues.get(name);
+  checkQueueName(name);
+  checkTopicCount(name, request.topics);
+  const left =
+    known?.topics.filter(
+      (topic) => !request.topics.includes(topic) && topicByName(image, topic) !== undefined,
+    ) ?? [];
+  const { settings, overruled } = declaredSettings(request, known, left);
+  checkNamedTopics(image, settings, known);
   putQueue(plan, settings, request.starts, context);
-  askForHolds(plan, request.name, caller, context.config.access);
-  return describeQueue(plan.image, plan.image.queues.get(request.name)!);
+  askForHolds(plan, name, caller, context.config.access);
+  const warnings = [
+    ...left.map(
+      (topic) =>
+        `queue ${name} goes on reading topic ${topic}, which this call does not name; to take it away, run: varve queue alter ${name} --remove-topic ${topic}`,
+    ),
+    ...overruled.map(
+      (setting) =>
+        `queue ${name} keeps the value of ${setting} that alterQueue has set; to let createQueue set it again, run: varve queue alter ${name} --unset ${setting}`,
+    ),
+  ];
+  return { queue: describeQueue(plan.image, plan.image.queues.get(name)!), warnings };
+}
+
+/** @throws ApiError if the request needs a level that the cluster lacks */
+export function checkControlsLevel(image: MetadataImage, request: CreateQueueRequest): void {
+  if (hasControls(request))
+    requireFeature(image, QUEUE_CONTROLS_LEVEL, 'a pause, limits and priorities of a queue need');
 }
 
 /**
@@ -79,24 +113,36 @@ export function putQueue(
   checkTopics(image, settings);
   const ofNewTopics = wanted.filter(({ topic }) => !known?.topics.includes(topic));
   const starts = startsOf(plan, { ...settings, starts: known?.starts ?? [] }, ofNewTopics);
-  const queue = { ...known, ...settings, queueId: known?.queueId ?? plan.position, starts };
-  ensureTopic(plan, queue.deadLetters, FOR_EVER, context);
-  ensureTopic(plan, redriveTopicOf(queue.name), {}, context);
-  if (!isDeepStrictEqual(queue, known)) orThrow(plan.add([{ type: 'queue', ...queue }]));
+  ensureTopic(plan, settings.deadLetters, FOR_EVER, context);
+  ensureTopic(plan, redriveTopicOf(settings.name), {}, context);
+  storeQueue(plan, { ...known, ...settings, queueId: known?.queueId ?? plan.position, starts });
+}
+
+/**
+ * Writes the record of a queue if it has changed. It leaves out defaults, which lower levels of the
+ * metadata cannot say, and the priorities of topics that the queue no longer reads.
+ *
+ * @throws ApiError
+ */
+export function storeQueue(plan: ChangePlan, given: QueueImage): void {
+  const { controls: all = NO_CONTROLS, altered: names = [], ...rest } = given;
+  const priorities = all.priorities.filter(
+    ({ topic, priority }) => priority > 0 && rest.topics.includes(topic),
+  );
+  const controls = { ...all, priorities };
+  const altered = settingNamesOf(rest.topics).filter((name) => names.includes(name));
+  const queue = {
+    ...rest,
+    ...(!isDeepStrictEqual(controls, NO_CONTROLS) && { controls }),
+    ...(altered.length > 0 && { altered }),
+  };
+  if (!isDeepStrictEqual(queue, plan.image.queues.get(queue.name)))
+    orThrow(plan.add([{ type: 'queue', ...queue }]));
 }
 
 function checkVersion(image: MetadataImage): void {
   requireFeature(image, KAFKA_SETTINGS_LEVEL, 'queues need');
 }
-
-/** @throws ApiError INVALID_REQUEST */
-export function checkQueueName(name: string): void {
-  if (/^[\w.-]{1,200}$/.test(name)) return;
-  const detail = `queue name ${JSON.stringify(name.slice(0, 300))} must have 1 to 200 characters of a-z, A-Z, 0-9, ".", "_" and "-"`;
-  throw refused('INVALID_REQUEST', detail);
-}
-
-export const deadLettersOf = (queue: string): string => `${queue}.dead-letters`;
 
 /** @throws ApiError */
 export function resetQueue(plan: ChangePlan, request: ResetQueueRequest): ResetQueueResponse {
@@ -144,7 +190,6 @@ export function deleteQueue(plan: ChangePlan, name: string): DeleteQueueResponse
 }
 
 export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
-  const { queueId: _, starts: __, hasFixedTopics: ___, holds: ____, ...settings } = queue;
   const partitions = jobTopicsOf(queue).flatMap(
     (topic) => topicByName(image, topic)?.partitions ?? [],
   );
@@ -154,7 +199,8 @@ export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
     return queue.holdRetention && topic !== undefined && !holdsRetentionOf(queue, topic);
   });
   return {
-    ...settings,
+    ...publicSettingsOf(queue),
+    altered: queue.altered ?? [],
     redriveTopic: redriveTopicOf(queue.name),
     leaderIds,
     unheldTopics,
@@ -165,78 +211,19 @@ export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
 export const unknownQueue = (name: string): ApiError =>
   refused('UNKNOWN_QUEUE', `there is no queue ${JSON.stringify(name.slice(0, 300))}`);
 
-export type QueueSettings = Omit<QueueImage, 'queueId' | 'starts'>;
-
-function settingsOf(request: CreateQueueRequest, known: QueueImage | undefined): QueueSettings {
-  const { name, attempts = 5, lockMs = 30_000, holdRetention = true } = request;
-  checkQueueName(name);
-  const within = (what: string, value: number, min: number, max: number): number => {
-    if (value >= min && value <= max) return value;
-    throw refused(
-      'INVALID_CONFIG',
-      `${what} of queue "${name}" must be from ${min} to ${max}, not ${value}`,
-    );
-  };
-  // The default of one back-off gives way to a value of the other.
-  const { firstBackoffMs = Math.min(1_000, request.maxBackoffMs ?? MAX_DELAY_MS) } = request;
-  const { maxBackoffMs = Math.max(600_000, firstBackoffMs) } = request;
-  const topics = [...new Set(request.topics)].sort();
-  within('the number of topics', topics.length, 1, MAX_TOPICS);
-  return {
-    name,
-    topics,
-    attempts: within('the attempts', attempts, 1, 1_000_000),
-    firstBackoffMs: within('the first back-off in ms', firstBackoffMs, 0, MAX_DELAY_MS),
-    maxBackoffMs: within('the longest back-off in ms', maxBackoffMs, firstBackoffMs, MAX_DELAY_MS),
-    lockMs: within('the lock in ms', lockMs, 1_000, 3_600_000),
-    // Another topic would hide the dead letters that there are.
-    deadLetters: request.deadLetters || known?.deadLetters || deadLettersOf(name),
-    holdRetention,
-    ordersKeys: request.ordersKeys,
-    hasFixedTopics: true,
-    filter: filterOf(request),
-  };
-}
-
-function filterOf({ name, filter }: CreateQueueRequest): QueueFilter {
-  const { keys = [], headers = [] } = filter ?? {};
-  const invalid = (detail: string): ApiError =>
-    refused('INVALID_CONFIG', `the filter of queue "${name}" ${detail}`);
-  const names = headers.map((header) => header.name);
-  const texts = [...keys, ...headers.flatMap(({ values }) => values)];
-  if (texts.length > MAX_FILTER_TEXTS)
-    throw invalid(
-      `has ${texts.length} patterns and values; at most ${MAX_FILTER_TEXTS} are possible`,
-    );
-  if (headers.some(({ values }) => values.length === 0) || new Set(names).size < names.length)
-    throw invalid('must name each header once, with at least one value');
-  if (keys.join('').split('*').length - 1 > MAX_FILTER_STARS)
-    throw invalid(`must have at most ${MAX_FILTER_STARS} stars in its key patterns`);
-  const fits = (text: string): boolean =>
-    text.isWellFormed() && Buffer.byteLength(text) <= MAX_FILTER_TEXT_BYTES;
-  if (![...names, ...texts].every(fits))
-    throw invalid(`must have texts of at most ${MAX_FILTER_TEXT_BYTES} bytes of UTF-8`);
-  return { keys, headers: headers.map(({ name, values }) => ({ name, values })) };
-}
-
-function checkNamedTopics(
+/** @throws ApiError INVALID_CONFIG */
+export function checkNamedTopics(
   image: MetadataImage,
   { name, topics, deadLetters }: QueueSettings,
   known: QueueImage | undefined,
+  named: readonly string[] = topics,
 ): void {
   const invalid = (detail: string): ApiError =>
     refused('INVALID_CONFIG', `queue "${name}" ${detail}`);
-  const missing = topics.find((topic) => topicByName(image, topic) === undefined);
+  const missing = named.find((topic) => topicByName(image, topic) === undefined);
   if (missing !== undefined)
     throw invalid(
       `cannot read topic ${JSON.stringify(missing.slice(0, 300))}, which does not exist; create it first`,
-    );
-  const left = known?.topics.find(
-    (topic) => !topics.includes(topic) && topicByName(image, topic) !== undefined,
-  );
-  if (left !== undefined)
-    throw invalid(
-      `reads topic "${left}", whose jobs would be dropped; name it, too, or delete the queue first`,
     );
   // A queue may watch dead letters, but dead letters must not land among the jobs of another queue
   // by a slip.

@@ -3,7 +3,8 @@ import type { QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { ChangeShareGroupRequest } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
-import { deadLettersOf, putQueue, type QueueSettings, resetQueue, unknownQueue } from './queues.ts';
+import { deadLettersOf, type QueueSettings } from './queue-settings.ts';
+import { putQueue, resetQueue, unknownQueue } from './queues.ts';
 import { QUEUE_SETTINGS, shareSetting, shareSettings, valueIn } from './share-settings.ts';
 
 /**

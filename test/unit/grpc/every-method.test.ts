@@ -108,6 +108,7 @@ const rows: readonly Row[] = [
   [a.describeReplicas, 'TOPIC', (n) => ({ partitions: [at(n.topic)] })],
   [a.electLeaders, 'CLUSTER'],
   [a.createQueue, 'GROUP', (n) => ({ name: n.queue, topics: [n.topic], attempts: 1 })],
+  [a.alterQueue, 'GROUP', (n) => ({ name: n.queue, paused: true })],
   [a.deleteQueue, 'GROUP', (n) => ({ name: n.queue })],
   [a.resetQueue, 'GROUP', (n) => ({ name: n.queue, starts: [{ ...at(n.topic), offset: 1 }] })],
   [a.listQueues, 'open'],

@@ -189,6 +189,7 @@ const queue = (more = {}) => ({
   deadLetters: '',
   starts: [],
   ordersKeys: false,
+  priorities: [],
   validateOnly: false,
   ...more,
 });

@@ -276,3 +276,12 @@ test('share.version can be set only to the level that it has', async () => {
   expect((await update(1)).errorCode).toBe(0);
   expect((await update(0)).errorMessage).toContain('share.version is 1');
 });
+
+test('the settings of a group leave the pause and the limits of its queue alone', async () => {
+  const { createQueue, configure, queue } = await shareWorld();
+  await createQueue({ paused: true, concurrency: 5, priorities: [{ topic: 't', priority: 2 }] });
+  const before = queue();
+  await configure({ 'share.delivery.count.limit': '8' });
+  expect(before).toMatchObject({ paused: true, concurrency: 5 });
+  expect(queue()).toEqual({ ...before, attempts: 8 });
+});

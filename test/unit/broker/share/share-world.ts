@@ -117,6 +117,7 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
         topics: ['t'],
         deadLetters: '',
         ordersKeys: false,
+        priorities: [],
         starts: [],
         ...more,
       }),

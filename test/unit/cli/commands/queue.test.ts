@@ -22,6 +22,10 @@ test('each option reaches the queue, and a second create sets the defaults again
   );
   expect(made).toEqual({
     name: 'all',
+    rate: null,
+    concurrency: null,
+    priorities: {},
+    paused: false,
     topics: ['mail', 'post'],
     attempts: 2,
     lockMs: 5_000,

@@ -13,6 +13,10 @@ test('a queue gets safe defaults, and a second call sets its settings', async ()
     holdRetention: true,
     order: 'none',
     filter: {},
+    rate: null,
+    concurrency: null,
+    priorities: {},
+    paused: false,
   };
   await run(admin.createQueue('q', { topics: ['t'], attempts: 9 }, { validateOnly: true }));
   expect(await run(admin.listQueues())).toEqual([defaults]);
@@ -58,7 +62,11 @@ test('a queue that could drop jobs is refused, and leaves nothing behind', async
     ['x', { deadLetters: 'q.dead-letters' }, 'with another queue'],
     ['x', { deadLetters: 'table' }, 'needs an ordinary topic'],
     ['x', { deadLetters: 'a b' }, 'has characters other than'],
-    ['q', { topics: ['table'] }, 'reads topic "t", whose jobs would be dropped'],
+    ['x', { concurrency: 0 }, 'the concurrency of queue "x" must be from 1'],
+    ['x', { rate: 100 }, 'rate must be an object such as'],
+    ['x', { rate: { jobs: 1, perMs: 0 } }, 'the ms of the rate of queue "x" must be from 1'],
+    ['x', { priorities: { t: 101 } }, 'priorities.t'],
+    ['x', { priorities: { table: 1 } }, 'cannot give topic "table" a priority'],
   ])
     expect((await failure(admin.createQueue(name, { topics: ['t'], ...spec }))).message).toContain(
       text,

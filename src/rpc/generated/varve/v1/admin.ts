@@ -619,6 +619,46 @@ export interface CreateQueueRequest {
   readonly ordersKeys: boolean;
   readonly filter?: QueueFilter | undefined;
   readonly starts: readonly QueueStart[];
+  readonly paused: boolean;
+  readonly rate?: QueueRate | undefined;
+  readonly concurrency?: number | undefined;
+  readonly priorities: readonly TopicPriority[];
+}
+
+export interface QueueRate {
+  readonly jobs: number;
+  readonly perMs?: number | undefined;
+}
+
+export interface TopicPriority {
+  readonly topic: string;
+  readonly priority: number;
+}
+
+export interface AlterQueueRequest {
+  readonly name: string;
+  readonly validateOnly: boolean;
+  readonly paused?: boolean | undefined;
+  readonly attempts?: number | undefined;
+  readonly firstBackoffMs?: number | undefined;
+  readonly maxBackoffMs?: number | undefined;
+  readonly lockMs?: number | undefined;
+  readonly deadLetters?: string | undefined;
+  readonly holdRetention?: boolean | undefined;
+  readonly ordersKeys?: boolean | undefined;
+  readonly filter?: QueueFilter | undefined;
+  readonly rate?: QueueRate | undefined;
+  readonly concurrency?: number | undefined;
+  readonly priorities: readonly TopicPriority[];
+  readonly unset: readonly string[];
+  readonly addTopics: readonly string[];
+  readonly starts: readonly QueueStart[];
+  readonly removeTopics: readonly string[];
+  readonly dropJobs: boolean;
+}
+
+export interface AlterQueueResponse {
+  readonly queue?: Queue | undefined;
 }
 
 export interface QueueFilter {
@@ -648,6 +688,7 @@ export interface ResetQueueResponse {
 
 export interface CreateQueueResponse {
   readonly queue?: Queue | undefined;
+  readonly warnings: readonly string[];
 }
 
 export interface Queue {
@@ -665,6 +706,11 @@ export interface Queue {
   readonly filter?: QueueFilter | undefined;
   readonly unheldTopics: readonly string[];
   readonly redriveFence: string;
+  readonly paused: boolean;
+  readonly rate?: QueueRate | undefined;
+  readonly concurrency?: number | undefined;
+  readonly priorities: readonly TopicPriority[];
+  readonly altered: readonly string[];
 }
 
 export interface ListRetentionHoldsRequest {
@@ -758,6 +804,7 @@ export interface AdminService {
   electLeaders(request: ElectLeadersRequest): Promise<ElectLeadersResponse>;
   unregisterBroker(request: UnregisterBrokerRequest): Promise<UnregisterBrokerResponse>;
   createQueue(request: CreateQueueRequest): Promise<CreateQueueResponse>;
+  alterQueue(request: AlterQueueRequest): Promise<AlterQueueResponse>;
   deleteQueue(request: DeleteQueueRequest): Promise<DeleteQueueResponse>;
   resetQueue(request: ResetQueueRequest): Promise<ResetQueueResponse>;
   listQueues(request: ListQueuesRequest): Promise<ListQueuesResponse>;

@@ -1,0 +1,43 @@
+import { topicByName } from '../../metadata/image.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { counted } from '../../model/quantities.ts';
+import type { Context } from './use-case.ts';
+
+/**
+ * Asks the leaders whether a queue may stop reading these topics.
+ *
+ * @throws ApiError POLICY_VIOLATION if one has unfinished jobs, and a retriable one if that is not
+ *   known
+ */
+export async function checkNoJobsIn(
+  { metadata: { image }, queues }: Context,
+  name: string,
+  topics: readonly string[],
+): Promise<void> {
+  const removed = (image.queues.get(name)?.topics ?? [])
+    .filter((topic) => topics.includes(topic))
+    .flatMap((topic) => topicByName(image, topic) ?? []);
+  const leaders = removed.flatMap(({ partitions }) =>
+    partitions.flatMap((each) => each.leader ?? []),
+  );
+  const answers = await Promise.all(
+    Array.from(new Set(leaders), (id) => queues.peerAt(id).describeLedQueue({ name })),
+  );
+  const told = answers.flatMap(({ partitions }) => partitions);
+  const advice = 'to give them up, pass dropJobs (--drop-jobs)';
+  for (const { name: topic, partitions } of removed) {
+    const own = told.filter((each) => each.topic === topic && each.startOffset >= 0);
+    const count = own.reduce(
+      (sum, { waiting, running, retrying, dying }) => sum + waiting + running + retrying + dying,
+      0,
+    );
+    if (count > 0) {
+      const detail = `queue ${name} has ${counted(count, 'unfinished job')} in topic ${topic}; let its workers finish them first, or, ${advice}`;
+      throw new ApiError(Errors.POLICY_VIOLATION, detail);
+    }
+    if (new Set(own.map(({ partition }) => partition)).size < partitions.length) {
+      const detail = `queue ${name} may have unfinished jobs in topic ${topic}, as no leader has loaded some of its partitions; ${advice}`;
+      throw new ApiError(Errors.LEADER_NOT_AVAILABLE, detail);
+    }
+  }
+}

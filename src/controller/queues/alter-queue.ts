@@ -1,0 +1,60 @@
+import type { Subject } from '../../access/decision.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
+import type { AlterQueueRequest, Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import type { ChangePlan, DecisionContext } from '../change-plan.ts';
+import { alteredSettings, checkTopicCount } from './queue-settings.ts';
+import { checkNamedTopics, describeQueue, putQueue, storeQueue, unknownQueue } from './queues.ts';
+import { askForHolds } from './retention-holds.ts';
+
+/** @throws ApiError here and below */
+export function checkAlterLevel(image: MetadataImage): void {
+  requireFeature(image, QUEUE_CONTROLS_LEVEL, 'altering, pausing and resuming a queue need');
+}
+
+/** Whether a change says which records the queue copies or holds, or where it copies them to. */
+export const changesRecords = (request: AlterQueueRequest): boolean =>
+  request.addTopics.length + request.removeTopics.length > 0 ||
+  (['deadLetters', 'holdRetention', 'filter'] as const).some(
+    (name) => request[name] !== undefined || request.unset.includes(name),
+  );
+
+/**
+ * Changes what the request names. The stored state of a removed topic stays, so the queue repeats
+ * no finished job if it gets that topic back.
+ */
+export function alterQueue(
+  plan: ChangePlan,
+  request: AlterQueueRequest,
+  context: DecisionContext,
+  caller: Subject,
+): Queue {
+  const { image } = plan;
+  const { name, addTopics, removeTopics } = request;
+  checkAlterLevel(image);
+  const known = image.queues.get(name);
+  if (known === undefined) throw unknownQueue(name);
+  // A repeat of the call finds the topic removed.
+  const wrong = removeTopics.find(
+    (topic) =>
+      addTopics.includes(topic) || !(known.topics.includes(topic) || topicByName(image, topic)),
+  );
+  if (wrong !== undefined) {
+    const detail = `queue "${name}" cannot remove topic ${JSON.stringify(wrong.slice(0, 300))}; it reads ${known.topics.join(', ')}, and a call either adds or removes a topic`;
+    throw new ApiError(Errors.INVALID_CONFIG, detail);
+  }
+  const topics = [...known.topics.filter((topic) => !removeTopics.includes(topic)), ...addTopics];
+  if (addTopics.length + removeTopics.length > 0) checkTopicCount(name, topics);
+  const settings = alteredSettings(request, known, topics);
+  if (changesRecords(request)) {
+    checkNamedTopics(image, settings, known, addTopics);
+    putQueue(plan, settings, request.starts, context);
+    askForHolds(plan, name, caller, context.config.access);
+  } else {
+    // A pause must also work while a topic of the queue is missing, or cannot be created.
+    storeQueue(plan, { ...known, ...settings });
+  }
+  return describeQueue(plan.image, plan.image.queues.get(name)!);
+}

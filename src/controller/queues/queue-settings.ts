@@ -1,0 +1,239 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { QueueFilter } from '../../metadata/metadata-records.ts';
+import { controlsOf, NO_CONTROLS, type QueueImage } from '../../metadata/queues.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
+import type {
+  AlterQueueRequest,
+  CreateQueueRequest,
+  Queue,
+} from '../../rpc/generated/varve/v1/admin.ts';
+
+export const MAX_TOPICS = 100;
+const MAX_FILTER_TEXTS = 100;
+const MAX_FILTER_TEXT_BYTES = 1_000;
+/** Each may cost a search in the key of each record. */
+const MAX_FILTER_STARS = 200;
+const MAX_PRIORITY = 100;
+const DAY_MS = 86_400_000;
+
+export type QueueSettings = Omit<QueueImage, 'queueId' | 'starts'>;
+
+/** The settings that `alterQueue` can set, by their names in the client, with their fields. */
+const FIELDS = {
+  attempts: ['attempts'],
+  backoff: ['firstBackoffMs', 'maxBackoffMs'],
+  lockMs: ['lockMs'],
+  deadLetters: ['deadLetters'],
+  holdRetention: ['holdRetention'],
+  order: ['ordersKeys'],
+  filter: ['filter'],
+  rate: ['rate'],
+  concurrency: ['concurrency'],
+} as const;
+
+type Field = (typeof FIELDS)[keyof typeof FIELDS][number];
+
+/** Settings that are not checked yet. An absent one gets its default. */
+type Wanted = Pick<AlterQueueRequest, Field | 'name' | 'paused' | 'priorities'> & {
+  readonly topics: readonly string[];
+};
+
+const priorityName = (topic: string): string => `priorities.${topic}`;
+
+export const settingNamesOf = (topics: readonly string[]): string[] => [
+  ...Object.keys(FIELDS),
+  ...topics.map(priorityName),
+];
+
+const fieldsOf = (names: readonly string[]): Field[] =>
+  Object.entries(FIELDS).flatMap(([name, fields]) => (names.includes(name) ? fields : []));
+
+/** The settings to which a request gives a value. */
+const namedIn = (request: Omit<Wanted, 'topics'>): string[] => [
+  ...Object.keys(FIELDS).filter((name) =>
+    fieldsOf([name]).some((field) => request[field] !== undefined),
+  ),
+  ...request.priorities.map(({ topic }) => priorityName(topic)),
+];
+
+/** `base` with the values that `from` has for these settings. */
+const withValues = (base: Wanted, names: readonly string[], from: Partial<Wanted>): Wanted => ({
+  ...base,
+  ...Object.fromEntries(fieldsOf(names).map((field) => [field, from[field]])),
+  priorities: [
+    ...base.priorities.filter(({ topic }) => !names.includes(priorityName(topic))),
+    ...(from.priorities ?? []).filter(({ topic }) => names.includes(priorityName(topic))),
+  ],
+});
+
+export function publicSettingsOf(queue: QueueSettings): Pick<Queue, keyof Wanted> {
+  const { name, topics, attempts, firstBackoffMs, maxBackoffMs, lockMs } = queue;
+  const { deadLetters, holdRetention, ordersKeys, filter } = queue;
+  const { isPaused, rateJobs, ratePerMs, concurrency, priorities } = controlsOf(queue);
+  return {
+    ...{ name, topics, attempts, firstBackoffMs, maxBackoffMs, lockMs },
+    ...{ deadLetters, holdRetention, ordersKeys, filter, priorities },
+    paused: isPaused,
+    rate: rateJobs === 0 ? undefined : { jobs: rateJobs, perMs: ratePerMs },
+    concurrency: concurrency === 0 ? undefined : concurrency,
+  };
+}
+
+/**
+ * The settings after a `createQueue`, and the names of those whose values it could not set.
+ *
+ * @param left the topics that the queue keeps, although the request does not name them
+ * @throws ApiError INVALID_CONFIG here and below
+ */
+export function declaredSettings(
+  request: CreateQueueRequest,
+  known: QueueImage | undefined,
+  left: readonly string[],
+): { settings: QueueSettings; overruled: string[] } {
+  const { keys = [], headers = [] } = request.filter ?? {};
+  const wanted: Wanted = {
+    ...request,
+    // These fields cannot tell a default from a choice.
+    deadLetters: request.deadLetters || undefined,
+    ordersKeys: request.ordersKeys || undefined,
+    filter: keys.length + headers.length > 0 ? request.filter : undefined,
+  };
+  const asked = settingsOf(wanted, known);
+  if (known === undefined) return { settings: asked, overruled: [] };
+  const { altered = [] } = known;
+  const current = publicSettingsOf(known);
+  const topics = [...wanted.topics, ...left];
+  const kept = settingNamesOf(topics).filter((name) => altered.includes(name));
+  const base = { ...publicSettingsOf(asked), topics, paused: current.paused };
+  const settingsWith = (names: readonly string[]): QueueSettings =>
+    settingsOf(withValues(base, names, current), known);
+  const unkept = settingsWith([]);
+  return {
+    settings: settingsWith([...kept, ...left.map(priorityName)]),
+    overruled: namedIn(wanted).filter(
+      (name) => kept.includes(name) && !isDeepStrictEqual(settingsWith([name]), unkept),
+    ),
+  };
+}
+
+/** The settings after an `alterQueue` that leaves the queue with these topics. */
+export function alteredSettings(
+  request: AlterQueueRequest,
+  known: QueueImage,
+  topics: readonly string[],
+): QueueSettings {
+  const { name, firstBackoffMs, maxBackoffMs } = request;
+  const unset = request.unset.flatMap((each) =>
+    each === 'priorities' ? known.topics.map(priorityName) : each,
+  );
+  const all = settingNamesOf([...known.topics, ...topics]);
+  const unknown = unset.find((each) => !all.includes(each));
+  if (unknown !== undefined) {
+    const detail = `queue "${name}" has no setting ${JSON.stringify(unknown.slice(0, 300))}; it has ${Object.keys(FIELDS).join(', ')}, priorities, and priorities.TOPIC for each of its topics`;
+    throw new ApiError(Errors.INVALID_CONFIG, detail);
+  }
+  checkPriorities({ ...request, topics });
+  const current = publicSettingsOf(known);
+  const priorities = current.priorities.filter(({ topic }) => topics.includes(topic));
+  const { paused = current.paused } = request;
+  const base = withValues({ ...current, topics, priorities, paused }, unset, {});
+  const named = namedIn(request);
+  const wanted = withValues(base, named, {
+    ...request,
+    firstBackoffMs: firstBackoffMs ?? base.firstBackoffMs,
+    maxBackoffMs: maxBackoffMs ?? base.maxBackoffMs,
+  });
+  return {
+    ...settingsOf(wanted, known),
+    hasFixedTopics: known.hasFixedTopics,
+    altered: [...(known.altered ?? []).filter((each) => !unset.includes(each)), ...named],
+  };
+}
+
+function settingsOf(wanted: Wanted, known: QueueImage | undefined): QueueSettings {
+  const { name, attempts = 5, lockMs = 30_000, holdRetention = true, rate, concurrency } = wanted;
+  const within = withinOf(name);
+  // The default of one back-off gives way to a value of the other.
+  const { firstBackoffMs = Math.min(1_000, wanted.maxBackoffMs ?? MAX_DELAY_MS) } = wanted;
+  const { maxBackoffMs = Math.max(600_000, firstBackoffMs) } = wanted;
+  checkPriorities(wanted);
+  return {
+    name,
+    topics: [...new Set(wanted.topics)].sort(),
+    attempts: within('the attempts', attempts, 1, 1_000_000),
+    firstBackoffMs: within('the first back-off in ms', firstBackoffMs, 0, MAX_DELAY_MS),
+    maxBackoffMs: within('the longest back-off in ms', maxBackoffMs, firstBackoffMs, MAX_DELAY_MS),
+    lockMs: within('the lock in ms', lockMs, 1_000, 3_600_000),
+    // Another topic would hide the dead letters that there are.
+    deadLetters: wanted.deadLetters || known?.deadLetters || deadLettersOf(name),
+    holdRetention,
+    ordersKeys: wanted.ordersKeys ?? false,
+    hasFixedTopics: true,
+    filter: filterOf(wanted),
+    controls: {
+      isPaused: wanted.paused ?? false,
+      rateJobs: rate === undefined ? 0 : within('the jobs of the rate', rate.jobs, 1, 1e9),
+      ratePerMs: within('the ms of the rate', rate?.perMs ?? NO_CONTROLS.ratePerMs, 1, DAY_MS),
+      concurrency: concurrency === undefined ? 0 : within('the concurrency', concurrency, 1, 1e6),
+      priorities: wanted.priorities
+        .filter(({ priority }) => priority > 0)
+        .map(({ topic, priority }) => ({ topic, priority }))
+        .sort((a, b) => (a.topic < b.topic ? -1 : 1)),
+    },
+  };
+}
+
+const withinOf =
+  (queue: string) =>
+  (what: string, value: number, min: number, max: number): number => {
+    if (value >= min && value <= max) return value;
+    const detail = `${what} of queue "${queue}" must be from ${min} to ${max}, not ${value}`;
+    throw new ApiError(Errors.INVALID_CONFIG, detail);
+  };
+
+export function checkTopicCount(queue: string, topics: readonly string[]): void {
+  withinOf(queue)('the number of topics', new Set(topics).size, 1, MAX_TOPICS);
+}
+
+function checkPriorities({ name, topics, priorities }: Wanted): void {
+  const unnamed = new Set(topics);
+  for (const { topic, priority } of priorities) {
+    const shown = JSON.stringify(topic.slice(0, 300));
+    if (!unnamed.delete(topic)) {
+      const detail = `queue "${name}" cannot give topic ${shown} a priority; each of its topics may have one: ${topics.join(', ')}`;
+      throw new ApiError(Errors.INVALID_CONFIG, detail);
+    }
+    withinOf(name)(`the priority of topic ${shown}`, priority, 0, MAX_PRIORITY);
+  }
+}
+
+function filterOf({ name, filter }: Wanted): QueueFilter {
+  const { keys = [], headers = [] } = filter ?? {};
+  const invalid = (detail: string): ApiError =>
+    new ApiError(Errors.INVALID_CONFIG, `the filter of queue "${name}" ${detail}`);
+  const names = headers.map((header) => header.name);
+  const texts = [...keys, ...headers.flatMap(({ values }) => values)];
+  if (texts.length > MAX_FILTER_TEXTS)
+    throw invalid(
+      `has ${texts.length} patterns and values; at most ${MAX_FILTER_TEXTS} are possible`,
+    );
+  if (headers.some(({ values }) => values.length === 0) || new Set(names).size < names.length)
+    throw invalid('must name each header once, with at least one value');
+  if (keys.join('').split('*').length - 1 > MAX_FILTER_STARS)
+    throw invalid(`must have at most ${MAX_FILTER_STARS} stars in its key patterns`);
+  const fits = (text: string): boolean =>
+    text.isWellFormed() && Buffer.byteLength(text) <= MAX_FILTER_TEXT_BYTES;
+  if (![...names, ...texts].every(fits))
+    throw invalid(`must have texts of at most ${MAX_FILTER_TEXT_BYTES} bytes of UTF-8`);
+  return { keys, headers: headers.map(({ name, values }) => ({ name, values })) };
+}
+
+/** @throws ApiError INVALID_REQUEST */
+export function checkQueueName(name: string): void {
+  if (/^[\w.-]{1,200}$/.test(name)) return;
+  const detail = `queue name ${JSON.stringify(name.slice(0, 300))} must have 1 to 200 characters of a-z, A-Z, 0-9, ".", "_" and "-"`;
+  throw new ApiError(Errors.INVALID_REQUEST, detail);
+}
+
+export const deadLettersOf = (queue: string): string => `${queue}.dead-letters`;

@@ -1,0 +1,124 @@
+import type { ByteReader } from '../codec/reader.ts';
+import type { ByteWriter } from '../codec/writer.ts';
+import type { QueueControls, QueueHolds, QueueRecord } from './metadata-records.ts';
+import {
+  readCount,
+  readFlag,
+  readList,
+  readLong,
+  readText,
+  readTopicId,
+  writeText,
+} from './record-fields.ts';
+
+export function queueVersion({ holds, controls, altered }: QueueRecord): number {
+  if (controls || altered) return 3;
+  return holds ? 2 : 1;
+}
+
+/** The record as `metadata.version` 5 has it. */
+export function firstVersionOf(record: QueueRecord): QueueRecord {
+  const { holds: _, controls: __, altered: ___, ...queue } = record;
+  return queue;
+}
+
+export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
+  writeText(out, queue.name);
+  out.int64(queue.queueId);
+  writeTexts(out, queue.topics);
+  out.int32(queue.attempts);
+  for (const ms of [queue.firstBackoffMs, queue.maxBackoffMs, queue.lockMs]) out.int64(ms);
+  writeText(out, queue.deadLetters);
+  out.int8(Number(queue.holdRetention));
+  out.int8(Number(queue.ordersKeys));
+  out.int8(Number(queue.hasFixedTopics));
+  writeTexts(out, queue.filter.keys);
+  out.int32(queue.filter.headers.length);
+  for (const { name, values } of queue.filter.headers) {
+    writeText(out, name);
+    writeTexts(out, values);
+  }
+  out.int32(queue.starts.length);
+  for (const { topicId, partition, offset, epoch } of queue.starts) {
+    out.utf8(topicId);
+    out.int32(partition);
+    out.int64(offset);
+    out.int64(epoch);
+  }
+  if (queueVersion(queue) === 1) return;
+  const { holds, controls, altered } = queue;
+  if (queueVersion(queue) > 2)
+    for (const part of [holds, controls, altered]) out.int8(Number(part !== undefined));
+  if (holds)
+    for (const texts of [holds.byAdmin, holds.ended, holds.deletedReaders]) writeTexts(out, texts);
+  if (controls) writeControls(out, controls);
+  if (altered) writeTexts(out, altered);
+}
+
+function writeControls(out: ByteWriter, controls: QueueControls): void {
+  out.int8(Number(controls.isPaused));
+  for (const count of [controls.rateJobs, controls.ratePerMs, controls.concurrency])
+    out.int32(count);
+  out.int32(controls.priorities.length);
+  for (const { topic, priority } of controls.priorities) {
+    writeText(out, topic);
+    out.int32(priority);
+  }
+}
+
+function writeTexts(out: ByteWriter, texts: readonly string[]): void {
+  out.int32(texts.length);
+  for (const text of texts) writeText(out, text);
+}
+
+export const readQueue = (reader: ByteReader, version: number): QueueRecord => ({
+  type: 'queue',
+  name: readText(reader),
+  queueId: readLong(reader),
+  topics: readTexts(reader),
+  attempts: readCount(reader),
+  firstBackoffMs: readLong(reader),
+  maxBackoffMs: readLong(reader),
+  lockMs: readLong(reader),
+  deadLetters: readText(reader),
+  holdRetention: readFlag(reader),
+  ordersKeys: readFlag(reader),
+  hasFixedTopics: readFlag(reader),
+  filter: {
+    keys: readTexts(reader),
+    headers: readList(reader, 8, () => ({ name: readText(reader), values: readTexts(reader) })),
+  },
+  starts: readList(reader, 42, () => ({
+    topicId: readTopicId(reader),
+    partition: readCount(reader),
+    offset: readLong(reader),
+    epoch: readLong(reader),
+  })),
+  ...(version === 2 && { holds: readHolds(reader) }),
+  ...(version > 2 && readParts(reader)),
+});
+
+function readParts(reader: ByteReader): Partial<QueueRecord> {
+  const [holds, controls, altered] = Array.from({ length: 3 }, () => readFlag(reader));
+  return {
+    ...(holds && { holds: readHolds(reader) }),
+    ...(controls && { controls: readControls(reader) }),
+    ...(altered && { altered: readTexts(reader) }),
+  };
+}
+
+const readHolds = (reader: ByteReader): QueueHolds => ({
+  byAdmin: readTexts(reader),
+  ended: readTexts(reader),
+  deletedReaders: readTexts(reader),
+});
+
+const readControls = (reader: ByteReader): QueueControls => ({
+  isPaused: readFlag(reader),
+  rateJobs: readCount(reader),
+  ratePerMs: readCount(reader),
+  concurrency: readCount(reader),
+  priorities: readList(reader, 8, () => ({ topic: readText(reader), priority: readCount(reader) })),
+});
+
+const readTexts = (reader: ByteReader): string[] => readList(reader, 4, () => readText(reader));

@@ -62,6 +62,13 @@ export class ConnectionLogin {
     return this.#login?.principal;
   }
 
+  /** How long the session lasts. A fetch must not wait for records beyond that. */
+  get leftMs(): number {
+    const expiresMs = this.#login?.expiresMs ?? Number.POSITIVE_INFINITY;
+    if (expiresMs === Number.POSITIVE_INFINITY) return expiresMs;
+    return Math.max(0, expiresMs - this.#parts.clock.wallMs());
+  }
+
   /** After SaslHandshake 0, the SASL messages are frames without a header. */
   get expectsRawMessage(): boolean {
     return this.#isRaw && this.#exchange !== undefined;
@@ -100,9 +107,9 @@ export class ConnectionLogin {
       const isInTurn = api.role === 'sasl' || (api.role === 'versions' && !this.#exchange);
       return isInTurn ? undefined : `this listener needs a SASL login before ${api.name}`;
     }
-    // A process that was frozen handles requests before its timers.
-    if (login.expiresMs === Number.POSITIVE_INFINITY) return undefined;
-    return this.#parts.logins.whyEnded(login)?.message;
+    // As in Kafka, an idle connection outlasts its session, and can begin the next one.
+    if (api.role === 'sasl' || this.leftMs > 0) return undefined;
+    return Errors.LOGIN_EXPIRED.message;
   }
 
   /** Begins a login, or its renewal (KIP-368). The old login holds meanwhile. */
@@ -175,7 +182,9 @@ export class ConnectionLogin {
     const { logins, end } = this.#parts;
     this.#unwatch?.();
     this.#login = login;
-    this.#unwatch = logins.watch(login, ({ message }) => end('login ended', message));
+    // The expiry counts at the next request. The deletion of the user counts at once.
+    const lasting = { ...login, expiresMs: Number.POSITIVE_INFINITY };
+    this.#unwatch = logins.watch(lasting, ({ message }) => end('login ended', message));
   }
 
   async #fail({ error, detail }: Refusal): Promise<Refusal | null> {

@@ -387,6 +387,12 @@ export class Connection {
         if (!this.#parts.broker.memory.hasRoom) this.#refuse('queued.max.request.bytes');
         return;
       }
+      // The session may have expired while the request waited for its turn.
+      const objection = this.#login.objectionTo(slot.api);
+      if (objection !== undefined) {
+        if (isAlone) this.#refuse('no login', objection);
+        return;
+      }
       this.#begun++;
       void this.#run(slot, slot.run!);
     }

@@ -85,6 +85,6 @@ export const kafkaSettings: SettingGroup<KafkaConfig> = {
     key: 'connections.max.reauth.ms',
     default: 0,
     min: 0,
-    doc: 'A Kafka client at a SASL listener must log in again within this time, or its connection is closed; 0 for never. A login with a token also ends when the token expires.',
+    doc: 'A Kafka client at a SASL listener must log in again within this time, or its next request closes its connection; 0 for never. A login with a token also ends when the token expires.',
   }),
 };

@@ -31,7 +31,7 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
   /** What this client may ask for. */
   readonly broker: UseCases;
   readonly refusals: BrokerApi['refusals'];
-  readonly login: Pick<ConnectionLogin, 'handshake' | 'authenticate'>;
+  readonly login: Pick<ConnectionLogin, 'handshake' | 'authenticate' | 'leftMs'>;
   readonly speaker: Speaker;
   readonly version: number;
   readonly clientId: string;

@@ -2,7 +2,8 @@ import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { checkQueueName, deadLettersOf } from '../../controller/queues/queue-settings.ts';
 import { shareSetting, startAgeMs } from '../../controller/queues/share-settings.ts';
 import { partitionOfKey } from '../../coordinator/shard-topic.ts';
-import type { Clock } from '../../env/ports.ts';
+import { delay } from '../../env/abortable.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import { JOIN_EPOCH } from '../../group/modern-group.ts';
 import {
   type AssignedTopic,
@@ -22,7 +23,7 @@ import { requireFeature } from '../../metadata/require-feature.ts';
 import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { KAFKA_SETTINGS_LEVEL } from '../../model/features.ts';
-import type { NodeId, TopicPartition } from '../../model/ids.ts';
+import { type NodeId, partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
@@ -34,10 +35,13 @@ import { describeAtLeaders, findStarts } from './queue-leaders.ts';
 
 /** A member that waits for a topic to join the queue asks again this soon. */
 const EAGER_HEARTBEAT_MS = 250;
+/** How long a request waits for leaders that load the state of a queue, and how often it asks. */
+const LOAD = { maxWaitMs: 2_000, pauseMs: 20 };
 
 export interface ShareGroupsParts {
   readonly nodeId: NodeId;
   readonly clock: Clock;
+  readonly timers: Timers;
   readonly groupConfig: GroupConfig;
   readonly controller: Pick<ControllerApi, 'changeShareGroup' | 'resetQueue' | 'deleteQueue'>;
   readonly groups: Pick<GroupCoordinator, 'shardOf'>;
@@ -161,6 +165,25 @@ export class ShareGroups {
   /** As in Kafka, a group that does not exist has none. */
   async offsets(groupId: string): Promise<ShareOffset[]> {
     await this.#shardOf(groupId);
+    // Kafka's tools take -1 for a partition that the group has never read.
+    return await this.#offsetsWhen(groupId, ({ startOffset }) => startOffset >= 0);
+  }
+
+  /** Asks again for a short time until the partitions with a leader are as expected. */
+  async #offsetsWhen(
+    groupId: string,
+    isExpected: (offset: ShareOffset) => boolean,
+  ): Promise<ShareOffset[]> {
+    const { image, timers } = this.#parts;
+    const isLed = ({ topic, partition }: TopicPartition): boolean =>
+      typeof topicByName(image(), topic)?.partitions[partition]?.leader === 'number';
+    for (const endMs = this.#nowMs + LOAD.maxWaitMs; ; await delay(LOAD.pauseMs, timers)) {
+      const offsets = await this.#offsetsNow(groupId);
+      if (offsets.filter(isLed).every(isExpected) || this.#nowMs >= endMs) return offsets;
+    }
+  }
+
+  async #offsetsNow(groupId: string): Promise<ShareOffset[]> {
     const image = this.#parts.image();
     const queue = image.queues.get(groupId);
     if (queue === undefined) return [];
@@ -200,6 +223,11 @@ export class ShareGroups {
     await controller.resetQueue(
       { name: groupId, starts: valid, validateOnly: false },
       asker.caller,
+    );
+    // A leader may hear of the reset later than this broker, and would tell the old offset.
+    const wanted = new Map(valid.map((start) => [partitionName(start), start.offset]));
+    await this.#offsetsWhen(groupId, (told) =>
+      [undefined, told.startOffset].includes(wanted.get(partitionName(told))),
     );
     return refusals;
   }

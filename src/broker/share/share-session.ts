@@ -1,4 +1,4 @@
-import type { Clock, Timers } from '../../env/ports.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { isSuspect } from '../../queue/job-chunks.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -12,6 +12,8 @@ import type { AcknowledgedRange, AcquiredRecords, FetchLimits } from './share-me
 /** Well below the time after which Kafka's clients give up a connection. */
 const SAVE_MAX_WAIT_MS = 8_000;
 const SHORTEST_WAIT_MS = 5;
+/** How long a fetch that has enough jobs waits for further ones that are being read. */
+const GATHER_MS = 50;
 
 export interface ShareSessionParts {
   readonly clock: Clock;
@@ -29,6 +31,7 @@ interface Fetch {
   bytes: number;
   hasSuspect: boolean;
   isDue: boolean;
+  gathering?: Timer;
   end(acquired: ReadonlyMap<Partition, AcquiredRecords>): void;
 }
 
@@ -97,6 +100,7 @@ export class ShareSession implements Worker {
       end: (acquired) => {
         this.#fetch = undefined;
         timer.cancel();
+        fetch.gathering?.cancel();
         signal.removeEventListener('abort', cancel);
         resolve(acquired);
       },
@@ -143,8 +147,24 @@ export class ShareSession implements Worker {
   flush(): void {
     const fetch = this.#fetch;
     if (fetch === undefined) return;
-    const hasEnough = fetch.count > 0 && fetch.bytes >= fetch.limits.minBytes;
-    if (!fetch.isDue && !hasEnough && this.hasRoom) return;
+    if (fetch.isDue || !this.hasRoom) this.#answer(fetch);
+    else if (fetch.count > 0 && fetch.bytes >= fetch.limits.minBytes) void this.#gather(fetch);
+  }
+
+  /** A queue reads 64 KiB at a time, and Kafka's clients expect all that is there and fits. */
+  async #gather(fetch: Fetch): Promise<void> {
+    // The queue begins its next reads after `flush`, and calls it again when one has ended.
+    await undefined;
+    if (this.#fetch !== fetch) return;
+    if (![...fetch.offers.keys()].some(({ isBuffering }) => isBuffering))
+      return this.#answer(fetch);
+    fetch.gathering ??= this.#parts.timers.after(GATHER_MS, () => {
+      fetch.isDue = true;
+      this.#parts.wake();
+    });
+  }
+
+  #answer(fetch: Fetch): void {
     const acquired = new Map<Partition, AcquiredRecords>();
     for (const [partition, offers] of fetch.offers) {
       const locks = this.#locks.get(partition.source) ?? new RecordLocks(partition);

@@ -137,7 +137,7 @@ export const fetch: Api = api(
     const fetching = broker.fetchOnce(questions, {
       minBytes: given.minBytes,
       maxBytes: Math.min(given.maxBytes, config.fetchMaxBytes),
-      maxWaitMs: given.maxWaitMs,
+      maxWaitMs: Math.min(given.maxWaitMs, context.login.leftMs),
       isolation: isCommitted ? 'read_committed' : 'read_uncommitted',
     });
     context.whenClosed(() => fetching.cancel());

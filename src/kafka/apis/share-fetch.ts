@@ -94,7 +94,8 @@ export const shareFetch: Api = api(
     response,
   },
   async (asked, context) => {
-    const { maxWaitMs, minBytes, maxRecords } = asked;
+    const { minBytes, maxRecords } = asked;
+    const maxWaitMs = Math.min(asked.maxWaitMs, context.login.leftMs);
     const maxBytes = Math.min(asked.maxBytes, context.config.fetchMaxBytes);
     const forgotten = asked.forgottenTopicsData.flatMap(({ topicId: id, partitions }) => {
       const topicId = idText(id);

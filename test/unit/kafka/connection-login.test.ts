@@ -286,7 +286,15 @@ test('a session lasts as long as its answer says, and a new login prolongs it', 
     expect(await mayDescribe(kafka)).toBe(true);
   }
   await kafka.world.pass(500);
-  expect(kafka.refused).toEqual([expect.stringContaining('login ended')]);
+  expect(await kafka.call('Metadata', 12, { name: 't' })).toBeNull();
+  expect(kafka.refused).toEqual([expect.stringContaining('no login')]);
+});
+
+test('an idle connection outlasts its session, and goes on after a new login', async () => {
+  const kafka = await (await open(RENEWING)).connectAs('alice');
+  await kafka.world.pass(20_000);
+  expect((await logIn(kafka.call, 'alice')).errorCode).toBe(0);
+  expect(await mayDescribe(kafka)).toBe(true);
 });
 
 test('a handshake alone does not prolong a session', async () => {
@@ -294,10 +302,11 @@ test('a handshake alone does not prolong a session', async () => {
   await kafka.call('SaslHandshake', 1, { mechanism: SCRAM });
   expect(await mayDescribe(kafka)).toBe(true);
   await kafka.world.pass(5_000);
+  expect(await kafka.call('Metadata', 12, { name: 't' })).toBeNull();
   expect(kafka.wire.end).toBe('cut');
 });
 
-test('an expired session gets no answer, also before its timer has fired', async () => {
+test('an expired session gets no answer, also if the clock has jumped', async () => {
   const kafka = await (await open(RENEWING)).connectAs('alice');
   const { clock } = kafka.world.machine.env;
   vi.spyOn(clock, 'wallMs').mockReturnValue(clock.wallMs() + 5_000);
@@ -363,6 +372,7 @@ test('a token opens a connection until it expires', async () => {
   expect(answer.sessionLifetimeMs / 60_000).toBeCloseTo(1, 1);
   expect(await mayDescribe(kafka)).toBe(true);
   await kafka.world.pass(61_000);
+  expect(await kafka.call('Metadata', 12, { name: 't' })).toBeNull();
   expect(kafka.wire.end).toBe('cut');
 });
 
@@ -399,4 +409,16 @@ test('a certificate that no rule matches does not become anonymous', async () =>
   const { connect } = await open({ 'ssl.principal.mapping.rules': 'RULE:^O=(.*)$/$1/' });
   const kafka = connect({ needsSasl: false, encryption: { certificate } });
   expect(kafka.refused).toEqual([expect.stringContaining('login failed: no rule')]);
+});
+
+test('a fetch waits no longer than its session, and one behind it is not served', async () => {
+  const kafka = await (await open(RENEWING)).connectAs('alice');
+  const asked = { topic: 't', partitionMaxBytes: 1_000, forgottenTopicsData: [] };
+  const fetch = frameOf('Fetch', 11, { ...asked, maxWaitMs: 20_000, minBytes: 1 });
+  const before = kafka.wire.frames.length;
+  await kafka.send(fetch, fetch);
+  await kafka.world.pass(4_000);
+  expect(kafka.wire.frames).toHaveLength(before);
+  await kafka.world.pass(1_100);
+  expect([kafka.wire.frames.length - before, kafka.wire.end]).toEqual([1, 'cut']);
 });

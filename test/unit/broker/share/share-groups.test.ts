@@ -29,7 +29,6 @@ async function adminWorld(settings = EARLIEST) {
     remove: async () =>
       nameOf((await kafka.ask('DeleteGroups', 2, { groupsNames: ['g'] })).results[0].errorCode),
     async offsets(topics = null) {
-      await made.world.pass(100);
       const { groups } = await kafka.ask('DescribeShareGroupOffsets', 1, {
         groups: [{ groupId: 'g', topics }],
       });

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { idText } from '../../../../src/kafka/topics.ts';
 import { RecordCursor } from '../../../../src/records/record-cursor.ts';
@@ -327,3 +328,14 @@ test.each(['read_committed', 'read_uncommitted'])(
     expect(await first.fetch()).toEqual(['2:kept#1']);
   },
 );
+
+test('a fetch brings all that is there, up to its limits', async () => {
+  const { member, send } = await shareWorld();
+  const a = await member('a');
+  for (let count = 0; count < 30; count++) {
+    const headers = [{ key: 'h', value: randomBytes(50_000) }];
+    await send(['x'], { headers });
+  }
+  expect(await a.fetch({ maxRecords: 500 })).toHaveLength(20);
+  expect(await a.fetch({ maxRecords: 500, maxWaitMs: 60_000 })).toHaveLength(10);
+});

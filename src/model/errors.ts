@@ -150,6 +150,7 @@ const table = {
   SCHEDULES_FULL: [10008, RETRY, 'RESOURCE_EXHAUSTED', 'as many scheduled records wait as may'] as Row,
   LOGIN_EXPIRED: [10009, RETRY, 'UNAUTHENTICATED', 'the login has expired; log in with a new token'] as Row,
   STALE_METADATA: [10010, RETRY, 'UNAVAILABLE', 'the broker has not heard the controller for too long to know who may do what'] as Row,
+  TOO_MANY_STREAMS: [10020, FINAL, 'RESOURCE_EXHAUSTED', 'the client has as many streams to one broker as it may'] as Row,
 };
 
 /** The codes of the errors that brokers send. */

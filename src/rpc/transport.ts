@@ -7,7 +7,7 @@ import type { ApiError } from '../model/errors.ts';
  * simulated one in `test/simulation`.
  */
 export interface Transport {
-  /** A connection that opens on first use and reconnects after a failure. */
+  /** Connects on first use, and again after a failure. No call waits for another one to end. */
   connect(address: string, options: ConnectOptions): Channel;
   /** Starts to serve. `address` is `host:port`; port 0 picks a free one. */
   listen(address: string, service: ServerHandlers, options: ListenOptions): Promise<Listener>;
@@ -34,6 +34,8 @@ export interface ConnectOptions {
   readonly maxMessageBytes: number;
   /** Asked at the start of each call. No `authorization` leaves this machine without TLS. */
   readonly headers?: () => CallHeaders;
+  /** Told of a lasting obstacle that callers would only retry against. */
+  readonly warn?: (text: string) => void;
 }
 
 /** What a client says about itself in each call. */

@@ -160,6 +160,7 @@ export class BrokerRoutes {
     const { tls } = this.#settings;
     return this.#transport.connect(address, {
       maxMessageBytes: MAX_ANSWER_BYTES,
+      warn: (text) => this.#warn({ address }, text),
       ...(tls === undefined ? {} : { tls }),
     });
   }

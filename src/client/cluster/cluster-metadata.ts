@@ -1,9 +1,9 @@
 import { orAbort } from '../../env/abortable.ts';
-import type { Timer } from '../../env/ports.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { TopicDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { closedError, errorOfMessage, VarveError } from '../errors.ts';
+import { every } from '../every.ts';
 import { Retry } from '../retry.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 
@@ -159,19 +159,12 @@ export class ClusterMetadata {
 
   /** Refreshes the topics in use periodically. Returns a function that stops it. */
   keepFresh(names: () => Iterable<string>): () => void {
-    const again = (): Timer => {
-      const next = this.#env.timers.after(this.#settings.maxAgeMs, () => {
-        // The broker that answered last may be cut off from the other nodes, and stay stale.
-        this.skipBrokers(this.#env.random.uint32());
-        for (const name of names()) void this.refresh(name);
-        timer = again();
-      });
-      // A client that is only kept open lets the process end.
-      next.unref();
-      return next;
-    };
-    let timer = again();
-    return () => timer.cancel();
+    // Each answer wakes all readers, so their topics share a call.
+    return every(this.#env.timers, this.#settings.maxAgeMs, () => {
+      // The broker that answered last may be cut off from the other nodes, and stay stale.
+      this.skipBrokers(this.#env.random.uint32());
+      for (const name of names()) void this.refresh(name);
+    });
   }
 
   close(): void {

@@ -1,6 +1,6 @@
-import type { Timer } from '../../env/ports.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { ClientEnv } from '../client-env.ts';
+import { every } from '../every.ts';
 import type { BrokerChannels } from './broker-channels.ts';
 
 export interface Watched {
@@ -21,7 +21,7 @@ export class FenceWatch {
   readonly #env: ClientEnv;
   readonly #channels: BrokerChannels;
   readonly #watched: Watched;
-  #timer: Timer | undefined;
+  #stop: (() => void) | undefined;
   #turn = 0;
 
   constructor(everyMs: number, env: ClientEnv, channels: BrokerChannels, watched: Watched) {
@@ -32,22 +32,19 @@ export class FenceWatch {
   }
 
   begin(): void {
-    if (this.#timer !== undefined) return;
-    this.#timer = this.#env.timers.after(this.#everyMs, () => {
-      this.#timer = undefined;
+    this.#stop ??= every(this.#env.timers, this.#everyMs, () => {
       const silent = this.#watched.silent();
-      if (silent === undefined) return;
-      this.begin();
-      if (silent.length > 0) void this.#ask(silent);
+      if (silent === undefined) this.close();
+      else if (silent.length > 0) this.#ask(silent);
     });
-    this.#timer.unref();
   }
 
   close(): void {
-    this.#timer?.cancel();
+    this.#stop?.();
+    this.#stop = undefined;
   }
 
-  async #ask(silent: readonly number[]): Promise<void> {
+  #ask(silent: readonly number[]): void {
     const { host } = this.#channels;
     if (host !== undefined) {
       for (const nodeId of silent) if (!host.isInService(nodeId)) this.#watched.onFenced(nodeId);
@@ -57,11 +54,30 @@ export class FenceWatch {
     const witnesses = this.#channels.nodeIds.filter((id) => silent.some((other) => other !== id));
     const witness = witnesses[this.#turn++ % witnesses.length];
     if (witness === undefined) return;
-    const cluster = await this.#channels
-      .callNode(witness, adminMethods.describeCluster, {}, { timeoutMs: ASK_TIMEOUT_MS })
-      .catch(() => undefined);
-    for (const { nodeId } of cluster?.fencedBrokers ?? []) {
-      if (silent.includes(nodeId)) this.#watched.onFenced(nodeId);
-    }
+    void fencedAt(this.#channels, witness).then((fenced) => {
+      for (const nodeId of fenced) if (silent.includes(nodeId)) this.#watched.onFenced(nodeId);
+    });
   }
+}
+
+/** By client and witness, the questions of this turn of the event loop. */
+const questions = new WeakMap<BrokerChannels, Map<number, Promise<number[]>>>();
+
+/** All watches of a client that ask a broker in the same turn share one call. Never rejects. */
+function fencedAt(channels: BrokerChannels, witness: number): Promise<number[]> {
+  if (!questions.has(channels)) {
+    questions.set(channels, new Map());
+    void Promise.resolve().then(() => questions.delete(channels));
+  }
+  const asked = questions.get(channels)!;
+  const answer =
+    asked.get(witness) ??
+    channels
+      .callNode(witness, adminMethods.describeCluster, {}, { timeoutMs: ASK_TIMEOUT_MS })
+      .then(
+        ({ fencedBrokers }) => fencedBrokers.map(({ nodeId }) => nodeId),
+        () => [],
+      );
+  asked.set(witness, answer);
+  return answer;
 }

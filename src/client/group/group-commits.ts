@@ -9,6 +9,8 @@ type Send = (commits: readonly OffsetCommit[]) => Promise<void>;
 export interface Committer {
   /** Comes before each join. */
   prepare(): Promise<void>;
+  /** False if `store` would do nothing. */
+  isDue(partitions: readonly HeldPartition[]): boolean;
   /** Never rejects. */
   store(partitions: readonly HeldPartition[]): Promise<void>;
   /** `close` waits no longer. */
@@ -31,6 +33,12 @@ export class GroupCommits {
     this.#committer = committer;
     this.#held = held;
     this.#send = send;
+  }
+
+  /** False if `store` would do nothing. */
+  get isDue(): boolean {
+    const partitions = this.#held();
+    return this.#committer?.isDue(partitions) ?? partitions.some((held) => this.#newsOf(held));
   }
 
   /**
@@ -70,9 +78,8 @@ export class GroupCommits {
   async #store(partitions: readonly HeldPartition[], send: Send): Promise<void> {
     if (this.#committer !== undefined) return await this.#committer.store(partitions);
     const due = partitions.flatMap((held) => {
-      if (held.isLost || !held.isStarted) return [];
-      const now = toStored(held.progress(), this.#maxMetadataBytes);
-      return isSame(now, held.stored) ? [] : { held, now };
+      const now = this.#newsOf(held);
+      return now === undefined ? [] : { held, now };
     });
     if (due.length === 0) return;
     // A commit that fails may have been stored all the same.
@@ -86,6 +93,12 @@ export class GroupCommits {
       })),
     );
     for (const { held, now } of due) held.stored = now;
+  }
+
+  #newsOf(held: HeldPartition): StoredOffset | undefined {
+    if (held.isLost || !held.isStarted) return undefined;
+    const now = toStored(held.progress(), this.#maxMetadataBytes);
+    return isSame(now, held.stored) ? undefined : now;
   }
 
   /** A broker with a low `offset.metadata.max.bytes` gets plain offsets. */

@@ -8,6 +8,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
 import { Fetcher } from '../consumer/fetcher.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
+import { every } from '../every.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Committer, GroupCommits } from './group-commits.ts';
 import type { GroupSettings } from './group-options.ts';
@@ -56,7 +57,7 @@ export class GroupDriver {
   #view: View | undefined;
   /** The hook that runs. */
   #hook: (AsyncScope & { readonly isAssigning: boolean; abandon(): void }) | undefined;
-  #commitTimer: Timer | undefined;
+  #stopCommitting: (() => void) | undefined;
   #restTimer: Timer | undefined;
   #closeFailure: { readonly error: unknown } | undefined;
   #isOutOfTime = false;
@@ -347,7 +348,7 @@ export class GroupDriver {
 
   #end(): void {
     this.#isEnded = true;
-    this.#commitTimer?.cancel();
+    this.#stopCommitting?.();
     for (const cleanup of this.#cleanups) cleanup();
     for (const end of [this.#closed, this.#done]) {
       if (this.#closeFailure === undefined) end.resolve();
@@ -368,13 +369,24 @@ export class GroupDriver {
     }
   }
 
+  /** A member with nothing to store gives up its own timer, and shares one with the others. */
   #commitLater(): void {
-    this.#commitTimer = this.#env.timers.after(this.#settings.commitIntervalMs, async () => {
+    const { timers } = this.#env;
+    const { commitIntervalMs } = this.#settings;
+    const commit = async (): Promise<void> => {
+      this.#stopCommitting?.();
       await this.commits.store().catch((err: unknown) => this.#warnOfCommit(err));
       if (!this.#isEnded) this.#commitLater();
+    };
+    const timer = timers.after(commitIntervalMs, () => {
+      if (this.commits.isDue) return void commit();
+      this.#stopCommitting = every(timers, commitIntervalMs, () => {
+        if (this.commits.isDue) void commit();
+      });
     });
     // The session keeps the process alive, as long as there is one.
-    this.#commitTimer.unref();
+    timer.unref();
+    this.#stopCommitting = () => timer.cancel();
   }
 
   #whenAborted(signal: AbortSignal | undefined, react: (reason: unknown) => void): void {

@@ -1,5 +1,4 @@
 import { delay } from '../../env/abortable.ts';
-import type { Timer } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { adminMethods, groupMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
@@ -19,6 +18,7 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import { Silence } from '../cluster/silence.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
+import { every } from '../every.ts';
 import { partitionKey } from './member-state.ts';
 
 export interface GroupSessionSettings {
@@ -96,7 +96,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #hasWarnedOfTwin = false;
   #correlationId = 0;
   readonly #unanswered = new Map<number, Unanswered>();
-  #heartbeat: Timer | undefined;
+  readonly #stopBeating: () => void;
   readonly #silence = new Silence();
   /** The session expires by the clock: the coordinator counts on while this process is blocked. */
   #heardMs = 0;
@@ -114,8 +114,8 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#env = env;
     this.#parts = parts;
     this.#events = events;
+    this.#stopBeating = this.#beat();
     void this.#connect();
-    this.#beatLater();
   }
 
   get claim(): MemberClaim {
@@ -298,17 +298,17 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     }
   }
 
-  #beatLater(): void {
+  #beat(): () => void {
     const { sessionTimeoutMs } = this.#settings;
     const intervalMs = Math.min(MAX_HEARTBEAT_MS, Math.ceil(sessionTimeoutMs / HEARTBEATS));
-    this.#heartbeat = this.#env.timers.after(intervalMs, () => {
+    const beat = (): void => {
       this.#send({});
       const limitMs = sessionTimeoutMs / 2;
       this.#silence.tick(intervalMs, this.#env.clock.monotonicMs(), limitMs);
       // The coordinator may be frozen, and another broker coordinate the group by now.
       if (!this.expireIfSilent() && this.#silence.exceeds(limitMs)) this.#dropStream();
-      if (!this.#over.signal.aborted) this.#beatLater();
-    });
+    };
+    return every(this.#env.timers, intervalMs, beat, { keepsProcess: true });
   }
 
   #dropStream(): void {
@@ -341,7 +341,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
 
   #end(): void {
     this.#over.abort();
-    this.#heartbeat?.cancel();
+    this.#stopBeating();
     this.#rejectAll(closedError('consumer'));
     this.#stream?.end();
     this.#stream = undefined;

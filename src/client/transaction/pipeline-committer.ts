@@ -71,6 +71,11 @@ export class PipelineCommitter implements Committer {
     this.#isPrepared = true;
   }
 
+  isDue(partitions: readonly HeldPartition[]): boolean {
+    // Results of lost partitions go with the next commit.
+    return this.#unstored !== undefined || this.#parts.results.bytes > 0 || partitions.some(isDue);
+  }
+
   async store(partitions: readonly HeldPartition[]): Promise<void> {
     try {
       if (!this.#isOver) this.#unstored = undefined;

@@ -1,11 +1,17 @@
 import type {
   Http2SecureServer,
   Http2Server,
+  Http2Session,
   Http2Stream,
   ServerHttp2Stream,
   ServerOptions,
 } from 'node:http2';
-import type { ClientDuplexStream, Server, ServerInterceptingCallInterface } from '@grpc/grpc-js';
+import type {
+  Client,
+  ClientDuplexStream,
+  Server,
+  ServerInterceptingCallInterface,
+} from '@grpc/grpc-js';
 import { totalLength } from '../../codec/pieces.ts';
 import { realTime } from '../../env/real-time.ts';
 import { joined, toBuffer } from '../plain-bytes.ts';
@@ -193,6 +199,23 @@ export function http2StreamOf(
   duplex: ClientDuplexStream<Uint8Array, Uint8Array>,
 ): Http2Stream | undefined {
   return innermostCall(duplex)?.http2Stream;
+}
+
+interface ChannelFields {
+  readonly internalChannel?: {
+    readonly currentPicker?: {
+      readonly subchannel?: {
+        getRealSubchannel?(): { readonly transport?: { readonly session?: Http2Session } | null };
+      };
+    };
+  };
+}
+
+/** How many streams the peer of a client takes at a time. Undefined while it is not connected. */
+export function maxStreamsOf(client: Client): number | undefined {
+  const { internalChannel } = client.getChannel() as ChannelFields;
+  const subchannel = internalChannel?.currentPicker?.subchannel?.getRealSubchannel?.();
+  return subchannel?.transport?.session?.remoteSettings?.maxConcurrentStreams;
 }
 
 /** Like `sendMessage`, on an HTTP/2 stream whose headers have left. */

@@ -59,3 +59,17 @@ test('a producer that gets its answers asks nobody', async () => {
   await pass(5000);
   expect(wire.calls).not.toContain('DescribeCluster');
 });
+
+test('idle consumers share their questions', async () => {
+  const { cluster, client, wire, pass } = await clientWorld({ nodes: 2 });
+  await cluster.addTopic('t');
+  for (let count = 0; count < 20; count++) {
+    void Array.fromAsync(client.consumer({ topics: ['t'], from: 'earliest' }));
+    await pass(37);
+  }
+  await pass(2000);
+  const before = wire.calls.length;
+  await pass(60_000);
+  const count = (name) => wire.calls.slice(before).filter((each) => each === name).length;
+  expect([count('DescribeCluster'), count('DescribeTopics')]).toEqual([60, 1]);
+});

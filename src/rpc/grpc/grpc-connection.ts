@@ -1,0 +1,585 @@
+<<<<<<< Updated upstream
+import type { Timer } from '../../env/ports.ts';
+import { Errors } from '../../model/errors.ts';
+import { rpcStatusOfError } from '../error-message.ts';
+import { closingWith } from '../stream-owner.ts';
+import {
+=======
+import type { Http2Stream } from 'node:http2';
+import { addAbortSignal } from 'node:stream';
+import { checkServerIdentity } from 'node:tls';
+import type {
+  ChannelCredentials,
+  Client,
+  ClientDuplexStream,
+  ClientOptions,
+  ClientUnaryCall,
+  Metadata,
+  StatusObject,
+} from '@grpc/grpc-js';
+import { totalLength } from '../../codec/pieces.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { realTime } from '../../env/real-time.ts';
+import { Errors } from '../../model/errors.ts';
+import { isLoopback } from '../../model/hosts.ts';
+import { type Address, formatAddress, parseAddress } from '../address.ts';
+import { isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
+import { joined, toBuffer, toBytes } from '../plain-bytes.ts';
+import { StreamOwner } from '../stream-owner.ts';
+import {
+  type CallHeaders,
+>>>>>>> Stashed changes
+  type CallOptions,
+  type Channel,
+  type ConnectOptions,
+  type MessageStream,
+  type Routing,
+  RpcCode,
+  RpcError,
+  type RpcStatus,
+  type StreamEvents,
+<<<<<<< Updated upstream
+} from '../transport.ts';
+import { type ConnectionEnv, closedStream, GrpcConnection } from './grpc-connection.ts';
+
+const MAX_CONNECTIONS = 64;
+/** Streams last, so they must leave room for unary calls. */
+const MAX_CONNECTIONS_OF_STREAMS = 60;
+/** What a connection is taken to carry until a peer has said it. HTTP/2 recommends no less. */
+const USUAL_MAX_OPEN = 100;
+/** A peer counts a stream a little longer than this side does, and resets one beyond its limit. */
+const USED_SHARE = 0.9;
+/** A further connection is closed when it has had no call for one or two times this long. */
+const UNUSED_MS = 10_000;
+
+/**
+ * The client's half of `GrpcTransport`: the HTTP/2 connections to one address, not shared with other
+ * channels. HTTP/2 lets a call beyond the peer's limit wait without a word, for as long as the
+ * streams before it last. So such a call gets a further connection, or an error.
+ */
+export class GrpcChannel implements Channel {
+  readonly #address: string;
+  readonly #options: ConnectOptions;
+  readonly #env: ConnectionEnv;
+  /** A call takes the first with room, so that the last ones fall out of use. */
+  #connections: GrpcConnection[];
+  /** Those that have had a call since the last sweep. */
+  readonly #used = new Set<GrpcConnection>();
+  #sweep: Timer | undefined;
+  /** How many calls a connection gets, by the limit that the peer has told last. */
+  #maxOpen = USUAL_MAX_OPEN * USED_SHARE;
+  #streamCount = 0;
+  #closed = false;
+
+  constructor(address: string, options: ConnectOptions, env: ConnectionEnv) {
+    this.#address = address;
+    this.#options = options;
+    this.#env = env;
+    this.#connections = [new GrpcConnection(address, options, env)];
+  }
+
+  async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const connection = this.#withRoom();
+    if (connection === undefined) throw new RpcError(this.#overloaded());
+    try {
+      return await connection.unary(path, request, options);
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      const status = this.#explained(connection, error.status);
+      throw status === error.status ? error : new RpcError(status);
+=======
+  type TlsOptions,
+} from '../transport.ts';
+import { withHeaders } from './grpc-headers.ts';
+import {
+  http2StreamOf,
+  maxStreamsOf,
+  stopReadingAhead,
+  useAssembler,
+  writeMessage,
+} from './grpc-internals.ts';
+import { checkedGrpcLibrary, checkTimers, type GrpcLibrary } from './grpc-library.ts';
+import { fromGrpcStatus } from './grpc-status.ts';
+import { SendGauge } from './send-gauge.ts';
+
+/** Bytes that a broker may send before this client has read them. */
+const RECEIVE_WINDOW_BYTES = 4 * 1024 * 1024;
+/**
+ * How long a call waits for its connection. A host that hangs accepts connections and never
+ * answers, and grpc-js would wait for it until the call's deadline. grpc-js goes on connecting for
+ * the next call.
+ */
+const CONNECT_TIMEOUT_MS = 3_000;
+const NOT_CONNECTED: RpcStatus = {
+  code: RpcCode.UNAVAILABLE,
+  neverSent: true,
+  message: `no connection within ${CONNECT_TIMEOUT_MS / 1000} s`,
+};
+const CHANNEL_CLOSED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the channel was closed' };
+const CALLER_ABORTED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the caller gave up' };
+
+const CROWDED: RpcStatus = {
+  code: RpcCode.UNAVAILABLE,
+  message: 'the new connection takes fewer calls than expected',
+};
+
+export interface ConnectionEnv {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly reportUnexpected: (error: unknown) => void;
+}
+
+/** One HTTP/2 connection of a `GrpcChannel`. It reconnects after a failure. */
+export class GrpcConnection implements Channel {
+  readonly #grpc = checkedGrpcLibrary();
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #timers: Timers;
+  readonly #reportUnexpected: (error: unknown) => void;
+  readonly #client: Client;
+  /** The open calls and streams. `fail` ends one; `done` resolves when its owner is notified. */
+  readonly #open = new Set<{ fail(status: RpcStatus): void; readonly done: Promise<void> }>();
+  /** Those that began without a connection. The others may be left on an earlier one. */
+  readonly #early = new WeakSet<object>();
+  readonly #headers: () => CallHeaders;
+  /** Set if calls would send a secret in the clear. */
+  readonly #exposure: RpcStatus | undefined;
+  #isWatching = false;
+  #closed = false;
+
+  constructor(address: string, options: ConnectOptions, env: ConnectionEnv) {
+    this.#clock = this.#grpc.clock ?? env.clock;
+    this.#timers = env.timers;
+    this.#reportUnexpected = env.reportUnexpected;
+    const parsed = parseAddress(address);
+    this.#headers = options.headers ?? (() => ({}));
+    if (options.tls === undefined && !isLoopback(parsed.host)) this.#exposure = exposure(address);
+    this.#client = new this.#grpc.Client(
+      `dns:${formatAddress(parsed)}`,
+      clientCredentials(this.#grpc, options.tls, parsed),
+      {
+        ...clientOptions(options.maxMessageBytes),
+        ...(isNumber(parsed) ? { 'grpc.ssl_target_name_override': NO_NAME } : {}),
+      },
+    );
+  }
+
+  /** Its calls and streams. */
+  get openCount(): number {
+    return this.#open.size;
+  }
+
+  /** How many of them the peer takes at a time. Undefined while there is no connection. */
+  get maxOpenCount(): number | undefined {
+    return maxStreamsOf(this.#client);
+  }
+
+  async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const { timeoutMs, signal } = options;
+    if (signal?.aborted) throw new RpcError({ ...CALLER_ABORTED, neverSent: true });
+    if (this.#closed) throw new RpcError({ ...CHANNEL_CLOSED, neverSent: true });
+    const metadata = this.#metadata(options);
+    if (metadata === undefined) throw new RpcError(this.#exposure!);
+    checkTimers(this.#grpc);
+    const answer = Promise.withResolvers<Uint8Array>();
+    const done = Promise.withResolvers<void>();
+    let failure: RpcStatus | undefined;
+    const deadline = this.#clock.wallMs() + timeoutMs;
+    const call = this.#client.makeUnaryRequest(
+      path,
+      toBuffer,
+      toBytes,
+      request,
+      metadata,
+      { deadline },
+      (error, response) => {
+        if (error === null && failure === undefined) answer.resolve(response!);
+        else answer.reject(new RpcError(failure ?? fromGrpcStatus(error!)));
+      },
+    );
+    const fail = (status: RpcStatus): void => {
+      failure ??= isConnected(call) ? status : { ...status, neverSent: true };
+      cancel(call);
+    };
+    const open = { fail, done: done.promise };
+    const abort = (): void => fail(CALLER_ABORTED);
+    const connecting = this.#awaitConnection(call, fail);
+    this.#open.add(open);
+    if (connecting !== undefined) this.#early.add(open);
+    signal?.addEventListener('abort', abort, { once: true });
+    try {
+      return await answer.promise;
+    } finally {
+      connecting?.cancel();
+      signal?.removeEventListener('abort', abort);
+      this.#open.delete(open);
+      done.resolve();
+>>>>>>> Stashed changes
+    }
+  }
+
+  stream(path: string, events: StreamEvents, routing?: Routing): MessageStream {
+<<<<<<< Updated upstream
+    const { reportUnexpected } = this.#env;
+    const connection = this.#withRoom();
+    if (this.#streamCount >= MAX_CONNECTIONS_OF_STREAMS * this.#maxOpen)
+      return closedStream(events, this.#tooManyStreams(), reportUnexpected);
+    if (connection === undefined) return closedStream(events, this.#overloaded(), reportUnexpected);
+    const counted = closingWith(events, (status) => {
+      this.#streamCount--;
+      return this.#explained(connection, status);
+    });
+    const stream = connection.stream(path, counted, routing);
+    this.#streamCount++;
+    return stream;
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#sweep?.cancel();
+    await Promise.all(this.#connections.map((connection) => connection.close()));
+  }
+
+  #withRoom(): GrpcConnection | undefined {
+    // It refuses the call.
+    if (this.#closed) return this.#connections[0];
+    const connection = this.#connections.find((each) => this.#hasRoom(each)) ?? this.#add();
+    if (connection !== undefined) this.#used.add(connection);
+    return connection;
+  }
+
+  #hasRoom({ openCount, maxOpenCount }: GrpcConnection): boolean {
+    if (maxOpenCount === 0) return false;
+    if (maxOpenCount !== undefined)
+      this.#maxOpen = Math.max(1, Math.floor(maxOpenCount * USED_SHARE));
+    return openCount < this.#maxOpen;
+  }
+
+  #add(): GrpcConnection | undefined {
+    if (this.#connections.length >= MAX_CONNECTIONS) return undefined;
+    const connection = new GrpcConnection(this.#address, this.#options, this.#env);
+    this.#connections.push(connection);
+    if (this.#sweep === undefined) this.#sweepLater();
+    return connection;
+  }
+
+  #sweepLater(): void {
+    this.#sweep = this.#env.timers.after(UNUSED_MS, () => {
+      const unused = this.#connections.filter(
+        (each, at) => at > 0 && each.openCount === 0 && !this.#used.has(each),
+      );
+      this.#connections = this.#connections.filter((each) => !unused.includes(each));
+      this.#used.clear();
+      for (const connection of unused) void connection.close();
+      this.#sweep = undefined;
+      if (this.#connections.length > 1) this.#sweepLater();
+    });
+    this.#sweep.unref();
+  }
+
+  /** Readers and workers try again for ever, so only a warning tells their program. */
+  #explained(failed: GrpcConnection, status: RpcStatus): RpcStatus {
+    const [first] = this.#connections;
+    const isFurther = failed !== first && first!.maxOpenCount !== undefined;
+    const isShutOut = failed.maxOpenCount === undefined && status.code === RpcCode.UNAVAILABLE;
+    if (!isFurther || !isShutOut || !status.neverSent || status.isRefused) return status;
+    const advice = `the connections to ${this.#address} are full, and it takes no further one; raise its max.connections, max.connections.per.ip or grpc.connection.max.streams`;
+    this.#options.warn?.(advice);
+    return { ...status, message: `${status.message}; ${advice}` };
+  }
+
+  #overloaded(): RpcStatus {
+    const detail = `${MAX_CONNECTIONS} connections to ${this.#address} are full of calls of this client; make fewer at a time`;
+    return { ...rpcStatusOfError(Errors.BROKER_OVERLOADED, detail), neverSent: true };
+  }
+
+  #tooManyStreams(): RpcStatus {
+    const detail = `a client has at most ${MAX_CONNECTIONS_OF_STREAMS * this.#maxOpen} streams to ${this.#address}, ${this.#maxOpen} on each of ${MAX_CONNECTIONS_OF_STREAMS} connections; close queues, consumers or producers, use a further client, or raise grpc.connection.max.streams`;
+    return { ...rpcStatusOfError(Errors.TOO_MANY_STREAMS, detail), neverSent: true };
+  }
+}
+=======
+    if (this.#closed) return closedStream(events, CHANNEL_CLOSED, this.#reportUnexpected);
+    const metadata = this.#metadata(routing);
+    if (metadata === undefined)
+      return closedStream(events, this.#exposure!, this.#reportUnexpected);
+    const call = this.#client.makeBidiStreamRequest<Uint8Array, Uint8Array>(
+      path,
+      toBuffer,
+      toBytes,
+      metadata,
+    );
+    const stream = new GrpcClientStream(call, events, this.#reportUnexpected);
+    const connecting = this.#awaitConnection(call, (status) => stream.fail(status));
+    this.#open.add(stream);
+    if (connecting !== undefined) this.#early.add(stream);
+    void stream.done.then(() => {
+      connecting?.cancel();
+      this.#open.delete(stream);
+    });
+    return stream;
+  }
+
+  /** Undefined if the call must not be made. */
+  #metadata(routing: Routing | undefined): Metadata | undefined {
+    const headers = this.#headers();
+    if (headers.authorization !== undefined && this.#exposure !== undefined) return undefined;
+    return withHeaders(new this.#grpc.Metadata(), headers, routing);
+  }
+
+  /**
+   * Ends a call that gets no connection in time. Needs no timer if there is a connection already.
+   */
+  #awaitConnection(call: Connecting, fail: (status: RpcStatus) => void): Timer | undefined {
+    const state = this.#client.getChannel().getConnectivityState(false);
+    if (state === this.#grpc.connectivityState.READY) return undefined;
+    if (!this.#isWatching) this.#watch();
+    return this.#timers.after(CONNECT_TIMEOUT_MS, () => {
+      if (!isConnected(call)) fail(NOT_CONNECTED);
+    });
+  }
+
+  /**
+   * The peer tells its limit only when it is connected. HTTP/2 would let the calls beyond it wait
+   * for ever, so they fail, and their callers repeat them on another connection.
+   */
+  #watch(): void {
+    const channel = this.#client.getChannel();
+    const state = channel.getConnectivityState(false);
+    this.#isWatching = !this.#closed && state !== this.#grpc.connectivityState.READY;
+    if (this.#isWatching) {
+      const look = (): void => realTime.queueMicrotask(() => this.#watch());
+      channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, look);
+      return;
+    }
+    const waiting = [...this.#open].filter((one) => this.#early.delete(one));
+    for (const one of waiting.slice(this.maxOpenCount ?? waiting.length)) one.fail(CROWDED);
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    const open = [...this.#open];
+    for (const one of open) one.fail(CHANNEL_CLOSED);
+    await Promise.all(open.map((one) => one.done));
+    this.#client.close();
+  }
+}
+
+const exposure = (address: string): RpcStatus => ({
+  ...rpcStatusOfError(
+    Errors.SASL_AUTHENTICATION_FAILED,
+    `the client sends no password or token to ${address} without TLS, as others could read it; give the option \`tls\``,
+  ),
+  neverSent: true,
+});
+
+type Connecting = Pick<ClientUnaryCall, 'getPeer'>;
+
+/** Until there is a connection, the peer of a call is the target of the channel. */
+const isConnected = (call: Connecting): boolean => !call.getPeer().startsWith('dns:');
+
+/**
+ * Resets a call's HTTP/2 stream in a turn of its own. Node runs promise callbacks while it closes a
+ * stream that the peer has reset. A reset from there can free that stream twice, which aborts the
+ * process. A call without a connection has no stream, and must never get one.
+ */
+function cancel(call: Pick<ClientUnaryCall, 'getPeer' | 'cancel'>): void {
+  if (isConnected(call)) realTime.setImmediate(() => call.cancel());
+  else call.cancel();
+}
+
+class GrpcClientStream implements MessageStream {
+  readonly #duplex: ClientDuplexStream<Uint8Array, Uint8Array>;
+  readonly #owner: StreamOwner;
+  readonly #gauge = new SendGauge();
+  readonly #done = Promise.withResolvers<void>();
+  /** Takes messages without the copy that grpc-js makes. Known from the first answer on. */
+  #wire: Http2Stream | undefined;
+  /** Why this side gave up, if it did. */
+  #failure: RpcStatus | undefined;
+  #status: RpcStatus | undefined;
+  #sentEnd = false;
+  #receivedEnd = false;
+  #closed = false;
+
+  constructor(
+    duplex: ClientDuplexStream<Uint8Array, Uint8Array>,
+    events: StreamEvents,
+    reportUnexpected: (error: unknown) => void,
+  ) {
+    this.#duplex = duplex;
+    this.#owner = new StreamOwner((error) => {
+      if (!isOutcome(error)) reportUnexpected(error);
+      this.fail(rpcStatusOf(error));
+    });
+    this.#owner.attach(events);
+    duplex.on('metadata', () => {
+      useAssembler(duplex);
+      // A proxy may end its answer without trailers or a reset. grpc-js then reports nothing until
+      // this side has ended, too.
+      http2StreamOf(duplex)?.once('end', () => realTime.setImmediate(() => this.end()));
+    });
+    duplex.on('data', (message: Uint8Array) => {
+      this.#wire ??= http2StreamOf(duplex);
+      if (this.#failure === undefined) this.#owner.message(message);
+    });
+    duplex.on('end', () => {
+      this.#receivedEnd = true;
+      if (this.#failure === undefined) this.#owner.end();
+      this.#closeIfOver();
+    });
+    duplex.on('status', (status: StatusObject) => {
+      this.#status = fromGrpcStatus(status);
+      this.#closeIfOver();
+    });
+    // The status says the same, but an `error` event without a listener would end the process.
+    duplex.on('error', () => {});
+  }
+
+  get done(): Promise<void> {
+    return this.#done.promise;
+  }
+
+  get #isSending(): boolean {
+    return !this.#sentEnd && this.#failure === undefined && this.#status === undefined;
+  }
+
+  send(message: Uint8Array): boolean {
+    if (!this.#isSending) return false;
+    // The peer has ended the call. A write would fail it, and drop the answers that are unread.
+    if (this.#wire?.writable === false) return false;
+    this.#duplex.write(message, () => this.#left(message.length));
+    return this.#gauge.queued(message.length);
+  }
+
+  sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
+    if (!this.#isSending) return false;
+    // A message must not pass those that grpc-js still holds. Without a retry buffer, they all
+    // count here.
+    if (!this.#wire?.writable || this.#duplex.writableLength > 0) {
+      realTime.queueMicrotask(sent);
+      return this.send(joined(pieces));
+    }
+    const bytes = totalLength(pieces);
+    writeMessage(this.#wire, pieces, () => {
+      sent();
+      // grpc-js, too, keeps other work on the stream out of the callback of a write.
+      realTime.queueMicrotask(() => this.#left(bytes));
+    });
+    return this.#gauge.queued(bytes);
+  }
+
+  #left(bytes: number): void {
+    if (this.#gauge.sent(bytes) && this.#isSending) this.#owner.drain();
+  }
+
+  pause(): void {
+    stopReadingAhead(this.#duplex);
+    this.#duplex.pause();
+  }
+
+  resume(): void {
+    this.#duplex.resume();
+  }
+
+  end(): void {
+    if (!this.#isSending) return;
+    this.#sentEnd = true;
+    this.#duplex.end();
+  }
+
+  fail(status: RpcStatus): void {
+    if (this.#failure !== undefined || this.#closed) return;
+    this.#failure = status;
+    // grpc-js ends this side before it resets it. A broker would take that for the orderly end of a
+    // worker, and not count the attempts of its jobs. An abort only resets.
+    const wire = this.#wire;
+    if (wire !== undefined) realTime.setImmediate(() => addAbortSignal(AbortSignal.abort(), wire));
+    cancel(this.#duplex);
+    // If the status is there already, and only messages are still to be read, no other status will
+    // come.
+    if (this.#status !== undefined) realTime.queueMicrotask(() => this.#closeIfOver());
+  }
+
+  /**
+   * Tells the owner of the close when the stream is over. After OK, the remaining messages are read
+   * first; an error does not wait for them.
+   */
+  #closeIfOver(): void {
+    if (this.#status === undefined || this.#closed) return;
+    if (this.#status.code === RpcCode.OK && !this.#receivedEnd && this.#failure === undefined) {
+      return;
+    }
+    this.#closed = true;
+    this.#owner.close(this.#failure ?? this.#status);
+    this.#duplex.destroy();
+    this.#done.resolve();
+  }
+}
+
+export function closedStream(
+  events: StreamEvents,
+  status: RpcStatus,
+  reportUnexpected: (error: unknown) => void,
+): MessageStream {
+  const owner = new StreamOwner(reportUnexpected);
+  owner.attach(events);
+  realTime.queueMicrotask(() => owner.close(status));
+  return {
+    send: () => false,
+    sendPieces: () => false,
+    pause() {},
+    resume() {},
+    end() {},
+    fail() {},
+  };
+}
+
+function clientOptions(maxMessageBytes: number): ClientOptions {
+  return {
+    'grpc.max_receive_message_length': maxMessageBytes,
+    'grpc.max_send_message_length': -1,
+    'grpc-node.flow_control_window': RECEIVE_WINDOW_BYTES,
+    'grpc.keepalive_time_ms': 30_000,
+    'grpc.keepalive_timeout_ms': 10_000,
+    'grpc.keepalive_permit_without_calls': 1,
+    'grpc.initial_reconnect_backoff_ms': 100,
+    // Calls fail at once during this pause, so it adds to the pauses of their callers.
+    'grpc.max_reconnect_backoff_ms': 500,
+    'grpc.dns_min_time_between_resolutions_ms': 5_000,
+    // Gives each channel a connection of its own. Equal channels would share one, and its windows.
+    'grpc.use_local_subchannel_pool': 1,
+    // Callers decide whether to repeat a call, not grpc-js. Also, bytes in its buffer for
+    // repetitions count as sent, which would hide from the sender that the peer does not keep up.
+    'grpc.enable_retries': 0,
+    'grpc.per_rpc_retry_buffer_size': 0,
+    // Neither DNS records nor proxy variables of the environment may change how brokers are
+    // reached.
+    'grpc.service_config_disable_resolution': 1,
+    'grpc.enable_http_proxy': 0,
+  };
+}
+
+/**
+ * grpc-js sends the host as the TLS server name, and newer versions of Node refuse an IP address
+ * there. So the client sends a name that cannot exist, and checks the certificate against the
+ * address.
+ */
+const NO_NAME = 'number.invalid';
+
+const isNumber = ({ host }: Address): boolean => host.includes(':') || /^[\d.]+$/.test(host);
+
+function clientCredentials(
+  { ChannelCredentials }: GrpcLibrary,
+  tls: TlsOptions | undefined,
+  address: Address,
+): ChannelCredentials {
+  if (tls === undefined) return ChannelCredentials.createInsecure();
+  const { ca, cert, key } = tls;
+  return ChannelCredentials.createSsl(
+    ca === undefined ? null : toBuffer(ca),
+    key === undefined ? null : toBuffer(key),
+    cert === undefined ? null : toBuffer(cert),
+    { checkServerIdentity: (_name, peer) => checkServerIdentity(address.host, peer) },
+  );
+}
+>>>>>>> Stashed changes

@@ -1,10 +1,3 @@
-<<<<<<< Updated upstream
-import type { Timer } from '../../env/ports.ts';
-import { Errors } from '../../model/errors.ts';
-import { rpcStatusOfError } from '../error-message.ts';
-import { closingWith } from '../stream-owner.ts';
-import {
-=======
 import type { Http2Stream } from 'node:http2';
 import { addAbortSignal } from 'node:stream';
 import { checkServerIdentity } from 'node:tls';
@@ -28,7 +21,6 @@ import { joined, toBuffer, toBytes } from '../plain-bytes.ts';
 import { StreamOwner } from '../stream-owner.ts';
 import {
   type CallHeaders,
->>>>>>> Stashed changes
   type CallOptions,
   type Channel,
   type ConnectOptions,
@@ -38,56 +30,6 @@ import {
   RpcError,
   type RpcStatus,
   type StreamEvents,
-<<<<<<< Updated upstream
-} from '../transport.ts';
-import { type ConnectionEnv, closedStream, GrpcConnection } from './grpc-connection.ts';
-
-const MAX_CONNECTIONS = 64;
-/** Streams last, so they must leave room for unary calls. */
-const MAX_CONNECTIONS_OF_STREAMS = 60;
-/** What a connection is taken to carry until a peer has said it. HTTP/2 recommends no less. */
-const USUAL_MAX_OPEN = 100;
-/** A peer counts a stream a little longer than this side does, and resets one beyond its limit. */
-const USED_SHARE = 0.9;
-/** A further connection is closed when it has had no call for one or two times this long. */
-const UNUSED_MS = 10_000;
-
-/**
- * The client's half of `GrpcTransport`: the HTTP/2 connections to one address, not shared with other
- * channels. HTTP/2 lets a call beyond the peer's limit wait without a word, for as long as the
- * streams before it last. So such a call gets a further connection, or an error.
- */
-export class GrpcChannel implements Channel {
-  readonly #address: string;
-  readonly #options: ConnectOptions;
-  readonly #env: ConnectionEnv;
-  /** A call takes the first with room, so that the last ones fall out of use. */
-  #connections: GrpcConnection[];
-  /** Those that have had a call since the last sweep. */
-  readonly #used = new Set<GrpcConnection>();
-  #sweep: Timer | undefined;
-  /** How many calls a connection gets, by the limit that the peer has told last. */
-  #maxOpen = USUAL_MAX_OPEN * USED_SHARE;
-  #streamCount = 0;
-  #closed = false;
-
-  constructor(address: string, options: ConnectOptions, env: ConnectionEnv) {
-    this.#address = address;
-    this.#options = options;
-    this.#env = env;
-    this.#connections = [new GrpcConnection(address, options, env)];
-  }
-
-  async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const connection = this.#withRoom();
-    if (connection === undefined) throw new RpcError(this.#overloaded());
-    try {
-      return await connection.unary(path, request, options);
-    } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-      const status = this.#explained(connection, error.status);
-      throw status === error.status ? error : new RpcError(status);
-=======
   type TlsOptions,
 } from '../transport.ts';
 import { withHeaders } from './grpc-headers.ts';
@@ -213,91 +155,10 @@ export class GrpcConnection implements Channel {
       signal?.removeEventListener('abort', abort);
       this.#open.delete(open);
       done.resolve();
->>>>>>> Stashed changes
     }
   }
 
   stream(path: string, events: StreamEvents, routing?: Routing): MessageStream {
-<<<<<<< Updated upstream
-    const { reportUnexpected } = this.#env;
-    const connection = this.#withRoom();
-    if (this.#streamCount >= MAX_CONNECTIONS_OF_STREAMS * this.#maxOpen)
-      return closedStream(events, this.#tooManyStreams(), reportUnexpected);
-    if (connection === undefined) return closedStream(events, this.#overloaded(), reportUnexpected);
-    const counted = closingWith(events, (status) => {
-      this.#streamCount--;
-      return this.#explained(connection, status);
-    });
-    const stream = connection.stream(path, counted, routing);
-    this.#streamCount++;
-    return stream;
-  }
-
-  async close(): Promise<void> {
-    this.#closed = true;
-    this.#sweep?.cancel();
-    await Promise.all(this.#connections.map((connection) => connection.close()));
-  }
-
-  #withRoom(): GrpcConnection | undefined {
-    // It refuses the call.
-    if (this.#closed) return this.#connections[0];
-    const connection = this.#connections.find((each) => this.#hasRoom(each)) ?? this.#add();
-    if (connection !== undefined) this.#used.add(connection);
-    return connection;
-  }
-
-  #hasRoom({ openCount, maxOpenCount }: GrpcConnection): boolean {
-    if (maxOpenCount === 0) return false;
-    if (maxOpenCount !== undefined)
-      this.#maxOpen = Math.max(1, Math.floor(maxOpenCount * USED_SHARE));
-    return openCount < this.#maxOpen;
-  }
-
-  #add(): GrpcConnection | undefined {
-    if (this.#connections.length >= MAX_CONNECTIONS) return undefined;
-    const connection = new GrpcConnection(this.#address, this.#options, this.#env);
-    this.#connections.push(connection);
-    if (this.#sweep === undefined) this.#sweepLater();
-    return connection;
-  }
-
-  #sweepLater(): void {
-    this.#sweep = this.#env.timers.after(UNUSED_MS, () => {
-      const unused = this.#connections.filter(
-        (each, at) => at > 0 && each.openCount === 0 && !this.#used.has(each),
-      );
-      this.#connections = this.#connections.filter((each) => !unused.includes(each));
-      this.#used.clear();
-      for (const connection of unused) void connection.close();
-      this.#sweep = undefined;
-      if (this.#connections.length > 1) this.#sweepLater();
-    });
-    this.#sweep.unref();
-  }
-
-  /** Readers and workers try again for ever, so only a warning tells their program. */
-  #explained(failed: GrpcConnection, status: RpcStatus): RpcStatus {
-    const [first] = this.#connections;
-    const isFurther = failed !== first && first!.maxOpenCount !== undefined;
-    const isShutOut = failed.maxOpenCount === undefined && status.code === RpcCode.UNAVAILABLE;
-    if (!isFurther || !isShutOut || !status.neverSent || status.isRefused) return status;
-    const advice = `the connections to ${this.#address} are full, and it takes no further one; raise its max.connections, max.connections.per.ip or grpc.connection.max.streams`;
-    this.#options.warn?.(advice);
-    return { ...status, message: `${status.message}; ${advice}` };
-  }
-
-  #overloaded(): RpcStatus {
-    const detail = `${MAX_CONNECTIONS} connections to ${this.#address} are full of calls of this client; make fewer at a time`;
-    return { ...rpcStatusOfError(Errors.BROKER_OVERLOADED, detail), neverSent: true };
-  }
-
-  #tooManyStreams(): RpcStatus {
-    const detail = `a client has at most ${MAX_CONNECTIONS_OF_STREAMS * this.#maxOpen} streams to ${this.#address}, ${this.#maxOpen} on each of ${MAX_CONNECTIONS_OF_STREAMS} connections; close queues, consumers or producers, use a further client, or raise grpc.connection.max.streams`;
-    return { ...rpcStatusOfError(Errors.TOO_MANY_STREAMS, detail), neverSent: true };
-  }
-}
-=======
     if (this.#closed) return closedStream(events, CHANNEL_CLOSED, this.#reportUnexpected);
     const metadata = this.#metadata(routing);
     if (metadata === undefined)
@@ -582,4 +443,3 @@ function clientCredentials(
     { checkServerIdentity: (_name, peer) => checkServerIdentity(address.host, peer) },
   );
 }
->>>>>>> Stashed changes

@@ -18,6 +18,7 @@ import { addQueue } from './commands/queue.ts';
 import { addQuorum } from './commands/quorum.ts';
 import { addQuota } from './commands/quota.ts';
 import { addReplay } from './commands/replay.ts';
+import { addSchedule } from './commands/schedule.ts';
 import { addSnapshot } from './commands/snapshot.ts';
 import { addStart } from './commands/start.ts';
 import { addTable } from './commands/table.ts';
@@ -62,6 +63,7 @@ const commands = [
   addTable,
   addGroup,
   addQueue,
+  addSchedule,
   addTransaction,
   addBackup,
   addUser,

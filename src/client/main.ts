@@ -88,6 +88,12 @@ export type {
   ReplicaProgress,
 } from './api/admin-replicas.ts';
 export type {
+  ListSchedulesOptions,
+  ScheduleListing,
+  ScheduleMethods,
+  SchedulePage,
+} from './api/admin-schedules.ts';
+export type {
   CreatedTopic,
   CreateTopicOptions,
   DeletedTopicListing,
@@ -167,6 +173,8 @@ export type {
   Partitioner,
   Producer,
   ProducerOptions,
+  RepeatingRecord,
+  RepeatRule,
   Scheduled,
   ScheduledRecord,
   SendOptions,

@@ -42,6 +42,11 @@ export interface UserApi {
   deletedTopics(input: Nothing): readonly DeletedTopicListing[];
   topic(input: { topic: string }): TopicView;
   topicSettings(input: { topic: string }): readonly ConfigEntry[];
+  schedules(input: {
+    topic: string;
+    cursor?: string | undefined;
+    id?: string | undefined;
+  }): SchedulesView;
   messages(input: MessageQuery): MessagePage;
   message(input: { topic: string; partition: number; offset: number }): Message;
   /**
@@ -253,6 +258,22 @@ export interface TopicView extends TopicSummary {
   readonly rates: Series;
 }
 
+export interface SchedulesView {
+  readonly rows: readonly ScheduleRow[];
+  /** Asks for the next page; null on the last one. */
+  readonly cursor: string | null;
+}
+
+export interface ScheduleRow {
+  readonly id: string;
+  readonly dueMs: number;
+  /** Null if the record arrives only once. */
+  readonly rule: string | null;
+  readonly partition: number;
+  readonly key: Payload | null;
+  readonly value: Payload | null;
+}
+
 export interface Lag {
   readonly lag: number | null;
   /** The partitions that it lacks, because no leader has answered for them. */
@@ -360,6 +381,7 @@ export type TopicChange =
   | 'setReplicationFactor'
   | 'setTopicSetting'
   | 'produce';
+export type ScheduleChange = 'cancelSchedule';
 export type GroupChange = 'resetOffsets' | 'deleteOffsets' | 'deleteGroup';
 export type QueueChange = 'redrive';
 export type TransactionChange = 'abortTransaction' | 'abortHangingTransaction';
@@ -386,6 +408,7 @@ export type AccessChange =
   | 'setQuota';
 export type ChangeName =
   | TopicChange
+  | ScheduleChange
   | GroupChange
   | QueueChange
   | TransactionChange

@@ -11,6 +11,7 @@ import { clusterChanges } from './changes/cluster-changes.ts';
 import { groupChanges } from './changes/group-changes.ts';
 import { queueChanges } from './changes/queue-changes.ts';
 import { rebalanceChanges } from './changes/rebalance-changes.ts';
+import { scheduleChanges } from './changes/schedule-changes.ts';
 import { topicChanges } from './changes/topic-changes.ts';
 import { transactionChanges } from './changes/transaction-changes.ts';
 import {
@@ -23,6 +24,7 @@ import {
   oneOf,
   partition,
   queue,
+  scheduleId,
   text,
   topic,
   user,
@@ -31,6 +33,7 @@ import type { Session } from './login/session.ts';
 import { exportMessages, readMessage, readMessages } from './records/messages.ts';
 import { Refusal } from './refusal.ts';
 import { brokerView, clusterView, contactView } from './views/cluster-views.ts';
+import { schedulesView } from './views/schedules-view.ts';
 import {
   groupsView,
   groupView,
@@ -65,6 +68,7 @@ const has = (name: string | undefined, part: string): boolean =>
 
 export const changes: Readonly<Record<ChangeName, Change>> = {
   ...topicChanges,
+  ...scheduleChanges,
   ...groupChanges,
   ...queueChanges,
   ...transactionChanges,
@@ -73,7 +77,13 @@ export const changes: Readonly<Record<ChangeName, Change>> = {
   ...accessChanges,
 };
 /** The changes that leaders and coordinators make without the controller. */
-const ofLeaders = { produce: true, ...groupChanges, ...queueChanges, ...transactionChanges };
+const ofLeaders = {
+  produce: true,
+  ...scheduleChanges,
+  ...groupChanges,
+  ...queueChanges,
+  ...transactionChanges,
+};
 const changeNames = Object.keys(changes) as ChangeName[];
 const offsets = v.optional(
   v.record(
@@ -106,6 +116,12 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
     const [configs] = succeeded(await admin.describeConfigs([topic]));
     return configs!.entries;
   }),
+
+  schedules: call(
+    { topic, cursor: v.optional(text(1, 512)), id: v.optional(scheduleId) },
+    ({ topic, ...page }, { session, signal }) =>
+      schedulesView(session.adminFor('schedules', topic), topic, { ...page, signal }),
+  ),
 
   brokerSettings: call({ nodeId }, async ({ nodeId }, { session, connect }) => {
     const { brokers } = await session.surveyCluster();

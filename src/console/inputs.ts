@@ -30,6 +30,7 @@ export const aclName: Schema<string> = text(1, 1024);
 export const topic: Schema<string> = text(1, 249);
 export const group: Schema<string> = text(1, 32_767);
 export const queue: Schema<string> = text(1, 249);
+export const scheduleId: Schema<string> = text(1, 256);
 export const partition: Schema<number> = whole(0);
 export const nodeId: Schema<number> = whole(0);
 export const offset: Schema<number> = whole(0, Number.MAX_SAFE_INTEGER);

@@ -7,7 +7,7 @@ import { checkAdmitted } from '../rpc/admit.ts';
 import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
 import { workMethod } from '../rpc/api/queue-service.ts';
-import { scheduleMethod } from '../rpc/api/schedule-service.ts';
+import { listSchedulesMethod, scheduleMethod } from '../rpc/api/schedule-service.ts';
 import { backupMethods, copyMethods, groupMethods } from '../rpc/api/services.ts';
 import { callerOf, peerOf } from '../rpc/callers.ts';
 import { CALLER_GONE, errorOfRpcStatus } from '../rpc/error-message.ts';
@@ -48,6 +48,7 @@ const CALLS: readonly UnaryCall[] = [
   ...adminCalls,
   ...unaryCalls(backupMethods, {}),
   ...unaryCalls(copyMethods, {}),
+  ...unaryCalls({ listSchedules: listSchedulesMethod }, {}),
   ...groupCalls,
   ...transactionCalls,
 ];

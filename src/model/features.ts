@@ -73,6 +73,9 @@ export const FINGERPRINT_LEVEL = 6;
 /** From this level on, every broker obeys the pause, limits and priorities of a queue. */
 export const QUEUE_CONTROLS_LEVEL = 6;
 
+/** From this level on, every broker that may lead `__scheduled` repeats and lists its records. */
+export const REPEAT_LEVEL = 6;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

@@ -9,9 +9,11 @@ import { type Refusal, refuse } from '../model/refusal.ts';
 import { BATCH_HEADER_BYTES } from '../records/batch-view.ts';
 import {
   MAX_ID_BYTES,
+  MAX_REPEATING_ENTRIES,
   MAX_SCHEDULE_MS,
   MAX_SCHEDULED_BYTES,
   MAX_SERIAL,
+  repeats,
   scheduleEntryBytes,
 } from '../rpc/api/schedule-service.ts';
 import { toErrorMessage } from '../rpc/error-message.ts';
@@ -21,6 +23,8 @@ import type {
   ScheduleRequest,
   ScheduleResponse,
 } from '../rpc/generated/varve/v1/schedule.ts';
+import { RepeatAdmission } from './repeat-admission.ts';
+import type { Repeats } from './repeats.ts';
 import type { Now } from './steady-clock.ts';
 import {
   bodyBytesIn,
@@ -53,6 +57,8 @@ export interface Circumstances {
   readonly full: Refusal;
   /** A random number, which chooses the partition of records without a key. */
   readonly spread: number;
+  /** Given if, and only if, an entry of the request repeats. */
+  readonly repeats?: Repeats | undefined;
 }
 
 /** The most bytes of records that one batch for the topic may have. */
@@ -78,7 +84,7 @@ export function refusalOf(topic: TargetTopic, bodyBytes: number, hasKey: boolean
 }
 
 /** @throws ApiError if a request is wrong as a whole */
-export function checkRequest({ topic, producerId = 0, serial }: ScheduleRequest): void {
+export function checkRequest({ topic, producerId = 0, serial, entries }: ScheduleRequest): void {
   const kept = COORDINATOR_TOPICS.get(topic);
   if (kept !== undefined) {
     const detail = `${topic} keeps ${kept}; only their coordinators write to it`;
@@ -86,6 +92,11 @@ export function checkRequest({ topic, producerId = 0, serial }: ScheduleRequest)
   }
   if (producerId < 0 || serial < 0 || serial > MAX_SERIAL) {
     const detail = `producer id ${producerId} and serial ${serial} were given; an id is not negative, and a serial is from 0 to ${MAX_SERIAL}`;
+    throw new ApiError(Errors.INVALID_REQUEST, detail);
+  }
+  const repeating = entries.filter(repeats).length;
+  if (repeating > MAX_REPEATING_ENTRIES) {
+    const detail = `${repeating} entries repeat; send at most ${MAX_REPEATING_ENTRIES} such entries at a time`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);
   }
 }
@@ -117,10 +128,13 @@ export function admit(
   const records: StoredRecord[] = [];
   const refusals: ScheduleRefusal[] = [];
   const targets: Target[] = [];
+  const repeating = known.repeats && new RepeatAdmission(known.repeats, topic!, now);
   const writer = new ByteWriter(
     request.entries.reduce((sum, entry) => sum + scheduleEntryBytes(entry) + 32, 0),
   );
   for (const [index, entry] of request.entries.entries()) {
+    // A rule that is refused may have taken long. The caller repeats the others anyway.
+    if (refusals.length > 0 && repeats(entry)) continue;
     let refusal = checkEntry(entry, now.latestMs);
     const name = Buffer.from(entryName(prefix, entry.id));
     let value: Uint8Array | null = null;
@@ -131,20 +145,33 @@ export function admit(
       targets[partition] ??= targetOf(topicId, partition);
       // The clock is rounded down, so up to a millisecond of it has passed already.
       const dueMs = Math.max(atMs, delayMs === 0 ? now.earliestMs : now.latestMs + delayMs + 1);
-      value = writeEntry(writer, dueMs, targets[partition], entry);
-      refusal =
-        refusalOf(topic!, bodyBytesIn(value), key !== undefined) ?? (room > 0 ? null : full);
-      if (refusal === null) room -= weightOf(name.length, bodyBytesIn(value));
+      const written = repeats(entry)
+        ? repeating!.write(writer, name, targets[partition], entry)
+        : writeEntry(writer, dueMs, targets[partition], entry);
+      if (written instanceof Uint8Array) {
+        value = written;
+        const grows = repeating?.grows(name, value) ?? true;
+        refusal =
+          refusalOf(topic!, bodyBytesIn(value), key !== undefined) ??
+          (room > 0 || !grows ? null : full);
+        if (refusal === null && grows) room -= weightOf(name.length, bodyBytesIn(value));
+      } else {
+        refusal = written;
+      }
     }
-    if (refusal === null) records.push({ key: name, value });
-    else refusals.push({ index, error: toErrorMessage(refusal.error, refusal.detail) });
+    if (refusal === null) {
+      records.push({ key: name, value });
+      repeating?.note(name, value);
+    } else {
+      refusals.push({ index, error: toErrorMessage(refusal.error, refusal.detail) });
+    }
   }
   return refusals.length === 0 ? records : { error: undefined, refusals };
 }
 
 /** The client or this broker may not have heard of a change of the topic yet. */
 export function checkTopic(
-  request: ScheduleRequest,
+  request: Pick<ScheduleRequest, 'topic' | 'topicId'>,
   topic: Pick<TargetTopic, 'topicId'> | undefined,
 ): Refusal | null {
   if (topic === undefined) {
@@ -169,12 +196,13 @@ function checkPartitions(
   return refuse('UNKNOWN_TOPIC_OR_PARTITION', detail);
 }
 
-function checkEntry({ id, cancel, atMs, delayMs }: ScheduleEntry, nowMs: number): Refusal | null {
+function checkEntry(entry: ScheduleEntry, nowMs: number): Refusal | null {
+  const { id, cancel, atMs, delayMs } = entry;
   const idBytes = Buffer.byteLength(id);
   if (idBytes === 0 || idBytes > MAX_ID_BYTES)
     return refuse('INVALID_REQUEST', `an id has 1 to ${MAX_ID_BYTES} bytes, not ${idBytes}`);
   const waitMs = delayMs < 0 ? delayMs : Math.max(delayMs, atMs - nowMs);
-  if (cancel || (waitMs >= 0 && waitMs <= MAX_SCHEDULE_MS)) return null;
+  if (cancel || repeats(entry) || (waitMs >= 0 && waitMs <= MAX_SCHEDULE_MS)) return null;
   const detail = `the record would wait ${waitMs} ms; it may wait from 0 to ${MAX_SCHEDULE_MS} ms, which is 366 days`;
   return refuse('INVALID_TIMESTAMP', detail);
 }

@@ -55,11 +55,21 @@ export class LiveRecords {
     if (table.used * WORDS > 0.75 * words.length) table.words = doubled(words);
   }
 
+  get bytes(): number {
+    return this.#tables.reduce((sum, { words }) => sum + words.byteLength, 0);
+  }
+
   has(key: Uint8Array, offset: number): boolean {
+    return this.offsetOf(key) === offset;
+  }
+
+  /** Of the live record with this key. */
+  offsetOf(key: Uint8Array): number | undefined {
     keyHash(key, this.#seed, this.#hash);
     const { words } = this.#tables[this.#hash[3]! % TABLES]!;
     const at = find(words, this.#hash, 0);
-    return words[at + LOW] === offset >>> 0 && words[at + HIGH] === highOf(offset);
+    const high = words[at + HIGH]! - FIRST_HIGH;
+    return high < 0 ? undefined : high * 2 ** 32 + words[at + LOW]!;
   }
 }
 

@@ -1,7 +1,8 @@
 import { ByteWriter } from '../codec/writer.ts';
 import type { TopicId } from '../model/ids.ts';
-import type { Refusal } from '../model/refusal.ts';
+import { type Refusal, refuse } from '../model/refusal.ts';
 import { batchRoomOf, refusalOf, type TargetTopic } from './admission.ts';
+import type { Repeats } from './repeats.ts';
 import {
   bytesOf,
   encodeOutbox,
@@ -9,15 +10,20 @@ import {
   outboxKey,
   placeOf,
   RECORD_OVERHEAD_BYTES,
+  repeatOf,
   type StoredRecord,
   type Target,
+  withTick,
   writeEntry,
 } from './stored-records.ts';
+import { nextTick, type Standing } from './ticks.ts';
 import type { Entry, Window } from './window.ts';
 
 /** A round takes some milliseconds at most. One large record may exceed each limit. */
 const ROUND_BYTES = 512 * 1024;
 const OUTBOX_BYTES = 256 * 1024;
+/** The most next ticks of cron expressions that a round computes. Equal ones count once. */
+const ROUND_CRONS = 32;
 /** An entry that its topic no longer takes is tried again after this time. */
 export const POSTPONE_MS: number = 5 * 60_000;
 
@@ -31,6 +37,8 @@ export interface RoundFacts {
   readonly arrived: ReadonlySet<Target>;
   /** Whether the shard still works for the target. */
   isBusy(target: Target): boolean;
+  /** Whether the target has no leader. */
+  isDown(target: Target): boolean;
   topicOf(topicId: TopicId): TargetTopic | 'deleted' | 'unknown';
 }
 
@@ -50,6 +58,26 @@ export interface Round {
   dropped: number;
 }
 
+/** The next ticks of one round. Many entries have the same cron expression. */
+class NextTicks {
+  readonly #nowMs: number;
+  readonly #byRule = new Map<string, number | string>();
+
+  constructor(nowMs: number) {
+    this.#nowMs = nowMs;
+  }
+
+  /** As `nextTick`. Undefined if the round has no time left for it. */
+  after({ rule, tickMs }: Standing): number | string | undefined {
+    const repeat = repeatOf(rule);
+    if (repeat.cron === '') return nextTick(repeat, tickMs, this.#nowMs);
+    const key = `${Math.max(tickMs, this.#nowMs)} ${rule}`;
+    if (!this.#byRule.has(key) && this.#byRule.size < ROUND_CRONS)
+      this.#byRule.set(key, nextTick(repeat, tickMs, this.#nowMs));
+    return this.#byRule.get(key);
+  }
+}
+
 /**
  * Moves due entries into the outboxes of their targets, and deletes the outboxes that have arrived.
  */
@@ -60,6 +88,7 @@ export function planRound(window: Window, facts: RoundFacts): Round {
   const isFree = (target: Target): boolean =>
     !facts.isBusy(target) && (!window.outboxes.has(target) || arrived.has(target));
   const heads = window.heads().filter(({ target, dueMs }) => dueMs <= nowMs && isFree(target));
+  const ticks = new NextTicks(nowMs);
   let roundBytes = 0;
   for (const { target } of heads.sort((a, b) => a.dueMs - b.dueMs)) {
     if (roundBytes >= ROUND_BYTES) break;
@@ -73,6 +102,9 @@ export function planRound(window: Window, facts: RoundFacts): Round {
     const due = window.firstOf(target, ({ dueMs, key, bodyBytes }) => {
       const more = key.length + bodyBytes + RECORD_OVERHEAD_BYTES;
       if (dueMs > nowMs || (bytes > 0 && bytes + more > room)) return false;
+      const standing = topic === 'deleted' ? undefined : window.repeats.get(key);
+      // A tick that waits here stands for all of an outage. One in an outbox would have a second.
+      if (standing && (facts.isDown(target) || ticks.after(standing) === undefined)) return false;
       bytes += more;
       return true;
     });
@@ -80,8 +112,8 @@ export function planRound(window: Window, facts: RoundFacts): Round {
     if (topic === 'deleted') {
       for (const { key } of due) round.records.push({ key: bytesOf(key), value: null });
       round.dropped += due.length;
-    } else {
-      pack(round, { target, topic, due }, facts);
+    } else if (due.length > 0) {
+      pack(round, { target, topic, due }, facts, { repeats: window.repeats, ticks });
     }
   }
   return round;
@@ -91,6 +123,7 @@ function pack(
   round: Round,
   { target, topic, due }: { target: Target; topic: TargetTopic; due: Entry[] },
   { nowMs, producerId, serial }: RoundFacts,
+  { repeats, ticks }: { repeats: Repeats; ticks: NextTicks },
 ): void {
   if (due[0]!.body === null) {
     round.unread.set(
@@ -103,11 +136,23 @@ function pack(
   for (const entry of due) {
     const { key, body } = entry;
     if (body === null) break;
-    // The settings of the topic may have changed since the record was scheduled.
-    const refusal = refusalOf(topic, body.length, hasKey(body));
-    if (refusal === null) bodies.push(body);
-    else round.postponed.push({ topic: topic.name, entry, refusal });
-    const value = refusal && writeEntry(new ByteWriter(), nowMs + POSTPONE_MS, target, body);
+    const standing = repeats.get(key);
+    const next = standing && ticks.after(standing);
+    // The settings of the topic may have changed since the record was scheduled, and this broker
+    // may lack a time zone that another one has accepted.
+    const refusal =
+      typeof next === 'string'
+        ? refuse('INVALID_REQUEST', next)
+        : refusalOf(topic, body.length, hasKey(body));
+    let value: Uint8Array | null = null;
+    if (refusal !== null) {
+      round.postponed.push({ topic: topic.name, entry, refusal });
+      value = writeEntry(new ByteWriter(), nowMs + POSTPONE_MS, target, body, standing?.rule);
+    } else {
+      bodies.push(body);
+      if (typeof next === 'number')
+        value = writeEntry(new ByteWriter(), next, target, withTick(body, next), standing!.rule);
+    }
     round.records.push({ key: bytesOf(key), value });
   }
   if (bodies.length === 0) return;

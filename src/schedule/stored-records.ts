@@ -2,17 +2,19 @@ import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter, varintBytes } from '../codec/writer.ts';
 import { hasLifeCycle, type MetadataImage, type TopicImage } from '../metadata/image.ts';
 import type { TopicId } from '../model/ids.ts';
-import type { ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
+import type { Repeat, ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
 
 /**
  * The records of `__scheduled`. Numbers are big-endian.
  *
  *     entry     key `PREFIX/ID`    value: version i8 = 0, due time i64, target, body
+ *     repeating entry              value: version i8 = 1, due time i64, target, length i16, rule, body
  *     outbox    key `/` target     value: version i8 = 0, earliest due time i64, producer id i64, serial i16,
  *                                         count i32, the records of a batch
  *
  * A target is the 16 bytes of a topic id and a partition i32. A body is the key, the value and the
- * headers of a record, as they stand in a batch.
+ * headers of a record, as they stand in a batch. A rule is `EVERY-MS ZONE CRON` in ASCII. The body
+ * of a repeating entry ends with the digits of its tick, which are the value of its last header.
  *
  * In memory, keys, targets and bodies are strings with one character for each byte. Such a string
  * can be the key of a map, and takes a tenth of the overhead of a typed array.
@@ -20,6 +22,9 @@ import type { ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
 
 /** A partition to which records are due. */
 export type Target = string;
+
+/** A `Repeat` as it is stored. */
+export type Rule = string;
 
 /** A record of `__scheduled`. A null value deletes the key. */
 export interface StoredRecord {
@@ -37,11 +42,15 @@ export interface Outbox {
 }
 
 const VERSION = 0;
+const REPEATING = 1;
 const SLASH = 0x2f;
 const TOPIC_ID_BYTES = 16;
 const TARGET_BYTES = TOPIC_ID_BYTES + 4;
 const TARGET_AT = 9;
 const BODY_AT = TARGET_AT + TARGET_BYTES;
+const RULE_AT = BODY_AT + 2;
+/** Enough until the year 2286. */
+export const TICK_DIGITS = 13;
 const OUTBOX_HEAD_BYTES = 23;
 /** The varint -1. */
 const NO_KEY = 1;
@@ -95,10 +104,39 @@ export function placeOf(target: Target): { readonly topicId: TopicId; readonly p
 
 /** Whether this version can read a record. The functions below rely on it. */
 export const isReadable = (key: Uint8Array, value: Uint8Array): boolean =>
-  value[0] === VERSION &&
-  (isOutboxKey(key)
-    ? key.length === 1 + TARGET_BYTES && value.length > OUTBOX_HEAD_BYTES
-    : value.length > BODY_AT);
+  isOutboxKey(key)
+    ? value[0] === VERSION && key.length === 1 + TARGET_BYTES && value.length > OUTBOX_HEAD_BYTES
+    : isRepeating(value)
+      ? bodyBytesIn(value) > TICK_DIGITS && tickIn(value) >= 0
+      : value[0] === VERSION && value.length > BODY_AT;
+
+export const isRepeating = (entry: Uint8Array): boolean => entry[0] === REPEATING;
+
+const bodyAt = (entry: Uint8Array): number =>
+  isRepeating(entry) ? RULE_AT + entry[BODY_AT]! * 256 + entry[BODY_AT + 1]! : BODY_AT;
+
+export const ruleOf = ({ everyMs, timeZone, cron }: Repeat): Rule =>
+  `${everyMs} ${timeZone} ${cron.trim().replace(/ +/g, ' ')}`;
+
+export function repeatOf(rule: Rule): Repeat {
+  const [everyMs, timeZone = '', ...fields] = rule.split(' ');
+  return { cron: fields.join(' '), timeZone, everyMs: Number(everyMs) };
+}
+
+export const ruleIn = (repeating: Uint8Array): Rule =>
+  textOf(repeating, RULE_AT, bodyAt(repeating));
+
+/** The time of its next tick. It is due then, unless it was postponed. */
+export const tickIn = (repeating: Uint8Array): number =>
+  Number(textOf(repeating, repeating.length - TICK_DIGITS));
+
+export const tickText = (tickMs: number): string => `${tickMs}`.padStart(TICK_DIGITS, '0');
+
+export const withTick = (body: string, tickMs: number): string =>
+  body.slice(0, -TICK_DIGITS) + tickText(tickMs);
+
+export const idIn = (key: Uint8Array): string =>
+  Buffer.from(key.subarray(key.indexOf(SLASH) + 1)).toString();
 
 /** Of an entry or an outbox. Hot path of a scan. */
 export function dueOf(value: Uint8Array): number {
@@ -116,9 +154,20 @@ export function shortTopicIdIn(entry: Uint8Array): number {
   return bits;
 }
 
-export const bodyIn = (entry: Uint8Array): string => textOf(entry, BODY_AT);
+export const bodyIn = (entry: Uint8Array): string => textOf(entry, bodyAt(entry));
 
-export const bodyBytesIn = (entry: Uint8Array): number => entry.length - BODY_AT;
+export const bodyBytesIn = (entry: Uint8Array): number => entry.length - bodyAt(entry);
+
+export type Body = Pick<ScheduleEntry, 'key' | 'value' | 'headers'>;
+
+export const bodyReaderOf = (entry: Uint8Array): ByteReader =>
+  new ByteReader(entry.subarray(bodyAt(entry)));
+
+/** Gives a view. Throws `CorruptError`. */
+export function readNullable(reader: ByteReader): Uint8Array | undefined {
+  const length = reader.varint();
+  return length < 0 ? undefined : reader.view(length);
+}
 
 export const hasKey = (body: string): boolean => body.charCodeAt(0) !== NO_KEY;
 
@@ -127,13 +176,18 @@ export function writeEntry(
   writer: ByteWriter,
   dueMs: number,
   target: Target,
-  body: string | Pick<ScheduleEntry, 'key' | 'value' | 'headers'>,
+  body: string | Body,
+  rule?: Rule,
 ): Uint8Array {
   const start = writer.length;
-  writer.int8(VERSION);
+  writer.int8(rule === undefined ? VERSION : REPEATING);
   writer.int64(dueMs);
   const at = writer.reserve(TARGET_BYTES);
   for (let i = 0; i < TARGET_BYTES; i++) writer.memory[at + i] = target.charCodeAt(i);
+  if (rule !== undefined) {
+    writer.int16(rule.length);
+    writer.bytes(bytesOf(rule));
+  }
   if (typeof body === 'string') {
     writer.bytes(bytesOf(body));
   } else {

@@ -1,4 +1,5 @@
 import { Heap } from '../model/heap.ts';
+import { Repeats } from './repeats.ts';
 import {
   bodyBytesIn,
   bodyIn,
@@ -73,13 +74,16 @@ const memoryOf = ({ key, bodyBytes }: Entry): number =>
   ENTRY_OVERHEAD_BYTES + key.length + (bodyBytes > KEPT_BODY_BYTES ? 0 : bodyBytes);
 
 /**
- * The part of a shard's log that is in memory: all outboxes, and all entries before the *horizon*,
- * except those of *parked* targets. When the entries outgrow their budget, the window parks the
+ * The part of a shard's log that is in memory: all outboxes, the rules of all repeating entries,
+ * and all entries before the *horizon*, except those of *parked* targets.
+ *
+ * When the entries outgrow their budget, the window parks the
  * targets that are held, and then moves the horizon closer. Only a new window, which a scan of the
  * log fills, gets them back.
  */
 export class Window {
   readonly outboxes: Map<Target, Position> = new Map();
+  readonly repeats: Repeats = new Repeats();
   /** Counts an entry outside the window even after it was replaced or cancelled. */
   totals: Totals = new Totals();
   /** False if `totals` may be too high. */
@@ -142,9 +146,11 @@ export class Window {
     }
     const key = textOf(keyBytes);
     const old = this.#entries.get(key);
-    if (old !== undefined) {
-      this.#remove(old);
-      this.totals.change(keyBytes, weightOf(key.length, old.bodyBytes), 0);
+    if (old !== undefined) this.#remove(old);
+    const counted = old ?? this.repeats.get(key);
+    this.repeats.apply(key, keyBytes, isLive ? value : null, offset);
+    if (counted !== undefined) {
+      this.totals.change(keyBytes, weightOf(key.length, counted.bodyBytes), 0);
     } else if (this.#horizon !== NOWHERE || this.#parked.size > 0) {
       this.isCounted = false;
     }

@@ -4,6 +4,7 @@ import type { TopicId } from '../../src/model/ids.ts';
 import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
 import { admit, checkRequest, type TargetTopic } from '../../src/schedule/admission.ts';
 import { LiveRecords } from '../../src/schedule/live-records.ts';
+import { Repeats } from '../../src/schedule/repeats.ts';
 import { planRound } from '../../src/schedule/round.ts';
 import {
   bytesOf,
@@ -13,6 +14,7 @@ import {
   targetOf,
   writeEntry,
 } from '../../src/schedule/stored-records.ts';
+import { tickBody } from '../../src/schedule/ticks.ts';
 import { Window } from '../../src/schedule/window.ts';
 import { messageTarget } from './message-targets.ts';
 import type { Target } from './target.ts';
@@ -28,6 +30,11 @@ const body = {
   headers: [{ key: 'h', value: undefined }],
 };
 const entry = { id: 'a', cancel: false, atMs: 0, delayMs: 5, ...body };
+const repeating = {
+  ...entry,
+  delayMs: -1,
+  repeat: { cron: '0 2 * * *', timeZone: 'UTC', everyMs: 0 },
+};
 const request = { topic: 'orders', topicId: new Uint8Array(0), producerId: 9, serial: 2 };
 
 /** Takes records in as a scan does, and plans their delivery. */
@@ -44,6 +51,7 @@ function deliver(records: readonly { key: Uint8Array; value: Uint8Array | null }
     serial: 0,
     arrived: new Set(),
     isBusy: () => false,
+    isDown: () => false,
     topicOf: () => topic,
   });
 }
@@ -53,12 +61,23 @@ export const scheduleTargets: readonly Target[] = [
     codec: scheduleMethod.request,
     messages: [
       { ...request, entries: [entry, { ...entry, id: 'b', partition: 2, atMs: NOW_MS + 9 }] },
+      {
+        ...request,
+        entries: [repeating, { ...repeating, repeat: { cron: '', timeZone: '', everyMs: 5_000 } }],
+      },
       { ...request, topicId: new Uint8Array(16).fill(7), entries: [{ ...entry, cancel: true }] },
     ],
     use(decoded) {
       checkRequest(decoded);
       const now = { earliestMs: NOW_MS, latestMs: NOW_MS };
-      const records = admit(decoded, { topic, now, full: null, spread: 5 });
+      const records = admit(decoded, {
+        topic,
+        now,
+        room: 1e9,
+        full: null,
+        spread: 5,
+        repeats: new Repeats(),
+      });
       if (Array.isArray(records)) deliver(records);
     },
   }),
@@ -67,6 +86,7 @@ export const scheduleTargets: readonly Target[] = [
     weight: 2,
     corpus: [
       writeEntry(new ByteWriter(), NOW_MS, target, body),
+      writeEntry(new ByteWriter(), NOW_MS, target, tickBody(entry, NOW_MS), '0 UTC 0 2 * * *'),
       encodeOutbox({ dueMs: NOW_MS, producerId: 3, serial: 4 }, ['\x01\x02v\x00']),
     ],
     run(value) {

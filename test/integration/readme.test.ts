@@ -161,6 +161,20 @@ test('the commands for queues do what their comments say', async () => {
   );
 });
 
+test('the commands for schedules do what their comments say', async () => {
+  const script = `
+    set -euo pipefail
+    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
+    ${example('src/manual/guides/command-line.md', 'Schedules')}`;
+  const env = { ...process.env, VARVE_BROKERS: broker.address };
+  const { code, stdout, stderr } = await finished(
+    spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
+  );
+  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  expect(stdout).toMatch(/^weekly .* 0 8 \* \* MON \(Europe\/Berlin\) .*\{"to":"all"\}$/m);
+  expect(stdout).toContain('\ncancelled pulse for digests\n');
+});
+
 test('the TypeScript client sends, and reads that and what the commands sent', async () => {
   const { child, output, errors, closed } = start(example('README.md', 'From TypeScript'));
   await output.reached(2);
@@ -256,6 +270,12 @@ test.concurrent('the programs of the page on queues run in their order', async (
 test.concurrent('the program of the page on delayed delivery runs', async () => {
   expect(await run(example('src/manual/guides/schedules.md', 'Schedule, replace, cancel'))).toBe(
     'your cart waits\n',
+  );
+});
+
+test.concurrent('the program that repeats a record runs', async () => {
+  expect(await run(example('src/manual/guides/schedules.md', 'Repeat a record'))).toBe(
+    "pulse true\n[ 'nightly' ]\n",
   );
 });
 

@@ -269,6 +269,9 @@ const kinds: Kind[] = [
           key: optionalBytes,
           value: optionalBytes,
           headers: some(fc.record({ key: text, value: optionalBytes })),
+          repeat: fc.option(fc.record({ cron: text, timeZone: text, everyMs: int64 }), {
+            nil: undefined,
+          }),
         }),
       ),
     }),

@@ -2,7 +2,8 @@ import { Errors } from '../../src/model/errors.ts';
 import { rpcStatusOfError } from '../../src/rpc/error-message.ts';
 import { RpcError } from '../../src/rpc/transport.ts';
 import { PrometheusMetrics } from '../../src/telemetry/prometheus-metrics.ts';
-import { type ClusterOptions, clientWorld } from './client-world.ts';
+import { type ClientWorld, type ClusterOptions, clientWorld } from './client-world.ts';
+import { tickOf } from './ticks.ts';
 
 const DELIVER = '/varve.internal.v1.SchedulerService/DeliverScheduled';
 
@@ -67,3 +68,15 @@ export async function scheduleWorld(options: ClusterOptions & { partitions?: num
 
 export const named = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, n) => `${prefix}${n}`);
+
+/** The ticks of repeating records that a topic holds. */
+export async function ticksIn({ client, run }: Pick<ClientWorld, 'client' | 'run'>, topic: string) {
+  const options = { from: 'earliest', until: 'end', key: 'string', value: 'string' } as const;
+  const consumer = client.consumer({ topics: [topic], ...options });
+  const records = await run(Array.fromAsync(consumer));
+  await run(consumer.close());
+  return records.flatMap(({ key, value, headers }) => {
+    const tick = tickOf(headers);
+    return tick === undefined ? [] : { ...tick, key, value, headers };
+  });
+}

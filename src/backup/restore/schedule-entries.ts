@@ -1,14 +1,21 @@
 import { hash } from 'node:crypto';
 import { ByteReader } from '../../codec/reader.ts';
+import { REPEAT_DELAY_MS } from '../../rpc/api/schedule-service.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import {
-  bodyBytesIn,
+  bodyReaderOf,
   dueOf,
+  idIn,
   idPrefix,
+  isRepeating,
   type Outbox,
   placeOf,
   prefixIn,
+  readNullable,
+  repeatOf,
+  ruleIn,
   targetIn,
+  tickIn,
 } from '../../schedule/stored-records.ts';
 import type { TopicBackup } from '../manifest.ts';
 
@@ -18,18 +25,21 @@ export const isKeyOf = (
   key: Uint8Array,
 ): boolean => [nameAtUpgrade, idPrefix(topicId)].includes(prefixIn(key));
 
+/** @param nextTickMs of a repeating entry whose stored tick is among the restored records */
 export function waitingEntry(
   topic: TopicBackup,
   key: Uint8Array,
   value: Uint8Array,
+  nextTickMs?: number,
 ): ScheduleEntry {
-  const body = readBody(new ByteReader(value.subarray(value.length - bodyBytesIn(value))));
+  const body = readBody(bodyReaderOf(value));
   // An entry from before its topic was undeleted under another name may share its id with a later
   // one.
-  const id = isKeyOf(topic, key)
-    ? Buffer.from(key.subarray(prefixIn(key).length + 1)).toString()
-    : `varve-restored-${hash('sha256', key)}`;
-  return { id, atMs: dueOf(value), partition: placeOf(targetIn(value)).partition, ...body };
+  const id = isKeyOf(topic, key) ? idIn(key) : `varve-restored-${hash('sha256', key)}`;
+  const entry = { id, atMs: dueOf(value), partition: placeOf(targetIn(value)).partition, ...body };
+  if (!isRepeating(value)) return entry;
+  const atMs = Math.max(tickIn(value), nextTickMs ?? 0);
+  return { ...entry, atMs, delayMs: REPEAT_DELAY_MS, repeat: repeatOf(ruleIn(value)) };
 }
 
 /** Their own ids are free again, and may name other records by now. */
@@ -47,14 +57,10 @@ export function outboxEntries(outbox: Outbox, partition: number): ScheduleEntry[
 }
 
 function readBody(reader: ByteReader): Omit<ScheduleEntry, 'id' | 'atMs' | 'partition'> {
-  const bytes = (): Uint8Array | undefined => {
-    const length = reader.varint();
-    return length < 0 ? undefined : reader.view(length);
-  };
-  const [key, value] = [bytes(), bytes()];
+  const [key, value] = [readNullable(reader), readNullable(reader)];
   const headers = Array.from({ length: reader.varint() }, () => ({
     key: reader.utf8(reader.varint()),
-    value: bytes(),
+    value: readNullable(reader),
   }));
   return { cancel: false, delayMs: 0, key, value, headers };
 }

@@ -6,10 +6,12 @@ import { LiveRecords } from '../../schedule/live-records.ts';
 import {
   decodeOutbox,
   isOutboxKey,
+  isRepeating,
   placeOf,
   type StoredRecord,
   targetIn,
   textOf,
+  tickIn,
 } from '../../schedule/stored-records.ts';
 import type { BackupParts } from '../create.ts';
 import { BackupError } from '../store.ts';
@@ -25,6 +27,14 @@ interface Shard {
   readonly end: number;
   /** Changes whose time puts them on the other side of the end. */
   readonly misplaced: number;
+}
+
+/** What rounds behind the end of a shard have delivered before the ends of their targets. */
+interface Later {
+  /** By key: the targets of the round that has deleted it. */
+  readonly delivered: ReadonlyMap<string, ReadonlySet<string>>;
+  /** By key: the tick with which a repeating entry goes on. */
+  readonly nextTicks: ReadonlyMap<string, number>;
 }
 
 type Visit = (topic: SelectedTopic, entries: readonly ScheduleEntry[]) => Promise<void>;
@@ -49,7 +59,7 @@ export class WaitingRecords {
     let uncertain = 0;
     for await (const shard of this.#shards()) {
       const later = await this.#readLater(shard);
-      await this.#visitShard(shard, later.delivered, visit);
+      await this.#visitShard(shard, later, visit);
       uncertain += later.uncertain + shard.misplaced;
     }
     return uncertain;
@@ -77,6 +87,7 @@ export class WaitingRecords {
    */
   async #readLater({ history, end }: Shard) {
     const delivered = new Map<string, Set<string>>();
+    const nextTicks = new Map<string, number>();
     let [ids, outboxes] = [0, 0];
     for await (const batches of batchesOf(this.#parts.archive, history, end)) {
       for (const records of batches.map(recordsIn)) {
@@ -91,19 +102,19 @@ export class WaitingRecords {
           if (value === null) continue;
           if (await this.#deliveriesTo(target)?.isBefore(decodeOutbox(value))) targets.add(target);
         }
-        for (const { key, value } of targets.size > 0 ? records : [])
-          if (value === null && !isOutboxKey(key)) delivered.set(textOf(key), targets);
+        for (const { key, value } of targets.size > 0 ? records : []) {
+          if (isOutboxKey(key)) continue;
+          if (value === null) delivered.set(textOf(key), targets);
+          else if (isRepeating(value) && targets.has(targetIn(value)))
+            nextTicks.set(textOf(key), tickIn(value));
+        }
       }
     }
     // A record that was on its way at that time has left only the key of its outbox.
-    return { delivered, uncertain: Math.max(ids, outboxes) };
+    return { delivered, nextTicks, uncertain: Math.max(ids, outboxes) };
   }
 
-  async #visitShard(
-    shard: Shard,
-    delivered: ReadonlyMap<string, ReadonlySet<string>>,
-    visit: Visit,
-  ): Promise<void> {
+  async #visitShard(shard: Shard, { delivered, nextTicks }: Later, visit: Visit): Promise<void> {
     const live = await this.#liveIn(shard);
     for await (const records of this.#recordsOf(shard)) {
       const found = new Map<SelectedTopic, ScheduleEntry[]>();
@@ -116,7 +127,7 @@ export class WaitingRecords {
         if (topic === undefined || delivered.get(textOf(key))?.has(target)) continue;
         const entries = isOutbox
           ? await this.#undelivered(target, value, isLive)
-          : [waitingEntry(topic.backup, key, value)];
+          : [waitingEntry(topic.backup, key, value, nextTicks.get(textOf(key)))];
         if (!found.has(topic)) found.set(topic, []);
         for (const entry of entries) found.get(topic)!.push(entry);
       }

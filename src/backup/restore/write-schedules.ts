@@ -1,5 +1,10 @@
 import { errorOfMessage } from '../../client/errors.ts';
-import { scheduleEntryBytes, scheduleMethod } from '../../rpc/api/schedule-service.ts';
+import {
+  MAX_REPEATING_ENTRIES,
+  repeats,
+  scheduleEntryBytes,
+  scheduleMethod,
+} from '../../rpc/api/schedule-service.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import type { BackupParts } from '../create.ts';
 import type { Target } from './fill-partition.ts';
@@ -22,14 +27,16 @@ export async function writeSchedules(
 }
 
 function* inRequests(entries: readonly ScheduleEntry[]): Iterable<ScheduleEntry[]> {
-  let [some, bytes, items] = [[] as ScheduleEntry[], 0, 0];
+  let [some, bytes, items, repeating] = [[] as ScheduleEntry[], 0, 0, 0];
   for (const entry of entries) {
     some.push(entry);
     bytes += scheduleEntryBytes(entry);
     items += 1 + entry.headers.length;
-    if (bytes < REQUEST_BYTES && items < REQUEST_ITEMS) continue;
+    if (repeats(entry)) repeating++;
+    if (bytes < REQUEST_BYTES && items < REQUEST_ITEMS && repeating < MAX_REPEATING_ENTRIES)
+      continue;
     yield some;
-    [some, bytes, items] = [[], 0, 0];
+    [some, bytes, items, repeating] = [[], 0, 0, 0];
   }
   if (some.length > 0) yield some;
 }

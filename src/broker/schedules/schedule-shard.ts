@@ -8,7 +8,12 @@ import { type Offset, partitionName, producerId } from '../../model/ids.ts';
 import { refuse } from '../../model/refusal.ts';
 import type { BatchProducer } from '../../records/seal-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
-import { MAX_SERIAL } from '../../rpc/api/schedule-service.ts';
+import { MAX_SERIAL, repeats } from '../../rpc/api/schedule-service.ts';
+import type {
+  ListScheduledRequest,
+  ListScheduledResponse,
+  StoreScheduledResponse,
+} from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { ScheduleRequest, ScheduleResponse } from '../../rpc/generated/varve/v1/schedule.ts';
 import {
   admit,
@@ -23,10 +28,13 @@ import {
   bytesOf,
   decodeOutbox,
   dueOf,
+  idIn,
   idPrefix,
+  isRepeating,
   type Outbox,
   type StoredRecord,
   type Target,
+  textOf,
 } from '../../schedule/stored-records.ts';
 import { type Entry, Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
@@ -34,6 +42,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import type { ProducerIds } from '../producer-ids.ts';
 import { FAILURES_UNTIL_WARNING, Retrier } from '../retrier.ts';
 import type { ScheduleMeters } from './schedule-meters.ts';
+import type { ShardLister } from './shard-lister.ts';
 import { ScheduleLog, type ShardLogParts } from './shard-log.ts';
 import type { Targets } from './targets.ts';
 
@@ -44,6 +53,8 @@ import type { Targets } from './targets.ts';
 const ROUND_MS = 40;
 /** Rounds lie at most this far apart, as the wall clock may jump. */
 const IDLE_MS = 1_000;
+/** What is due for a target that cannot take it is looked at this often. */
+const BLOCKED_MS = 200;
 /** A target that takes longer for a batch is held. */
 const HELD_MS = 1_000;
 const COMMIT_TIMEOUT_MS = 4_000;
@@ -58,6 +69,7 @@ export interface ShardParts extends ShardLogParts {
   readonly producerIds: ProducerIds;
   readonly meters: ScheduleMeters;
   readonly targets: Targets;
+  readonly lister: ShardLister;
   /** The shards of a broker share these. One scan runs at a time, as it takes much memory. */
   readonly scans: SerialLane;
   readonly slices: TimeSlices;
@@ -144,8 +156,14 @@ export class ScheduleShard {
     this.#hasPurged ||= prefixes.some((prefix) => this.#window?.totals.weightUnder(prefix) !== 0);
   }
 
-  /** It need not wait for the first scan, which reads on to the end of the log. */
-  async store(request: ScheduleRequest): Promise<ScheduleResponse> {
+  async list(request: ListScheduledRequest): Promise<ListScheduledResponse> {
+    const page = await this.#parts.lister.list(this.#log, this.#filledWindow(), request);
+    await this.#log.committed(this.#log.endOffset, COMMIT_TIMEOUT_MS);
+    return page;
+  }
+
+  /** Only repeating entries need the first scan. For others it is enough that it reads on to the end of the log. */
+  async store(request: ScheduleRequest): Promise<StoreScheduledResponse> {
     const { random, targets } = this.#parts;
     const { log } = this.#partition;
     const producer =
@@ -161,6 +179,7 @@ export class ScheduleShard {
     const isRepeat = producer !== undefined && known?.epoch === producer.epoch;
     if (isRepeat && known.batches[0]?.firstSequence !== producer.baseSequence)
       throw new ApiError(Errors.INVALID_REQUEST, REUSED_ID);
+    let endedIds: string[] = [];
     if (!isRepeat) {
       const topic = targets.byName(request.topic);
       const now = this.#parts.now();
@@ -169,15 +188,31 @@ export class ScheduleShard {
         now,
         ...this.#roomFor(topic),
         spread: random.uint32(),
+        repeats: request.entries.some(repeats) ? this.#filledWindow().repeats : undefined,
       });
-      if (!Array.isArray(records)) return records;
+      if (!Array.isArray(records)) return { response: records, endedIds };
+      endedIds = this.#endedBy(records);
       if (records.length > 0) this.#append(records, producer);
       let dueMs = Number.POSITIVE_INFINITY;
       for (const { value } of records) if (value !== null) dueMs = Math.min(dueMs, dueOf(value));
       this.#wakeIn(dueMs - now.earliestMs);
     }
     await this.#log.committed(log.logEndOffset, COMMIT_TIMEOUT_MS);
-    return STORED;
+    return { response: STORED, endedIds };
+  }
+
+  #filledWindow(): Window {
+    if (this.#window !== null) return this.#window;
+    const detail = `the new leader of ${this.#name} still reads what waits there`;
+    throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, detail);
+  }
+
+  #endedBy(records: readonly StoredRecord[]): string[] {
+    const standing = this.#window?.repeats;
+    if (!standing?.size) return [];
+    return records
+      .filter(({ key, value }) => !(value && isRepeating(value)) && standing.get(textOf(key)))
+      .map(({ key }) => idIn(key));
   }
 
   get #name(): string {
@@ -219,6 +254,7 @@ export class ScheduleShard {
     this.#wake = null;
     const window = this.#window;
     if (window === null) return;
+    const { targets } = this.#parts;
     let nextMs = Number.POSITIVE_INFINITY;
     try {
       const nowMs = this.#parts.now().earliestMs;
@@ -228,9 +264,15 @@ export class ScheduleShard {
         if (!this.#busy.has(target) && !this.#arrived.has(target))
           this.#workFor(target, () => this.#send(target, offset));
       }
-      for (const { target, dueMs } of window.heads())
-        if (!this.#busy.has(target)) nextMs = Math.min(nextMs, dueMs - nowMs);
-      if (nowMs - window.parkedMs > COMMIT_TIMEOUT_MS)
+      let heldMs = window.parkedMs;
+      for (const { target, dueMs } of window.heads()) {
+        if (this.#busy.has(target)) continue;
+        const isDown = dueMs <= nowMs && targets.lacksLeader(target);
+        const isBlocked = isDown || (dueMs <= nowMs && targets.isRestoring(target));
+        if (isDown) heldMs = Math.min(heldMs, dueMs);
+        nextMs = Math.min(nextMs, isBlocked ? BLOCKED_MS : dueMs - nowMs);
+      }
+      if (nowMs - heldMs > COMMIT_TIMEOUT_MS)
         this.#warn({ obstacle: 'a partition takes no records' }, 'scheduled records are held up');
       if (this.#needsScan(window)) this.#scan();
     } finally {
@@ -252,6 +294,7 @@ export class ScheduleShard {
       serial: producer.serial,
       arrived: this.#arrived,
       isBusy: (target) => this.#busy.has(target) || targets.isRestoring(target),
+      isDown: (target) => targets.lacksLeader(target),
       topicOf: (topicId) => targets.byId(topicId),
     });
     for (const target of round.unknown)
@@ -280,7 +323,7 @@ export class ScheduleShard {
     meters.postponed.add(postponed.length);
     if (postponed.length === 0) return;
     const { topic, entry, refusal } = postponed[0]!;
-    const record = topic + Buffer.from(bytesOf(entry.key.slice(entry.key.indexOf('/')))).toString();
+    const record = `${topic}/${idIn(bytesOf(entry.key))}`;
     this.#warn(
       { record, reason: refusal.detail },
       'a topic refuses a scheduled record, which waits on',

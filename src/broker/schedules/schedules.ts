@@ -6,18 +6,35 @@ import type { Timer } from '../../env/ports.ts';
 import { SerialLane } from '../../env/serial-lane.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import { canSchedule, SCHEDULED_TOPIC, topicByName } from '../../metadata/image.ts';
-import { requireFeature } from '../../metadata/require-feature.ts';
+import { checkFeature, requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { SCHEDULES_LEVEL } from '../../model/features.ts';
+import { REPEAT_LEVEL, SCHEDULES_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
+import { orThrow } from '../../model/refusal.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
-import { scheduleEntryBytes, scheduleMethod } from '../../rpc/api/schedule-service.ts';
+import {
+  DEFAULT_LISTED,
+  repeats,
+  scheduleEntryBytes,
+  scheduleMethod,
+} from '../../rpc/api/schedule-service.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
-import type { SchedulerService } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
-import type { ScheduleRequest, ScheduleResponse } from '../../rpc/generated/varve/v1/schedule.ts';
+import type {
+  SchedulerService,
+  StoreScheduledResponse,
+} from '../../rpc/generated/varve/internal/v1/scheduler.ts';
+import type {
+  ListedSchedule,
+  ListSchedulesRequest,
+  ListSchedulesResponse,
+  Repeat,
+  ScheduleRequest,
+  ScheduleResponse,
+} from '../../rpc/generated/varve/v1/schedule.ts';
 import { malformedRequest } from '../../rpc/method.ts';
 import { checkRequest, checkTopic } from '../../schedule/admission.ts';
+import { cursorText, startOf } from '../../schedule/listed.ts';
 import { type Now, SteadyClock } from '../../schedule/steady-clock.ts';
 import { entryName, prefixOf } from '../../schedule/stored-records.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
@@ -30,6 +47,7 @@ import { Peers, schedulePeerMethods } from '../peer-services.ts';
 import { ITEM_OVERHEAD_BYTES } from '../produce.ts';
 import { scheduleMeters } from './schedule-meters.ts';
 import { ScheduleShard, type ShardParts } from './schedule-shard.ts';
+import { ShardLister } from './shard-lister.ts';
 import { Targets, type TargetsParts } from './targets.ts';
 
 const MAX_SHARDS = 16;
@@ -37,6 +55,8 @@ const CLOCK_CHECK_MS = 10_000;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** A window is trimmed in one turn, so it gets no more than its share among this many. */
 const MIN_SHARES = 4;
+/** A page ends when its shards have read this much of their logs. */
+const PAGE_BYTES = 16 * 1024 * 1024;
 const CONFIGS = {
   // Such a leader would deliver records again.
   'unclean.leader.election.enable': 'false',
@@ -46,6 +66,9 @@ const CONFIGS = {
   // Tombstones are small, so cancelled records alone may never make the log dirty enough.
   'max.compaction.lag.ms': '86400000',
 };
+
+/** Hears of the ids that now repeat, each with its rule, and of those that have ceased to. */
+export type OnRepeats = (changes: { id: string; repeat: Repeat | null }[]) => void;
 
 export interface SchedulesParts
   extends TargetsParts,
@@ -78,7 +101,7 @@ export class Schedules implements Dependant {
     retention: 'The age of a record counts from its delivery.',
     erasure: 'Event stores take no scheduled records.',
     compaction: 'A round postpones a record without a key if its topic has become compacted.',
-    revocation: 'What was accepted is delivered.',
+    revocation: 'What was accepted is delivered, and repeats until somebody cancels it.',
     fullDisk: 'Cancellations may use the reserve. Deliveries wait.',
   };
   /** What this broker does for others. */
@@ -95,9 +118,8 @@ export class Schedules implements Dependant {
     const { clock, timers, config, groupConfig, replicas, controller } = parts;
     this.#parts = parts;
     this.service = {
-      storeScheduled: async ({ shard, request }) => ({
-        response: await this.#storeHere(shard, decodeRequest(request)),
-      }),
+      storeScheduled: async ({ shard, request }) => this.#storeHere(shard, decodeRequest(request)),
+      listScheduled: async (request) => this.#led(request.shard).list(request).catch(rethrow),
       deliverScheduled: (request) => targets.appendHere(request).then(() => ({})),
     };
     this.#peers = new Peers(schedulePeerMethods, this.service, parts);
@@ -131,6 +153,7 @@ export class Schedules implements Dependant {
     this.#shardParts = {
       ...parts,
       targets,
+      lister: new ShardLister(parts),
       scans: new SerialLane(),
       slices: new TimeSlices(clock, timers),
       meters: scheduleMeters(parts.metrics, () => [...this.#shards.values()]),
@@ -148,11 +171,12 @@ export class Schedules implements Dependant {
   stop(): void {
     this.#isStopped = true;
     this.#clockTimer?.cancel();
+    this.#shardParts.lister.stop();
     for (const shard of this.#shards.values()) shard.end();
   }
 
   /** @throws ApiError */
-  async schedule(request: ScheduleRequest): Promise<ScheduleResponse> {
+  async schedule(request: ScheduleRequest, onRepeats: OnRepeats): Promise<ScheduleResponse> {
     const { metadata, memory } = this.#parts;
     requireFeature(
       metadata.image,
@@ -166,14 +190,57 @@ export class Schedules implements Dependant {
     bytes = Math.min(bytes, memory.limitBytes / 2);
     if (!memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
     try {
-      return await this.#distribute(request);
+      return await this.#distribute(request, onRepeats);
     } finally {
       memory.give(bytes);
     }
   }
 
-  async #distribute(request: ScheduleRequest): Promise<ScheduleResponse> {
+  /** @throws ApiError */
+  async list(request: ListSchedulesRequest): Promise<ListSchedulesResponse> {
+    const { image } = this.#parts.metadata;
+    requireFeature(image, REPEAT_LEVEL, 'a list of scheduled records needs', 'UNSUPPORTED_VERSION');
+    let { repeating, shard, position } = startOf(request);
+    const topic = topicByName(image, request.topic);
+    orThrow(checkTopic({ topic: request.topic, topicId: new Uint8Array(0) }, topic));
+    const { id } = request;
+    const [topicId, prefix] = [topic!.topicId, prefixOf(image, topic!)];
+    const schedules: ListedSchedule[] = [];
+    const shards = topicByName(image, SCHEDULED_TOPIC);
+    let [limit, maxBytes] = [request.limit || DEFAULT_LISTED, PAGE_BYTES];
+    for (; shards !== undefined; shard++, position = '') {
+      if (shard >= shards.partitions.length) {
+        if (!repeating) break;
+        [repeating, shard, position] = [false, 0, ''];
+      }
+      if (id !== '' && shard !== this.#topic.partitionOf(entryName(prefix, id))) continue;
+      const asked = { shard, topicId, prefix, repeating, position, id, limit, maxBytes };
+      const part = await this.#peers.atLeader(shards, shard).listScheduled(asked);
+      schedules.push(...part.schedules);
+      if (id !== '' && schedules.length > 0) break;
+      if (part.position !== undefined)
+        return { schedules, cursor: cursorText({ repeating, shard, position: part.position }) };
+      limit -= part.schedules.length;
+      maxBytes = Math.max(0, maxBytes - part.readBytes);
+    }
+    return { schedules, cursor: '' };
+  }
+
+  async #distribute(request: ScheduleRequest, onRepeats: OnRepeats): Promise<ScheduleResponse> {
     const { entries } = request;
+    // Released brokers may lead shards until then. The other entries go on when they are repeated.
+    const needs = 'repeating records need';
+    const early = checkFeature(
+      this.#parts.metadata.image,
+      REPEAT_LEVEL,
+      needs,
+      'UNSUPPORTED_VERSION',
+    );
+    if (early !== null && entries.some(repeats)) {
+      const error = toErrorMessage(early.error, early.detail);
+      const refusals = entries.flatMap((entry, index) => (repeats(entry) ? { index, error } : []));
+      return { error: undefined, refusals };
+    }
     // The first call creates the topic.
     if (!topicByName(this.#parts.replicas.image, SCHEDULED_TOPIC))
       await this.#topic.coordinatorOf('');
@@ -192,7 +259,13 @@ export class Schedules implements Dependant {
       Array.from(byShard, async ([shard, indexes]) => {
         const leader = await this.#topic.coordinatorOf(nameAt(indexes[0]!));
         const part = { ...request, topicId, entries: indexes.map((index) => entries[index]!) };
-        const { error, refusals } = await this.#storeAt(leader, shard, part);
+        const { response, endedIds } = await this.#storeAt(leader, shard, part);
+        const { error, refusals } = response!;
+        if (error === undefined && refusals.length === 0)
+          onRepeats([
+            ...endedIds.map((id) => ({ id, repeat: null })),
+            ...part.entries.filter(repeats).map(({ id, repeat }) => ({ id, repeat: repeat! })),
+          ]);
         return {
           error,
           refusals: refusals.map((each) => ({ ...each, index: indexes[each.index]! })),
@@ -203,18 +276,24 @@ export class Schedules implements Dependant {
     return { error, refusals: answers.flatMap(({ refusals }) => refusals) };
   }
 
-  async #storeAt(leader: NodeId, shard: number, part: ScheduleRequest): Promise<ScheduleResponse> {
+  async #storeAt(
+    leader: NodeId,
+    shard: number,
+    part: ScheduleRequest,
+  ): Promise<StoreScheduledResponse> {
     if (leader === this.#parts.nodeId) return await this.#storeHere(shard, part);
     const request = scheduleMethod.request.encode(part) as Uint8Array;
-    return (await this.#peers.at(leader).storeScheduled({ shard, request })).response!;
+    return await this.#peers.at(leader).storeScheduled({ shard, request });
   }
 
-  #storeHere(index: number, request: ScheduleRequest): Promise<ScheduleResponse> {
-    return this.#shardParts.slices.run(() => {
-      const shard = this.#shardAt(index);
-      if (shard === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
-      return shard.store(request).catch(rethrow);
-    });
+  #storeHere(index: number, request: ScheduleRequest): Promise<StoreScheduledResponse> {
+    return this.#shardParts.slices.run(() => this.#led(index).store(request).catch(rethrow));
+  }
+
+  #led(index: number): ScheduleShard {
+    const shard = this.#shardAt(index);
+    if (shard === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
+    return shard;
   }
 
   /** Undefined if this broker does not lead the partition. */

@@ -8,19 +8,27 @@ import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { BatchProducer } from '../../records/seal-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { LiveRecords } from '../../schedule/live-records.ts';
-import { isOutboxKey, isReadable, type StoredRecord } from '../../schedule/stored-records.ts';
+import {
+  isOutboxKey,
+  isReadable,
+  isRepeating,
+  type StoredRecord,
+} from '../../schedule/stored-records.ts';
 import type { Window } from '../../schedule/window.ts';
 
 /** Some milliseconds of work. */
-const SCAN_BYTES = 1024 * 1024;
+export const SCAN_BYTES: number = 1024 * 1024;
 const STRETCH_RECORDS = 20_000;
 
 type Visit = (record: StoredRecord, offset: Offset) => void;
 
-/** A window needs a live record if this time is not beyond its horizon. It needs every outbox. */
+/**
+ * A window needs a live record if this time is not beyond its horizon. It needs every outbox, and
+ * every repeating entry.
+ */
 function urgencyOf(window: Window, key: Uint8Array, value: Uint8Array | null): number {
   if (value === null || !isReadable(key, value)) return Number.POSITIVE_INFINITY;
-  return isOutboxKey(key) ? 0 : window.dueOf(value);
+  return isOutboxKey(key) || isRepeating(value) ? 0 : window.dueOf(value);
 }
 
 const ignore = (): void => {};
@@ -45,6 +53,14 @@ export class ScheduleLog {
     this.#partition = partition;
     this.#parts = parts;
     this.#signal = signal;
+  }
+
+  get startOffset(): Offset {
+    return this.#partition.log.logStartOffset;
+  }
+
+  get endOffset(): Offset {
+    return this.#partition.log.logEndOffset;
   }
 
   /** Appends one batch, and returns the offset of its first record. */
@@ -85,7 +101,7 @@ export class ScheduleLog {
     const wanted = new Set(offsets);
     for (const from of offsets) {
       if (!wanted.has(from)) continue;
-      await this.#read(from as Offset, 1, ({ value }, offset) => {
+      await this.read(from as Offset, 1, ({ value }, offset) => {
         if (wanted.delete(offset) && value !== null) visit(value, offset);
       });
     }
@@ -140,15 +156,20 @@ export class ScheduleLog {
   async #walk(start: Offset, end: number, visit: Visit, onEnd = ignore): Promise<void> {
     for (let from = start; from < Math.min(end, this.#partition.log.logEndOffset); ) {
       await nextTurn(this.#parts.timers);
-      from = await this.#read(from, SCAN_BYTES, (record, offset) => {
+      const read = await this.read(from, SCAN_BYTES, (record, offset) => {
         if (offset >= start && offset < end) visit(record, offset);
       });
+      from = read.next;
     }
     onEnd();
   }
 
-  /** Returns where the next read begins. */
-  async #read(from: Offset, maxBytes: number, visit: Visit): Promise<Offset> {
+  /** Visits whole batches, and at least one. So the first records may lie before `from`. */
+  async read(
+    from: Offset,
+    maxBytes: number,
+    visit: Visit,
+  ): Promise<{ readonly next: Offset; readonly bytes: number }> {
     const read = await this.#partition.readForFollower(from, maxBytes);
     try {
       this.#signal.throwIfAborted();
@@ -156,7 +177,8 @@ export class ScheduleLog {
       if (read.nextOffset === from)
         throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} cannot be read yet`);
       for (const batches of read.batches) visitRecords(batches, visit);
-      return read.nextOffset;
+      const bytes = read.batches.reduce((sum, { length }) => sum + length, 0);
+      return { next: read.nextOffset, bytes };
     } finally {
       if (read.ok) read.release?.();
     }

@@ -1,15 +1,34 @@
-import type { ScheduleRequest, ScheduleResponse } from '../../rpc/generated/varve/v1/schedule.ts';
+import type {
+  ListSchedulesRequest,
+  ListSchedulesResponse,
+  ScheduleRequest,
+  ScheduleResponse,
+} from '../../rpc/generated/varve/v1/schedule.ts';
+import { recordChanges } from '../access/changes.ts';
 import { onTopic } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
+import { isAudited, type UseCaseTable } from './use-case.ts';
 
-/** The use case of delayed delivery. `schedule.proto` documents it. */
+/** The use cases of delayed delivery. `schedule.proto` documents them. */
 export interface ScheduleUseCases {
   schedule(request: ScheduleRequest): Promise<ScheduleResponse>;
+  listSchedules(request: ListSchedulesRequest): Promise<ListSchedulesResponse>;
 }
 
 export const scheduleUseCases: UseCaseTable<ScheduleUseCases> = {
   schedule: {
     needs: ({ topic }) => [onTopic('Write', topic)],
-    run: ({ schedules }, request) => schedules.schedule(request),
+    // A single record is a write like any other. One that repeats outlasts its author's rights, so
+    // the audit log names the author. Only its shard knows that a cancellation has ended one.
+    run: (context, request) =>
+      context.schedules.schedule(request, (repeats) => {
+        if (!isAudited(context)) return;
+        const changes = repeats.map((each) => ({ topic: request.topic, ...each }));
+        const kind = { action: 'schedule', isRoutine: true };
+        recordChanges(context.audit, context.caller, kind, changes, undefined);
+      }),
+  },
+  listSchedules: {
+    needs: ({ topic }) => [onTopic('Read', topic)],
+    run: ({ schedules }, request) => schedules.list(request),
   },
 };

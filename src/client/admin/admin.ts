@@ -11,6 +11,7 @@ import { queueMethods } from './queue-methods.ts';
 import { quorumMethods } from './quorum-methods.ts';
 import { recordMethods } from './record-methods.ts';
 import { replicaMethods } from './replica-methods.ts';
+import { scheduleMethods } from './schedule-methods.ts';
 import { topicMethods } from './topic-methods.ts';
 import { TransactionAdmin } from './transaction-admin.ts';
 import { transactionMethods } from './transaction-methods.ts';
@@ -30,6 +31,7 @@ export function createAdmin(calls: AdminCalls, queues: QueueAdmin): Admin {
     ...quorumMethods(calls),
     ...recordMethods(calls),
     ...replicaMethods(calls, admin),
+    ...scheduleMethods(calls),
     ...topicMethods(calls, admin),
     ...transactionMethods(calls, transactions),
   });

@@ -6,6 +6,7 @@ import type { QueueMethods } from './admin-queues.ts';
 import type { QuorumMethods } from './admin-quorum.ts';
 import type { RecordMethods } from './admin-records.ts';
 import type { ReplicaMethods } from './admin-replicas.ts';
+import type { ScheduleMethods } from './admin-schedules.ts';
 import type { TopicMethods } from './admin-topics.ts';
 import type { TransactionMethods } from './admin-transactions.ts';
 
@@ -20,6 +21,7 @@ export interface Admin
     ConfigMethods,
     GroupMethods,
     QueueMethods,
+    ScheduleMethods,
     TransactionMethods,
     AccessMethods,
     ClusterMethods,

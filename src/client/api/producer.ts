@@ -85,6 +85,34 @@ export type ScheduledRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs'> & 
       }
   );
 
+/** When a record repeats: by a cron expression, or at an interval. */
+export type RepeatRule =
+  | {
+      /** Five fields such as `30 2 * * *`, or six of which the first is the second. */
+      readonly cron: string;
+      /** An IANA name such as `Europe/Berlin`. The default is UTC. */
+      readonly timeZone?: string | undefined;
+      readonly everyMs?: undefined;
+    }
+  | {
+      /** The time until the first tick, and between two ticks: from a second to 366 days. */
+      readonly everyMs: number;
+      readonly cron?: undefined;
+      readonly timeZone?: undefined;
+    };
+
+/**
+ * A record that arrives at each tick of its rule, with the headers `varve-schedule-id` and
+ * `varve-tick-ms`. Without a `value` it has the value null.
+ */
+export type RepeatingRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs' | 'value'> &
+  Partial<Pick<ProducerRecord<K, V>, 'value'>> & {
+    /** Names the record within its topic, to replace or cancel it: at most 256 bytes. */
+    readonly id: string;
+    readonly delayMs?: undefined;
+    readonly at?: undefined;
+  } & RepeatRule;
+
 /** Names a scheduled record. `schedule` returns it, and `cancel` takes it. */
 export interface Scheduled {
   /** The name of the topic. */
@@ -122,14 +150,17 @@ export interface Producer<K extends Serialization = 'bytes', V extends Serializa
    * Stores a record that the cluster appends to its topic when it is due: once, and never early. It
    * replaces a waiting record of that topic with the same `id`. Resolves when the record is
    * durable, and fails like `send`.
+   *
+   * With `cron` or `everyMs` the record repeats until it is cancelled. A call with the same `id` and
+   * rule leaves the next tick as it is, so every instance of a service may make it at each start.
    */
   schedule(
-    record: ScheduledRecord<InputOf<K>, InputOf<V>>,
+    record: ScheduledRecord<InputOf<K>, InputOf<V>> | RepeatingRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
   ): Promise<Scheduled>;
 
   /**
-   * Removes the scheduled record with this id, if it still waits. Resolves when that is durable.
+   * Removes the scheduled record with this id, if it still waits or repeats. Resolves when that is durable.
    */
   cancel(scheduled: Scheduled, options?: SendOptions): Promise<void>;
 

@@ -1,7 +1,13 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import type * as api from '../api/producer.ts';
-import type { ProducerOptions, Scheduled, ScheduledRecord, SendOptions } from '../api/producer.ts';
+import type {
+  ProducerOptions,
+  RepeatingRecord,
+  Scheduled,
+  ScheduledRecord,
+  SendOptions,
+} from '../api/producer.ts';
 import type { ProducerRecord, RecordMetadata } from '../api/records.ts';
 import type { InputOf, Serialization } from '../api/serialization.ts';
 import type { ClientEnv, Tracing } from '../client-env.ts';
@@ -48,7 +54,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   schedule(
-    record: ScheduledRecord<InputOf<K>, InputOf<V>>,
+    record: ScheduledRecord<InputOf<K>, InputOf<V>> | RepeatingRecord<InputOf<K>, InputOf<V>>,
     options?: SendOptions,
   ): Promise<Scheduled> {
     const schedule = (): Promise<Scheduled> =>

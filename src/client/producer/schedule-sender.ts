@@ -2,13 +2,16 @@ import { partitionForKey } from '../../codec/murmur2.ts';
 import { nextTurn } from '../../env/abortable.ts';
 import { randomId } from '../../env/random-id.ts';
 import {
+  MAX_REPEATING_ENTRIES,
   MAX_SCHEDULED_BYTES,
   MAX_SCHEDULED_HEADERS,
   MAX_SERIAL,
+  repeats,
   scheduleEntryBytes,
   scheduleMethod,
 } from '../../rpc/api/schedule-service.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
+import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import type { Partitioner, Scheduled } from '../api/producer.ts';
 import type { ClientEnv } from '../client-env.ts';
@@ -140,11 +143,15 @@ export class ScheduleSender {
 
   #take({ waiting }: Line): Call[] {
     const calls: Call[] = [];
-    let [bytes, objects] = [0, 0];
+    let [bytes, objects, repeating] = [0, 0, 0];
     for (let call = waiting.peek(); call !== undefined; call = waiting.peek()) {
       bytes += call.bytes + 4;
       objects += 1 + call.entry.headers.length;
-      const isFull = bytes > this.#settings.messageBytes || objects > MAX_REQUEST_OBJECTS;
+      if (repeats(call.entry)) repeating++;
+      const isFull =
+        bytes > this.#settings.messageBytes ||
+        objects > MAX_REQUEST_OBJECTS ||
+        repeating > MAX_REPEATING_ENTRIES;
       if (isFull && calls.length > 0) break;
       waiting.shift();
       this.#waitingCount--;
@@ -202,8 +209,7 @@ export class ScheduleSender {
         }
         const refused = new Map(refusals.map((each) => [calls[each.index], each.error!]));
         calls = failing(calls, (call) => {
-          const refusal =
-            refused.has(call) && errorOfMessage(refused.get(call)!, subjectOf(topic, call));
+          const refusal = refused.has(call) && refusalOf(topic, call, refused.get(call)!);
           if (!refusal) return undefined;
           return isUnsure && refusal.retriable ? unsure(topic, call, refusal) : refusal;
         });
@@ -289,6 +295,15 @@ export class ScheduleSender {
 
 const subjectOf = (topic: string, { entry }: Call): string =>
   `${entry.cancel ? 'the cancellation of' : 'the scheduled record'} ${JSON.stringify(entry.id)} for ${topic}`;
+
+/** A released broker sees only the delay of a repeating entry, and refuses that. */
+const refusalOf = (topic: string, call: Call, error: ErrorMessage): VarveError =>
+  repeats(call.entry) && error.name === 'INVALID_TIMESTAMP'
+    ? new VarveError(
+        'UNSUPPORTED_VERSION',
+        `${subjectOf(topic, call)} repeats, and the broker is too old for that; update all nodes, then run "varve cluster upgrade"`,
+      )
+    : errorOfMessage(error, subjectOf(topic, call));
 
 const unsure = (topic: string, call: Call, cause: VarveError): VarveError =>
   new VarveError(

@@ -1,11 +1,17 @@
 import { types } from 'node:util';
 import type { NewRecord } from '../../records/record.ts';
-import { MAX_ID_BYTES, MAX_SCHEDULE_MS } from '../../rpc/api/schedule-service.ts';
-import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
-import type { Scheduled, ScheduledRecord } from '../api/producer.ts';
+import {
+  MAX_ID_BYTES,
+  MAX_SCHEDULE_MS,
+  MIN_EVERY_MS,
+  REPEAT_DELAY_MS,
+} from '../../rpc/api/schedule-service.ts';
+import type { Repeat, ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
+import type { RepeatingRecord, Scheduled, ScheduledRecord } from '../api/producer.ts';
 import type { ProducerRecord } from '../api/records.ts';
 import { argumentError } from '../errors.ts';
 import { milliseconds, onlyKnown, partitionIndex, text, wholeNumber } from '../options.ts';
+import { headersOf } from './outbox.ts';
 
 const fields = {
   topic: true,
@@ -16,20 +22,27 @@ const fields = {
   id: true,
   delayMs: true,
   at: true,
+  cron: true,
+  timeZone: true,
+  everyMs: true,
 };
 /** A record or job that was read may be scheduled as it is. */
 const fieldsOfRead = { ...fields, timestampMs: true, offset: true, attempt: true };
 
 /** @param encode turns a record into bytes as `send` does */
 export function entryOf<K, V>(
-  given: ScheduledRecord<K, V>,
+  given: ScheduledRecord<K, V> | RepeatingRecord<K, V>,
   newId: () => string,
   encode: (record: ProducerRecord<K, V>) => NewRecord,
 ): ScheduleEntry {
   onlyKnown<object>('a scheduled record', given, 'offset' in given ? fieldsOfRead : fields);
-  const { topic, key = null, value, headers, partition, id, delayMs, at } = given;
-  if ((delayMs === undefined) === (at === undefined))
-    throw argumentError('a scheduled record needs either `delayMs` or `at`, and not both');
+  const { topic, key = null, headers, partition, id, delayMs, at } = given;
+  const repeat = repeatOf(given);
+  if (repeat === undefined && (delayMs === undefined) === (at === undefined))
+    throw argumentError(
+      'a scheduled record needs either `delayMs` or `at`, and not both; one that repeats needs `cron` or `everyMs`',
+    );
+  const value = (repeat === undefined ? given.value : (given.value ?? null)) as V | null;
   if (delayMs !== undefined && milliseconds('delayMs', delayMs, 0) > MAX_SCHEDULE_MS)
     throw argumentError(
       `delayMs is ${delayMs}; a record may wait ${MAX_SCHEDULE_MS} ms, which is 366 days`,
@@ -37,17 +50,49 @@ export function entryOf<K, V>(
   const record = encode(
     headers === undefined ? { topic, key, value } : { topic, key, value, headers },
   );
+  // The trace of this call must not go on with every tick.
+  const own = repeat === undefined ? record.headers! : headersOf(headers ?? []);
   return {
     id: id === undefined ? newId() : idOf(id),
     cancel: false,
     atMs: wholeNumber('`at`', types.isDate(at) ? at.getTime() : at === undefined ? 0 : at, {
       min: 0,
     }),
-    delayMs: Math.ceil(delayMs ?? 0),
+    delayMs: repeat === undefined ? Math.ceil(delayMs ?? 0) : REPEAT_DELAY_MS,
     partition: partition === undefined ? undefined : partitionIndex(partition, topic),
     key: copyOf(record.key),
     value: copyOf(record.value),
-    headers: record.headers!.map((header) => ({ key: header.key, value: copyOf(header.value) })),
+    headers: own.map((header) => ({ key: header.key, value: copyOf(header.value) })),
+    repeat,
+  };
+}
+
+/** The broker checks the cron expression and the time zone, as it is the one that must know them. */
+function repeatOf(
+  given: { readonly [name in keyof RepeatingRecord<never, never>]?: unknown },
+): Repeat | undefined {
+  const { id, cron, timeZone, everyMs, delayMs, at } = given;
+  if (cron === undefined && timeZone !== undefined)
+    throw argumentError('`timeZone` goes only with `cron`');
+  if (cron === undefined && everyMs === undefined) return undefined;
+  if ([cron, everyMs, delayMs, at].filter((each) => each !== undefined).length > 1)
+    throw argumentError(
+      'a scheduled record takes only one of `delayMs`, `at`, `cron` and `everyMs`',
+    );
+  if (id === undefined)
+    throw argumentError(
+      'a record that repeats needs an `id`; without one, each start of the program would add another',
+    );
+  if (cron === undefined) {
+    const bounds = { min: MIN_EVERY_MS, max: MAX_SCHEDULE_MS };
+    return { cron: '', timeZone: '', everyMs: wholeNumber('`everyMs`', everyMs as number, bounds) };
+  }
+  if (cron === '' || timeZone === '')
+    throw argumentError(`\`${cron === '' ? 'cron' : 'timeZone'}\` must not be empty`);
+  return {
+    cron: text('`cron`', cron as string),
+    timeZone: timeZone === undefined ? '' : text('`timeZone`', timeZone as string),
+    everyMs: 0,
   };
 }
 
@@ -60,7 +105,7 @@ export function cancellationOf(given: Scheduled): ScheduleEntry {
 const copyOf = (bytes: Uint8Array | null): Uint8Array | undefined =>
   bytes === null ? undefined : Buffer.from(bytes);
 
-function idOf(id: string): string {
+export function idOf(id: string): string {
   const bytes = Buffer.byteLength(text('the id of a scheduled record', id));
   if (bytes > 0 && bytes <= MAX_ID_BYTES && id.isWellFormed()) return id;
   throw argumentError(

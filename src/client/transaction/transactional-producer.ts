@@ -236,8 +236,8 @@ function commitOf({ topic, partition, nextOffset }: NextOffset): OffsetCommit {
 
 /** Sending such a record at once, with a warning, would commit what the program has not meant. */
 export function undelayed<R extends object>(record: R): R {
-  const { delayMs, at } = Object(record);
-  if (delayMs === undefined && at === undefined) return record;
+  const { delayMs, at, cron, everyMs } = Object(record);
+  if ([delayMs, at, cron, everyMs].every((each) => each === undefined)) return record;
   throw noSchedules();
 }
 

@@ -26,6 +26,7 @@ import { GroupList } from './groups.tsx';
 import { Messages } from './messages.tsx';
 import { Badge, Card, Health, Missing, Stats, Tabs, Title, TopicLink, Warnings } from './parts.tsx';
 import type { Params } from './route.ts';
+import { Schedules } from './schedules.tsx';
 import { SettingList } from './settings.tsx';
 import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
 
@@ -115,7 +116,13 @@ function DeletedTopics(): VNode | null {
   );
 }
 
-const TABS = { '': 'Messages', partitions: 'Partitions', groups: 'Groups', settings: 'Settings' };
+const TABS = {
+  '': 'Messages',
+  scheduled: 'Scheduled',
+  partitions: 'Partitions',
+  groups: 'Groups',
+  settings: 'Settings',
+};
 
 const holdText = (queue: string): string =>
   `Retention waits for the unfinished jobs of queue ${queue}. The setting retention.ignored.queues lifts that.`;
@@ -143,6 +150,7 @@ export function TopicPage({ name, params }: { name: string; params: Params }): V
             />
             <Tabs page="topic" name={name} tabs={TABS} current={tab} />
             {tab === '' && <Messages topic={topic} params={params} />}
+            {tab === 'scheduled' && <Schedules key={name} topic={name} />}
             {tab === 'partitions' && <Partitions {...topic} />}
             {tab === 'groups' && <GroupList topic={name} />}
             {tab === 'settings' && <Warnings of={topic.heldBy.map(holdText)} />}

@@ -1,12 +1,15 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type {
+  ListSchedulesRequest,
+  ListSchedulesResponse,
+  Repeat,
   ScheduleEntry,
   ScheduleHeader,
   ScheduleRequest,
   ScheduleResponse,
 } from '../generated/varve/v1/schedule.ts';
 import type { MessageCodec, Method } from '../method.ts';
-import { reflectedCodec } from '../protobuf/proto-codec.ts';
+import { reflectedCodec, reflectedRequestCodec } from '../protobuf/proto-codec.ts';
 import { protoTypes } from '../protobuf/proto-types.ts';
 import {
   boolFieldSize,
@@ -27,7 +30,7 @@ import { MAX_ENTRIES } from './log-codecs.ts';
 import { headerCodec } from './plain-record-codec.ts';
 import { topicIdIn } from './topic-id.ts';
 
-// The call of `proto/varve/v1/schedule.proto`. The codec of its request follows the rules of
+// The calls of `proto/varve/v1/schedule.proto`. The codec of `ScheduleRequest` follows the rules of
 // `log-codecs.ts`.
 
 export const MAX_SCHEDULE_REQUEST_BYTES: number = 5 * 1024 * 1024;
@@ -39,6 +42,39 @@ export const MAX_ID_BYTES = 256;
 export const MAX_SCHEDULE_MS: number = 366 * 24 * 3_600_000;
 /** A serial becomes the producer epoch of a batch, which has 16 bits. */
 export const MAX_SERIAL = 32_767;
+/** The `delayMs` of an entry that repeats. Released brokers skip `repeat`, but they refuse this. */
+export const REPEAT_DELAY_MS = -1;
+export const MIN_EVERY_MS = 1_000;
+/** Of one request: each may cost a broker a millisecond. */
+export const MAX_REPEATING_ENTRIES = 32;
+export const MAX_LISTED = 1_000;
+export const DEFAULT_LISTED = 100;
+
+export const repeats = ({ cancel, repeat }: ScheduleEntry): boolean =>
+  repeat !== undefined && !cancel;
+
+const repeatCodec: EntryCodec<Repeat> = {
+  size: ({ cron, timeZone, everyMs }) =>
+    textFieldSize(cron) + textFieldSize(timeZone) + integerFieldSize(everyMs),
+
+  write(writer, { cron, timeZone, everyMs }) {
+    writer.textField(1, cron);
+    writer.textField(2, timeZone);
+    writer.integerField(3, everyMs);
+  },
+
+  read(reader) {
+    const repeat = { cron: '', timeZone: '', everyMs: 0 };
+    while (reader.hasMore) {
+      const tag = reader.tag();
+      if (tag === bytesTag(1)) repeat.cron = reader.text();
+      else if (tag === bytesTag(2)) repeat.timeZone = reader.text();
+      else if (tag === integerTag(3)) repeat.everyMs = reader.int64();
+      else reader.skip(tag);
+    }
+    return repeat;
+  },
+};
 
 const entryCodec: EntryCodec<ScheduleEntry> = {
   size: (entry) =>
@@ -49,7 +85,8 @@ const entryCodec: EntryCodec<ScheduleEntry> = {
     presentIntegerFieldSize(entry.partition) +
     presentBytesFieldSize(entry.key) +
     presentBytesFieldSize(entry.value) +
-    entriesSize(headerCodec, entry.headers),
+    entriesSize(headerCodec, entry.headers) +
+    (entry.repeat === undefined ? 0 : entriesSize(repeatCodec, [entry.repeat])),
 
   write(writer, entry) {
     writer.textField(1, entry.id);
@@ -60,6 +97,7 @@ const entryCodec: EntryCodec<ScheduleEntry> = {
     writer.presentBytesField(6, entry.key);
     writer.presentBytesField(7, entry.value);
     writer.entries(8, headerCodec, entry.headers);
+    if (entry.repeat !== undefined) writer.entries(9, repeatCodec, [entry.repeat]);
   },
 
   read(reader) {
@@ -72,6 +110,7 @@ const entryCodec: EntryCodec<ScheduleEntry> = {
       key: undefined as Uint8Array | undefined,
       value: undefined as Uint8Array | undefined,
       headers: [] as ScheduleHeader[],
+      repeat: undefined as Repeat | undefined,
     };
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -83,6 +122,7 @@ const entryCodec: EntryCodec<ScheduleEntry> = {
       else if (tag === bytesTag(6)) entry.key = reader.bytes();
       else if (tag === bytesTag(7)) entry.value = reader.bytes();
       else if (tag === bytesTag(8)) entry.headers.push(reader.entry(headerCodec));
+      else if (tag === bytesTag(9)) entry.repeat = reader.entry(repeatCodec);
       else reader.skip(tag);
     }
     return entry;
@@ -143,9 +183,14 @@ const requestCodec: MessageCodec<ScheduleRequest> = {
 
 const typeOf = protoTypes('varve/v1/schedule.proto', 'varve.v1');
 
-/** The call of `varve.v1.ScheduleService`. */
 export const scheduleMethod: Method<ScheduleRequest, ScheduleResponse> = {
   path: '/varve.v1.ScheduleService/Schedule',
   request: requestCodec,
   response: reflectedCodec(() => typeOf('ScheduleResponse')),
+};
+
+export const listSchedulesMethod: Method<ListSchedulesRequest, ListSchedulesResponse> = {
+  path: '/varve.v1.ScheduleService/ListSchedules',
+  request: reflectedRequestCodec(() => typeOf('ListSchedulesRequest')),
+  response: reflectedCodec(() => typeOf('ListSchedulesResponse')),
 };

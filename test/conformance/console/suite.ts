@@ -231,6 +231,34 @@ export const consoleSuite: Suite<Scenes> = {
       },
     ),
 
+    'pages through scheduled records, finds one and cancels it': on(
+      'topic?name=orders&tab=scheduled',
+      async (page, { client }) => {
+        await see(page, 'No scheduled records wait.');
+        await using producer = client.producer({ value: 'string' });
+        const ids = Array.from({ length: 60 }, (_, n) => `cart-${n}`);
+        const topic = 'orders';
+        await Promise.all(
+          ids.map((id) => producer.schedule({ topic, id, value: '<b>waits</b>', delayMs: 1e9 })),
+        );
+        await producer.schedule({
+          topic,
+          id: 'yearly',
+          cron: '30 2 1 7 *',
+          timeZone: 'Europe/Berlin',
+        });
+        await see(row(page, 'yearly'), '30 2 1 7 * (Europe/Berlin)');
+        await see(page, '<b>waits</b>');
+        await click(page, 'Next');
+        await until('the second page', async () => (await row(page, 'cart-').count()) === 11);
+        await fill(page, 'Find by id', 'yearly');
+        await choose(page, 'yearly', 'Cancel record');
+        await confirm(page, 'Cancelled the scheduled record "yearly"');
+        await see(page, 'No record waits under this id.');
+        await Promise.all(ids.map((id) => producer.cancel({ topic, id })));
+      },
+    ),
+
     'creates, fills, changes and deletes a topic': on('topics', async (page, { client }) => {
       await click(page, 'Create topic');
       await fill(page, 'Name', 'no spaces');

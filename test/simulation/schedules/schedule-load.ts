@@ -2,11 +2,13 @@ import type { Client } from '../../../src/client/api/client.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { partitionForKey } from '../../../src/client/producer/partitioner.ts';
 import { SCHEDULED_TOPIC } from '../../../src/metadata/image.ts';
+import { tickOf } from '../../support/ticks.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
+import { RepeatLoad } from './repeat-load.ts';
 import {
   type Call,
   fatesOf,
@@ -46,6 +48,7 @@ export class ScheduleLoad implements ClusterLoad {
   readonly #world: ClusterWorld;
   readonly #scene: Scene;
   readonly #keeper: TimeKeeper;
+  readonly #repeats: RepeatLoad;
   readonly #history: ScheduleHistory = {
     calls: new Map(),
     arrivals: new Map(),
@@ -62,6 +65,7 @@ export class ScheduleLoad implements ClusterLoad {
     this.#world = world;
     this.#scene = world.scene;
     this.#keeper = new TimeKeeper(world);
+    this.#repeats = new RepeatLoad(world.scene, TOPIC);
   }
 
   async run(): Promise<void> {
@@ -79,6 +83,7 @@ export class ScheduleLoad implements ClusterLoad {
       keeping,
       this.#until('the patient producer', this.#produce('a', 120_000)),
       this.#until('the impatient producer', this.#produce('b', 2_000)),
+      this.#until('the repeating records', this.#repeats.run(this.#client)),
       this.#until('the settings of compaction', this.#compactSoon()),
     ]);
   }
@@ -96,6 +101,7 @@ export class ScheduleLoad implements ClusterLoad {
     const isMissing = () =>
       [...fatesOf(history)].some(({ isOwed, value }) => isOwed && !history.arrivals.has(value));
     while (isMissing() && this.#world.nowMs < endMs) await this.#pause(500);
+    await this.#repeats.finish(this.#client, (ms) => this.#pause(ms));
     await this.#pause(2_000);
     const places = this.#nextOffsets.map((_, partition) => ({
       topic: TOPIC,
@@ -117,7 +123,10 @@ export class ScheduleLoad implements ClusterLoad {
   }
 
   violations(): Violation[] {
-    return scheduleViolationsOf(this.#history);
+    return [
+      ...scheduleViolationsOf(this.#history),
+      ...this.#repeats.violations(this.#history.slackMs),
+    ];
   }
 
   counts(): Iterable<readonly [string, number]> {
@@ -125,6 +134,7 @@ export class ScheduleLoad implements ClusterLoad {
     const calledOff = [...fatesOf(this.#history)].filter(({ isCalledOff }) => isCalledOff);
     return [
       ...this.#counts,
+      ...this.#repeats.counts(),
       ['records that were called off in time', calledOff.length],
       ['seeds that check the time strictly despite a jump', Number(jumps > 0 && slackMs === 0)],
       ['seeds in which a broker has started with a wrong clock', Number(slackMs > 0)],
@@ -204,12 +214,20 @@ export class ScheduleLoad implements ClusterLoad {
       for await (const { partition, offset, key, value, headers } of consumer) {
         // After an error the reader begins again.
         if (offset < this.#nextOffsets[partition]!) continue;
+        this.#nextOffsets[partition] = offset + 1;
+        const tick = tickOf(headers);
+        if (tick !== undefined) {
+          this.#repeats.arrived(tick);
+          this.#world.note(
+            () => `${tick.id} has ticked for ${tick.tickMs} at ${partition}/${offset}`,
+          );
+          continue;
+        }
         const arrival = {
           form: formOf(partition, key, headers),
           seenMs: this.#scene.env.clock.wallMs(),
         };
         arrivals.set(value!, [...(arrivals.get(value!) ?? []), arrival]);
-        this.#nextOffsets[partition] = offset + 1;
         this.#world.note(() => `${value!.trim()} has arrived at ${partition}/${offset}`);
         if (!this.#world.isHealed) this.#count('records that arrived during the storm');
       }

@@ -15,6 +15,8 @@ const NEEDED = [
   'calls with OUTCOME_UNKNOWN',
   'records that arrived during the storm',
   'records that were called off in time',
+  'ticks that followed the one before',
+  'ticks that stood for several',
   'seeds that check the time strictly despite a jump',
 ];
 

@@ -2,6 +2,7 @@ import { SCHEDULED_TOPIC, topicByName } from '../../../src/metadata/image.ts';
 import { allDone, type Company, passing, WRITE_MS } from './company.ts';
 import { scanDisks } from './disk-scan.ts';
 import { CUSTOMERS, DAY_MS, REMINDERS } from './model.ts';
+import { checkNightly, scheduleNightly } from './nightly.ts';
 import { allPrograms, runProgram } from './programs.ts';
 import { checkRetention } from './read-checks.ts';
 import { erase, purge } from './topic-events.ts';
@@ -32,11 +33,13 @@ export async function passDays(company: Company, days: number): Promise<void> {
       'weeks pass',
       model.entries.filter(({ topic }) => topic.state !== 'purged'),
     );
+  await scheduleNightly(company);
   // A purged record gets its tombstone within minutes, and compaction counts its day from then.
   scheduler.skippedMs += HOUR_MS;
   if (scanDisks(company).some(({ checker }) => checker.endsWith('schedules')))
     await letSchedulesWork(company);
   scheduler.skippedMs += days * DAY_MS - HOUR_MS;
+  const leapMs = model.nowMs();
   model.age();
   // Each regular check of the brokers gets a turn.
   await company.pause(1_200);
@@ -56,6 +59,7 @@ export async function passDays(company: Company, days: number): Promise<void> {
     topic.state = 'purged';
   }
   await checkRetention(company);
+  await checkNightly(company, leapMs);
 }
 
 /** Waits until one leader of the schedules has been able to write for two seconds. */

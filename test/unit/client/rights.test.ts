@@ -50,6 +50,7 @@ const READER = { consumer: 't' };
 /** Each feature with the least that it needs. */
 const features: readonly (readonly [string, Rights, (client: Client) => Promise<unknown>])[] = [
   ['send', [WRITER], (c) => c.producer().send({ topic: 't', value: 'y' })],
+  ['listSchedules', [READER], (c) => c.admin().listSchedules('t')],
   ['schedule', [WRITER], (c) => c.producer().schedule({ topic: 't', value: 'y', delayMs: 5 })],
   ['createTopic', [{ producer: 'n' }], (c) => c.admin().createTopic({ name: 'n' })],
   ['consumer', [READER], (c) => first(c.consumer({ topics: ['t'], from: 'earliest' }))],

@@ -4,7 +4,7 @@ import { keyMethods } from '../../../src/rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../../../src/rpc/api/log-service.ts';
 import { workMethod } from '../../../src/rpc/api/queue-service.ts';
 import { recordMethods } from '../../../src/rpc/api/record-service.ts';
-import { scheduleMethod } from '../../../src/rpc/api/schedule-service.ts';
+import { listSchedulesMethod, scheduleMethod } from '../../../src/rpc/api/schedule-service.ts';
 import {
   adminMethods,
   backupMethods,
@@ -229,6 +229,7 @@ const rows: readonly Row[] = [
   [recordMethods.consume, 'GROUP', (n) => ({ group: n.group, topics: [n.topic] })],
   [recordMethods.take, 'GROUP', (n) => ({ queue: n.queue })],
   [workMethod, 'GROUP', (n) => ({ queue: n.queue, capacity: 10 })],
+  [listSchedulesMethod, 'TOPIC', (n) => ({ topic: n.topic })],
   [
     scheduleMethod,
     'TOPIC',

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { idOf } from '../../../../src/backup/archive.ts';
 import { EndFinder } from '../../../../src/backup/restore/time-end.ts';
+import { ticksIn } from '../../../support/schedule-world.ts';
 import { backupWorld } from '../backup-world.ts';
 import { moment } from './readers.ts';
 
@@ -193,6 +194,27 @@ test.for(['before', 'behind'])(
     await world.restore({ topic: 't', untilMs: nowMs + (side === 'before' ? 1_000 : 9_000) });
     await world.pass(5_000);
     expect((await world.read('t')).filter((text) => text.includes('due'))).toEqual(['0:due=x']);
+  },
+);
+
+test.for(['before', 'behind', 'at'])(
+  'a repeating record goes on after a restore, and a tick %s the end arrives once',
+  async (side) => {
+    const world = await backupWorld();
+    await world.cluster.addTopic('t');
+    const nowMs = world.env.clock.wallMs();
+    if (side === 'behind') await world.send('t', ['k=fast'], { timestampMs: nowMs + 600_000 });
+    await world.run(world.producer.schedule({ topic: 't', id: 'r', key: 'k', everyMs: 20_000 }));
+    await world.pass(25_000);
+    if (side === 'before') await world.send('t', ['k=slow', 'k=slow'], { timestampMs: nowMs });
+    await world.backUp();
+    await world.cluster.removeTopic('t');
+    const untilMs = { before: nowMs + 9_000, behind: nowMs + 24_000 }[side];
+    await world.restore({ topic: 't', untilMs });
+    await world.pass(nowMs + 50_000 - world.env.clock.wallMs());
+    const ticks = await ticksIn(world, 't');
+    expect(ticks.map(({ tickMs }) => Math.floor((tickMs - nowMs) / 10_000))).toEqual([2, 4]);
+    expect(ticks[1].headers).toHaveLength(2);
   },
 );
 

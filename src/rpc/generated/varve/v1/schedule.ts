@@ -22,6 +22,13 @@ export interface ScheduleEntry {
   readonly key?: Uint8Array | undefined;
   readonly value?: Uint8Array | undefined;
   readonly headers: readonly ScheduleHeader[];
+  readonly repeat?: Repeat | undefined;
+}
+
+export interface Repeat {
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly everyMs: number;
 }
 
 export interface ScheduleHeader {
@@ -39,6 +46,30 @@ export interface ScheduleRefusal {
   readonly error?: Error | undefined;
 }
 
+export interface ListSchedulesRequest {
+  readonly topic: string;
+  readonly limit: number;
+  readonly cursor: string;
+  readonly id: string;
+}
+
+export interface ListSchedulesResponse {
+  readonly schedules: readonly ListedSchedule[];
+  readonly cursor: string;
+}
+
+export interface ListedSchedule {
+  readonly id: string;
+  readonly dueMs: number;
+  readonly repeat?: Repeat | undefined;
+  readonly partition: number;
+  readonly key?: Uint8Array | undefined;
+  readonly keyBytes: number;
+  readonly value?: Uint8Array | undefined;
+  readonly valueBytes: number;
+}
+
 export interface ScheduleService {
   schedule(request: ScheduleRequest): Promise<ScheduleResponse>;
+  listSchedules(request: ListSchedulesRequest): Promise<ListSchedulesResponse>;
 }

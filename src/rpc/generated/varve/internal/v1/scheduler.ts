@@ -2,7 +2,7 @@
 // source: varve/internal/v1/scheduler.proto
 
 /* eslint-disable */
-import type { ScheduleResponse } from "../../v1/schedule.ts";
+import type { ListedSchedule, ScheduleResponse } from "../../v1/schedule.ts";
 
 export interface StoreScheduledRequest {
   readonly shard: number;
@@ -11,6 +11,7 @@ export interface StoreScheduledRequest {
 
 export interface StoreScheduledResponse {
   readonly response?: ScheduleResponse | undefined;
+  readonly endedIds: readonly string[];
 }
 
 export interface DeliverScheduledRequest {
@@ -26,7 +27,25 @@ export interface DeliverScheduledRequest {
 export interface DeliverScheduledResponse {
 }
 
+export interface ListScheduledRequest {
+  readonly shard: number;
+  readonly topicId: string;
+  readonly prefix: string;
+  readonly repeating: boolean;
+  readonly position: string;
+  readonly id: string;
+  readonly limit: number;
+  readonly maxBytes: number;
+}
+
+export interface ListScheduledResponse {
+  readonly schedules: readonly ListedSchedule[];
+  readonly position?: string | undefined;
+  readonly readBytes: number;
+}
+
 export interface SchedulerService {
   storeScheduled(request: StoreScheduledRequest): Promise<StoreScheduledResponse>;
   deliverScheduled(request: DeliverScheduledRequest): Promise<DeliverScheduledResponse>;
+  listScheduled(request: ListScheduledRequest): Promise<ListScheduledResponse>;
 }

@@ -1,0 +1,86 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { ScheduleRow } from '../api.ts';
+import { menuColumn } from './actions.tsx';
+import { Show, useCall } from './data.tsx';
+import { size, timeInSeconds } from './format.ts';
+import { direct } from './forms.tsx';
+import { Excerpt } from './message.tsx';
+import { Card } from './parts.tsx';
+import { type Column, numbers, Table, wide } from './table.tsx';
+
+const columns: readonly Column<ScheduleRow>[] = [
+  { name: 'Id', kind: 'name', value: (row) => row.id },
+  { name: 'Due', value: (row) => row.dueMs, cell: (row) => timeInSeconds(row.dueMs) },
+  wide({ name: 'Repeats', cell: (row) => row.rule ?? <i>no</i> }),
+  wide(numbers('Partition', (row) => row.partition)),
+  wide({ name: 'Key', kind: 'key', cell: (row) => <Excerpt payload={row.key} absent="no key" /> }),
+  wide({
+    name: 'Value',
+    kind: 'key',
+    cell: (row) => <Excerpt payload={row.value} absent="null" />,
+  }),
+  wide(numbers('Size', (row) => row.value?.size ?? null, size)),
+];
+
+export function Schedules({ topic }: { topic: string }): VNode {
+  /** Of the pages after the first, up to the one that is shown. */
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const [id, setId] = useState('');
+  const loaded = useCall('schedules', { topic, cursor: cursors.at(-1), id: id || undefined });
+  const menu = menuColumn<ScheduleRow>(
+    (row) => row.id,
+    (row) => [direct('Cancel record', 'cancelSchedule', { topic, id: row.id })],
+  );
+  const field = (
+    <input
+      type="search"
+      aria-label="Find by id"
+      placeholder="Find by whole id"
+      maxLength={256}
+      onInput={(event) => {
+        setId(event.currentTarget.value);
+        setCursors([]);
+      }}
+    />
+  );
+  const none = id === '' ? 'No scheduled records wait.' : 'No record waits under this id.';
+  return (
+    <Card title="Scheduled records" note={field}>
+      <Show loaded={loaded}>
+        {({ rows, cursor }) => {
+          const hasPages = cursor !== null || cursors.length > 0;
+          return (
+            <>
+              <Table
+                rows={rows}
+                columns={[...columns, menu]}
+                id={(row) => `${row.id} ${row.dueMs}`}
+                empty={hasPages ? 'This page has no records.' : none}
+              />
+              {hasPages && (
+                <footer>
+                  <span>Page {cursors.length + 1}. Other pages may have earlier records.</span>
+                  <button
+                    type="button"
+                    disabled={cursors.length === 0}
+                    onClick={() => setCursors(cursors.slice(0, -1))}
+                  >
+                    Previous
+                  </button>
+                  <button
+                    type="button"
+                    disabled={cursor === null}
+                    onClick={() => setCursors([...cursors, cursor!])}
+                  >
+                    Next
+                  </button>
+                </footer>
+              )}
+            </>
+          );
+        }}
+      </Show>
+    </Card>
+  );
+}

@@ -10,6 +10,7 @@ inputs:
       - proto/varve/v1/backup.proto
       - proto/varve/v1/copy.proto
       - proto/varve/v1/group.proto
+      - proto/varve/v1/job.proto
       - proto/varve/v1/key.proto
       - proto/varve/v1/schedule.proto
       - proto/varve/v1/transaction.proto

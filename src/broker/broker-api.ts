@@ -12,6 +12,7 @@ import { type CopyUseCases, copyUseCases } from './use-cases/copies.ts';
 import { type DeletedTopicUseCases, deletedTopicUseCases } from './use-cases/deleted-topics.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
 import { type IncidentUseCases, incidentUseCases } from './use-cases/incidents.ts';
+import { type JobUseCases, jobUseCases } from './use-cases/jobs.ts';
 import { type KeyUseCases, keyUseCases } from './use-cases/keys.ts';
 import { type QueueUseCases, queueUseCases } from './use-cases/queues.ts';
 import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
@@ -30,6 +31,7 @@ export interface UseCases
     ConfigUseCases,
     GroupUseCases,
     QueueUseCases,
+    JobUseCases,
     ScheduleUseCases,
     ShareUseCases,
     TransactionUseCases,
@@ -48,6 +50,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...configUseCases,
   ...groupUseCases,
   ...queueUseCases,
+  ...jobUseCases,
   ...scheduleUseCases,
   ...shareUseCases,
   ...transactionUseCases,

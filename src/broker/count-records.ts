@@ -5,7 +5,7 @@ import type { BatchView } from '../records/batch-view.ts';
 import { RecordCursor } from '../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import { splitBatches } from '../records/validate-batch.ts';
-import type { Partition } from '../replication/partition.ts';
+import type { Isolation, Partition } from '../replication/partition.ts';
 
 const EXACT_BYTES = 128 * 1024;
 const SAMPLES = 4;
@@ -55,6 +55,17 @@ export async function countRecords(partition: Partition, offset: number): Promis
   return Math.max(rest > 0 ? 1 : 0, Math.round(count));
 }
 
+/**
+ * How many finished records lie behind an open transaction. It counts the first part, and estimates
+ * the rest by that.
+ */
+export async function countHeldBack(partition: Partition): Promise<number> {
+  const { lastStableOffset: from, highWatermark: end } = partition;
+  if (from >= end) return 0;
+  const { count, end: at } = await countSome(partition, from, end, EXACT_BYTES, 'read_uncommitted');
+  return at === from ? 0 : Math.round((count * (end - from)) / (at - from));
+}
+
 /** Erasures leave gaps that samples miss. So each call goes on where the last one has stopped. */
 async function countLetters(partition: Partition, from: number, end: number): Promise<Counted> {
   const { log } = partition;
@@ -86,16 +97,17 @@ async function countSome(
   from: number,
   end: number,
   maxBytes: number,
+  isolation: Isolation = 'read_committed',
 ): Promise<Counted> {
   let [count, at, left] = [0, from, maxBytes];
   while (at < end && left > 0) {
     const { abortedBatches } = partition.log;
     // Empty batches in the place of aborted ones would hide how many bytes were read.
-    const options = { maxBytes: left, isolation: 'read_committed', keepsAborted: true } as const;
+    const options = { maxBytes: left, isolation, keepsAborted: true } as const;
     const read = await partition.read(at as Offset, options);
     if (!read.ok) break;
     for (const batch of read.batches.flatMap(splitBatches)) {
-      if (batch.isControl || abortedBatches?.has(batch)) continue;
+      if (batch.isControl || abortedBatches?.has(batch) || isOpen(batch, partition.log)) continue;
       count += countIn(batch, at, end);
     }
     read.release?.();
@@ -105,6 +117,9 @@ async function countSome(
   }
   return { count, end: at };
 }
+
+const isOpen = ({ isTransactional, producerId, baseOffset }: BatchView, log: Log): boolean =>
+  isTransactional && baseOffset >= (log.openTransaction(producerId)?.firstOffset ?? Infinity);
 
 /** The header tells it, unless the range cuts a batch with gaps. */
 function countIn(batch: BatchView, from: number, end: number): number {

@@ -1,4 +1,5 @@
 import type { Env } from '../env/ports.ts';
+import type { UncaughtErrors } from '../env/uncaught-errors.ts';
 import type { RecordHeader } from '../records/record.ts';
 import type { ConsumedBatch, ConsumerRecord } from './api/records.ts';
 import type { Puller } from './consumer/pull-iterator.ts';
@@ -6,6 +7,8 @@ import type { Puller } from './consumer/pull-iterator.ts';
 /** The parts of the machine that a client uses beside a transport. */
 export interface ClientEnv extends Pick<Env, 'clock' | 'timers' | 'random'> {
   readonly tracing?: Tracing | undefined;
+  /** The same for all clients of a process. */
+  readonly uncaughtErrors?: UncaughtErrors | undefined;
 }
 
 export type AnyRecord = ConsumerRecord<unknown, unknown>;

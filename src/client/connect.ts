@@ -5,6 +5,7 @@ import { NodeTimers } from '../env/node-timers.ts';
 import type { Timers } from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
 import { loadHttp2PastFakes } from '../env/real-time.ts';
+import { uncaughtErrors } from '../env/uncaught-errors.ts';
 import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
 import type { TlsOptions } from '../rpc/transport.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
@@ -47,7 +48,7 @@ export async function connectWith(options: ConnectOptions, timers: Timers): Prom
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
   new UnknownOptions(logger).check('option `tls`', tls, { ca: true, cert: true, key: true });
   const tracing = options.tracing === false ? undefined : await loadTracing();
-  const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing };
+  const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing, uncaughtErrors };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const transport = new GrpcTransport({ onUnexpectedError }, env);
   return openClient(

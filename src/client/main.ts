@@ -59,6 +59,15 @@ export type {
   ResetOffset,
 } from './api/admin-groups.ts';
 export type {
+  JobMethods,
+  JobPage,
+  JobState,
+  ListJobsOptions,
+  QueueWorker,
+  SteeredJobs,
+  UnfinishedJob,
+} from './api/admin-jobs.ts';
+export type {
   JobFilter,
   QueueChanges,
   QueueDescription,

@@ -1,5 +1,6 @@
 import { VarveError } from '../client/errors.ts';
 import type { Delivery } from '../client/queue/delivery.ts';
+import { Suspects } from '../client/queue/suspects.ts';
 import { Worker } from '../client/queue/worker.ts';
 import { AcknowledgeType, MAX_DELAY_MS } from '../rpc/api/queue-service.ts';
 import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
@@ -43,7 +44,7 @@ class QueueSource implements Source {
     this.#queue = queue;
     this.#worker = new Worker(
       queue,
-      { concurrency: 0, timeoutMs: Number.POSITIVE_INFINITY },
+      { concurrency: 0, timeoutMs: Number.POSITIVE_INFINITY, suspects: new Suspects() },
       { ...client.parts, env: node.env, logger },
     );
   }
@@ -84,19 +85,22 @@ class QueueSource implements Source {
   }
 
   finish(failed: readonly FailedJob[]): void {
-    for (const { jobId, delayMs = 0 } of failed) {
+    for (const { jobId, delayMs = 0, reject, postpone } of failed) {
       if (!this.#inHand.has(jobId))
         throw invalid(
           `the cursor's answer has no job with job_id ${jobId}; list only its jobs in failed`,
         );
       if (delayMs < 0 || delayMs > MAX_DELAY_MS)
         throw invalid(`delay_ms is ${delayMs}; give 0 to ${MAX_DELAY_MS}`);
+      if (postpone && reject) throw invalid('set only one of reject and postpone');
+      if (postpone && this.#inHand.get(jobId)!.holder?.canPostpone === false)
+        throw invalid('the leader of the job is too old for postpone; update all nodes');
     }
-    for (const { jobId, error, delayMs, reject } of failed)
+    for (const { jobId, error, delayMs, reject, postpone } of failed)
       this.#inHand
         .get(jobId)!
         .acknowledge(
-          reject ? AcknowledgeType.reject : AcknowledgeType.retry,
+          AcknowledgeType[reject ? 'reject' : postpone ? 'postpone' : 'retry'],
           error || 'the worker has given no reason',
           reject ? undefined : delayMs,
         );

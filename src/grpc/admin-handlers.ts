@@ -50,10 +50,11 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
     producerEpoch: 0,
   }),
 
-  listQueues({ names }, broker) {
+  listQueues({ names, knownPosition }, broker) {
     const cluster = broker.describeCluster();
-    const queues = broker.findQueues(names);
-    return { queues, brokers: inService(cluster), clusterId: cluster.clusterId };
+    const { clusterId, position } = cluster;
+    const queues = position === knownPosition ? [] : broker.findQueues(names);
+    return { queues, brokers: inService(cluster), clusterId, position };
   },
 
   listTopics: (_, broker) => ({

@@ -8,7 +8,7 @@ import { keyMethods } from '../rpc/api/key-service.ts';
 import { fetchMethod, produceMethod } from '../rpc/api/log-service.ts';
 import { workMethod } from '../rpc/api/queue-service.ts';
 import { listSchedulesMethod, scheduleMethod } from '../rpc/api/schedule-service.ts';
-import { backupMethods, copyMethods, groupMethods } from '../rpc/api/services.ts';
+import { backupMethods, copyMethods, groupMethods, jobMethods } from '../rpc/api/services.ts';
 import { callerOf, peerOf } from '../rpc/callers.ts';
 import { CALLER_GONE, errorOfRpcStatus } from '../rpc/error-message.ts';
 import {
@@ -49,6 +49,7 @@ const CALLS: readonly UnaryCall[] = [
   ...unaryCalls(backupMethods, {}),
   ...unaryCalls(copyMethods, {}),
   ...unaryCalls({ listSchedules: listSchedulesMethod }, {}),
+  ...unaryCalls(jobMethods, {}),
   ...groupCalls,
   ...transactionCalls,
 ];

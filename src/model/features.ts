@@ -76,6 +76,9 @@ export const QUEUE_CONTROLS_LEVEL = 6;
 /** From this level on, every broker that may lead `__scheduled` repeats and lists its records. */
 export const REPEAT_LEVEL = 6;
 
+/** From this level on, the state of a queue has locks, last errors and dropped records. */
+export const JOB_DETAILS_LEVEL = 6;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

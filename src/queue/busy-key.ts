@@ -33,6 +33,11 @@ export class BusyKey {
     return this.#blocked[this.#first];
   }
 
+  /** Their offsets, oldest first. */
+  *[Symbol.iterator](): Generator<number, undefined> {
+    for (let at = this.#first; at < this.#blocked.length; at++) yield this.#blocked[at]!;
+  }
+
   push(offset: number): void {
     this.#blocked.push(offset);
   }

@@ -14,8 +14,8 @@ export interface SentRecord {
 const MAX_ERROR_BYTES = 400;
 
 /** Shortens an error, so that all dying jobs of a partition fit into one save. */
-export function storableError(error: string): string {
-  const { read } = new TextEncoder().encodeInto(error, new Uint8Array(MAX_ERROR_BYTES));
+export function storableError(error: string, maxBytes: number = MAX_ERROR_BYTES): string {
+  const { read } = new TextEncoder().encodeInto(error, new Uint8Array(maxBytes));
   return error.slice(0, read).toWellFormed();
 }
 

@@ -1,15 +1,27 @@
 import { assert } from '../model/assert.ts';
-import { Heap } from '../model/heap.ts';
 import { BusyKey } from './busy-key.ts';
+import { storableError } from './dead-letters.ts';
 import {
   CHUNK_OFFSETS,
   type Chunk,
-  decodeJobs,
+  chunkOf,
+  type Drop,
+  decodeChunk,
   encodeJobs,
   isSuspect,
   type Job,
   newJob,
 } from './job-chunks.ts';
+import { WaitingJobs } from './waiting-jobs.ts';
+
+/** Beyond so many bytes of last errors, a partition keeps only the start of each further one. */
+const MAX_ERROR_BYTES = 2 * 1024 * 1024;
+const SHORT_ERROR_BYTES = 40;
+/** With each lost worker, suspects run in groups that are so many times smaller. */
+const SUSPECTS_DIVISOR = 8;
+
+/** What a save stores beyond format 1. */
+export type Stored = 'no details' | 'details' | 'details and errors';
 
 /** What has to be stored. */
 export interface JobChanges {
@@ -33,7 +45,7 @@ interface OpenChunk {
  * hold are finished, except the blocked ones: those that follow a job with their key hash.
  *
  * A job either waits here, or the caller has taken it. The caller gives a taken job back with
- * exactly one of `finish`, `retry`, `reject`, `release` and `lose`.
+ * exactly one of `finish`, `retry`, `postpone`, `reject`, `release` and `lose`.
  */
 export class PartitionJobs {
   #nextOffset: number;
@@ -45,26 +57,22 @@ export class PartitionJobs {
   failedCount = 0;
   /** The number of blocked records that are known. */
   blockedCount = 0;
+  /** The jobs that were loaded with a lock. They count as taken. */
+  readonly locked: Job[] = [];
   readonly #chunks = new Map<number, OpenChunk>();
   /** The lowest index of a chunk; undefined if it has to be searched. */
   #firstChunk: number | undefined;
   readonly #keys = new Map<number, BusyKey>();
   #scanOffset: number | undefined;
-  /**
-   * The jobs whose key has let them go. They have no due time, and would starve retries in the
-   * heap.
-   */
-  readonly #unblocked = new Set<Job>();
   #freed: BusyKey[] = [];
-  readonly #waiting = new Heap<Job>(
-    (a, b) => a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.offset < b.offset),
-  );
-  readonly #suspects: Job[] = [];
+  readonly #waiting = new WaitingJobs();
+  readonly #drops = new Map<number, Drop>();
+  #errorBytes = 0;
   #changed = new Set<number>();
   #dying: Job[] = [];
 
   /**
-   * Offers everything again that was unfinished.
+   * Offers everything again that was unfinished and has no lock.
    *
    * @param endOffset where the log parts from the one that the state describes. Later offsets have
    *   other records now.
@@ -73,17 +81,21 @@ export class PartitionJobs {
   constructor(nextOffset: number, chunks: readonly Chunk[], endOffset: number) {
     this.#nextOffset = Math.min(nextOffset, endOffset);
     for (const chunk of chunks.toSorted((a, b) => a.index - b.index)) {
-      for (const job of decodeJobs(chunk)) {
+      const { jobs, drops } = decodeChunk(chunk);
+      for (const drop of drops) this.#drops.set(drop.offset, drop);
+      for (const job of jobs) {
         if (job.offset >= this.nextOffset) {
           this.#changed.add(chunk.index);
           continue;
         }
         this.#add(job);
+        this.#errorBytes += Buffer.byteLength(job.lastError);
         if (job.fatalError !== undefined) this.dyingCount++;
         else if (job.failures > 0) this.failedCount++;
         const key = job.keyHash === undefined ? undefined : this.#occupy(job.keyHash, job);
         if (key?.isScanning) this.#scanOffset ??= job.offset + 1;
-        this.#admit(job, key);
+        if (job.lockId > 0) this.locked.push(job);
+        else this.#admit(job, key);
       }
     }
     this.scanTo(0);
@@ -111,9 +123,21 @@ export class PartitionJobs {
     return this.#nextOffset;
   }
 
-  /** When the next waiting job is due; infinite if none waits. */
-  get nextDueMs(): number {
-    return this.#waiting.peek()?.dueMs ?? Number.POSITIVE_INFINITY;
+  /** Whether a save would store anything new about a job. */
+  get hasChanges(): boolean {
+    return this.#changed.size > 0;
+  }
+
+  get waiting(): Pick<
+    WaitingJobs,
+    'nextDueMs' | 'suspectCount' | 'mostDue' | 'takeDue' | 'takeSuspects' | 'takeAll'
+  > {
+    return this.#waiting;
+  }
+
+  /** By offset, the records that are to end when their turn comes. */
+  get drops(): ReadonlyMap<number, Drop> {
+    return this.#drops;
   }
 
   /** The oldest unfinished offset. */
@@ -190,7 +214,7 @@ export class PartitionJobs {
       this.blockedCount--;
       this.#add(next);
       this.#touch(next);
-      this.#waiting.push(next);
+      this.#waiting.add(next);
     }
     job.keyHash = undefined;
     job.blocksOthers = false;
@@ -215,19 +239,41 @@ export class PartitionJobs {
     return true;
   }
 
-  takeDue(nowMs: number, limit: number): Job[] {
-    const due: Job[] = [];
-    while (due.length < limit && this.nextDueMs <= nowMs) due.push(this.#waiting.pop()!);
-    for (const job of this.#unblocked) {
-      if (due.length === limit) break;
-      this.#unblocked.delete(job);
-      due.push(job);
-    }
-    return due;
+  jobAt(offset: number): Job | undefined {
+    return this.#chunks.get(chunkOf(offset))?.jobs[offset % CHUNK_OFFSETS];
   }
 
-  takeSuspects(limit: number): Job[] {
-    return this.#suspects.splice(0, limit);
+  /** The jobs from an offset on, in order. */
+  *jobsFrom(offset: number): Generator<Job, undefined> {
+    const indexes = [...this.#chunks.keys()].filter((index) => index >= chunkOf(offset));
+    for (const index of Float64Array.from(indexes).sort())
+      for (const job of this.#chunks.get(index)!.jobs) if (job && job.offset >= offset) yield job;
+  }
+
+  /** The offsets of the blocked records that are known, for each key in order. */
+  blocked(): IteratorObject<Iterable<number>> {
+    return this.#keys.values();
+  }
+
+  addDrop(drop: Drop): void {
+    this.#drops.set(drop.offset, drop);
+    this.#touch(drop);
+  }
+
+  removeDrop(drop: Pick<Drop, 'offset'>): void {
+    if (this.#drops.delete(drop.offset)) this.#touch(drop);
+  }
+
+  /** A worker gets the taken job, and may reclaim it from a later leader. */
+  lock(job: Job, lockId: number): void {
+    job.lockId = lockId;
+    this.#touch(job);
+  }
+
+  /** Whether the job may end. A key's next job must be known by then. */
+  hasSuccessor({ keyHash }: Job): boolean {
+    const key = keyHash === undefined ? undefined : this.#keys.get(keyHash);
+    return key === undefined || !key.isScanning || key.size > 0;
   }
 
   /** The job was accepted, or is a dead letter now, or the log no longer has it. */
@@ -241,27 +287,47 @@ export class PartitionJobs {
       if (index === this.#firstChunk) this.#firstChunk = undefined;
     }
     this.size--;
+    this.#setError(job, '');
+    if (this.#drops.size > 0) this.removeDrop(job);
     if (job.fatalError !== undefined) this.dyingCount--;
     else if (job.failures > 0) this.failedCount--;
     if (job.keyHash !== undefined) this.#free(this.#keys.get(job.keyHash)!);
   }
 
   /** The attempt has failed. The job dies if it was the last of `attempts`. */
-  retry(job: Job, error: string, attempts: number, dueMs: number): void {
+  retry(job: Job, error: string, attempts: number, nowMs: number, waitMs: number): void {
     if (job.failures + 1 >= attempts) {
       this.reject(job, error);
       return;
     }
-    this.#fail(job);
-    job.dueMs = dueMs;
+    this.#fail(job, error);
+    this.postpone(job, nowMs, waitMs);
+  }
+
+  /** The job has not killed its worker, and returns after a wait. */
+  postpone(job: Job, nowMs: number, waitMs: number): void {
+    job.dueMs = Math.ceil(nowMs + waitMs);
+    job.waitMs = Math.ceil(waitMs);
     job.losses = 0;
+    job.maxSuspects = Number.MAX_SAFE_INTEGER;
     this.#touch(job);
-    this.#waiting.push(job);
+    this.release(job);
+  }
+
+  /**
+   * No job waits longer from now on than it was meant to. Its due time may come from a clock that
+   * was ahead.
+   */
+  limitWaits(nowMs: number): void {
+    const isLate = ({ dueMs, waitMs }: Job): boolean => waitMs > 0 && dueMs > nowMs + waitMs + 1;
+    for (const job of this.#waiting.takeAll(isLate)) this.postpone(job, nowMs, job.waitMs);
   }
 
   reject(job: Job, error: string): void {
     if (job.failures++ > 0) this.failedCount--;
     job.fatalError = error;
+    job.lockId = 0;
+    this.#setError(job, '');
     this.#touch(job);
     this.#dying.push(job);
     this.dyingCount++;
@@ -269,22 +335,27 @@ export class PartitionJobs {
 
   /** No worker has begun the job. */
   release(job: Job): void {
-    if (isSuspect(job)) this.#suspects.push(job);
-    else this.#waiting.push(job);
+    if (job.lockId > 0) this.lock(job, 0);
+    if (this.hasSuccessor(job)) this.#waiting.add(job);
+    else this.#admit(job, this.#keys.get(job.keyHash!));
   }
 
   /**
    * The worker has died or fallen silent, and any of its jobs may be the cause. So only a suspect
-   * dies of that. A worker runs one suspect at a time, so the jobs that were lost with a deadly one
-   * get away from it.
+   * that ran without other suspects dies of that. Suspects run in ever smaller groups, so the jobs
+   * that were lost with a deadly one get away from it.
+   *
+   * @param together how many jobs the worker has lost
    */
-  lose(job: Job, error: string, attempts: number): void {
-    if (isSuspect(job) && job.failures + 1 >= attempts) {
+  lose(job: Job, error: string, attempts: number, together: number): void {
+    if (isSuspect(job) && job.maxSuspects === 1 && job.failures + 1 >= attempts) {
       this.reject(job, error);
       return;
     }
-    this.#fail(job);
+    this.#fail(job, error);
     job.losses++;
+    if (isSuspect(job))
+      job.maxSuspects = Math.ceil(Math.min(job.maxSuspects, together) / SUSPECTS_DIVISOR);
     this.#touch(job);
     this.release(job);
   }
@@ -293,16 +364,24 @@ export class PartitionJobs {
    * The changes since the last call. Give them to `confirm` when they are stored, and to `restore`
    * if that is not known.
    */
-  takeChanges(): JobChanges {
+  takeChanges(stored: Stored): JobChanges {
+    const { startOffset } = this;
+    // A filter passes over some records, so they never have their turn.
+    for (const drop of this.#drops.values()) if (drop.offset < startOffset) this.removeDrop(drop);
+    const drops = Map.groupBy(this.#drops.values(), ({ offset }) => chunkOf(offset));
+    const hasErrors = stored === 'details and errors';
     const chunks = [...this.#changed].map((index) => ({
       index,
-      jobs: encodeJobs(this.#chunks.get(index)?.jobs ?? []),
+      jobs: encodeJobs(
+        this.#chunks.get(index)?.jobs ?? [],
+        stored === 'no details' ? undefined : { hasErrors, drops: drops.get(index) ?? [] },
+      ),
     }));
     const [dying, freed] = [this.#dying, this.#freed];
     this.#changed = new Set();
     this.#dying = [];
     this.#freed = [];
-    return { nextOffset: this.nextOffset, chunks, startOffset: this.startOffset, dying, freed };
+    return { nextOffset: this.nextOffset, chunks, startOffset, dying, freed };
   }
 
   confirm({ freed }: JobChanges): void {
@@ -318,8 +397,16 @@ export class PartitionJobs {
     this.#freed = freed.concat(this.#freed);
   }
 
-  #fail(job: Job): void {
+  #fail(job: Job, error: string): void {
     if (job.failures++ === 0) this.failedCount++;
+    const hasRoom = this.#errorBytes < MAX_ERROR_BYTES;
+    this.#setError(job, hasRoom ? error : storableError(error, SHORT_ERROR_BYTES));
+  }
+
+  #setError(job: Job, error: string): void {
+    if (error === job.lastError) return;
+    this.#errorBytes += Buffer.byteLength(error) - Buffer.byteLength(job.lastError);
+    job.lastError = error;
   }
 
   #occupy(keyHash: number, job: Job): BusyKey {
@@ -354,12 +441,13 @@ export class PartitionJobs {
     if (key !== undefined) key.isParked = key.isScanning && key.size === 0;
     if (key?.isParked) return;
     if (job.fatalError !== undefined) this.#dying.push(job);
-    else if (key !== undefined && job.failures === 0) this.#unblocked.add(job);
-    else this.#waiting.push(job);
+    else if (key !== undefined && job.failures === 0 && job.dueMs === 0)
+      this.#waiting.addUnblocked(job);
+    else this.#waiting.add(job);
   }
 
   #add(job: Job): void {
-    const index = Math.floor(job.offset / CHUNK_OFFSETS);
+    const index = chunkOf(job.offset);
     let chunk = this.#chunks.get(index);
     if (chunk === undefined) {
       chunk = { jobs: [], count: 0 };
@@ -372,8 +460,8 @@ export class PartitionJobs {
   }
 
   /** Marks the chunk of a job as changed, and returns its index. */
-  #touch({ offset }: Job): number {
-    const index = Math.floor(offset / CHUNK_OFFSETS);
+  #touch({ offset }: Pick<Job, 'offset'>): number {
+    const index = chunkOf(offset);
     this.#changed.add(index);
     return index;
   }

@@ -124,6 +124,15 @@ async function measureWorkRequests(count: number): Promise<HeapMeasure[]> {
     await measure(`${count} empty acknowledgements`, decode, () =>
       repeat(count, () => field(3, Buffer.alloc(0))),
     ),
+    await measure(`${count} empty claims`, decode, () =>
+      field(
+        8,
+        repeat(count, () => field(1, Buffer.alloc(0))),
+      ),
+    ),
+    await measure(`${count * 10} lock ids`, decode, () =>
+      field(8, field(1, field(3, Buffer.alloc(count * 10, 1)))),
+    ),
     await measure(`${count} acknowledgements with errors`, decode, () =>
       repeat(count, (at) => field(3, text(3, at))),
     ),

@@ -273,13 +273,35 @@ const queueMessages: readonly Target[] = [
     messages: [
       { queue: FUZZED_QUEUE, capacity: 10, acknowledgements: [] },
       { queue: FUZZED_QUEUE, capacity: 4, acknowledgements },
+      {
+        queue: FUZZED_QUEUE,
+        capacity: 1,
+        acknowledgements,
+        workerId: 'w',
+        version: 2,
+        lockMs: 1000,
+        claims: { partitions: [{ topic: 'orders', partition: 0, lockIds: [7, 2 ** 47] }] },
+      },
     ],
   }),
   messageTarget('WorkResponse', 2, {
     codec: workMethod.response,
     messages: [
       {
-        jobs: [{ deliveryId: 5, attempt: 2, topic: 'orders', partition: 1, record: plainRecord }],
+        jobs: [
+          {
+            deliveryId: 5,
+            attempt: 2,
+            topic: 'orders',
+            partition: 1,
+            record: plainRecord,
+            maxSuspects: 3,
+            lockId: 2 ** 47,
+          },
+        ],
+        lockMs: 1000,
+        backlog: 1,
+        reclaims: [{ lockId: 7, deliveryId: 6 }],
         confirmed: [1, 2 ** 40],
         lost: [3],
       },

@@ -1,31 +1,45 @@
 import type { Timer } from '../../env/ports.ts';
+import { topicByName } from '../../metadata/image.ts';
 import type { QueueStart } from '../../metadata/metadata-records.ts';
-import { type QueueImage, redriveTopicOf, startIn } from '../../metadata/queues.ts';
+import {
+  controlsOf,
+  jobTopicsOf,
+  QUEUE_STATE_TOPIC,
+  type QueueImage,
+  redriveTopicOf,
+  startIn,
+} from '../../metadata/queues.ts';
 import type { ApiError } from '../../model/errors.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import { Limiter } from './limiter.ts';
 import { type LeadEvents, PartitionLead } from './partition-lead.ts';
+import { PartitionRing } from './partition-ring.ts';
 import type { QueuePartition } from './queue-partition.ts';
 import type { QueueParts } from './queue-parts.ts';
-import { CHECKS_PER_LOCK, type Worker } from './worker.ts';
+import { type Backlog, CHECKS_PER_LOCK, type Worker, type WorkerHost } from './worker.ts';
 
 const JOBS_PER_TURN = 2_000;
-/** This many partitions of a queue hold a read of new records at a time. */
-const MAX_BUFFERING = 16;
 /** Due times follow the wall clock, which may jump. */
 const LONGEST_SLEEP_MS = 1_000;
 
 /** One queue on one broker. It hands the jobs of its partitions to its workers, both in turn. */
-export class Dispatcher implements LeadEvents {
+export class Dispatcher implements LeadEvents, WorkerHost {
   queue: QueueImage;
   readonly #parts: QueueParts;
   readonly #leads = new Map<Partition, PartitionLead>();
-  #partitions: QueuePartition[] = [];
+  /** Those that are loaded, by name. */
+  readonly #partitions = new Map<string, QueuePartition>();
+  /** The highest priority first. Undefined if they must be made anew. */
+  #rings: PartitionRing[] | undefined;
   /** The one that has waited longest for a job comes first. */
   readonly #workers = new Set<Worker>();
-  /** The indexes of the partitions that give a job and read next. */
-  #nextGiver = 0;
-  #nextReader = 0;
+  /** Set if the queue has a rate or a concurrency. */
+  #limiter: Limiter | undefined;
+  /** The topic of the coordinators, as the limiter knows it. */
+  #stateTopic: object | undefined;
+  #isScanning = false;
   #isAwake = false;
   #isEnded = false;
   #dueTimer: { readonly dueMs: number; readonly timer: Timer } | undefined;
@@ -38,9 +52,9 @@ export class Dispatcher implements LeadEvents {
 
   /** @param led the partitions of the queue that this broker leads */
   follow(queue: QueueImage, led: ReadonlySet<Partition>): void {
-    const hasNewLock = queue.lockMs !== this.queue.lockMs;
+    const before = this.queue;
     this.queue = queue;
-    if (hasNewLock && this.#checkTimer !== undefined) {
+    if (queue.lockMs !== before.lockMs && this.#checkTimer !== undefined) {
       this.#checkTimer.cancel();
       this.#checkLater();
     }
@@ -57,15 +71,19 @@ export class Dispatcher implements LeadEvents {
           new PartitionLead(partition, startOf(partition), this, this.#parts),
         );
     }
+    this.#followLimits(queue !== before);
+    if (queue === before) return;
+    this.#rings = undefined;
+    this.wake();
   }
 
   end(error: ApiError): void {
+    this.#isEnded = true;
     for (const worker of this.#workers) worker.fail(error);
     this.follow(this.queue, new Set());
     this.#dueTimer?.timer.cancel();
     this.#checkTimer?.cancel();
     this.#parts.meters.remove();
-    this.#isEnded = true;
   }
 
   get workers(): ReadonlySet<Worker> {
@@ -77,21 +95,28 @@ export class Dispatcher implements LeadEvents {
     if (this.#checkTimer === undefined) this.#checkLater();
   }
 
+  find(place: TopicPartition): QueuePartition | undefined {
+    return this.#partitions.get(partitionName(place));
+  }
+
+  has({ topic, partition }: TopicPartition): boolean {
+    const known = topicByName(this.#parts.replicas.image, topic);
+    return jobTopicsOf(this.queue).includes(topic) && known?.partitions[partition] !== undefined;
+  }
+
   /** Retention must keep the records from here on. */
   startOffsetOf(partition: Partition): number {
     return this.#leads.get(partition)?.startOffset ?? 0;
   }
 
-  /** See `ErasureGate.recall`. A partition that is still loading has no job at hand. */
-  recall(partition: Partition, keyHashes: readonly number[]): number[] {
-    return (
-      this.#partitions.find(({ source }) => source === partition)?.gate.recall(keyHashes) ?? []
-    );
+  /** See `ErasureGate.recall`. Jobs of any key may run in a partition that is still loading. */
+  recall({ topicPartition }: Partition, keyHashes: readonly number[]): readonly number[] {
+    return this.find(topicPartition)?.gate.recall(keyHashes) ?? keyHashes;
   }
 
   /** Has all dead letters and redriven jobs at hand checked for erasures again. */
   recheckCopies(): void {
-    for (const { source, gate } of this.#partitions)
+    for (const { source, gate } of this.#partitions.values())
       if (source.log.config.hasDeadLetters) gate.recallAll();
   }
 
@@ -100,7 +125,9 @@ export class Dispatcher implements LeadEvents {
     const described: Description[] = [];
     for (const lead of [...this.#leads.values()]) {
       const description = await lead.describe();
-      if (description !== undefined && !lead.isEnded) described.push(this.#withUnread(description));
+      if (description === undefined || lead.isEnded) continue;
+      const obstacle = description.obstacle || this.#obstacleOf(description);
+      described.push({ ...description, obstacle });
     }
     return described;
   }
@@ -112,18 +139,28 @@ export class Dispatcher implements LeadEvents {
   }
 
   opened(partition: QueuePartition): void {
-    this.#partitions.push(partition);
+    this.#partitions.set(partitionName(partition.source.topicPartition), partition);
+    this.#rings = undefined;
+    this.#isScanning ||= partition.reader.mayScan;
+    this.#limiter?.tellAgain();
     this.wake();
   }
 
   closed(partition: QueuePartition): void {
-    this.#partitions = this.#partitions.filter((each) => each !== partition);
+    this.#partitions.delete(partitionName(partition.source.topicPartition));
+    this.#rings = undefined;
+    if (!this.#isEnded) this.#limiter?.handOver(partition.running);
     for (const worker of this.#workers) worker.forget(partition);
     this.wake();
   }
 
+  released(): void {
+    this.#limiter?.began(-1);
+  }
+
   wake(): void {
-    if (this.#isAwake || this.#workers.size === 0) return;
+    const hasWork = this.#workers.size > 0 || this.#limiter !== undefined || this.#isScanning;
+    if (this.#isAwake || !hasWork) return;
     this.#isAwake = true;
     this.#parts.timers.nextTurn(() => {
       this.#isAwake = false;
@@ -131,44 +168,90 @@ export class Dispatcher implements LeadEvents {
     });
   }
 
-  /** Kafka's clients fetch only the topics that they subscribe to. */
-  #withUnread(description: Description): Description {
-    const { topic, waiting, obstacle } = description;
-    if (topic !== redriveTopicOf(this.queue.name) || waiting === 0 || obstacle !== '')
-      return description;
-    const redrive = this.#partitions.find(({ source }) => source.topicPartition.topic === topic);
+  #followLimits(isChanged: boolean): void {
+    const { rateJobs, concurrency } = controlsOf(this.queue);
+    if (this.#isEnded || rateJobs + concurrency === 0) {
+      this.#limiter?.end();
+      this.#limiter = undefined;
+      return;
+    }
+    const stateTopic = topicByName(this.#parts.replicas.image, QUEUE_STATE_TOPIC);
+    this.#limiter ??= new Limiter(
+      {
+        queue: () => this.queue,
+        partitions: () => [...this.#partitions.values()],
+        wanted: () => this.#wanted(),
+        wake: () => this.wake(),
+      },
+      this.#parts,
+    );
+    if (this.#leads.size > 0 && (isChanged || stateTopic !== this.#stateTopic))
+      this.#limiter.tellAgain();
+    this.#stateTopic = stateTopic;
+  }
+
+  #obstacleOf({ topic, partition, waiting }: Description): string {
+    if (this.#limiter?.obstacle) return this.#limiter.obstacle;
+    const redrive = topic === redriveTopicOf(this.queue.name) && this.find({ topic, partition });
+    if (!redrive || waiting === 0) return '';
+    // Kafka's clients fetch only the topics that they subscribe to.
     const workers = [...this.#workers];
-    if (!redrive || workers.length === 0 || workers.some((each) => each.reads(redrive)))
-      return description;
-    return {
-      ...description,
-      obstacle: `no worker takes the redriven jobs; Kafka's share consumers must subscribe to ${topic}, too`,
-    };
+    if (workers.length === 0 || workers.some((each) => each.reads(redrive))) return '';
+    return `no worker takes the redriven jobs; Kafka's share consumers must subscribe to ${topic}, too`;
+  }
+
+  get #openRings(): readonly PartitionRing[] {
+    const { isPaused, priorities } = controlsOf(this.queue);
+    if (isPaused) return [];
+    if (this.#rings !== undefined) return this.#rings;
+    const byPriority = Map.groupBy(
+      this.#partitions.values(),
+      ({ source }) =>
+        priorities.find(({ topic }) => topic === source.topicPartition.topic)?.priority ?? 0,
+    );
+    this.#rings = Array.from(byPriority, (ring) => new PartitionRing(...ring));
+    return this.#rings.sort((a, b) => b.priority - a.priority);
   }
 
   #dispatch(): void {
-    if (this.#handOut() === JOBS_PER_TURN) this.wake();
+    if (this.#isEnded) return;
+    const nowMs = this.#parts.nowMs();
+    const count = this.#handOut(Math.min(JOBS_PER_TURN, this.#limiter?.room ?? Infinity), nowMs);
+    if (count === JOBS_PER_TURN) this.wake();
+    this.#limiter?.began(count);
+    const backlog = this.#backlog(nowMs);
     for (const worker of this.#workers) {
-      worker.flush();
+      worker.flush(backlog);
       if (worker.isClosed) this.#workers.delete(worker);
     }
-    if (this.#workers.size > 0) this.#readAhead();
+    if (this.#workers.size > 0) this.#readAhead(nowMs);
+    if (this.#isScanning) this.#scan();
+    this.#limiter?.update();
   }
 
   /** Gives the workers one job each, round after round. Returns the number of jobs. */
-  #handOut(): number {
+  #handOut(limit: number, nowMs: number): number {
     let count = 0;
+    const rings = this.#openRings;
     const drained = new Set<QueuePartition>();
     const served = new Set<Worker>();
-    let round = [...this.#workers].filter(({ hasRoom }) => hasRoom);
-    while (round.length > 0 && count < JOBS_PER_TURN) {
+    const giveOne = (worker: Worker): boolean => {
+      for (const ring of rings) {
+        if (ring.giveOne(worker, drained)) return true;
+        // A lower priority must not slip in while a higher one is being read.
+        if (ring === rings.at(-1) || ring.hasBacklogFor(worker, nowMs)) break;
+      }
+      return false;
+    };
+    let round = [...this.#workers].filter(({ room }) => room > 0);
+    while (round.length > 0 && count < limit) {
       const next: Worker[] = [];
       for (const worker of round) {
-        if (count === JOBS_PER_TURN || drained.size === this.#partitions.length) break;
-        if (!this.#giveOne(worker, drained)) continue;
+        if (count === limit || drained.size === this.#partitions.size) break;
+        if (!giveOne(worker)) continue;
         count++;
         served.add(worker);
-        if (worker.hasRoom) next.push(worker);
+        if (worker.room > 0) next.push(worker);
       }
       round = next;
     }
@@ -176,47 +259,52 @@ export class Dispatcher implements LeadEvents {
     return count;
   }
 
-  /** @param drained the partitions that have no job for anyone in this turn */
-  #giveOne(worker: Worker, drained: Set<QueuePartition>): boolean {
-    const partitions = this.#partitions;
-    for (let tried = 0; tried < partitions.length; tried++) {
-      this.#nextGiver = (this.#nextGiver + 1) % partitions.length;
-      const partition = partitions[this.#nextGiver]!;
-      if (drained.has(partition) || !worker.reads(partition)) continue;
-      const offer = partition.take(worker.maySuspect);
-      if (offer === undefined && worker.maySuspect) drained.add(partition);
-      if (offer === undefined) continue;
-      worker.deliver(partition, offer);
-      return true;
-    }
-    return false;
+  /** Under a limit the coordinator decides whose turn it is, and not the workers. */
+  #backlog(nowMs: number): Backlog {
+    const rings = this.#limiter === undefined ? this.#openRings : [];
+    const levelOf = (has: (partition: QueuePartition) => boolean): number =>
+      1 + (rings.find(({ partitions }) => partitions.some(has))?.priority ?? -1);
+    return {
+      jobs: levelOf((partition) => partition.backlog(nowMs) > 0),
+      suspects: levelOf((partition) => partition.reader.suspectCount > 0),
+      isTaken: this.#workers.values().some(({ room }) => room > 0),
+    };
   }
 
-  #readAhead(): void {
+  #wanted(): { count: number; priority: number } {
+    const nowMs = this.#parts.nowMs();
+    const takers = [...this.#workers].filter(({ room }) => room > 0);
+    let [jobs, priority] = [0, 0];
+    for (const ring of takers.length === 0 ? [] : this.#openRings) {
+      const before = jobs;
+      for (const partition of ring.partitions) {
+        const readers = takers.filter((each) => each.reads(partition));
+        if (readers.length > 0) jobs += partition.backlog(nowMs);
+        if (readers.some(({ maySuspect }) => maySuspect)) jobs += partition.reader.suspectCount;
+      }
+      if (before === 0 && jobs > 0) priority = ring.priority;
+    }
+    const room = takers.reduce((sum, worker) => sum + worker.room, 0);
+    return { count: Math.min(jobs, room), priority };
+  }
+
+  #readAhead(nowMs: number): void {
     // Records that no waiting worker reads must not take the place of those that one waits for.
     const workers = [...this.#workers];
-    const waiting = workers.filter(({ hasRoom }) => hasRoom);
+    const waiting = workers.filter(({ room }) => room > 0);
     const readers = waiting.length > 0 ? waiting : workers;
-    const partitions = this.#partitions.filter((partition) =>
-      readers.some((each) => each.reads(partition)),
-    );
-    const nowMs = this.#parts.clock.wallMs();
-    let buffering = partitions.filter(({ isBuffering }) => isBuffering).length;
+    const monotonicMs = this.#parts.clock.monotonicMs();
     let dueMs = Number.POSITIVE_INFINITY;
-    const first = this.#nextReader;
-    for (let step = 0; step < partitions.length; step++) {
-      const at = (first + step) % partitions.length;
-      const partition = partitions[at]!;
-      const wasBuffering = partition.isBuffering;
-      if (wasBuffering || buffering < MAX_BUFFERING) partition.readAhead(nowMs);
-      if (!wasBuffering && partition.isBuffering) {
-        buffering++;
-        this.#nextReader = at + 1;
-      }
-      // What keeps a due job from being read wakes the queue when it ends.
-      if (partition.nextDueMs > nowMs) dueMs = Math.min(dueMs, partition.nextDueMs);
-    }
+    for (const ring of this.#openRings)
+      dueMs = Math.min(dueMs, ring.readAhead(readers, nowMs, monotonicMs));
     this.#wakeAt(dueMs, nowMs);
+  }
+
+  /** Claims, lists and drops need the blocked records, also while no job is handed out. */
+  #scan(): void {
+    const partition = this.#partitions.values().find(({ reader }) => reader.mayScan);
+    this.#isScanning = partition !== undefined;
+    partition?.reader.scan();
   }
 
   #wakeAt(dueMs: number, nowMs: number): void {

@@ -44,8 +44,8 @@ export class ErasureGate {
   readonly #owner: PartitionOwner;
   readonly #parts: QueueParts;
   readonly #retrier: QueueRetrier;
-  /** With the hashes of their keys, here and below. */
-  readonly #running = new Map<Job, number>();
+  readonly #running: Set<Job>;
+  /** With the hashes of their keys. */
   readonly #heldMarkers = new Map<Job, number>();
   readonly #freedMarkers = new WeakSet<Job>();
   /** By key hash, the number of its last recall. */
@@ -58,6 +58,7 @@ export class ErasureGate {
   constructor(partition: Partition, jobs: PartitionJobs, owner: PartitionOwner, parts: QueueParts) {
     this.#partition = partition;
     this.#jobs = jobs;
+    this.#running = new Set(jobs.locked.filter((job) => job.erasableKeyHash !== undefined));
     this.#owner = owner;
     this.#parts = parts;
     this.#retrier = new QueueRetrier(
@@ -116,7 +117,8 @@ export class ErasureGate {
       this.#jobs.release(job);
       return false;
     }
-    this.#running.set(job, keyHash);
+    job.erasableKeyHash = keyHash;
+    this.#running.add(job);
     return true;
   }
 
@@ -130,7 +132,7 @@ export class ErasureGate {
     if (this.#recalled.size > MAX_RECALLED) this.recallAll();
     this.#recalls++;
     for (const keyHash of keyHashes) this.#recalled.set(keyHash, this.#recalls);
-    const running = new Set(this.#running.values());
+    const running = new Set(Array.from(this.#running, (job) => job.erasableKeyHash));
     return keyHashes.filter((keyHash) => running.has(keyHash));
   }
 

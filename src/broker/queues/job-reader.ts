@@ -63,6 +63,8 @@ export class JobReader {
   #matcher: Matcher | undefined;
   #passed = 0;
   #isReading = false;
+  /** How many waiting jobs that read is for, without suspects. */
+  #beingRead = 0;
 
   constructor(
     partition: Partition,
@@ -84,7 +86,7 @@ export class JobReader {
 
   /** When a waiting job becomes due that a read would fetch. */
   get nextDueMs(): number {
-    return this.#retries.length > 0 ? Number.POSITIVE_INFINITY : this.#jobs.nextDueMs;
+    return this.#retries.length > 0 ? Number.POSITIVE_INFINITY : this.#jobs.waiting.nextDueMs;
   }
 
   /** Whether it holds records that it could hand out, or is reading some. */
@@ -99,6 +101,47 @@ export class JobReader {
     return this.#jobs.size >= MAX_UNFINISHED
       ? `it has ${MAX_UNFINISHED} unfinished jobs, and begins no more`
       : `${MAX_BLOCKED} records wait for earlier jobs of their keys, so it reads no further`;
+  }
+
+  /**
+   * Whether it has still to find records that an earlier leader has blocked. It has more room for
+   * them than for new ones, so that it can find all.
+   */
+  get mayScan(): boolean {
+    return this.#jobs.scanOffset !== undefined && this.#jobs.blockedCount < 2 * MAX_BLOCKED;
+  }
+
+  get suspectCount(): number {
+    return this.#suspects.length + this.#jobs.waiting.suspectCount;
+  }
+
+  /** The most jobs that it can give soon, without suspects. */
+  backlog(nowMs: number): number {
+    if (this.#retrier.obstacle !== '' || !this.#partition.knowsSafeRecords) return 0;
+    const unread = this.#partition.readableEnd('read_committed') - this.#jobs.nextOffset;
+    const fresh = this.#mayBegin ? Math.max(0, unread) : 0;
+    return fresh + this.#retries.length + this.#beingRead + this.#jobs.waiting.mostDue(nowMs);
+  }
+
+  wantsRead(nowMs: number): boolean {
+    return this.backlog(nowMs) + this.#jobs.waiting.suspectCount > 0 || this.mayScan;
+  }
+
+  /** Forgets the records at hand. Their jobs wait again. */
+  putBack(): void {
+    this.#fresh = undefined;
+    for (const { offer } of [...this.#retries.splice(0), ...this.#suspects.splice(0)])
+      this.#jobs.release(offer.job);
+  }
+
+  isJob(cursor: RecordCursor): boolean {
+    const { filter } = this.#owner.queue;
+    if (filter !== this.#filter) [this.#filter, this.#matcher] = [filter, matcherOf(filter)];
+    if (this.#matcher === undefined || this.#records.isRedrive) return true;
+    // So many headers are not decoded. The record becomes a dead letter, which loses less than
+    // passing it.
+    if (filter.headers.length > 0 && cursor.headerCount > MAX_HEADERS) return true;
+    return this.#matcher(cursor, this.#records.isMarker(cursor));
   }
 
   take(maySuspect: boolean): Offer | undefined {
@@ -118,22 +161,23 @@ export class JobReader {
     if (this.#isReading || !this.#partition.knowsSafeRecords) return;
     const jobs = this.#jobs;
     const wanted = [
-      ...(this.#suspects.length === 0 ? jobs.takeSuspects(SUSPECTS_AT_A_TIME) : []),
-      ...(this.#retries.length === 0 ? jobs.takeDue(nowMs, RETRIES_AT_A_TIME) : []),
+      ...(this.#suspects.length === 0 ? jobs.waiting.takeSuspects(SUSPECTS_AT_A_TIME) : []),
+      ...(this.#retries.length === 0 ? jobs.waiting.takeDue(nowMs, RETRIES_AT_A_TIME) : []),
     ];
     const hasNew = jobs.nextOffset < this.#partition.readableEnd('read_committed');
     const wantsFresh = hasNew && this.#fresh === undefined && this.#mayBegin;
-    if (wanted.length > 0 || wantsFresh || this.#mayScan)
+    if (wanted.length > 0 || wantsFresh || this.mayScan)
       this.#owner.run(this.#read(wanted, wantsFresh));
+  }
+
+  /** Like `readAhead`, but only for that search. */
+  scan(): void {
+    if (!this.#isReading && this.#partition.knowsSafeRecords)
+      this.#owner.run(this.#read([], false));
   }
 
   get #mayBegin(): boolean {
     return this.#jobs.size < MAX_UNFINISHED && this.#jobs.blockedCount < MAX_BLOCKED;
-  }
-
-  /** It has more room than new records get, so that it can find all that an earlier leader knew. */
-  get #mayScan(): boolean {
-    return this.#jobs.scanOffset !== undefined && this.#jobs.blockedCount < 2 * MAX_BLOCKED;
   }
 
   get #isEnded(): boolean {
@@ -172,7 +216,7 @@ export class JobReader {
   #begin(cursor: RecordCursor): Job | undefined {
     const jobs = this.#jobs;
     const { offset } = cursor;
-    if (!this.#isJob(cursor)) return void jobs.skipTo(offset + 1);
+    if (!this.isJob(cursor)) return void jobs.skipTo(offset + 1);
     if (this.#freshCheck.erased.has(offset)) {
       this.#events.erased([], 1);
       return void jobs.skipTo(offset + 1);
@@ -199,16 +243,6 @@ export class JobReader {
     this.#events.changed();
   }
 
-  #isJob(cursor: RecordCursor): boolean {
-    const { filter } = this.#owner.queue;
-    if (filter !== this.#filter) [this.#filter, this.#matcher] = [filter, matcherOf(filter)];
-    if (this.#matcher === undefined || this.#records.isRedrive) return true;
-    // So many headers are not decoded. The record becomes a dead letter, which loses less than
-    // passing it.
-    if (filter.headers.length > 0 && cursor.headerCount > MAX_HEADERS) return true;
-    return this.#matcher(cursor, this.#records.isMarker(cursor));
-  }
-
   /** The offsets up to there have no records. */
   #skipTo(offset: number): void {
     if (this.#jobs.skipTo(offset)) this.#events.changed();
@@ -216,6 +250,7 @@ export class JobReader {
 
   async #read(wanted: Job[], wantsFresh: boolean): Promise<void> {
     this.#isReading = true;
+    this.#beingRead = wanted.filter((job) => !isSuspect(job)).length;
     let taken = wanted;
     try {
       const found = await this.#records.find(wanted);
@@ -224,7 +259,7 @@ export class JobReader {
       taken = [];
       this.#takeIn(found, check);
       if (wantsFresh) await this.#readFresh();
-      if (this.#mayScan && !this.#isEnded) await this.#scanFurther();
+      if (this.mayScan && !this.#isEnded) await this.#scanFurther();
       this.#retrier.succeeded();
     } catch (error) {
       for (const job of taken) this.#jobs.release(job);
@@ -232,6 +267,7 @@ export class JobReader {
       await this.#retrier.failed(error);
     }
     this.#isReading = false;
+    this.#beingRead = 0;
     this.#owner.wake();
   }
 
@@ -279,7 +315,7 @@ export class JobReader {
         this.#scan = undefined;
         break;
       }
-      const key = this.#isJob(cursor) ? cursor.key : null;
+      const key = this.isJob(cursor) ? cursor.key : null;
       if (key !== null) jobs.found(cursor.offset, keyHashOf(key));
       this.#noteBlocked(cursor);
       jobs.scanTo(cursor.offset + 1);

@@ -13,6 +13,7 @@ import { SavedJobs } from './saved-jobs.ts';
 export interface LeadEvents {
   readonly queue: QueueImage;
   wake(): void;
+  released(): void;
   /** The jobs of the partition are loaded. */
   opened(partition: QueuePartition): void;
   /** They no longer count. */
@@ -121,6 +122,7 @@ export class PartitionLead {
       },
       signal: closing.signal,
       wake: () => events.wake(),
+      released: () => events.released(),
       run: (work) =>
         void work.catch((error: unknown) => {
           reject(error);

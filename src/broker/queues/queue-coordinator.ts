@@ -1,11 +1,17 @@
 import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
 import type { KeyedBytes } from '../../coordinator/partition-log.ts';
 import { ShardHost, type ShardHostParts } from '../../coordinator/shard-host.ts';
-import type { Timer, Timers } from '../../env/ports.ts';
+import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
-import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
+import {
+  controlsOf,
+  jobTopicsOf,
+  QUEUE_STATE_TOPIC,
+  type QueueImage,
+} from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
+import { Allowances, type QueueFacts } from '../../queue/allowances.ts';
 import {
   loadState,
   type QueueStates,
@@ -15,6 +21,8 @@ import {
   stateShard,
 } from '../../queue/state-shard.ts';
 import type {
+  AllowJobsRequest,
+  AllowJobsResponse,
   LoadQueueStateRequest,
   LoadQueueStateResponse,
   QueueLeader,
@@ -35,7 +43,7 @@ export interface QueueCoordinatorParts extends Omit<ShardHostParts, 'topic'> {
 
 /**
  * Stores which jobs are unfinished, for the queues whose partition of `__queue_state` this broker
- * leads.
+ * leads. It also shares their limits among the leaders.
  */
 export class QueueCoordinator {
   readonly #host: ShardHost<QueueStates, StateRecord, QueueShard>;
@@ -54,7 +62,7 @@ export class QueueCoordinator {
         topic,
         shard: stateShard,
         commitTimeoutMs,
-        open: (runtime, timers) => new QueueShard(runtime, timers, parts.image),
+        open: (runtime, timers) => new QueueShard(runtime, timers, parts.clock, parts.image),
       },
       { ...parts, topic: () => topicByName(parts.image(), QUEUE_STATE_TOPIC) },
     );
@@ -88,6 +96,10 @@ export class QueueCoordinator {
     await runtime.write((states) => ({ records: saveState(states, request), response: undefined }));
   }
 
+  async allow(request: AllowJobsRequest): Promise<AllowJobsResponse> {
+    return (await this.#host.shardOf(`${request.queueId}`)).allow(request);
+  }
+
   #shardOf(leader: QueueLeader | undefined): Promise<QueueShard> {
     if (leader === undefined) throw new ApiError(Errors.INVALID_REQUEST);
     return this.#host.shardOf(`${leader.queueId}`);
@@ -99,13 +111,34 @@ class QueueShard {
   readonly runtime: CoordinatorRuntime<QueueStates, StateRecord, KeyedBytes>;
   readonly #timers: Timers;
   readonly #image: () => MetadataImage;
+  readonly #clock: Clock;
+  /** By queue id. */
+  readonly #allowances = new Map<number, Allowances>();
   #sweep: Timer;
 
-  constructor(runtime: QueueShard['runtime'], timers: Timers, image: () => MetadataImage) {
+  constructor(
+    runtime: QueueShard['runtime'],
+    timers: Timers,
+    clock: Clock,
+    image: () => MetadataImage,
+  ) {
+    this.#clock = clock;
     this.runtime = runtime;
     this.#timers = timers;
     this.#image = image;
     this.#sweep = timers.after(SWEEP_MS, () => this.#removeGone());
+  }
+
+  allow(request: AllowJobsRequest): AllowJobsResponse {
+    const image = this.#image();
+    const queue = [...image.queues.values()].find(({ queueId }) => queueId === request.queueId);
+    if (queue === undefined) throw new ApiError(Errors.UNKNOWN_QUEUE);
+    const nowMs = this.#clock.monotonicMs();
+    const allowances = this.#allowances.get(queue.queueId) ?? new Allowances(nowMs);
+    this.#allowances.set(queue.queueId, allowances);
+    const allowance = allowances.allow(request, factsOf(image, queue), nowMs);
+    if (allowance === undefined) throw new ApiError(Errors.REQUEST_TIMED_OUT);
+    return allowance;
   }
 
   end(): void {
@@ -116,6 +149,8 @@ class QueueShard {
     this.#sweep = this.#timers.after(SWEEP_MS, () => this.#removeGone());
     const { position, queues, removedTopics } = this.#image();
     const known = new Set(Array.from(queues.values(), ({ queueId }) => queueId));
+    for (const queueId of this.#allowances.keys())
+      if (!known.has(queueId)) this.#allowances.delete(queueId);
     // This broker may not have heard of a new queue yet.
     const isGone = (queueId: number, topicId: string): boolean =>
       (queueId < position && !known.has(queueId)) || removedTopics.has(topicId as TopicId);
@@ -126,4 +161,11 @@ class QueueShard {
       if (!(error instanceof ApiError)) throw error;
     }
   }
+}
+
+function factsOf(image: MetadataImage, queue: QueueImage): QueueFacts {
+  const leaders = jobTopicsOf(queue)
+    .flatMap((topic) => topicByName(image, topic)?.partitions ?? [])
+    .flatMap(({ leader }) => leader ?? []);
+  return { ...controlsOf(queue), leaderIds: new Set(leaders), partitions: leaders.length };
 }

@@ -1,7 +1,7 @@
 import type { QueuePartition } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Counter, Family, Gauge, Histogram, Metrics } from '../../telemetry/metrics.ts';
 
-const OUTCOMES = ['accepted', 'failed', 'dead', 'deleted', 'erased'] as const;
+const OUTCOMES = ['accepted', 'failed', 'dead', 'deleted', 'erased', 'dropped'] as const;
 const STATES = ['waiting', 'running', 'retrying', 'dying'] as const;
 
 interface Families {
@@ -18,7 +18,7 @@ export function declareQueueMeters(metrics: Metrics): (queue: string) => QueueMe
   const families: Families = {
     outcomes: metrics.counter(
       'varve_queue_jobs_total',
-      'What became of jobs: accepted, failed (an attempt), dead, erased, or deleted by retention or compaction before they were finished.',
+      'What became of jobs: accepted, failed (an attempt), dead, dropped, erased, or deleted by retention or compaction before they were finished.',
       ['queue', 'outcome'],
     ),
     accept: metrics.histogram(
@@ -61,21 +61,14 @@ export class QueueMeters {
     this.#queue = queue;
     this.#families = families;
     this.#accept = families.accept.labels(queue);
-    const [accepted, failed, dead, deleted, erased] = OUTCOMES.map((outcome) =>
-      families.outcomes.labels(queue, outcome),
-    );
-    this.outcomes = {
-      accepted: accepted!,
-      failed: failed!,
-      dead: dead!,
-      deleted: deleted!,
-      erased: erased!,
-    };
+    this.outcomes = Object.fromEntries(
+      OUTCOMES.map((outcome) => [outcome, families.outcomes.labels(queue, outcome)]),
+    ) as QueueMeters['outcomes'];
   }
 
-  accepted(afterMs: number): void {
+  accepted(afterMs: number | undefined): void {
     this.outcomes.accepted.add(1);
-    this.#accept.observe(Math.max(0, afterMs) / 1000);
+    if (afterMs !== undefined) this.#accept.observe(Math.max(0, afterMs) / 1000);
   }
 
   show(partitions: readonly QueuePartition[], nowMs: number): void {

@@ -1,27 +1,35 @@
 import { Compression } from '../../codec/compression.ts';
+import { orAbort } from '../../env/abortable.ts';
 import { backoffMs } from '../../env/backoff.ts';
+import type { Timer } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import { JOB_DETAILS_LEVEL, METADATA_VERSION } from '../../model/features.ts';
 import type { Offset } from '../../model/ids.ts';
 import { deadLetterOf, storableError } from '../../queue/dead-letters.ts';
 import type { Job } from '../../queue/job-chunks.ts';
 import { type Origin, originIdOf } from '../../queue/origin.ts';
-import type { PartitionJobs } from '../../queue/partition-jobs.ts';
+import type { PartitionJobs, Stored } from '../../queue/partition-jobs.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
-import { countRecords } from '../count-records.ts';
+import { countHeldBack, countRecords } from '../count-records.ts';
 import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
 import { QueueRetrier } from './queue-retrier.ts';
+import { ReservedJobs } from './reserved-jobs.ts';
 import type { SavedJobs } from './saved-jobs.ts';
 
 /** The most jobs that run, are dying, or wait for a save. It bounds the size of a save. */
 const MAX_ACTIVE = 10_000;
 const BETWEEN_WARNINGS_MS = 10_000;
+/** A lock is saved so much later, as the outcome of a quick job makes that needless. */
+const LOCK_DELAY_MS = 5;
+/** A smaller step back of the clock is not worth a look at every waiting job. */
+const CLOCK_STEP_MS = 1_000;
 const DEAD_LETTERS_AT_A_TIME = 1_000;
 
 /**
@@ -30,14 +38,19 @@ const DEAD_LETTERS_AT_A_TIME = 1_000;
  */
 export class QueuePartition {
   readonly gate: ErasureGate;
+  readonly jobs: PartitionJobs;
+  readonly records: JobRecords;
+  readonly reader: JobReader;
   readonly #partition: Partition;
   readonly #saved: SavedJobs;
-  readonly #jobs: PartitionJobs;
-  readonly #records: JobRecords;
   readonly #owner: PartitionOwner;
   readonly #parts: QueueParts;
   readonly #retriers: { readonly [work in 'save' | 'copy']: QueueRetrier };
-  readonly #reader: JobReader;
+  readonly #reserved: ReservedJobs;
+  /** Lock ids count on from a random number, so that no other leader has given them out. */
+  #lastLockId: number;
+  #lockTimer: Timer | undefined;
+  #lastNowMs = Number.POSITIVE_INFINITY;
   #running = 0;
   /** Those of the running jobs that have failed before. */
   #runningAgain = 0;
@@ -52,8 +65,8 @@ export class QueuePartition {
   constructor(partition: Partition, saved: SavedJobs, owner: PartitionOwner, parts: QueueParts) {
     this.#partition = partition;
     this.#saved = saved;
-    this.#jobs = saved.jobs;
-    this.#records = new JobRecords(owner.queue.name, partition);
+    this.jobs = saved.jobs;
+    this.records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
     this.#parts = parts;
     this.#retriers = {
@@ -66,8 +79,25 @@ export class QueuePartition {
       erased: this.#erase.bind(this),
     };
     this.gate = new ErasureGate(partition, saved.jobs, owner, parts);
-    this.#reader = new JobReader(partition, saved, this.gate, owner, events, parts);
-    if (this.#jobs.hasDying) this.#changed();
+    this.reader = new JobReader(partition, saved, this.gate, owner, events, parts);
+    this.#lastLockId = (parts.random.uint32() >>> 16) * 2 ** 32 + parts.random.uint32();
+    this.#reserved = new ReservedJobs(parts.timers, owner.signal, (job) => {
+      this.#unhold(job);
+      owner.wake();
+    });
+    for (const job of this.jobs.locked) this.#count(job, 1);
+    this.#reserved.add(this.jobs.locked.splice(0));
+    owner.signal.addEventListener('abort', () => this.#lockTimer?.cancel());
+    this.#nowMs();
+    if (this.jobs.hasDying) this.#changed();
+  }
+
+  get running(): number {
+    return this.#running;
+  }
+
+  get lockMs(): number {
+    return this.#owner.queue.lockMs;
   }
 
   get source(): Partition {
@@ -81,22 +111,22 @@ export class QueuePartition {
 
   /** When a waiting job becomes due that a read would fetch. */
   get nextDueMs(): number {
-    return this.#reader.nextDueMs;
+    return this.reader.nextDueMs;
   }
 
   /** Whether it holds records that it could hand out, or is reading some. */
   get isBuffering(): boolean {
-    return this.#mayOffer && this.#reader.isBuffering;
+    return this.#mayOffer && this.reader.isBuffering;
   }
 
   async describe(): Promise<Description> {
     const oldestMs = await this.#oldestMs();
-    const { size, dyingCount, failedCount, blockedCount, nextOffset } = this.#jobs;
+    const { size, dyingCount, failedCount, blockedCount, nextOffset, drops } = this.jobs;
     const retrying = failedCount - this.#runningAgain;
     const { save, copy } = this.#retriers;
     const described = {
       ...this.#partition.topicPartition,
-      waiting: blockedCount + size - dyingCount - retrying - this.#running,
+      waiting: blockedCount + size - dyingCount - retrying - this.#running - drops.size,
       blocked: blockedCount,
       running: this.#running,
       retrying,
@@ -104,17 +134,32 @@ export class QueuePartition {
       startOffset: this.startOffset,
       oldestMs,
       holdsRetention: oldestMs !== undefined && this.#exceedsRetention(oldestMs),
-      obstacle: save.obstacle || copy.obstacle || this.#reader.obstacle || this.gate.obstacle,
+      obstacle: save.obstacle || copy.obstacle || this.reader.obstacle || this.gate.obstacle,
     };
     // Last, so that all numbers are of one moment.
-    const unread = await countRecords(this.#partition, nextOffset);
-    return { ...described, waiting: described.waiting + unread };
+    const [unread, heldBack] = await Promise.all([
+      countRecords(this.#partition, nextOffset),
+      countHeldBack(this.#partition),
+    ]);
+    return { ...described, waiting: Math.max(0, described.waiting + unread + heldBack) };
+  }
+
+  /** The most jobs that `take` can give soon, without suspects. */
+  backlog(nowMs: number): number {
+    return this.#mayOffer ? this.reader.backlog(nowMs) : 0;
+  }
+
+  /** @throws ApiError while it does not know all blocked records */
+  demandBlocked(): void {
+    if (this.reader.mayScan)
+      throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, 'the leader still loads the jobs');
   }
 
   /** The next job that is at hand. Give it back with `acknowledge`, `release` or `lose`. */
   take(maySuspect: boolean): Offer | undefined {
-    const offer = this.#mayOffer ? this.#reader.take(maySuspect) : undefined;
+    const offer = this.#mayOffer ? this.reader.take(maySuspect) : undefined;
     if (offer === undefined) return undefined;
+    if (this.jobs.drops.has(offer.job.offset)) return void this.drop(offer.job);
     if (offer.headerCount > MAX_HEADERS) return this.#refuse(offer);
     this.#count(offer.job, 1);
     return offer;
@@ -122,42 +167,93 @@ export class QueuePartition {
 
   /** Begins to read records that `take` lacks, if there are any. */
   readAhead(nowMs: number): void {
-    if (this.#mayOffer) this.#reader.readAhead(nowMs);
+    this.#watchClock(nowMs);
+    if (this.#mayOffer) this.reader.readAhead(nowMs);
+  }
+
+  /** Lets the worker of a taken job reclaim it, from the next save on. */
+  lock(job: Job): void {
+    if (this.#stored === 'no details') return;
+    this.jobs.lock(job, ++this.#lastLockId);
+    this.#saveSoon();
+  }
+
+  /** The stream of the worker has ended without its fault. It may reclaim the jobs with a lock. */
+  reserve(jobs: readonly Job[]): void {
+    for (const job of jobs) if (job.lockId === 0) this.#unhold(job);
+    if (!this.#isEnded) this.#reserved.add(jobs.filter(({ lockId }) => lockId > 0));
+  }
+
+  /** Like `take`, for the job with this lock. Undefined if it has gone on without its worker. */
+  reclaim(lockId: number): Job | 'later' | undefined {
+    const job = this.#reserved.find(lockId);
+    if (job === undefined) return undefined;
+    if (!this.jobs.hasSuccessor(job)) return 'later';
+    this.#reserved.delete(job);
+    return job;
   }
 
   /** @param onSaved is called when the outcome is stored */
   acknowledge(job: Job, { type, error, delayMs }: Acknowledgement, onSaved: () => void): void {
     const { attempts, firstBackoffMs: firstMs, maxBackoffMs: maxMs } = this.#owner.queue;
-    const { clock, random, meters } = this.#parts;
+    const { random, meters } = this.#parts;
+    const nowMs = this.#nowMs();
     this.#count(job, -1);
     if (type === AcknowledgeType.accept) {
-      this.#jobs.finish(job);
+      this.jobs.finish(job);
+      // The record of a reclaimed job was read by another leader.
+      meters.accepted(job.timestampMs === 0 ? undefined : nowMs - job.timestampMs);
     } else if (type === AcknowledgeType.reject) {
-      this.#jobs.reject(job, storableError(error));
+      this.jobs.reject(job, storableError(error));
     } else {
       const waitMs = delayMs ?? backoffMs({ firstMs, maxMs }, job.failures, random);
-      this.#jobs.retry(job, storableError(error), attempts, Math.ceil(clock.wallMs() + waitMs));
+      if (type === AcknowledgeType.postpone) this.jobs.postpone(job, nowMs, waitMs);
+      else this.jobs.retry(job, storableError(error), attempts, nowMs, waitMs);
     }
-    if (type === AcknowledgeType.accept) meters.accepted(clock.wallMs() - job.timestampMs);
-    else meters.outcomes.failed.add(1);
+    if (type === AcknowledgeType.retry || type === AcknowledgeType.reject)
+      meters.outcomes.failed.add(1);
     this.#changed(onSaved);
   }
 
-  /** No handler has got the job. That changes nothing that is stored. */
+  /** No handler has got the job. */
   release(job: Job): void {
-    this.#count(job, -1);
-    this.#jobs.release(job);
+    this.#unhold(job);
+    this.#owner.released();
   }
 
-  lose(job: Job, error: string): void {
+  /** @param together how many jobs the worker has lost */
+  lose(job: Job, error: string, together: number, onSaved?: () => void): void {
     this.#count(job, -1);
-    this.#jobs.lose(job, storableError(error), this.#owner.queue.attempts);
+    this.jobs.lose(job, storableError(error), this.#owner.queue.attempts, together);
     this.#parts.meters.outcomes.failed.add(1);
+    this.#changed(onSaved);
+  }
+
+  /** Finishes a job that no worker holds. Its save wakes the queue for the next one. */
+  drop(job: Job): void {
+    this.gate.returned(job);
+    this.jobs.finish(job);
+    this.#parts.meters.outcomes.dropped.add(1);
     this.#changed();
   }
 
+  /** Resolves when all changes so far are stored. Rejects with `ApiError` if that is not known. */
+  async save(): Promise<void> {
+    const saved = new Promise<void>((resolve) => this.#changed(resolve));
+    await orAbort(saved, this.#owner.signal).catch(() => {
+      throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, 'the partition has got a new leader');
+    });
+  }
+
+  /** An error may quote an event, and a job may wait for longer than an erasure may take. */
+  get #stored(): Stored {
+    const { features } = this.#parts.replicas.image;
+    if ((features.get(METADATA_VERSION) ?? 0) < JOB_DETAILS_LEVEL) return 'no details';
+    return this.gate.applies ? 'details' : 'details and errors';
+  }
+
   get #mayOffer(): boolean {
-    return this.#running + this.#unsaved.length + this.#jobs.dyingCount < MAX_ACTIVE;
+    return this.#running + this.#unsaved.length + this.jobs.dyingCount < MAX_ACTIVE;
   }
 
   get #isEnded(): boolean {
@@ -166,17 +262,38 @@ export class QueuePartition {
 
   #count(job: Job, running: 1 | -1): void {
     this.#running += running;
+    job.isRunning = running > 0;
     if (running < 0) this.gate.returned(job);
     if (job.failures > 0) this.#runningAgain += running;
   }
 
+  #unhold(job: Job): void {
+    this.#count(job, -1);
+    if (job.lockId > 0) this.#saveSoon();
+    this.jobs.release(job);
+  }
+
+  #nowMs(): number {
+    const nowMs = this.#parts.nowMs();
+    this.#watchClock(nowMs);
+    return nowMs;
+  }
+
+  #watchClock(nowMs: number): void {
+    if (nowMs < this.#lastNowMs - CLOCK_STEP_MS) {
+      this.jobs.limitWaits(nowMs);
+      if (this.jobs.hasChanges) this.#saveSoon();
+    }
+    this.#lastNowMs = nowMs;
+  }
+
   async #oldestMs(): Promise<number | undefined> {
     const { log } = this.#partition;
-    const offset = Math.max(this.#jobs.startOffset, log.logStartOffset);
+    const offset = Math.max(this.jobs.startOffset, log.logStartOffset);
     if (offset >= this.#partition.readableEnd('read_committed')) return undefined;
     if (this.#oldest?.offset === offset) return this.#oldest.timestampMs;
     try {
-      const timestampMs = await this.#records.timestampAt(offset);
+      const timestampMs = await this.records.timestampAt(offset);
       // A record may have no timestamp.
       if (timestampMs === undefined || timestampMs < 0) return undefined;
       this.#oldest = { offset, timestampMs };
@@ -197,7 +314,7 @@ export class QueuePartition {
     );
     if (!isHeld || !cleanupPolicy.includes('delete')) return false;
     // An estimate, which is good once retention has come close to the oldest job.
-    const share = (logEndOffset - this.#jobs.startOffset) / (logEndOffset - logStartOffset);
+    const share = (logEndOffset - this.jobs.startOffset) / (logEndOffset - logStartOffset);
     return (
       (retentionMs >= 0 && this.#parts.clock.wallMs() - oldestMs > retentionMs) ||
       (retentionBytes >= 0 && share * sizeInBytes > retentionBytes)
@@ -208,13 +325,13 @@ export class QueuePartition {
   #refuse({ job, headerCount }: Offer): undefined {
     const error = `the record has ${headerCount} headers, and a job at most ${MAX_HEADERS}; its dead letter lacks them`;
     this.gate.returned(job);
-    this.#jobs.reject(job, error);
+    this.jobs.reject(job, error);
     this.#changed();
   }
 
   #erase(jobs: readonly Job[], others = 0): void {
     for (const job of jobs) {
-      this.#jobs.finish(job);
+      this.jobs.finish(job);
       this.#changed();
     }
     this.#parts.meters.outcomes.erased.add(jobs.length + others);
@@ -230,8 +347,8 @@ export class QueuePartition {
         this.#erase([job]);
         continue;
       }
-      count += 1 + this.#jobs.dropBlocked(job, logStartOffset);
-      this.#jobs.finish(job);
+      count += 1 + this.jobs.dropBlocked(job, logStartOffset);
+      this.jobs.finish(job);
       this.#changed();
     }
     if (count === 0) return;
@@ -249,14 +366,21 @@ export class QueuePartition {
     if (this.#unsaved.push(onSaved) === 1) this.#owner.run(this.#save());
   }
 
+  #saveSoon(): void {
+    if (this.#isEnded) return;
+    this.#lockTimer ??= this.#parts.timers.after(LOCK_DELAY_MS, () => this.#changed());
+  }
+
   /** One save is under way at a time, and the next one takes all changes that came meanwhile. */
   async #save(): Promise<void> {
     // The other acknowledgements of the same message join this save.
     await undefined;
     while (this.#unsaved.length > 0 && !this.#isEnded) {
       const count = this.#unsaved.length;
+      this.#lockTimer?.cancel();
+      this.#lockTimer = undefined;
       try {
-        const { dying } = await this.#saved.save();
+        const { dying } = await this.#saved.save(this.#stored);
         if (this.#isEnded) return;
         this.#retriers.save.succeeded();
         for (const onSaved of this.#unsaved.splice(0, count)) onSaved?.();
@@ -277,8 +401,12 @@ export class QueuePartition {
     let limit = DEAD_LETTERS_AT_A_TIME;
     while (this.#dying.length > 0 && !this.#isEnded) {
       let jobs = this.#dying.splice(0, limit);
+      const { drops } = this.jobs;
+      const dropped = jobs.filter(({ offset }) => drops.has(offset));
+      jobs = jobs.filter(({ offset }) => !drops.has(offset));
+      for (const job of dropped) this.drop(job);
       try {
-        const { offers, gone, unread } = await this.#records.find(jobs);
+        const { offers, gone, unread } = await this.records.find(jobs);
         const { erased } = await this.gate.checkOffers(offers);
         const dead = offers.filter(({ job }) => !erased.has(job.offset));
         if (this.#isEnded) return;
@@ -289,7 +417,7 @@ export class QueuePartition {
         jobs = dead.map(({ job }) => job);
         if (dead.length > 0) await this.#appendDeadLetters(dead);
         if (this.#isEnded) return;
-        for (const job of jobs) this.#jobs.finish(job);
+        for (const job of jobs) this.jobs.finish(job);
         this.#changed();
         this.#retriers.copy.succeeded();
       } catch (error) {

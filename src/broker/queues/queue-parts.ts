@@ -1,5 +1,6 @@
 import type { Clock, Random, Timers } from '../../env/ports.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
+import type { NodeId } from '../../model/ids.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { Background } from '../../telemetry/background.ts';
@@ -14,12 +15,15 @@ export interface PartitionOwner {
   readonly signal: AbortSignal;
   /** The partition may have something new to hand out. */
   wake(): void;
+  /** A worker has given a job back without beginning it. */
+  released(): void;
   /** Tracks work of the partition. If it fails, the partition is loaded again. */
   run(work: Promise<void>): void;
 }
 
 /** What a queue works with. */
 export interface QueueParts {
+  readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -28,6 +32,8 @@ export interface QueueParts {
   readonly meters: QueueMeters;
   readonly replicas: Pick<ReplicaManager, 'image'>;
   readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
+  /** The wall clock for due times. It leaves out jumps that are soon taken back. */
+  nowMs(): number;
   holdsRetention(queue: string, topic: string): boolean;
   /** Calls `ErasureGate.recall` wherever the queue reads dead letters. Rejects with `ApiError`. */
   recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]>;

@@ -10,9 +10,9 @@ import {
   QUEUE_STATE_TOPIC,
   type QueueImage,
 } from '../../metadata/queues.ts';
-import { nodeCaller } from '../../model/caller.ts';
+import { type Caller, MAX_CLIENT_ID, nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import type { NodeId } from '../../model/ids.ts';
+import { type NodeId, partitionName } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type {
@@ -21,7 +21,9 @@ import type {
   RecallJobsRequest,
   RecallJobsResponse,
 } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
-import type { QueuePartition } from '../../rpc/generated/varve/v1/admin.ts';
+import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import type { JobPartition } from '../../rpc/generated/varve/v1/job.ts';
+import { SteadyClock } from '../../schedule/steady-clock.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import type { Answers, Dependant } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
@@ -32,8 +34,9 @@ import { Dispatcher } from './dispatcher.ts';
 import { findLedStarts } from './led-starts.ts';
 import { QueueCoordinator } from './queue-coordinator.ts';
 import { declareQueueMeters, type QueueMeters } from './queue-meters.ts';
+import type { QueuePartition } from './queue-partition.ts';
 import type { QueueParts } from './queue-parts.ts';
-import type { Worker } from './worker.ts';
+import type { Worker, WorkerHost, WorkerIdentity } from './worker.ts';
 import { WorkerSession, type WorkerSink } from './worker-session.ts';
 
 const BETWEEN_MEASUREMENTS_MS = 5_000;
@@ -82,12 +85,15 @@ export class Queues implements Dependant {
   readonly #dispatchers = new Map<string, Dispatcher>();
   /** By topic, the queues whose unfinished jobs retention must keep. */
   #holders = new Map<string, Dispatcher[]>();
+  readonly #steady: SteadyClock;
+  #workerCount = 0;
   #isMeasuring = false;
   readonly #stopping = new AbortController();
 
   constructor(parts: QueuesParts) {
     const { replicas, controller, metrics } = parts;
     this.#parts = parts;
+    this.#steady = new SteadyClock(parts.clock.wallMs(), parts.clock.monotonicMs());
     this.coordinator = new QueueCoordinator({
       ...parts,
       image: () => replicas.image,
@@ -100,11 +106,10 @@ export class Queues implements Dependant {
       saveQueueState: (request) => this.coordinator.save(request).then(() => ({})),
       appendDeadLetters: (request) => this.#appendHere(request).then(() => ({})),
       describeLedQueue: async ({ name }) => ({
-        hasWorkers: [...this.#dispatcherOf(name).workers].some(
-          (each) => each instanceof WorkerSession && !each.isClosed,
-        ),
+        hasWorkers: this.workersOf(name).some((each) => each instanceof WorkerSession),
         partitions: await this.describe(name),
       }),
+      allowJobs: (request) => this.coordinator.allow(request),
       recallJobs: (request) => this.#recallHere(request),
       findQueueStarts: async (request) => ({ starts: await findLedStarts(replicas, request) }),
     };
@@ -113,6 +118,7 @@ export class Queues implements Dependant {
     this.#queueParts = {
       ...parts,
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
+      nowMs: () => this.nowMs(),
       holdsRetention: (queue, topic) =>
         this.#holders.get(topic)?.some((each) => each.queue.name === queue) === true,
       recallCopies: (queue, keyHashes) => this.#recallCopies(queue, keyHashes),
@@ -167,23 +173,65 @@ export class Queues implements Dependant {
   }
 
   /** @throws ApiError here and below: UNKNOWN_QUEUE or BROKER_STOPPING */
-  openWorker(name: string, sink: WorkerSink): WorkerSession {
-    return this.addWorker(name, (wake) => new WorkerSession(sink, wake));
+  openWorker(name: string, caller: Caller, sink: WorkerSink): WorkerSession {
+    return this.addWorker(
+      name,
+      caller,
+      (identity, host) => new WorkerSession(identity, sink, host),
+    );
   }
 
-  /** @param make gets the function that makes the queue hand out jobs */
-  addWorker<Made extends Worker>(name: string, make: (wake: () => void) => Made): Made {
+  addWorker<Made extends Worker>(
+    name: string,
+    { clientId, principal, host }: Pick<Caller, 'clientId' | 'principal' | 'host'>,
+    make: (identity: WorkerIdentity, host: WorkerHost) => Made,
+  ): Made {
     const dispatcher = this.#dispatcherOf(name);
-    const worker = make(() => dispatcher.wake());
+    const identity = {
+      workerId: `broker-${this.#parts.nodeId}-stream-${++this.#workerCount}`,
+      clientId: clientId.slice(0, MAX_CLIENT_ID),
+      principal,
+      host,
+      sinceMs: this.#parts.clock.wallMs(),
+    };
+    const worker = make(identity, dispatcher);
     dispatcher.add(worker);
     return worker;
+  }
+
+  workersOf(name: string): Worker[] {
+    return [...this.#dispatcherOf(name).workers].filter(({ isClosed }) => !isClosed);
+  }
+
+  /** @throws ApiError also UNKNOWN_TOPIC_OR_PARTITION or NOT_LEADER_OR_FOLLOWER */
+  partitionAt(place: JobPartition): QueuePartition {
+    const dispatcher = this.#dispatcherOf(place.queue);
+    const partition = dispatcher.find(place);
+    if (partition !== undefined) return partition;
+    const name = partitionName(place);
+    throw dispatcher.has(place)
+      ? new ApiError(
+          Errors.NOT_LEADER_OR_FOLLOWER,
+          `this broker has not loaded the jobs of ${name}`,
+        )
+      : new ApiError(
+          Errors.UNKNOWN_TOPIC_OR_PARTITION,
+          `queue ${place.queue} does not read ${name}`,
+        );
+  }
+
+  /** See `QueueParts.nowMs`. After a jump, one of the steady clock's two times is the old one. */
+  nowMs(): number {
+    const wallMs = this.#parts.clock.wallMs();
+    const { earliestMs, latestMs } = this.#steady.now(wallMs, this.#parts.clock.monotonicMs());
+    return earliestMs === wallMs ? latestMs : earliestMs;
   }
 
   peerAt(nodeId: NodeId): QueueStateService {
     return this.#peers.at(nodeId);
   }
 
-  describe(name: string): Promise<QueuePartition[]> {
+  describe(name: string): Promise<Description[]> {
     return this.#dispatcherOf(name).describe();
   }
 

@@ -2,8 +2,9 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { Log } from '../../log/log.ts';
 import type { QueueStart } from '../../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
 import { historyOf, sharedEnd } from '../../queue/epoch-history.ts';
-import { type JobChanges, PartitionJobs } from '../../queue/partition-jobs.ts';
+import { type JobChanges, PartitionJobs, type Stored } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueueLeader } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { QueueParts } from './queue-parts.ts';
@@ -60,6 +61,11 @@ export class SavedJobs {
       const jobs = new PartitionJobs(nextOffset, chunks, end);
       // What retention has deleted before the queue began was never a job.
       if (nextOffset === 0) jobs.skipTo(log.logStartOffset);
+      for (const drop of jobs.drops.values()) {
+        const isThere = drop.offset < log.logEndOffset;
+        if (!isThere || log.leaderEpochs.epochAt(drop.offset as Offset) !== drop.leaderEpoch)
+          jobs.removeDrop(drop);
+      }
       return new SavedJobs(jobs, { leader, stateEpoch }, log, parts);
     } catch (cause) {
       if (!(cause instanceof CorruptError)) throw cause;
@@ -68,8 +74,8 @@ export class SavedJobs {
   }
 
   /** Stores all changes so far, and returns them. Only one call may be under way. */
-  async save(): Promise<JobChanges> {
-    const changes = this.jobs.takeChanges();
+  async save(stored: Stored): Promise<JobChanges> {
+    const changes = this.jobs.takeChanges(stored);
     const { nextOffset, chunks } = changes;
     const epochs = historyOf(this.#log.leaderEpochs.entries, nextOffset);
     const request = {

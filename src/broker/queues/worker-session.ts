@@ -5,15 +5,28 @@ import {
   AcknowledgeType,
   type DeliveredJob,
   MAX_CAPACITY,
+  MAX_CLAIMS,
   MAX_DELAY_MS,
+  type PartitionClaims,
+  type Reclaim,
+  WORK_VERSION,
   type WorkRequest,
   type WorkResponse,
 } from '../../rpc/api/queue-service.ts';
 import { bytesOf, type Offer } from './job-records.ts';
 import type { QueuePartition } from './queue-partition.ts';
-import { CHECKS_PER_LOCK, type Worker } from './worker.ts';
+import {
+  type Backlog,
+  CHECKS_PER_LOCK,
+  type Worker,
+  type WorkerHost,
+  type WorkerIdentity,
+} from './worker.ts';
 
 const MESSAGE_BYTES = 1024 * 1024;
+const MAX_WORKER_ID = 100;
+/** A worker of version 2 that holds no job may be silent for so many locks. */
+const IDLE_LOCKS = 3;
 
 /** The way to a worker. */
 export interface WorkerSink {
@@ -33,37 +46,55 @@ interface Delivery {
 
 /** One worker of a queue at one broker, and the jobs that it holds. The session is their lock. */
 export class WorkerSession implements Worker {
+  identity: WorkerIdentity;
   isClosed = false;
   readonly #sink: WorkerSink;
-  readonly #wake: () => void;
+  readonly #host: WorkerHost;
   readonly #held = new Map<number, Delivery>();
   readonly #unconfirmed = new Map<number, QueuePartition>();
+  /** Those that are not answered yet. */
+  #claims: readonly PartitionClaims[] = [];
   #jobs: DeliveredJob[] = [];
   #confirmed: number[] = [];
   #lost: number[] = [];
+  #reclaims: Reclaim[] = [];
   #newsBytes = 0;
   #sliceBytes = Number.POSITIVE_INFINITY;
   #owesAnswer = false;
   #lastId = 0;
   #capacity = 0;
-  #holdsSuspect = false;
-  #holdsSuspectElsewhere = false;
+  #isVersion2 = false;
+  #suspects = 0;
+  /** The least that one of these suspects allows. */
+  #maxSuspects = Number.POSITIVE_INFINITY;
+  #refusesSuspects = false;
+  #backlog = 0;
+  #toldBacklog = 0;
+  #toldLockMs = 0;
+  /** The longest lock by which the worker may time its heartbeats. */
+  #lockMs: number;
+  #silentMs = 0;
   #keepsUp = true;
   #isLeaving = false;
-  #silentChecks = 0;
 
-  /** @param wake makes the queue hand out jobs, and call `flush` */
-  constructor(sink: WorkerSink, wake: () => void) {
+  constructor(identity: WorkerIdentity, sink: WorkerSink, host: WorkerHost) {
+    this.identity = identity;
     this.#sink = sink;
-    this.#wake = wake;
+    this.#host = host;
+    this.#lockMs = host.queue.lockMs;
   }
 
-  get hasRoom(): boolean {
-    return this.#held.size < this.#capacity && this.#keepsUp && this.#newsBytes < this.#sliceBytes;
+  get room(): number {
+    const isOpen = this.#keepsUp && this.#newsBytes < this.#sliceBytes;
+    return isOpen ? Math.max(0, this.#capacity - this.#held.size) : 0;
   }
 
   get maySuspect(): boolean {
-    return !this.#holdsSuspect && !this.#holdsSuspectElsewhere;
+    return this.#suspects < this.#maxSuspects && !this.#refusesSuspects;
+  }
+
+  heldJobs(): Iterable<Job> {
+    return this.#held.values().map(({ job }) => job);
   }
 
   reads(): boolean {
@@ -71,24 +102,29 @@ export class WorkerSession implements Worker {
   }
 
   /** @throws ApiError INVALID_REQUEST */
-  receive({ capacity, holdsSuspect, acknowledgements }: WorkRequest): void {
+  receive(request: WorkRequest): void {
     if (this.isClosed || this.#isLeaving) return;
+    const { capacity, holdsSuspect, acknowledgements, claims, lockMs } = request;
     if (capacity < 0 || capacity > MAX_CAPACITY)
       throw invalid(`the capacity of a worker must be from 0 to ${MAX_CAPACITY}, not ${capacity}`);
-    const isSame = capacity === this.#capacity && holdsSuspect === this.#holdsSuspectElsewhere;
+    this.#introduce(request);
+    if (claims !== undefined) this.#claim(claims.partitions);
+    if (lockMs === this.#host.queue.lockMs) this.#lockMs = lockMs;
+    const isSame = capacity === this.#capacity && holdsSuspect === this.#refusesSuspects;
     this.#capacity = capacity;
-    this.#holdsSuspectElsewhere = holdsSuspect;
-    this.#silentChecks = 0;
+    this.#refusesSuspects = holdsSuspect;
+    this.#silentMs = 0;
     this.#owesAnswer ||= acknowledgements.length === 0;
     // A wake looks at all workers of the queue, which a mere heartbeat is not worth.
     if (isSame && acknowledgements.length === 0) this.flush();
-    else this.#wake();
-    for (const acknowledgement of acknowledgements) this.#acknowledge(acknowledgement);
+    else this.#host.wake();
+    const crashed = acknowledgements.reduce((sum, each) => sum + Number(each.crashed), 0);
+    for (const acknowledgement of acknowledgements) this.#acknowledge(acknowledgement, crashed);
   }
 
   resume(): void {
     this.#keepsUp = true;
-    this.#wake();
+    this.#host.wake();
   }
 
   /**
@@ -96,22 +132,25 @@ export class WorkerSession implements Worker {
    * answered also with 0.
    */
   limit(bytes: number): void {
-    if (bytes > 0 && Number.isFinite(Math.min(bytes, this.#sliceBytes))) this.#wake();
+    if (bytes > 0 && Number.isFinite(Math.min(bytes, this.#sliceBytes))) this.#host.wake();
     this.#sliceBytes = bytes;
   }
 
   /** The worker takes no more jobs, and has begun none of those that it holds. */
   leave(): void {
     this.#isLeaving = true;
-    this.#giveBack(({ partition, job }) => partition.release(job));
+    for (const { partition, job } of this.#giveBack()) partition.release(job);
   }
 
-  /** @param loss why the worker is gone; without it the attempts of its jobs do not count */
+  /** @param loss why the worker is gone; without it, it may reclaim its jobs */
   close(loss?: string): void {
     this.isClosed = true;
-    this.#giveBack(({ partition, job }) =>
-      loss === undefined ? partition.release(job) : partition.lose(job, loss),
-    );
+    const held = this.#giveBack();
+    if (loss !== undefined)
+      for (const { partition, job } of held) partition.lose(job, loss, held.length);
+    else
+      for (const [partition, own] of Map.groupBy(held, ({ partition }) => partition))
+        partition.reserve(own.map(({ job }) => job));
   }
 
   /** Ends the session, and tells the worker why. */
@@ -123,17 +162,29 @@ export class WorkerSession implements Worker {
 
   /** Ends the session if the worker has been silent for the time of a lock. */
   check(lockMs: number): void {
-    if (++this.#silentChecks <= CHECKS_PER_LOCK) return;
-    const loss = `the worker was silent for ${lockMs} ms`;
+    this.#lockMs = Math.max(this.#lockMs, lockMs);
+    this.#silentMs += lockMs / CHECKS_PER_LOCK;
+    const limitMs = this.#lockMs * (this.#isIdle ? IDLE_LOCKS : 1);
+    if (this.#silentMs <= limitMs) return;
+    const loss = `the worker was silent for ${limitMs} ms`;
     this.fail(new ApiError(Errors.REQUEST_TIMED_OUT, `${loss}, so its jobs go to others`), loss);
   }
 
   deliver(from: QueuePartition, { job, topic, partition, record }: Offer): void {
-    const deliveryId = ++this.#lastId;
     const suspect = isSuspect(job);
-    this.#held.set(deliveryId, { partition: from, job });
-    this.#holdsSuspect ||= suspect;
-    this.#jobs.push({ deliveryId, attempt: job.failures + 1, topic, partition, record, suspect });
+    if (this.#isVersion2) from.lock(job);
+    else if (suspect) job.maxSuspects = 1;
+    this.#jobs.push({
+      deliveryId: this.#hold(from, job),
+      attempt: job.failures + 1,
+      topic,
+      partition,
+      record,
+      suspect,
+      maxSuspects: suspect ? job.maxSuspects : 0,
+      lockId: job.lockId,
+      redrivePartition: from.records.isRedrive ? from.source.topicPartition.partition : undefined,
+    });
     this.#newsBytes += bytesOf(record) + topic.length;
     if (this.#newsBytes >= MESSAGE_BYTES) this.flush();
   }
@@ -150,13 +201,26 @@ export class WorkerSession implements Worker {
   }
 
   /** Sends what is new. */
-  flush(): void {
+  flush(backlog?: Backlog): void {
     if (this.isClosed) return;
-    const news = { jobs: this.#jobs, confirmed: this.#confirmed, lost: this.#lost };
-    const hasNews = news.jobs.length + news.confirmed.length + news.lost.length > 0;
+    if (this.#claims.length > 0) this.#answerClaims();
+    const { lockMs } = this.#host.queue;
+    const hasNewLock = this.#isVersion2 && lockMs !== this.#toldLockMs;
+    const hasNewBacklog = this.#isVersion2 && backlog !== undefined && this.#follow(backlog);
+    const news = {
+      jobs: this.#jobs,
+      confirmed: this.#confirmed,
+      lost: this.#lost,
+      reclaims: this.#reclaims,
+      lockMs: hasNewLock ? lockMs : 0,
+      backlog: this.#backlog,
+    };
+    const count = news.jobs.length + news.confirmed.length + news.lost.length;
     // A worker that does not read gets no answers to its heartbeats, as they would pile up.
-    if (hasNews || (this.#owesAnswer && this.#keepsUp)) {
-      [this.#jobs, this.#confirmed, this.#lost] = [[], [], []];
+    const mayWait = this.#owesAnswer || hasNewLock || hasNewBacklog;
+    if (count + news.reclaims.length > 0 || (mayWait && this.#keepsUp)) {
+      [this.#jobs, this.#confirmed, this.#lost, this.#reclaims] = [[], [], [], []];
+      [this.#toldLockMs, this.#toldBacklog] = [lockMs, this.#backlog];
       this.#newsBytes = 0;
       this.#owesAnswer = false;
       if (!this.#sink.send(news)) this.#keepsUp = false;
@@ -166,11 +230,57 @@ export class WorkerSession implements Worker {
     this.#sink.end();
   }
 
-  #acknowledge(acknowledgement: Acknowledgement): void {
+  get #isIdle(): boolean {
+    return this.#isVersion2 && this.#held.size === 0;
+  }
+
+  #introduce({ workerId = '', version = 0 }: WorkRequest): void {
+    this.#isVersion2 ||= version >= WORK_VERSION;
+    if (workerId === '') return;
+    if (workerId.length > MAX_WORKER_ID)
+      throw invalid(`a worker id may have ${MAX_WORKER_ID} characters, not ${workerId.length}`);
+    this.identity = { ...this.identity, workerId };
+  }
+
+  /**
+   * Whether the worker must hear of the backlog now. A rise matters only if no other worker takes
+   * it, and a fall only if this one waits in vain. So no job costs a message to every worker.
+   */
+  #follow({ jobs, suspects, isTaken }: Backlog): boolean {
+    const isThrottled = this.#sliceBytes === 0;
+    this.#backlog = isThrottled ? 0 : Math.max(jobs, this.maySuspect ? suspects : 0);
+    if (this.#backlog > this.#toldBacklog) return !isTaken;
+    return this.#backlog < this.#toldBacklog && this.#capacity > this.#held.size;
+  }
+
+  #claim(claims: readonly PartitionClaims[]): void {
+    const count = claims.reduce((sum, { lockIds }) => sum + Math.max(1, lockIds.length), 0);
+    if (count > MAX_CLAIMS) throw invalid(`a worker may claim ${MAX_CLAIMS} jobs, not ${count}`);
+    this.#claims = claims;
+  }
+
+  #answerClaims(): void {
+    // The answers to a worker that does not read would pile up.
+    if (!this.#keepsUp) return;
+    this.#claims = this.#claims.flatMap((claims) => {
+      const partition = this.#host.find(claims);
+      if (partition === undefined && this.#host.has(claims)) return claims;
+      const lockIds = claims.lockIds.filter((lockId) => {
+        const job = partition?.reclaim(lockId);
+        if (job === 'later') return true;
+        this.#reclaims.push({ lockId, deliveryId: job ? this.#hold(partition!, job) : 0 });
+        return false;
+      });
+      return lockIds.length === 0 ? [] : { ...claims, lockIds };
+    });
+  }
+
+  /** @param crashed how many jobs the worker loses by a crash */
+  #acknowledge(acknowledgement: Acknowledgement, crashed: number): void {
     const { deliveryId: id, type, delayMs = 0 } = acknowledgement;
-    if (type < AcknowledgeType.accept || type > AcknowledgeType.release)
+    if (type < AcknowledgeType.accept || type > AcknowledgeType.postpone)
       throw invalid(
-        `an acknowledgement has type ${type}; it must accept, retry, reject or release`,
+        `an acknowledgement has type ${type}; it must accept, retry, reject, release or postpone`,
       );
     if (delayMs < 0 || delayMs > MAX_DELAY_MS)
       throw invalid(`the delay of a retry must be from 0 to ${MAX_DELAY_MS} ms, not ${delayMs}`);
@@ -184,21 +294,37 @@ export class WorkerSession implements Worker {
       return;
     }
     this.#unconfirmed.set(id, partition);
-    partition.acknowledge(job, acknowledgement, () => {
+    const onSaved = (): void => {
       if (this.#unconfirmed.delete(id)) this.#confirmed.push(id);
-    });
+    };
+    if (type === AcknowledgeType.retry && acknowledgement.crashed)
+      partition.lose(job, acknowledgement.error, crashed, onSaved);
+    else partition.acknowledge(job, acknowledgement, onSaved);
+  }
+
+  /** Returns the id of the delivery. */
+  #hold(partition: QueuePartition, job: Job): number {
+    if (this.#isIdle) this.#silentMs = 0;
+    this.#held.set(++this.#lastId, { partition, job });
+    if (isSuspect(job)) {
+      this.#suspects++;
+      this.#maxSuspects = Math.min(this.#maxSuspects, job.maxSuspects);
+    }
+    return this.#lastId;
   }
 
   #unhold(id: number, { job }: Delivery): void {
     this.#held.delete(id);
-    if (isSuspect(job)) this.#holdsSuspect = false;
+    if (isSuspect(job) && --this.#suspects === 0) this.#maxSuspects = Number.POSITIVE_INFINITY;
   }
 
-  #giveBack(give: (delivery: Delivery) => void): void {
+  #giveBack(): Delivery[] {
+    const held = [...this.#held.values()];
     this.#capacity = 0;
-    for (const delivery of this.#held.values()) give(delivery);
+    this.#claims = [];
     this.#held.clear();
-    this.#wake();
+    this.#host.wake();
+    return held;
   }
 }
 

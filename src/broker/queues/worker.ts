@@ -1,4 +1,8 @@
+import type { QueueImage } from '../../metadata/queues.ts';
 import type { ApiError } from '../../model/errors.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+import type { QueueWorker } from '../../rpc/generated/varve/v1/job.ts';
 import type { Offer } from './job-records.ts';
 import type { QueuePartition } from './queue-partition.ts';
 
@@ -8,22 +12,46 @@ import type { QueuePartition } from './queue-partition.ts';
  */
 export const CHECKS_PER_LOCK = 4;
 
+/** What waits at this broker. The numbers are 1 plus the highest priority, or 0 for nothing. */
+export interface Backlog {
+  readonly jobs: number;
+  readonly suspects: number;
+  /** Whether a worker has room for it. */
+  readonly isTaken: boolean;
+}
+
+export type WorkerIdentity = Omit<QueueWorker, 'running'>;
+
+/** The queue on this broker, as its workers see it. */
+export interface WorkerHost {
+  readonly queue: QueueImage;
+  /** Makes the queue hand out jobs, and call `flush`. */
+  wake(): void;
+  /** Undefined unless this broker leads the partition, and has loaded its jobs. */
+  find(place: TopicPartition): QueuePartition | undefined;
+  /** Whether the queue has the partition, at any broker. */
+  has(place: TopicPartition): boolean;
+}
+
 /**
  * Whoever gets jobs from a `Dispatcher`: the stream of a gRPC worker, or the share session of a
  * Kafka client.
  */
 export interface Worker {
+  readonly identity: WorkerIdentity;
   readonly isClosed: boolean;
-  readonly hasRoom: boolean;
+  /** How many more jobs it takes now. */
+  readonly room: number;
   readonly maySuspect: boolean;
+  heldJobs(): Iterable<Job>;
   /** Whether it takes jobs of this partition. */
   reads(partition: QueuePartition): boolean;
   deliver(from: QueuePartition, offer: Offer): void;
   /** Sends what is new. */
-  flush(): void;
+  flush(backlog: Backlog): void;
   /** This broker no longer leads the partition. */
   forget(ended: QueuePartition): void;
-  /** Ends the locks that have lasted for `CHECKS_PER_LOCK` checks. */
+  /** A share of `CHECKS_PER_LOCK` of this time has passed. Ends the locks that are over. */
   check(lockMs: number): void;
   /** Ends the worker. The attempts of its jobs do not count. */
   fail(error: ApiError): void;

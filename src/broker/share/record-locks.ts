@@ -10,6 +10,7 @@ const verdictOf = (type: number, error: string): Acknowledgement => ({
   type,
   error,
   delayMs: undefined,
+  crashed: false,
 });
 
 const VERDICTS = new Map<number, Acknowledgement>([
@@ -22,8 +23,8 @@ const VERDICTS = new Map<number, Acknowledgement>([
 /** The jobs of one partition that one share session holds. Each has a lock of its own. */
 export class RecordLocks {
   readonly partition: QueuePartition;
-  /** By offset, with the number of checks since the lock began. */
-  readonly #held = new Map<number, { readonly job: Job; checks: number }>();
+  /** By offset. A lock keeps the length that the queue had when it began. */
+  readonly #held = new Map<number, { readonly job: Job; lockMs: number; passedMs: number }>();
   #suspect: Job | undefined;
   /** Tell requests that wait for a save how it has ended. */
   readonly #unconfirmed = new Set<(refusal?: Refusal) => void>();
@@ -40,9 +41,15 @@ export class RecordLocks {
     return this.#suspect !== undefined;
   }
 
+  jobs(): IteratorObject<Job> {
+    return this.#held.values().map(({ job }) => job);
+  }
+
   add(job: Job): void {
-    this.#held.set(job.offset, { job, checks: 0 });
-    if (isSuspect(job)) this.#suspect = job;
+    this.#held.set(job.offset, { job, lockMs: this.partition.lockMs, passedMs: 0 });
+    if (!isSuspect(job)) return;
+    this.#suspect = job;
+    job.maxSuspects = 1;
   }
 
   /**
@@ -66,7 +73,7 @@ export class RecordLocks {
         if (lock === undefined) continue;
         const verdict = VERDICTS.get(types[offset - firstOffset] ?? types[0]!);
         if (verdict === undefined) {
-          lock.checks = 0;
+          lock.passedMs = 0;
           continue;
         }
         unsaved++;
@@ -79,17 +86,22 @@ export class RecordLocks {
   }
 
   check(lockMs: number): void {
+    const { size } = this;
     for (const lock of this.#held.values()) {
-      if (++lock.checks <= CHECKS_PER_LOCK) continue;
-      this.partition.lose(this.#unlock(lock.job), `its lock has expired after ${lockMs} ms`);
+      lock.lockMs = Math.max(lock.lockMs, lockMs);
+      lock.passedMs += lockMs / CHECKS_PER_LOCK;
+      if (lock.passedMs <= lock.lockMs) continue;
+      const loss = `its lock has expired after ${lock.lockMs} ms`;
+      this.partition.lose(this.#unlock(lock.job), loss, size);
     }
   }
 
   /** @param loss why the member is gone; without it the attempts do not count */
   giveBack(loss?: string): void {
+    const { size } = this;
     for (const { job } of this.#held.values()) {
       if (loss === undefined) this.partition.release(this.#unlock(job));
-      else this.partition.lose(this.#unlock(job), loss);
+      else this.partition.lose(this.#unlock(job), loss, size);
     }
   }
 

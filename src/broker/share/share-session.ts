@@ -1,10 +1,10 @@
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
-import { isSuspect } from '../../queue/job-chunks.ts';
+import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { bytesOf, type Offer } from '../queues/job-records.ts';
 import type { QueuePartition } from '../queues/queue-partition.ts';
-import type { Worker } from '../queues/worker.ts';
+import type { Worker, WorkerIdentity } from '../queues/worker.ts';
 import { acquiredRecords } from './acquired-records.ts';
 import { notLocked, RecordLocks } from './record-locks.ts';
 import type { AcknowledgedRange, AcquiredRecords, FetchLimits } from './share-messages.ts';
@@ -40,6 +40,7 @@ interface Fetch {
  * waits.
  */
 export class ShareSession implements Worker {
+  readonly identity: WorkerIdentity;
   isClosed = false;
   readonly #parts: ShareSessionParts;
   readonly #locks = new Map<Partition, RecordLocks>();
@@ -47,14 +48,15 @@ export class ShareSession implements Worker {
   #fetch: Fetch | undefined;
   #acquiredMs = 0;
 
-  constructor(parts: ShareSessionParts) {
+  constructor(identity: WorkerIdentity, parts: ShareSessionParts) {
+    this.identity = identity;
     this.#parts = parts;
   }
 
-  get hasRoom(): boolean {
+  get room(): number {
     const fetch = this.#fetch;
-    if (fetch === undefined) return false;
-    return fetch.count < fetch.limits.maxRecords && fetch.bytes < fetch.limits.maxBytes;
+    if (fetch === undefined || fetch.bytes >= fetch.limits.maxBytes) return 0;
+    return Math.max(0, fetch.limits.maxRecords - fetch.count);
   }
 
   get maySuspect(): boolean {
@@ -132,6 +134,10 @@ export class ShareSession implements Worker {
     this.#parts.onClosed();
   }
 
+  heldJobs(): Iterable<Job> {
+    return this.#locks.values().flatMap((locks) => locks.jobs());
+  }
+
   reads({ source }: QueuePartition): boolean {
     return this.#read.has(source);
   }
@@ -147,7 +153,7 @@ export class ShareSession implements Worker {
   flush(): void {
     const fetch = this.#fetch;
     if (fetch === undefined) return;
-    if (fetch.isDue || !this.hasRoom) this.#answer(fetch);
+    if (fetch.isDue || this.room === 0) this.#answer(fetch);
     else if (fetch.count > 0 && fetch.bytes >= fetch.limits.minBytes) void this.#gather(fetch);
   }
 

@@ -4,6 +4,7 @@ import type { Clock, Timers } from '../../env/ports.ts';
 import { checkText } from '../../group/share-members.ts';
 import { liveTopic } from '../../metadata/image.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
+import type { Caller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
@@ -41,7 +42,7 @@ export interface ShareSessionsParts {
 }
 
 /** Who sends a request. */
-export interface ShareCaller {
+export interface ShareCaller extends Caller {
   /** Aborts when its connection ends. */
   readonly signal: AbortSignal;
   /** Why it may not read a topic; undefined if it may. */
@@ -109,9 +110,10 @@ export class ShareSessions {
   }
 
   /** A member that begins its session anew keeps its locks, as in Kafka. */
-  #open(request: ShareRequest, { signal }: ShareCaller): Entry {
+  #open(request: ShareRequest, caller: ShareCaller): Entry {
+    const { signal } = caller;
     if (signal.aborted) throw new ApiError(Errors.SHARE_SESSION_NOT_FOUND);
-    const entry = this.#entries.get(keyOf(request)) ?? this.#add(request);
+    const entry = this.#entries.get(keyOf(request)) ?? this.#add(request, caller);
     const close = (): void => entry.session.close('the connection of the share consumer has ended');
     entry.unwatch();
     signal.addEventListener('abort', close);
@@ -121,7 +123,7 @@ export class ShareSessions {
     return entry;
   }
 
-  #add(request: ShareRequest): Entry {
+  #add(request: ShareRequest, caller: Caller): Entry {
     const { clock, timers, replicas, queues } = this.#parts;
     const { groupId } = request;
     if (!replicas.image.queues.has(groupId)) {
@@ -141,7 +143,12 @@ export class ShareSessions {
     const entry: Entry = {
       session: queues.addWorker(
         groupId,
-        (wake) => new ShareSession({ clock, timers, wake, onClosed }),
+        caller,
+        (identity, host) =>
+          new ShareSession(
+            { ...identity, workerId: request.memberId },
+            { clock, timers, wake: () => host.wake(), onClosed },
+          ),
       ),
       partitions: new Map(),
       nextEpoch: 1,

@@ -42,7 +42,7 @@ export interface QueueUseCases {
 }
 
 /** What a share consumer needs in Kafka. */
-const toWorkOn = (queue: string): Needs => [onGroup('Read', queue), onTopicsOfQueue(queue)];
+export const toWorkOn = (queue: string): Needs => [onGroup('Read', queue), onTopicsOfQueue(queue)];
 
 /**
  * The records of its topics can end among the dead letters, so the caller must be allowed to read
@@ -136,7 +136,7 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
     isSync: true,
     needs: toWorkOn,
     run(context, queue, sink) {
-      const worker = context.queues.openWorker(queue, sink);
+      const worker = context.queues.openWorker(queue, context.caller, sink);
       watchRights(context, toWorkOn(queue), (error) => worker.fail(error));
       return worker;
     },

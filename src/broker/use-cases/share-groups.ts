@@ -51,7 +51,7 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
       // The request names its topics by id.
       const shownAs = 'the topic with this id';
       const answer = await context.shareSessions.serve(request, {
-        signal: context.caller.signal,
+        ...context.caller,
         refusalOn: (topic) => refusalOf(context, [group, { ...onTopic('Read', topic), shownAs }]),
         onRightsChange: (listener) => context.access.onChange(listener),
       });

@@ -21,7 +21,7 @@ import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channe
 import { chosenOf, startPosition } from '../consumer/consumer-options.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
-import { unknownQueue } from '../queue/leader-streams.ts';
+import { unknownQueue } from '../queue/queue-directory.ts';
 import { type RedriveClient, redrive } from '../queue/redrive.ts';
 import { Retry } from '../retry.ts';
 import type { TopicQueries } from './admin-calls.ts';
@@ -302,7 +302,7 @@ export class QueueAdmin {
     const limits = { ...this.#limits(options), attemptTimeoutMs: READ_ATTEMPT_MS };
     const { queues, brokers } = await this.#channels.callAny(
       adminMethods.listQueues,
-      { names },
+      { names, knownPosition: 0 },
       limits,
     );
     this.#channels.learn(brokers);

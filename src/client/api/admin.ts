@@ -2,6 +2,7 @@ import type { AccessMethods } from './admin-access.ts';
 import type { ClusterMethods } from './admin-cluster.ts';
 import type { ConfigMethods } from './admin-configs.ts';
 import type { GroupMethods } from './admin-groups.ts';
+import type { JobMethods } from './admin-jobs.ts';
 import type { QueueMethods } from './admin-queues.ts';
 import type { QuorumMethods } from './admin-quorum.ts';
 import type { RecordMethods } from './admin-records.ts';
@@ -22,6 +23,7 @@ export interface Admin
     GroupMethods,
     QueueMethods,
     ScheduleMethods,
+    JobMethods,
     TransactionMethods,
     AccessMethods,
     ClusterMethods,

@@ -42,18 +42,29 @@ export interface Job<K = Uint8Array, V = Uint8Array> extends ConsumerRecord<K, V
    */
   retry(options?: RetryOptions): Promise<void>;
 
+  /**
+   * The job returns after a delay of up to a year, and this attempt does not count. With
+   * `order: 'key'` the later jobs of its key wait, too.
+   */
+  postpone(options: { readonly delayMs: number }): Promise<void>;
+
   /** Makes the job a dead letter now. */
   reject(reason?: unknown): Promise<void>;
 }
 
 /** Options of `Queue.run`. */
-export interface WorkOptions {
+export interface WorkOptions<K = unknown, V = unknown> {
   /** How many jobs run at a time; 16 by default, and at most 10,000. */
   readonly concurrency?: number;
   /**
    * After this long a handler's signal aborts, and its attempt has failed; 30 minutes by default.
    */
   readonly timeoutMs?: number;
+  /**
+   * Called when a handler has thrown or timed out, at every attempt. Without it the client warns,
+   * at most every 10 s.
+   */
+  onError?(error: unknown, job: Job<K, V>): unknown;
 }
 
 /** Works on the jobs of a queue, beside any number of other workers. */
@@ -65,7 +76,10 @@ export interface Queue<K extends Serialization = 'bytes', V extends Serializatio
    */
   run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
   /** The same, with options such as `concurrency`. */
-  run(options: WorkOptions, handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  run(
+    options: WorkOptions<OutputOf<K>, OutputOf<V>>,
+    handler: Handler<Job<OutputOf<K>, OutputOf<V>>>,
+  ): Promise<void>;
 
   /** One job at a time. Asking for the next one accepts a job, and leaving the loop retries it. */
   [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>>, undefined>;

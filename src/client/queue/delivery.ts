@@ -7,27 +7,61 @@ import { VarveError } from '../errors.ts';
 const MAX_ERROR_LENGTH = 400;
 const MAX_CAUSES = 3;
 
+export type Outcome = Omit<Acknowledgement, 'deliveryId'>;
+
+/** The stream that has a job. */
+export interface Holder {
+  /** False for a broker of a released version. */
+  readonly canPostpone: boolean;
+  /** Set by the worker when jobs arrive. */
+  lastTurn: number;
+  acknowledge(deliveryId: number, outcome: Outcome): void;
+  /** Another broker has granted the job. */
+  giveUp(delivery: Delivery): void;
+}
+
 /** One job from its arrival to the confirmation of its outcome. */
 export class Delivery implements AsyncScope {
   readonly job: DeliveredJob;
-  /** The outcome that was sent. */
-  type: number | undefined;
+  /** Whether a failure makes it a dead letter. */
+  readonly isLastAttempt: boolean;
+  /** Undefined while the worker claims it from a new leader. */
+  holder: Holder | undefined;
+  /** Its name within that stream. */
+  id: number;
+  outcome: Outcome | undefined;
+  hasBegun = false;
+  /** Set if the process has had an uncaught error that this job may have caused. */
+  crash: { readonly error: unknown } | undefined;
+  /** Tells the program that its handler has thrown or timed out. */
+  onError: ((error: unknown) => void) | undefined;
   /** The worker no longer waits for the program to finish it. */
   isOver = false;
   /** The tick of the worker in which it has arrived. */
   arrivedTick = 0;
   /** On the monotonic clock. */
   beganMs = 0;
-  readonly #send: (acknowledgement: Acknowledgement) => void;
   /** Why its work no longer counts. */
   #abort: { readonly reason: unknown } | undefined;
   #controller: AbortController | undefined;
   #ending: 'confirmed' | VarveError | undefined;
   #confirmation: PromiseWithResolvers<void> | undefined;
 
-  constructor(job: DeliveredJob, send: (acknowledgement: Acknowledgement) => void) {
+  constructor(job: DeliveredJob, attempts: number, holder: Holder) {
     this.job = job;
-    this.#send = send;
+    this.isLastAttempt = job.attempt >= attempts;
+    this.holder = holder;
+    this.id = job.deliveryId;
+  }
+
+  /** That of its outcome. */
+  get type(): number | undefined {
+    return this.outcome?.type;
+  }
+
+  /** Whether it is confirmed or lost. */
+  get isEnded(): boolean {
+    return this.#ending !== undefined;
   }
 
   get name(): string {
@@ -36,7 +70,7 @@ export class Delivery implements AsyncScope {
 
   /** Whether the worker holds it, and owes an outcome. */
   get isHeld(): boolean {
-    return this.type === undefined && this.#ending === undefined;
+    return this.outcome === undefined && this.#ending === undefined;
   }
 
   get isAborted(): boolean {
@@ -51,10 +85,10 @@ export class Delivery implements AsyncScope {
   }
 
   /** Only the first outcome counts. */
-  acknowledge(type: number, reason: unknown = '', delayMs?: number): void {
+  acknowledge(type: number, reason: unknown = '', delayMs?: number, crashed = false): void {
     if (!this.isHeld) return;
-    this.type = type;
-    this.#send({ deliveryId: this.job.deliveryId, type, error: errorText(reason), delayMs });
+    this.outcome = { type, error: errorText(reason), delayMs, crashed };
+    this.holder?.acknowledge(this.id, this.outcome);
   }
 
   abort(reason: unknown): void {
@@ -107,7 +141,7 @@ function quiet(promise: Promise<void>): Promise<void> {
 }
 
 /** Never throws, whatever a handler has thrown. */
-function errorText(reason: unknown, depth = 0): string {
+export function errorText(reason: unknown, depth = 0): string {
   try {
     if (typeof reason !== 'object' || reason === null)
       return String(reason).slice(0, MAX_ERROR_LENGTH);

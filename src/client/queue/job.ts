@@ -2,7 +2,7 @@ import type { RecordHeader } from '../../records/record.ts';
 import { AcknowledgeType, MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
 import type * as api from '../api/queue.ts';
 import type { RetryOptions } from '../api/queue.ts';
-import { argumentError } from '../errors.ts';
+import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import type { Delivery } from './delivery.ts';
 
@@ -38,12 +38,18 @@ export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
   retry(options: RetryOptions = {}): Promise<void> {
     onlyKnown('`retry`', options, { delayMs: true, reason: true });
     const { delayMs, reason = 'the worker has asked for a retry' } = options;
-    if (delayMs !== undefined)
-      wholeNumber('delayMs', Number.isFinite(delayMs) ? Math.ceil(delayMs) : delayMs, {
-        min: 0,
-        max: MAX_DELAY_MS,
-      });
-    return this.#acknowledge(AcknowledgeType.retry, reason, delayMs && Math.ceil(delayMs));
+    const waitMs = delayMs === undefined ? undefined : checkedDelay(delayMs);
+    return this.#acknowledge(AcknowledgeType.retry, reason, waitMs);
+  }
+
+  postpone(options: { readonly delayMs: number }): Promise<void> {
+    onlyKnown('`postpone`', options, { delayMs: true });
+    if (this.#delivery.holder?.canPostpone === false)
+      throw new VarveError(
+        'UNSUPPORTED_VERSION',
+        'the broker is too old for `postpone`; update all nodes',
+      );
+    return this.#acknowledge(AcknowledgeType.postpone, '', checkedDelay(options.delayMs));
   }
 
   reject(reason: unknown = 'the worker has rejected the job'): Promise<void> {
@@ -55,7 +61,13 @@ export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
     delivery.acknowledge(type, reason, delayMs);
     if (delivery.type === type || delivery.isAborted) return delivery.confirmation(type);
     throw argumentError(
-      `${delivery.name} has another outcome already; call only one of \`accept\`, \`retry\` and \`reject\`, before its handler returns`,
+      `${delivery.name} has another outcome already; call only one of \`accept\`, \`retry\`, \`postpone\` and \`reject\`, before its handler returns`,
     );
   }
 }
+
+const checkedDelay = (delayMs: number): number =>
+  wholeNumber('delayMs', Number.isFinite(delayMs) ? Math.ceil(delayMs) : delayMs, {
+    min: 0,
+    max: MAX_DELAY_MS,
+  });

@@ -10,8 +10,10 @@ import { milliseconds, onlyKnown, text, type UnknownOptions, wholeNumber } from 
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import type { Delivery } from './delivery.ts';
+import { failureWarnings } from './failure-warnings.ts';
 import { Job } from './job.ts';
 import type { WorkerParts } from './leader-streams.ts';
+import { suspectsOf } from './suspects.ts';
 import { Worker, type WorkLimits } from './worker.ts';
 
 interface QueueParts extends WorkerParts {
@@ -29,6 +31,7 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
   readonly #decodeValue: Decoder;
   readonly #closeTimeoutMs: number;
   readonly #parts: QueueParts;
+  readonly #warn: ReturnType<typeof failureWarnings>;
   readonly #workers = new Set<Worker>();
   readonly #done = quietResolvers<void>();
   #isStopped = false;
@@ -43,23 +46,33 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     this.#decodeValue = decoderOf(value, 'value');
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
     this.#parts = parts;
+    this.#warn = failureWarnings(parts.logger, parts.env.clock);
   }
 
   run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
-  run(options: WorkOptions, handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  run(
+    options: WorkOptions<OutputOf<K>, OutputOf<V>>,
+    handler: Handler<Job<OutputOf<K>, OutputOf<V>>>,
+  ): Promise<void>;
   async run(first: WorkOptions | Handler<never>, second?: Handler<never>): Promise<void> {
     const [options, given] = second === undefined ? [{}, first] : [first as WorkOptions, second];
     if (typeof given !== 'function')
       throw argumentError('`run` needs a handler: `run(options, (job) => …)`');
-    onlyKnown<WorkOptions>('`run` of a queue', options, { concurrency: true, timeoutMs: true });
-    const { concurrency = 16, timeoutMs = TIMEOUT_MS }: WorkOptions = options;
+    onlyKnown<WorkOptions>('`run` of a queue', options, {
+      concurrency: true,
+      timeoutMs: true,
+      onError: true,
+    });
+    const { concurrency = 16, timeoutMs = TIMEOUT_MS, onError }: WorkOptions = options;
+    if (onError !== undefined && typeof onError !== 'function')
+      throw argumentError('`onError` must be a function: `(error, job) => …`');
     milliseconds('timeoutMs', timeoutMs, 1);
     wholeNumber('concurrency', concurrency, { min: 1, max: 10_000 });
     const worker = this.#open({ concurrency, timeoutMs });
     const plain = given as Handler<Job<unknown, unknown>>;
     const handler = (this.#parts.env.tracing?.handler(plain) ?? plain) as typeof plain;
     for (let delivery = await worker.next(); delivery; delivery = await worker.next())
-      void this.#work(worker, delivery, handler);
+      void this.#work(worker, delivery, handler, onError);
     await left(worker);
   }
 
@@ -116,9 +129,11 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     await this.close();
   }
 
-  #open(limits: WorkLimits): Worker {
+  #open(limits: Omit<WorkLimits, 'suspects'>): Worker {
     if (this.#isClosed) throw closedError('queue');
-    const worker = new Worker(this.#name, limits, this.#parts);
+    const { env } = this.#parts;
+    const suspects = suspectsOf(env.uncaughtErrors ?? env);
+    const worker = new Worker(this.#name, { ...limits, suspects }, this.#parts);
     this.#workers.add(worker);
     void worker.closed.then(() => {
       this.#workers.delete(worker);
@@ -134,16 +149,33 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     worker: Worker,
     delivery: Delivery,
     handler: Handler<Job<unknown, unknown>>,
+    onError: WorkOptions['onError'],
   ): Promise<void> {
     try {
       const read = this.#jobOf(worker, delivery);
       const job = isPromise(read) ? await read : read;
       if (job === undefined) return;
+      delivery.onError = (error) => void this.#tell(error, delivery, job, onError);
       const context = new JobContext(delivery);
       await runInScope(delivery, () => handler(job as Job<unknown, unknown>, context));
       worker.finish(delivery, AcknowledgeType.accept);
     } catch (error) {
       worker.finish(delivery, AcknowledgeType.retry, error ?? `the handler has thrown ${error}`);
+    }
+  }
+
+  /** Never rejects. */
+  async #tell(
+    error: unknown,
+    delivery: Delivery,
+    job: Job<unknown, unknown>,
+    onError: WorkOptions['onError'],
+  ): Promise<void> {
+    try {
+      if (onError === undefined) this.#warn('a job has failed', error, delivery);
+      else await onError(error, job);
+    } catch (thrown) {
+      this.#warn('`onError` has thrown', thrown, delivery);
     }
   }
 
@@ -170,6 +202,7 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     const { key: keyBytes, value: valueBytes } = delivery.job.record;
     const reject = (cause: unknown): undefined => {
       const { message } = serializationError(cause, 'the record cannot be read');
+      this.#warn('a job becomes a dead letter', message, delivery);
       worker.finish(delivery, AcknowledgeType.reject, message);
     };
     const begin = ([key, value]: unknown[]): Read => {

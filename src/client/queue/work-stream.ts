@@ -1,73 +1,119 @@
 import {
   type Acknowledgement,
+  AcknowledgeType,
   MAX_CAPACITY,
+  type Reclaim,
+  WORK_VERSION,
   type WorkRequest,
   type WorkResponse,
   workMethod,
 } from '../../rpc/api/queue-service.ts';
+import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import { Silence } from '../cluster/silence.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
-import { Delivery } from './delivery.ts';
+import type { Claims } from './claims.ts';
+import { Delivery, type Holder, type Outcome } from './delivery.ts';
+import type { Source } from './turns.ts';
 
 /** So many fit into a request also with the longest errors. */
 const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
-export const HEARTBEATS_PER_LOCK = 10;
+const HEARTBEATS_PER_LOCK = 10;
+/** A broker that sends no job for so long, although it has a backlog, holds up the others no more. */
+const SLOW_MS = 500;
+const RELEASE: Outcome = {
+  type: AcknowledgeType.release,
+  error: '',
+  delayMs: undefined,
+  crashed: false,
+};
 
-export interface WorkEvents {
+export interface StreamOwner {
+  readonly workerId: string;
+  readonly claims: Claims;
+  queue(): Queue;
   onJobs(deliveries: readonly Delivery[]): void;
   /** These jobs may go to another worker. */
   onLost(deliveries: readonly Delivery[], why: string): void;
-  /** An outcome waits to be sent. */
-  onAcknowledged(): void;
+  /** The stream no longer has these jobs, and their next leader may grant them. */
+  onOrphans(deliveries: readonly Delivery[], why: string): void;
+  /** There is something new to send. */
+  onChange(): void;
   onClosed(stream: WorkStream, error: VarveError): void;
 }
 
 /** The stream of a worker to one broker, with the jobs that came by it. */
-export class WorkStream implements TypedStreamEvents<WorkResponse> {
+export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Source {
   readonly nodeId: number;
   /** The jobs for which the worker owes an outcome. */
   held = 0;
-  readonly #queue: string;
+  backlog = 0;
+  lastTurn = 0;
   readonly #name: string;
-  readonly #events: WorkEvents;
+  readonly #owner: StreamOwner;
   readonly #stream: TypedStream<WorkRequest>;
   readonly #deliveries = new Map<number, Delivery>();
   readonly #unsent: Acknowledgement[] = [];
   #capacity = -1;
   #holdsSuspect = false;
-  /** When the next heartbeat is due, on the monotonic clock. */
+  #claimsVersion = 0;
+  /** As the broker has told it. One of a released version does not. */
+  #toldLockMs = 0;
+  /** When the last heartbeat left, on the monotonic clock. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
-  readonly #silence = new Silence();
+  /** Set while a heartbeat has no answer. */
+  #silence: Silence | undefined;
+  /** How long the broker has had room and a backlog, and has sent no job. */
+  #unservedMs = 0;
   #state: 'open' | 'leaving' | 'closed' = 'open';
 
   constructor(
-    queue: string,
     to: { readonly nodeId: number; readonly channel: Channel; readonly name: string },
-    events: WorkEvents,
+    owner: StreamOwner,
   ) {
     this.nodeId = to.nodeId;
-    this.#queue = queue;
     this.#name = to.name;
-    this.#events = events;
+    this.#owner = owner;
     this.#stream = openStream(to.channel, workMethod, this);
   }
 
-  /** Sends the outcomes, and tells the broker how many more jobs the worker would take. */
+  get deliveries(): Iterable<Delivery> {
+    return this.#deliveries.values();
+  }
+
+  get isSlow(): boolean {
+    return this.#unservedMs > SLOW_MS || this.#state !== 'open';
+  }
+
+  get canPostpone(): boolean {
+    return this.#toldLockMs > 0;
+  }
+
+  /** How long it needs no tick, while the worker has no job. */
+  get restMs(): number {
+    if (this.#deliveries.size > 0 || this.#awaitsBacklog) return 0;
+    return this.#toldLockMs || this.#lockMs / HEARTBEATS_PER_LOCK;
+  }
+
+  /** Sends the outcomes and claims, and tells the broker how many more jobs the worker would take. */
   flush(room: number, holdsSuspect: boolean): void {
     const capacity = Math.min(this.held + room, MAX_CAPACITY);
     const isNew = capacity !== this.#capacity || holdsSuspect !== this.#holdsSuspect;
+    const hasNewClaims = this.#claimsVersion !== this.#owner.claims.version;
     this.#holdsSuspect = holdsSuspect;
-    if (isNew || this.#unsent.length > 0) this.#send(capacity);
+    if (isNew || hasNewClaims || this.#unsent.length > 0) this.#send(capacity);
   }
 
   /** Call it after `flush`. Only a request without acknowledgements is sure to be answered. */
-  tick(ms: number, nowMs: number, lockMs: number): void {
-    this.#silence.tick(ms, nowMs, lockMs);
-    if (this.#silence.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
-    if (nowMs < this.#heartbeatMs) return;
-    this.#heartbeatMs = nowMs + lockMs / HEARTBEATS_PER_LOCK;
+  tick(ms: number, nowMs: number): void {
+    const lockMs = this.#lockMs;
+    if (this.#awaitsBacklog) this.#unservedMs += ms;
+    this.#silence?.tick(ms, nowMs, lockMs);
+    if (this.#silence?.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
+    if (nowMs < this.#heartbeatMs + lockMs / HEARTBEATS_PER_LOCK) return;
+    this.#heartbeatMs = nowMs;
+    this.#silence ??= new Silence();
     this.#send(this.#capacity);
   }
 
@@ -81,25 +127,45 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
     this.#stream.end();
   }
 
+  /** Breaks the stream. The broker then gives its jobs to others. */
   abandon(message: string): void {
     const status = { code: RpcCode.UNAVAILABLE, message };
+    this.#close(status, true);
     this.#stream.fail(status);
-    this.onClose(status);
   }
 
-  onMessage({ jobs, confirmed, lost }: WorkResponse): void {
+  acknowledge(deliveryId: number, outcome: Outcome): void {
+    this.held--;
+    this.#queue(deliveryId, outcome);
+  }
+
+  giveUp(delivery: Delivery): void {
+    this.#deliveries.delete(delivery.id);
+    if (delivery.isHeld) this.acknowledge(delivery.id, RELEASE);
+  }
+
+  onMessage({ jobs, confirmed, lost, reclaims, lockMs, backlog }: WorkResponse): void {
     if (this.#state === 'closed') return;
-    this.#silence.reset();
+    const owner = this.#owner;
+    this.#silence = undefined;
+    if (lockMs > 0) this.#toldLockMs = lockMs;
+    if (lockMs > 0 || backlog !== this.backlog) owner.onChange();
+    if (jobs.length > 0 || backlog === 0) this.#unservedMs = 0;
+    this.backlog = backlog;
+    const { attempts } = owner.queue();
     const arrived =
-      this.#state === 'open' ? jobs.map((job) => new Delivery(job, this.#acknowledge)) : [];
-    for (const delivery of arrived) this.#deliveries.set(delivery.job.deliveryId, delivery);
+      this.#state === 'open' ? jobs.map((job) => new Delivery(job, attempts, this)) : [];
+    for (const delivery of arrived) this.#deliveries.set(delivery.id, delivery);
     this.held += arrived.length;
+    if (reclaims.length > 0) this.#reclaim(reclaims);
     for (const id of confirmed) {
       this.#deliveries.get(id)?.confirmed();
       this.#deliveries.delete(id);
     }
-    this.#lose(lost, 'its partition has a new leader, or was reset');
-    if (arrived.length > 0) this.#events.onJobs(arrived);
+    if (arrived.length > 0) owner.onJobs(arrived);
+    const orphans = this.#remove(lost);
+    if (orphans.length > 0)
+      owner.onOrphans(orphans, 'its partition has a new leader, or was reset');
   }
 
   /** What the worker sends is bounded by the jobs that it holds. */
@@ -110,41 +176,85 @@ export class WorkStream implements TypedStreamEvents<WorkResponse> {
   }
 
   onClose(status: RpcStatus): void {
+    this.#close(status, false);
+  }
+
+  get #awaitsBacklog(): boolean {
+    return this.backlog > 0 && this.#capacity > this.held;
+  }
+
+  get #lockMs(): number {
+    return this.#toldLockMs || this.#owner.queue().lockMs;
+  }
+
+  #close(status: RpcStatus, isGivenUp: boolean): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     const error = errorOfStatus(status, this.#name);
-    this.#lose([...this.#deliveries.keys()], error.message);
-    this.#events.onClosed(this, error);
+    const left = this.#remove([...this.#deliveries.keys()]);
+    // The broker says so when the worker was silent for too long.
+    const isLost = isGivenUp || error.code === 'REQUEST_TIMED_OUT';
+    if (left.length > 0) this.#owner[isLost ? 'onLost' : 'onOrphans'](left, error.message);
+    this.#owner.onClosed(this, error);
   }
 
-  readonly #acknowledge = (acknowledgement: Acknowledgement): void => {
-    this.held--;
-    this.#unsent.push(acknowledgement);
-    this.#events.onAcknowledged();
-  };
+  #reclaim(reclaims: readonly Reclaim[]): void {
+    const { claims } = this.#owner;
+    // The broker takes the jobs back that a leaving worker is granted.
+    if (this.#state !== 'open') return;
+    for (const { lockId, deliveryId } of reclaims) {
+      if (deliveryId === 0) continue;
+      const delivery = claims.granted(lockId);
+      if (delivery === undefined) {
+        this.#queue(deliveryId, RELEASE);
+        continue;
+      }
+      delivery.holder?.giveUp(delivery);
+      [delivery.holder, delivery.id] = [this, deliveryId];
+      this.#deliveries.set(deliveryId, delivery);
+      if (delivery.outcome === undefined) this.held++;
+      else this.#queue(deliveryId, delivery.outcome);
+    }
+    claims.refused(reclaims.flatMap(({ lockId, deliveryId }) => (deliveryId === 0 ? lockId : [])));
+    this.#owner.onChange();
+  }
+
+  #queue(deliveryId: number, { type, error, delayMs, crashed }: Outcome): void {
+    this.#unsent.push({ deliveryId, type, error, delayMs, crashed });
+    this.#owner.onChange();
+  }
 
   #send(capacity: number): void {
     if (this.#state !== 'open') return;
-    const queue = this.#capacity < 0 ? this.#queue : '';
+    const { workerId, claims } = this.#owner;
+    const hello = this.#capacity < 0 && {
+      queue: this.#owner.queue().name,
+      workerId,
+      version: WORK_VERSION,
+    };
     this.#capacity = Math.max(0, capacity);
     do {
-      const acknowledgements = this.#unsent.splice(0, ACKNOWLEDGEMENTS_PER_REQUEST);
+      const hasNewClaims = this.#claimsVersion !== claims.version;
+      this.#claimsVersion = claims.version;
       this.#stream.send({
-        queue,
+        queue: '',
         capacity: this.#capacity,
-        acknowledgements,
+        acknowledgements: this.#unsent.splice(0, ACKNOWLEDGEMENTS_PER_REQUEST),
         holdsSuspect: this.#holdsSuspect,
+        lockMs: this.#toldLockMs,
+        claims: hasNewClaims ? { partitions: claims.list() } : undefined,
+        ...hello,
       });
     } while (this.#unsent.length > 0);
   }
 
-  #lose(ids: readonly number[], why: string): void {
-    const lost = ids.flatMap((id) => this.#deliveries.get(id) ?? []);
-    if (lost.length === 0) return;
-    for (const delivery of lost) {
-      this.#deliveries.delete(delivery.job.deliveryId);
+  #remove(ids: readonly number[]): Delivery[] {
+    const removed = ids.flatMap((id) => this.#deliveries.get(id) ?? []);
+    for (const delivery of removed) {
+      this.#deliveries.delete(delivery.id);
       if (delivery.isHeld) this.held--;
+      delivery.holder = undefined;
     }
-    this.#events.onLost(lost, why);
+    return removed;
   }
 }

@@ -3,14 +3,14 @@ import type { Timer } from '../../env/ports.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import { closedError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
-import type { Delivery } from './delivery.ts';
+import { type Delivery, errorText } from './delivery.ts';
 import { LeaderStreams, type WorkerParts } from './leader-streams.ts';
 import { Prefetch } from './prefetch.ts';
-import { HEARTBEATS_PER_LOCK } from './work-stream.ts';
+import { maxSuspectsOf, type Suspects } from './suspects.ts';
+import { shareRoom } from './turns.ts';
 
 const TICK_MS = 100;
-/** A worker without jobs only sends heartbeats. */
-const IDLE_TICK_MS = 1_000;
+const CLOSED = 'the worker has closed';
 /** How long a closing worker waits for its last confirmations. */
 const CONFIRM_TIMEOUT_MS = 5_000;
 
@@ -18,6 +18,7 @@ export interface WorkLimits {
   readonly concurrency: number;
   /** It is checked at each tick, as a timer for each job would cost a tenth of a quick one. */
   readonly timeoutMs: number;
+  readonly suspects: Suspects;
 }
 
 /** Takes jobs from the brokers of a queue, as many as its program can begin soon. */
@@ -34,19 +35,25 @@ export class Worker {
   readonly #arrived = new Fifo<Delivery>();
   readonly #running = new Set<Delivery>();
   readonly #closed = Promise.withResolvers<void>();
-  /** The only job of this worker that may have killed other workers. */
-  #suspect: Delivery | undefined;
-  /** It begins a tick late, so that the brokers have taken back the other suspects by then. */
-  #waitingSuspect: Delivery | undefined;
+  readonly #suspects: Suspects;
+  /** They begin a tick late, so that the brokers have taken back the other suspects by then. */
+  #waitingSuspects: Delivery[] = [];
+  /** What the last suspect has allowed, until the process has room for another like it. */
+  #maxSuspects: number | undefined;
+  readonly #unwatch: (() => void) | undefined;
+  #turns = 0;
   #tick: Timer;
   #tickMs = TICK_MS;
   #ticks = 0;
   #isFlushDue = false;
   #wake: (() => void) | undefined;
-  #state: 'working' | 'finishing' | 'leaving' = 'working';
+  #state: 'working' | 'finishing' | 'leaving' | 'closed' = 'working';
   #limit: Timer | undefined;
 
-  constructor(queue: string, { concurrency, timeoutMs }: WorkLimits, parts: WorkerParts) {
+  constructor(queue: string, limits: WorkLimits, parts: WorkerParts) {
+    const { concurrency, timeoutMs, suspects } = limits;
+    this.#suspects = suspects;
+    this.#unwatch = parts.env.uncaughtErrors?.watch((error) => this.#blame(error));
     this.closed = this.#closed.promise;
     this.#concurrency = concurrency;
     this.#timeoutMs = timeoutMs;
@@ -56,7 +63,6 @@ export class Worker {
     this.#leaders = new LeaderStreams(queue, parts, {
       onJobs: (deliveries) => this.#onJobs(deliveries),
       onLost: (deliveries, why) => this.#onLost(deliveries, why),
-      onAcknowledged: () => this.#flushSoon(),
       onChange: () => this.#flushSoon(),
       onFailed: (error) => {
         this.failure ??= { error };
@@ -83,6 +89,7 @@ export class Worker {
     while (this.#mayBegin) {
       const delivery = this.#arrived.shift()!;
       if (!delivery.isHeld) continue;
+      delivery.hasBegun = true;
       delivery.beganMs = this.#parts.env.clock.monotonicMs();
       this.#running.add(delivery);
       this.#prefetch.began();
@@ -115,6 +122,7 @@ export class Worker {
     this.#prefetch.finished(this.#running.size + this.#arrived.size === 0);
     this.#wake?.();
     this.#flushSoon();
+    if (type === AcknowledgeType.retry && !delivery.isAborted) delivery.onError?.(reason);
   }
 
   /**
@@ -132,9 +140,8 @@ export class Worker {
   stop(): void {
     if (this.#state !== 'working') return;
     this.#state = 'finishing';
-    this.#leaders.stop();
     this.#releaseArrived(Number.POSITIVE_INFINITY);
-    this.#waitingSuspect?.acknowledge(AcknowledgeType.release);
+    for (const each of this.#waitingSuspects.splice(0)) each.acknowledge(AcknowledgeType.release);
     this.#wake?.();
     this.#flushSoon();
   }
@@ -143,6 +150,7 @@ export class Worker {
   giveUp(): void {
     this.#abortRunning();
     this.#flush();
+    if (this.#state === 'closed') return;
     // The last message leaves in this turn.
     this.#limit?.cancel();
     this.#limit = this.#parts.env.timers.after(TICK_MS, () => this.abandonStreams());
@@ -156,20 +164,32 @@ export class Worker {
   }
 
   #onJobs(deliveries: readonly Delivery[]): void {
-    if (this.#tickMs > TICK_MS) this.#tickIn(TICK_MS);
+    deliveries[0]!.holder!.lastTurn = ++this.#turns;
     for (const delivery of deliveries) {
       delivery.arrivedTick = this.#ticks;
-      if (!delivery.job.suspect) this.#arrived.push(delivery);
-      else if (this.#suspect?.isHeld) delivery.acknowledge(AcknowledgeType.release);
-      else this.#suspect = this.#waitingSuspect = delivery;
+      if (this.#state !== 'working') delivery.acknowledge(AcknowledgeType.release);
+      else if (delivery.job.suspect) this.#onSuspect(delivery);
+      else this.#arrived.push(delivery);
     }
-    if (this.#state !== 'working') this.#releaseArrived(Number.POSITIVE_INFINITY);
     this.#wake?.();
     this.#flushSoon();
   }
 
+  #onSuspect(delivery: Delivery): void {
+    this.#maxSuspects = maxSuspectsOf(delivery);
+    if (this.#suspects.admit(delivery)) this.#waitingSuspects.push(delivery);
+    else delivery.acknowledge(AcknowledgeType.release);
+  }
+
+  /** If the program now closes the worker, that is no ordinary deploy for these jobs. */
+  #blame(error: unknown): void {
+    const scopes = currentScopes().filter(({ isOver }) => !isOver);
+    for (const delivery of this.#running)
+      if (scopes.length === 0 || scopes.includes(delivery)) delivery.crash = { error };
+  }
+
   #onLost(deliveries: readonly Delivery[], why: string): void {
-    const begun = deliveries.filter((each) => each.isOver || this.#running.has(each));
+    const begun = deliveries.filter(({ hasBegun }) => hasBegun);
     const count = begun.filter(({ type }) => type !== AcknowledgeType.release).length;
     for (const delivery of deliveries) delivery.lost(why);
     if (count > 0)
@@ -179,24 +199,30 @@ export class Worker {
 
   #onTick(): void {
     const passedMs = this.#tickMs;
-    const { streams, lockMs } = this.#leaders;
+    const { streams, claims } = this.#leaders;
     this.#prefetch.update();
-    const isIdle = streams.size > 0 && this.#jobCount + this.#prefetch.jobs === 0;
-    const idleMs = Math.min(IDLE_TICK_MS, Math.floor(lockMs / HEARTBEATS_PER_LOCK));
-    this.#tickIn(isIdle ? Math.max(TICK_MS, idleMs) : TICK_MS);
+    claims.tick();
+    this.#tickIn(this.#restMs);
     this.#endOverdue();
     // Each broker may fill all the room. What cannot begin here soon may begin elsewhere.
     if (this.#running.size >= this.#concurrency) this.#releaseArrived(this.#ticks);
-    if (this.#waitingSuspect !== undefined && this.#waitingSuspect.arrivedTick < this.#ticks) {
-      this.#waitingSuspect.arrivedTick = this.#ticks;
-      this.#arrived.push(this.#waitingSuspect);
-      this.#waitingSuspect = undefined;
+    const late = this.#waitingSuspects.filter(({ arrivedTick }) => arrivedTick < this.#ticks);
+    for (const suspect of this.#waitingSuspects.splice(0, late.length)) {
+      suspect.arrivedTick = this.#ticks;
+      this.#arrived.push(suspect);
       this.#wake?.();
     }
     this.#ticks++;
     this.#flush();
-    for (const stream of streams)
-      stream.tick(passedMs, this.#parts.env.clock.monotonicMs(), lockMs);
+    for (const stream of streams) stream.tick(passedMs, this.#parts.env.clock.monotonicMs());
+  }
+
+  /** A worker without jobs only sends heartbeats. */
+  get #restMs(): number {
+    const { streams, claims } = this.#leaders;
+    const hasWork = this.#jobCount + this.#prefetch.jobs > 0 || this.#maxSuspects !== undefined;
+    if (hasWork || streams.size === 0 || !claims.isEmpty) return TICK_MS;
+    return Math.max(TICK_MS, Math.floor(Math.min(...Array.from(streams, ({ restMs }) => restMs))));
   }
 
   #tickIn(ms: number): void {
@@ -206,7 +232,7 @@ export class Worker {
   }
 
   get #jobCount(): number {
-    return this.#running.size + this.#arrived.size + (this.#waitingSuspect ? 1 : 0);
+    return this.#running.size + this.#arrived.size + this.#waitingSuspects.length;
   }
 
   #endOverdue(): void {
@@ -214,8 +240,10 @@ export class Worker {
     for (const delivery of this.#running) {
       if (delivery.beganMs > overdueMs) return;
       const message = `${delivery.name} was not finished within ${this.#timeoutMs} ms`;
-      this.finish(delivery, AcknowledgeType.retry, message);
-      delivery.abort(new VarveError('REQUEST_TIMED_OUT', message));
+      const error = new VarveError('REQUEST_TIMED_OUT', message);
+      delivery.acknowledge(AcknowledgeType.retry, message);
+      this.finish(delivery, AcknowledgeType.retry, error);
+      delivery.abort(error);
     }
   }
 
@@ -231,14 +259,20 @@ export class Worker {
   /** A job that has no outcome yet goes to another worker. */
   #abort(delivery: Delivery): void {
     if (!this.#running.has(delivery)) return;
-    const { isHeld } = delivery;
+    const { isHeld, crash } = delivery;
+    if (crash !== undefined) {
+      const reason = `the worker has closed after an uncaught error: ${errorText(crash.error)}`;
+      delivery.acknowledge(AcknowledgeType.retry, reason, undefined, true);
+    }
     this.finish(delivery, AcknowledgeType.release);
     if (isHeld) delivery.abort(closedError('queue'));
   }
 
   /** Breaks the streams, as the death of a worker does. */
   abandonStreams(): void {
-    for (const stream of this.#leaders.streams) stream.abandon('the worker has closed');
+    this.#leaders.stop(CLOSED);
+    this.#flushSoon();
+    for (const stream of this.#leaders.streams) stream.abandon(CLOSED);
   }
 
   #flushSoon(): void {
@@ -248,17 +282,26 @@ export class Worker {
 
   #flush(): void {
     this.#isFlushDue = false;
-    const { streams } = this.#leaders;
-    const room = Math.max(0, this.#concurrency + this.#prefetch.jobs - this.#jobCount);
-    for (const stream of streams)
-      stream.flush(this.#state === 'working' ? room : 0, this.#suspect?.isHeld === true);
+    if (this.#state === 'closed') return;
+    const streams = [...this.#leaders.streams];
+    const free = this.#concurrency + this.#prefetch.jobs - this.#jobCount;
+    const rooms = shareRoom(streams, this.#state === 'working' ? Math.max(0, free) : 0);
+    if (this.#maxSuspects !== undefined && this.#suspects.hasRoom(this.#maxSuspects))
+      this.#maxSuspects = undefined;
+    for (const [at, stream] of streams.entries())
+      stream.flush(rooms[at]!, this.#maxSuspects !== undefined);
+    if (this.#tickMs > TICK_MS && this.#tickMs > this.#restMs) this.#tickIn(TICK_MS);
     if (this.#state === 'finishing' && this.#running.size === 0) {
       this.#state = 'leaving';
-      for (const stream of streams) stream.leave();
       this.#limit?.cancel();
       this.#limit = this.#parts.env.timers.after(CONFIRM_TIMEOUT_MS, () => this.abandonStreams());
     }
-    if (this.#state !== 'leaving' || streams.size > 0) return;
+    if (this.#state !== 'leaving' || this.#leaders.claims.hasOutcomes) return;
+    this.#leaders.stop(CLOSED);
+    for (const stream of streams) stream.leave();
+    if (streams.length > 0) return;
+    this.#state = 'closed';
+    this.#unwatch?.();
     this.#limit?.cancel();
     this.#tick.cancel();
     this.#closed.resolve();

@@ -21,13 +21,32 @@ import { plainRecordCodec } from './plain-record-codec.ts';
 // The messages of `proto/varve/v1/queue.proto`, which documents them. Their codecs follow the rules
 // of `log-codecs.ts`.
 
-export const AcknowledgeType = { accept: 1, retry: 2, reject: 3, release: 4 } as const;
+export const AcknowledgeType = { accept: 1, retry: 2, reject: 3, release: 4, postpone: 5 } as const;
+
+/** The newest `version` of a worker. */
+export const WORK_VERSION = 2;
 
 export interface Acknowledgement {
   readonly deliveryId: number;
   readonly type: number;
   readonly error: string;
   readonly delayMs: number | undefined;
+  readonly crashed: boolean;
+}
+
+export interface PartitionClaims {
+  readonly topic: string;
+  readonly partition: number;
+  readonly lockIds: readonly number[];
+}
+
+export interface Claims {
+  readonly partitions: readonly PartitionClaims[];
+}
+
+export interface Reclaim {
+  readonly lockId: number;
+  readonly deliveryId: number;
 }
 
 export interface WorkRequest {
@@ -35,6 +54,10 @@ export interface WorkRequest {
   readonly capacity: number;
   readonly acknowledgements: readonly Acknowledgement[];
   readonly holdsSuspect: boolean;
+  readonly workerId?: string;
+  readonly version?: number;
+  readonly lockMs?: number;
+  readonly claims?: Claims | undefined;
 }
 
 export interface DeliveredJob {
@@ -44,31 +67,41 @@ export interface DeliveredJob {
   readonly partition: number;
   readonly record: PlainRecord;
   readonly suspect: boolean;
+  readonly maxSuspects: number;
+  readonly lockId: number;
+  readonly redrivePartition: number | undefined;
 }
 
 export interface WorkResponse {
   readonly jobs: readonly DeliveredJob[];
   readonly confirmed: readonly number[];
   readonly lost: readonly number[];
+  readonly lockMs: number;
+  readonly backlog: number;
+  readonly reclaims: readonly Reclaim[];
 }
 
 /** The most jobs that one stream holds. */
 export const MAX_CAPACITY = 10_000;
+/** The most jobs that one stream claims. */
+export const MAX_CLAIMS = 50_000;
 /** The longest wait for a retry: a year. */
 export const MAX_DELAY_MS: number = 366 * 24 * 3_600_000;
 
 const acknowledgementCodec: EntryCodec<Acknowledgement> = {
-  size: ({ deliveryId, type, error, delayMs }) =>
+  size: ({ deliveryId, type, error, delayMs, crashed }) =>
     integerFieldSize(deliveryId) +
     integerFieldSize(type) +
     textFieldSize(error) +
-    presentIntegerFieldSize(delayMs),
+    presentIntegerFieldSize(delayMs) +
+    boolFieldSize(crashed),
 
-  write(writer, { deliveryId, type, error, delayMs }) {
+  write(writer, { deliveryId, type, error, delayMs, crashed }) {
     writer.integerField(1, deliveryId);
     writer.integerField(2, type);
     writer.textField(3, error);
     writer.presentIntegerField(4, delayMs);
+    writer.boolField(5, crashed);
   },
 
   read(reader) {
@@ -76,15 +109,76 @@ const acknowledgementCodec: EntryCodec<Acknowledgement> = {
     let type = 0;
     let error = '';
     let delayMs: number | undefined;
+    let crashed = false;
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === integerTag(1)) deliveryId = reader.int64();
       else if (tag === integerTag(2)) type = reader.int32();
       else if (tag === bytesTag(3)) error = reader.text();
       else if (tag === integerTag(4)) delayMs = reader.int64();
+      else if (tag === integerTag(5)) crashed = reader.bool();
       else reader.skip(tag);
     }
-    return { deliveryId, type, error, delayMs };
+    return { deliveryId, type, error, delayMs, crashed };
+  },
+};
+
+const partitionClaimsCodec: EntryCodec<PartitionClaims> = {
+  size: ({ topic, partition, lockIds }) =>
+    textFieldSize(topic) + integerFieldSize(partition) + packedFieldSize(lockIds),
+
+  write(writer, { topic, partition, lockIds }) {
+    writer.textField(1, topic);
+    writer.integerField(2, partition);
+    writer.packedField(3, lockIds);
+  },
+
+  read(reader) {
+    const claims = { topic: '', partition: 0, lockIds: [] };
+    while (reader.hasMore) {
+      const tag = reader.tag();
+      if (tag === bytesTag(1)) claims.topic = reader.name();
+      else if (tag === integerTag(2)) claims.partition = reader.int32();
+      else if (tag >>> 3 === 3) reader.int64s(tag, claims.lockIds);
+      else reader.skip(tag);
+    }
+    return claims;
+  },
+};
+
+const claimsCodec: EntryCodec<Claims> = {
+  size: ({ partitions }) => entriesSize(partitionClaimsCodec, partitions),
+
+  write: (writer, { partitions }) => writer.entries(1, partitionClaimsCodec, partitions),
+
+  read(reader) {
+    const partitions: PartitionClaims[] = [];
+    while (reader.hasMore) {
+      const tag = reader.tag();
+      if (tag === bytesTag(1)) partitions.push(reader.entry(partitionClaimsCodec));
+      else reader.skip(tag);
+    }
+    return { partitions };
+  },
+};
+
+const reclaimCodec: EntryCodec<Reclaim> = {
+  size: ({ lockId, deliveryId }) => integerFieldSize(lockId) + integerFieldSize(deliveryId),
+
+  write(writer, { lockId, deliveryId }) {
+    writer.integerField(1, lockId);
+    writer.integerField(2, deliveryId);
+  },
+
+  read(reader) {
+    const reclaim = { lockId: 0, deliveryId: 0 };
+    while (reader.hasMore) {
+      const tag = reader.tag();
+      if (tag === integerTag(1)) reclaim.lockId = reader.int64();
+      else if (tag === integerTag(2)) reclaim.deliveryId = reader.int64();
+      else reader.skip(tag);
+    }
+    return reclaim;
   },
 };
 
@@ -103,7 +197,10 @@ const jobCodec: EntryCodec<DeliveredJob> = {
     textFieldSize(job.topic) +
     integerFieldSize(job.partition) +
     entriesSize(plainRecordCodec, [job.record]) +
-    boolFieldSize(job.suspect),
+    boolFieldSize(job.suspect) +
+    integerFieldSize(job.maxSuspects) +
+    integerFieldSize(job.lockId) +
+    presentIntegerFieldSize(job.redrivePartition),
 
   write(writer, job) {
     writer.integerField(1, job.deliveryId);
@@ -112,6 +209,9 @@ const jobCodec: EntryCodec<DeliveredJob> = {
     writer.integerField(4, job.partition);
     writer.entries(5, plainRecordCodec, [job.record]);
     writer.boolField(6, job.suspect);
+    writer.integerField(7, job.maxSuspects);
+    writer.integerField(8, job.lockId);
+    writer.presentIntegerField(9, job.redrivePartition);
   },
 
   read(reader) {
@@ -122,6 +222,9 @@ const jobCodec: EntryCodec<DeliveredJob> = {
       partition: 0,
       record: NO_RECORD,
       suspect: false,
+      maxSuspects: 0,
+      lockId: 0,
+      redrivePartition: undefined as number | undefined,
     };
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -131,6 +234,9 @@ const jobCodec: EntryCodec<DeliveredJob> = {
       else if (tag === integerTag(4)) job.partition = reader.int32();
       else if (tag === bytesTag(5)) job.record = reader.entry(plainRecordCodec);
       else if (tag === integerTag(6)) job.suspect = reader.bool();
+      else if (tag === integerTag(7)) job.maxSuspects = reader.int32();
+      else if (tag === integerTag(8)) job.lockId = reader.int64();
+      else if (tag === integerTag(9)) job.redrivePartition = reader.int32();
       else reader.skip(tag);
     }
     return job;
@@ -138,17 +244,28 @@ const jobCodec: EntryCodec<DeliveredJob> = {
 };
 
 const requestCodec: MessageCodec<WorkRequest> = {
-  encode({ queue, capacity, acknowledgements, holdsSuspect }) {
+  encode(request) {
+    const { queue, capacity, acknowledgements, holdsSuspect } = request;
+    const { workerId = '', version = 0, lockMs = 0 } = request;
+    const claims = request.claims === undefined ? [] : [request.claims];
     const writer = new ProtobufWriter(
       textFieldSize(queue) +
         integerFieldSize(capacity) +
         boolFieldSize(holdsSuspect) +
-        entriesSize(acknowledgementCodec, acknowledgements),
+        entriesSize(acknowledgementCodec, acknowledgements) +
+        textFieldSize(workerId) +
+        integerFieldSize(version) +
+        integerFieldSize(lockMs) +
+        entriesSize(claimsCodec, claims),
     );
     writer.textField(1, queue);
     writer.integerField(2, capacity);
     writer.entries(3, acknowledgementCodec, acknowledgements);
     writer.boolField(4, holdsSuspect);
+    writer.textField(5, workerId);
+    writer.integerField(6, version);
+    writer.integerField(7, lockMs);
+    writer.entries(8, claimsCodec, claims);
     return writer.finish();
   },
 
@@ -159,12 +276,20 @@ const requestCodec: MessageCodec<WorkRequest> = {
       capacity: 0,
       acknowledgements: [] as Acknowledgement[],
       holdsSuspect: false,
+      workerId: '',
+      version: 0,
+      lockMs: 0,
+      claims: undefined as Claims | undefined,
     };
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === bytesTag(1)) request.queue = reader.text();
       else if (tag === integerTag(2)) request.capacity = reader.int32();
       else if (tag === integerTag(4)) request.holdsSuspect = reader.bool();
+      else if (tag === bytesTag(5)) request.workerId = reader.text();
+      else if (tag === integerTag(6)) request.version = reader.int32();
+      else if (tag === integerTag(7)) request.lockMs = reader.int64();
+      else if (tag === bytesTag(8)) request.claims = reader.entry(claimsCodec);
       else if (tag !== bytesTag(3)) reader.skip(tag);
       else if (request.acknowledgements.push(reader.entry(acknowledgementCodec)) > MAX_ENTRIES)
         throw new CorruptError(`a message has more than ${MAX_ENTRIES} acknowledgements`);
@@ -174,24 +299,42 @@ const requestCodec: MessageCodec<WorkRequest> = {
 };
 
 const responseCodec: MessageCodec<WorkResponse> = {
-  encode({ jobs, confirmed, lost }) {
+  encode({ jobs, confirmed, lost, lockMs, backlog, reclaims }) {
     const writer = new ProtobufWriter(
-      entriesSize(jobCodec, jobs) + packedFieldSize(confirmed) + packedFieldSize(lost),
+      entriesSize(jobCodec, jobs) +
+        packedFieldSize(confirmed) +
+        packedFieldSize(lost) +
+        integerFieldSize(lockMs) +
+        integerFieldSize(backlog) +
+        entriesSize(reclaimCodec, reclaims),
     );
     writer.entries(1, jobCodec, jobs);
     writer.packedField(2, confirmed);
     writer.packedField(3, lost);
+    writer.integerField(4, lockMs);
+    writer.integerField(5, backlog);
+    writer.entries(6, reclaimCodec, reclaims);
     return writer.finish();
   },
 
   decode(bytes) {
     const reader = new ProtobufReader(bytes);
-    const response = { jobs: [] as DeliveredJob[], confirmed: [], lost: [] };
+    const response = {
+      jobs: [] as DeliveredJob[],
+      confirmed: [],
+      lost: [],
+      lockMs: 0,
+      backlog: 0,
+      reclaims: [] as Reclaim[],
+    };
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === bytesTag(1)) response.jobs.push(reader.entry(jobCodec));
       else if (tag >>> 3 === 2) reader.int64s(tag, response.confirmed);
       else if (tag >>> 3 === 3) reader.int64s(tag, response.lost);
+      else if (tag === integerTag(4)) response.lockMs = reader.int64();
+      else if (tag === integerTag(5)) response.backlog = reader.int32();
+      else if (tag === bytesTag(6)) response.reclaims.push(reader.entry(reclaimCodec));
       else reader.skip(tag);
     }
     return response;

@@ -2,6 +2,7 @@ import type { AdminService } from '../generated/varve/v1/admin.ts';
 import type { BackupService } from '../generated/varve/v1/backup.ts';
 import type { CopyService } from '../generated/varve/v1/copy.ts';
 import type { GroupService } from '../generated/varve/v1/group.ts';
+import type { JobService } from '../generated/varve/v1/job.ts';
 import type { TransactionService } from '../generated/varve/v1/transaction.ts';
 import { ADMIN_BUDGET, type MethodsOf, reflectedMethods } from '../protobuf/proto-codec.ts';
 
@@ -22,6 +23,8 @@ export const copyMethods: MethodsOf<CopyService> = reflectedMethods(
 );
 
 export const groupMethods: MethodsOf<GroupService> = reflectedMethods('varve/v1/group.proto');
+
+export const jobMethods: MethodsOf<JobService> = reflectedMethods('varve/v1/job.proto');
 
 export const transactionMethods: MethodsOf<TransactionService> = reflectedMethods(
   'varve/v1/transaction.proto',

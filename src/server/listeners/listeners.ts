@@ -56,6 +56,7 @@ const PROTOS: readonly string[] = [
   'varve/v1/backup.proto',
   'varve/v1/copy.proto',
   'varve/v1/group.proto',
+  'varve/v1/job.proto',
   'varve/v1/key.proto',
   'varve/v1/queue.proto',
   'varve/v1/schedule.proto',

@@ -136,6 +136,12 @@ export class QueueCluster {
     return { machine, seen, close: () => cluster.run(client.close()) };
   }
 
+  /** Each as `VALUE STATE`. */
+  async unfinished(): Promise<string[]> {
+    const { jobs } = await this.cluster.run(this.admin.listJobs(QUEUE));
+    return jobs.map(({ value, state }) => `${Buffer.from(value!)} ${state}`);
+  }
+
   /** The values that a topic still has. */
   async values(topic: typeof TOPIC | typeof DEAD_LETTERS): Promise<(string | null)[]> {
     const consumer = this.#client!.consumer({

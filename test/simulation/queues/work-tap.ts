@@ -91,8 +91,16 @@ class StreamTap {
     };
   }
 
-  #sent({ jobs, confirmed, lost }: WorkResponse): void {
+  #sent({ jobs, confirmed, lost, reclaims }: WorkResponse): void {
     const [history, now] = [this.#history, this.#now()];
+    for (const { lockId, deliveryId } of reclaims) {
+      if (deliveryId === 0) continue;
+      const delivery = history.deliveries.findLast((each) => each.lockId === lockId)!;
+      delivery.host = this.#host;
+      this.#open.set(deliveryId, delivery);
+      history.count('jobs that their workers reclaimed');
+      this.#note(delivery, 'is reclaimed');
+    }
     for (const { deliveryId, record, ...job } of jobs) {
       const value = textOf(record.value)!;
       const delivery = {

@@ -39,7 +39,8 @@ describe('a call that comes late', () => {
     await queues.place(TOPIC, [1, 2, 3]);
     await queues.cluster.pass(1_500);
     expect(told.slice(3)).toEqual(['late JOB_LOST', 'late stored', 'next stored']);
-    expect(seen.slice(3)).toEqual(['late#1', 'late#1', 'runs#1', 'next#1', 'runs#1']);
+    expect(seen.slice(3)).toEqual(['late#1', 'late#1', 'runs#1', 'next#1']);
+    expect(await queues.unfinished()).toEqual(['runs running']);
   });
 
   test('the load of a deposed leader does not fence its successor', async () => {
@@ -92,7 +93,7 @@ describe('a job begins after its accept was confirmed', () => {
     expect(told).toEqual(['a stored']);
     const { seen } = await queues.work(handler, { reaches: [1] });
     cluster.wires.mend();
-    await cluster.pass(8_000);
+    await cluster.pass(18_000);
     expect([seen, told]).toEqual([['a#1'], ['a stored', 'a JOB_LOST']]);
   });
 
@@ -130,7 +131,8 @@ test.each(['before', 'after'])(
     await queues.start(3);
     await queues.place(TOPIC, [3, 2, 1]);
     await cluster.pass(1_500);
-    expect(seen).toEqual(['runs#1', 'good#1', 'bad#1', 'runs#1']);
+    expect(seen).toEqual(['runs#1', 'good#1', 'bad#1']);
+    expect(await queues.unfinished()).toEqual(['runs running']);
     expect(await queues.values(DEAD_LETTERS)).toEqual(['bad']);
   },
 );
@@ -243,7 +245,7 @@ describe('the order of a key', () => {
     return queues;
   };
 
-  test('the next job waits for the save of the one before, which a failover undoes', async () => {
+  test('the next job waits for the save of the one before, which its worker repeats after a failover', async () => {
     const queues = await ordered();
     const { promise: finishing, resolve: finish } = Promise.withResolvers<void>();
     const { seen } = await queues.work(() => finishing);
@@ -253,7 +255,7 @@ describe('the order of a key', () => {
     expect(seen).toEqual(['first#1']);
     await queues.place(TOPIC, [2, 1, 3]);
     await queues.cluster.pass(1_500);
-    expect(seen).toEqual(['first#1', 'first#1', 'second#1', 'third#1']);
+    expect(seen).toEqual(['first#1', 'second#1', 'third#1']);
   });
 });
 
@@ -266,11 +268,12 @@ test('a reset holds through failovers, and only once', async () => {
   await queues.send('runs', 'done');
   await queues.place(TOPIC, [1, 2, 3]);
   await queues.cluster.pass(1_500);
-  expect(seen).toEqual(['runs#1', 'done#1', 'runs#1']);
+  expect(seen).toEqual(['runs#1', 'done#1']);
+  expect(await queues.unfinished()).toEqual(['runs running']);
   await queues.cluster.run(queues.admin.resetQueue(QUEUE, { to: 'earliest' }));
   await queues.cluster.pass(500);
   await queues.cluster.run(queues.admin.resetQueue(QUEUE, { to: 'latest' }));
   await queues.place(TOPIC, [2, 1, 3]);
   await queues.cluster.pass(1_500);
-  expect(seen.slice(3)).toEqual(['runs#1', 'done#1']);
+  expect(seen.slice(2)).toEqual(['runs#1', 'done#1']);
 });

@@ -10,6 +10,7 @@ import {
   backupMethods,
   copyMethods,
   groupMethods,
+  jobMethods,
   transactionMethods,
 } from '../../../src/rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../../src/rpc/error-message.ts';
@@ -228,6 +229,13 @@ const rows: readonly Row[] = [
   [recordMethods.read, 'TOPIC', (n) => ({ topic: n.table, key })],
   [recordMethods.consume, 'GROUP', (n) => ({ group: n.group, topics: [n.topic] })],
   [recordMethods.take, 'GROUP', (n) => ({ queue: n.queue })],
+  ...Object.values(jobMethods).map(
+    (method): Row => [
+      method,
+      'GROUP',
+      (n) => ({ queue: n.queue, place: { queue: n.queue, ...at(n.topic) }, offsets: [0] }),
+    ],
+  ),
   [workMethod, 'GROUP', (n) => ({ queue: n.queue, capacity: 10 })],
   [listSchedulesMethod, 'TOPIC', (n) => ({ topic: n.topic })],
   [

@@ -50,15 +50,15 @@ test('a load gives what the last save knew, whichever saves were lost or late be
     for (const [what, number] of [...steps, ['save']]) {
       if (what === 'begin')
         unfinished.add(taken[taken.push(jobs.begin(jobs.nextOffset + number)) - 1]);
-      else if (what === 'save') stored.save(0, 1, ++serial, jobs.takeChanges());
+      else if (what === 'save') stored.save(0, 1, ++serial, jobs.takeChanges('details and errors'));
       else if (what === 'late')
-        jobs.restore(late[late.push([++serial, jobs.takeChanges()]) - 1][1]);
+        jobs.restore(late[late.push([++serial, jobs.takeChanges('details and errors')]) - 1][1]);
       else if (taken.length > 0) {
         const [job] = taken.splice(number % taken.length, 1);
         if (what === 'finish') unfinished.delete(job) && jobs.finish(job);
         else if (what === 'reject') jobs.reject(job, `é${number}`);
-        else jobs.retry(job, 'last', 2, number);
-        taken.push(...jobs.takeDue(100, 9));
+        else jobs.retry(job, 'last', 2, 0, number);
+        taken.push(...jobs.waiting.takeDue(100, 9));
       }
     }
     for (const [number, changes] of late) stored.save(0, 1, number, changes);
@@ -87,16 +87,16 @@ test('a load fences every earlier writer', () => {
 
 test('a save has only the chunks that have changed', () => {
   const jobs = new PartitionJobs(0, [], 0);
-  for (let offset = 0; offset < 50_000; offset++) jobs.retry(jobs.begin(offset), '', 5, 1e12);
-  jobs.takeChanges();
+  for (let offset = 0; offset < 50_000; offset++) jobs.retry(jobs.begin(offset), '', 5, 0, 1e12);
+  jobs.takeChanges('details and errors');
   jobs.finish(jobs.begin(60_000));
-  expect(jobs.takeChanges().chunks).toEqual([{ index: 234, jobs: new Uint8Array(0) }]);
+  expect(jobs.takeChanges('details and errors').chunks).toEqual([{ index: 234, jobs: new Uint8Array(0) }]);
 });
 
 test('the state is cut where the logs part', () => {
   const before = new PartitionJobs(0, [], 0);
   for (const offset of [3, 9, 600]) before.begin(offset);
-  const jobs = new PartitionJobs(601, before.takeChanges().chunks, 9);
-  expect([jobs.nextOffset, jobs.takeDue(0, 9).map(({ offset }) => offset)]).toEqual([9, [3]]);
-  expect(jobs.takeChanges().chunks.map((chunk) => decodeJobs(chunk).length)).toEqual([1, 0]);
+  const jobs = new PartitionJobs(601, before.takeChanges('details and errors').chunks, 9);
+  expect([jobs.nextOffset, jobs.waiting.takeDue(0, 9).map(({ offset }) => offset)]).toEqual([9, [3]]);
+  expect(jobs.takeChanges('details and errors').chunks.map((chunk) => decodeJobs(chunk).length)).toEqual([1, 0]);
 });

@@ -23,7 +23,7 @@ const restart = async ({ cluster }): Promise<void> => {
   await cluster.startNode(1);
 };
 
-test('after a power cut confirmed jobs stay finished, waiting ones keep their time, and running ones return', async () => {
+test('after a power cut confirmed jobs stay finished, waiting ones keep their time, and running ones stay with their worker', async () => {
   const world = await queueWorld({ backoff: { firstMs: 60_000 } });
   const { work, send, pass, warnings } = world;
   const signals = [];
@@ -36,15 +36,10 @@ test('after a power cut confirmed jobs stay finished, waiting ones keep their ti
   await pass(200);
   await restart(world);
   await pass(20_000);
-  expect(seen.slice(4)).toEqual(['runs#1']);
-  expect(signals.map(({ reason }) => reason?.code).slice(0, 3)).toEqual([
-    undefined,
-    undefined,
-    'JOB_LOST',
-  ]);
-  expect(warnings()).toContain('a worker has lost jobs, which may run again');
+  expect([seen.length, signals.some(({ aborted }) => aborted)]).toEqual([4, false]);
+  expect(warnings()).not.toContain('a worker has lost jobs, which may run again');
   await pass(41_000);
-  expect(seen.slice(5)).toEqual(['waits#2']);
+  expect(seen.slice(4)).toEqual(['waits#2']);
 });
 
 test('the jobs of a dead worker go to others at once, and those of a silent one after the lock', async () => {

@@ -48,7 +48,7 @@ test.each([
   const end = await begin(['open']);
   await send(['plain']);
   await run(sleep(2_300));
-  expect([seen, await counts()]).toEqual([[], IDLE]);
+  expect([seen, await counts()]).toEqual([[], { ...IDLE, waiting: 1 }]);
   await end(commits);
   expect(seen).toEqual(jobs);
 });

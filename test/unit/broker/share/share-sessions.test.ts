@@ -135,7 +135,7 @@ test('a lock expires unless it is renewed, and then its holder has no say', asyn
   expect(await first.acknowledge([range(0, 0, ACCEPT)])).toBe('NONE');
 });
 
-test('a shorter lock applies at once, and a group can forbid renewing', async () => {
+test('a shorter lock applies to later records, and a group can forbid renewing', async () => {
   const { send, member, world, configure } = await shareWorld({
     ...EARLIEST,
     'share.record.lock.duration.ms': '1h',
@@ -145,8 +145,10 @@ test('a shorter lock applies at once, and a group can forbid renewing', async ()
   await m.fetch();
   await configure({ ...SHORT_LOCK, 'share.renew.acknowledge.enable': 'false' });
   expect(await m.acknowledge([range(0, 0, RENEW)])).toBe('INVALID_RECORD_STATE');
+  await send(['b']);
+  expect(await m.fetch()).toEqual(['1:b#1']);
   await world.pass(3_000);
-  expect(await m.fetch()).toEqual(['0:a#2']);
+  expect(await m.fetch()).toEqual(['1:b#2']);
 });
 
 test('the end of a session or its connection gives the records back, and the delivery counts', async () => {

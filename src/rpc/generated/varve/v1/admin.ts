@@ -742,12 +742,14 @@ export interface DeleteQueueResponse {
 
 export interface ListQueuesRequest {
   readonly names: readonly string[];
+  readonly knownPosition: number;
 }
 
 export interface ListQueuesResponse {
   readonly queues: readonly Queue[];
   readonly brokers: readonly Broker[];
   readonly clusterId: string;
+  readonly position: number;
 }
 
 export interface DescribeQueueRequest {

@@ -86,6 +86,26 @@ export interface RecallJobsResponse {
   readonly runningKeyHashes: readonly number[];
 }
 
+export interface AllowJobsRequest {
+  readonly queueId: number;
+  readonly nodeId: number;
+  readonly incarnation: number;
+  readonly serial: number;
+  readonly partitions: number;
+  readonly running: number;
+  readonly slots: number;
+  readonly wanted: number;
+  readonly priority: number;
+  readonly begun: number;
+  readonly unused: number;
+}
+
+export interface AllowJobsResponse {
+  readonly tokens: number;
+  readonly slots: number;
+  readonly waitMs: number;
+}
+
 export interface QueueStateService {
   loadQueueState(request: LoadQueueStateRequest): Promise<LoadQueueStateResponse>;
   saveQueueState(request: SaveQueueStateRequest): Promise<SaveQueueStateResponse>;
@@ -93,4 +113,5 @@ export interface QueueStateService {
   describeLedQueue(request: DescribeLedQueueRequest): Promise<DescribeLedQueueResponse>;
   findQueueStarts(request: FindQueueStartsRequest): Promise<FindQueueStartsResponse>;
   recallJobs(request: RecallJobsRequest): Promise<RecallJobsResponse>;
+  allowJobs(request: AllowJobsRequest): Promise<AllowJobsResponse>;
 }

@@ -106,6 +106,7 @@ export interface FailedJob {
   readonly error: string;
   readonly delayMs?: number | undefined;
   readonly reject: boolean;
+  readonly postpone: boolean;
 }
 
 export interface TakeRequest {

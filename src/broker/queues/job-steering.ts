@@ -1,0 +1,88 @@
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+import type {
+  DropJobsRequest,
+  DropJobsResponse,
+  RetryJobsRequest,
+  RetryJobsResponse,
+  SkippedJob,
+} from '../../rpc/generated/varve/v1/job.ts';
+import type { QueuePartition } from './queue-partition.ts';
+
+const MAX_OFFSETS = 1_000;
+/** The most dropped records of a partition whose turn has not come. */
+const MAX_DROPS = 10_000;
+const RUNS = 'a worker runs it';
+const FINISHED = 'it is finished';
+
+// Both answer only after a save, which a leader that was deposed cannot make. They reject with
+// `ApiError`.
+
+/** Ends the waits of jobs. */
+export async function retryJobs(
+  partition: QueuePartition,
+  { offsets, all }: RetryJobsRequest,
+): Promise<RetryJobsResponse> {
+  const chosen = checked(offsets);
+  const { jobs } = partition;
+  const waiting = jobs.waiting.takeAll(
+    ({ offset, failures }) => chosen.has(offset) || (all && failures > 0),
+  );
+  for (const job of waiting) jobs.postpone(job, 0, 0);
+  const skipped = skippedOf(chosen, (offset) => {
+    const job = jobs.jobAt(offset);
+    if (job?.isRunning) return RUNS;
+    if (job?.fatalError !== undefined) return 'it is becoming a dead letter; redrive that';
+    if (job !== undefined) return undefined;
+    return offset < jobs.startOffset ? FINISHED : 'it is finished, or its turn has not come';
+  });
+  await partition.save();
+  return { count: all ? waiting.length : chosen.size - skipped.length, skipped };
+}
+
+/** Finishes jobs that do not run. A record whose turn has not come is marked, and ends then. */
+export async function dropJobs(
+  partition: QueuePartition,
+  { offsets }: DropJobsRequest,
+): Promise<DropJobsResponse> {
+  const chosen = checked(offsets);
+  const { jobs, source } = partition;
+  partition.demandBlocked();
+  partition.reader.putBack();
+  const waiting = new Set<Job | undefined>(
+    jobs.waiting.takeAll(({ offset }) => chosen.has(offset)),
+  );
+  const blocked = new Set<number>();
+  for (const ofKey of jobs.blocked())
+    for (const offset of ofKey) if (chosen.has(offset)) blocked.add(offset);
+  const skipped = skippedOf(chosen, (offset) => {
+    const job = jobs.jobAt(offset);
+    if (job?.isRunning) return RUNS;
+    if (waiting.has(job)) return void partition.drop(job!);
+    if (offset >= source.readableEnd('read_committed')) return 'the partition has no such record';
+    if (job === undefined && offset < jobs.nextOffset && !blocked.has(offset)) return FINISHED;
+    if (jobs.drops.size >= MAX_DROPS)
+      return `${MAX_DROPS} dropped records wait for their turn; to skip more, reset the queue`;
+    jobs.addDrop({ offset, leaderEpoch: source.log.leaderEpochs.epochAt(offset as Offset) });
+    return undefined;
+  });
+  await partition.save();
+  return { count: chosen.size - skipped.length, skipped };
+}
+
+function checked(offsets: readonly number[]): Set<number> {
+  if (offsets.length <= MAX_OFFSETS && offsets.every((offset) => offset >= 0))
+    return new Set(offsets.toSorted((a, b) => a - b));
+  throw new ApiError(Errors.INVALID_REQUEST, `give up to ${MAX_OFFSETS} offsets of 0 or more`);
+}
+
+/** @param change returns why it has left the job alone */
+const skippedOf = (
+  offsets: ReadonlySet<number>,
+  change: (offset: number) => string | undefined,
+): SkippedJob[] =>
+  [...offsets].flatMap((offset) => {
+    const reason = change(offset);
+    return reason === undefined ? [] : { offset, reason };
+  });

@@ -1,0 +1,157 @@
+import type { Timer } from '../../env/ports.ts';
+import { controlsOf, type QueueImage } from '../../metadata/queues.ts';
+import { ALLOWANCE_MS, HAND_OVER_MS, type QueueLimits } from '../../queue/allowances.ts';
+import type { QueueParts } from './queue-parts.ts';
+import { QueueRetrier } from './queue-retrier.ts';
+
+/** The queue on this broker, as its limiter sees it. */
+export interface Limited {
+  queue(): QueueImage;
+  /** Those that are loaded. */
+  partitions(): readonly { readonly running: number }[];
+  /** How many more jobs the workers would take now, and the highest priority among them. */
+  wanted(): { readonly count: number; readonly priority: number };
+  wake(): void;
+}
+
+/** Holds one broker to its share of the rate and the concurrency of a queue. */
+export class Limiter {
+  readonly #limited: Limited;
+  readonly #parts: QueueParts;
+  readonly #ending = new AbortController();
+  readonly #retrier: QueueRetrier;
+  readonly #incarnation: number;
+  #serial = 0;
+  #tokens = 0;
+  #slots = 0;
+  #expiresMs = 0;
+  #begun = 0;
+  /** The jobs that ran when their partitions left this broker. */
+  #handedOver = 0;
+  /** What the coordinator believes may run here. Undefined if it must be told in any case. */
+  #toldSlots: number | undefined;
+  #toldWanted = 0;
+  /** Whether the coordinator has given all the tokens that were asked for. */
+  #wasServed = true;
+  #pause: Timer | undefined;
+  #isAsking = false;
+
+  constructor(limited: Limited, parts: QueueParts) {
+    this.#limited = limited;
+    this.#parts = parts;
+    this.#incarnation = parts.random.uint32();
+    this.#retrier = new QueueRetrier('its limits cannot be checked', parts, this.#ending.signal);
+  }
+
+  get obstacle(): string {
+    return this.#retrier.obstacle;
+  }
+
+  /** How many jobs may begin now. */
+  get room(): number {
+    const { rateJobs, concurrency } = this.#limits;
+    if (this.#parts.clock.monotonicMs() > this.#expiresMs) return 0;
+    const free = concurrency > 0 ? this.#slots - this.#running : Number.POSITIVE_INFINITY;
+    return Math.max(0, rateJobs > 0 ? Math.min(this.#tokens, free) : free);
+  }
+
+  /** @param count negative for jobs that workers have given back without beginning them */
+  began(count: number): void {
+    if (this.#limits.rateJobs > 0) this.#tokens -= count;
+    this.#begun += count;
+  }
+
+  /** These jobs go on at another leader, and count here until that one has told of them. */
+  handOver(running: number): void {
+    this.#handedOver += running;
+    this.#parts.timers.after(HAND_OVER_MS, () => {
+      this.#handedOver -= running;
+      this.update();
+    });
+  }
+
+  /** The limits, the partitions or the coordinator have changed. */
+  tellAgain(): void {
+    this.#toldSlots = undefined;
+    this.update();
+  }
+
+  /** Asks the coordinator if that is of use now. */
+  update(): void {
+    if (this.#isAsking || this.#ending.signal.aborted) return;
+    const { count } = this.#limited.wanted();
+    const hasFreed = this.#held < (this.#toldSlots ?? Number.POSITIVE_INFINITY);
+    const isHungry = count > 0 && this.room === 0 && (this.#wasServed || this.#toldWanted === 0);
+    const isInUse = count > 0 || this.#tokens > 0 || this.#slots > 0 || this.#toldWanted > 0;
+    if (hasFreed || isHungry || (isInUse && this.#pause === undefined))
+      this.#parts.background('ask for the limits of a queue', this.#ask());
+  }
+
+  end(): void {
+    this.#ending.abort();
+    this.#pause?.cancel();
+  }
+
+  get #running(): number {
+    return this.#limited.partitions().reduce((sum, { running }) => sum + running, this.#handedOver);
+  }
+
+  get #limits(): QueueLimits {
+    return controlsOf(this.#limited.queue());
+  }
+
+  get #held(): number {
+    return this.#limits.concurrency > 0 ? Math.max(this.#running, this.#slots) : 0;
+  }
+
+  async #ask(): Promise<void> {
+    const { clock, timers, nodeId } = this.#parts;
+    const { queueId } = this.#limited.queue();
+    const { count, priority } = this.#limited.wanted();
+    const begun = Math.max(0, this.#begun);
+    // Workers have room for few quick jobs at a time, and a call for each few would slow them down.
+    const wanted = Math.max(count, 2 * begun);
+    const demand = {
+      nodeId,
+      incarnation: this.#incarnation,
+      serial: ++this.#serial,
+      partitions: this.#limited.partitions().length,
+      running: this.#running,
+      slots: this.#slots,
+      wanted,
+      priority,
+      begun,
+      unused: this.#tokens,
+    };
+    const askedMs = clock.monotonicMs();
+    this.#isAsking = true;
+    this.#pause?.cancel();
+    this.#toldSlots = this.#held;
+    [this.#tokens, this.#begun, this.#toldWanted] = [0, 0, wanted];
+    try {
+      const coordinator = await this.#parts.coordinatorOf(queueId);
+      const { tokens, slots, waitMs } = await coordinator.allowJobs({ queueId, ...demand });
+      if (this.#ending.signal.aborted) return;
+      this.#retrier.succeeded();
+      this.#tokens += tokens;
+      this.#slots = slots;
+      this.#expiresMs = askedMs + ALLOWANCE_MS;
+      // `tellAgain` may have come meanwhile.
+      if (this.#toldSlots !== undefined) this.#toldSlots = Math.max(this.#toldSlots, this.#held);
+      const { rateJobs, concurrency } = this.#limits;
+      this.#wasServed =
+        (rateJobs === 0 || tokens >= wanted) &&
+        (concurrency === 0 || slots >= demand.running + wanted);
+      this.#pause = timers.after(waitMs, () => {
+        this.#pause = undefined;
+        this.update();
+      });
+    } catch (error) {
+      this.#toldSlots = undefined;
+      await this.#retrier.failed(error);
+    } finally {
+      this.#isAsking = false;
+    }
+    this.#limited.wake();
+  }
+}

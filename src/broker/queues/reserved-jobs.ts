@@ -1,0 +1,39 @@
+import type { Timer, Timers } from '../../env/ports.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+
+/** A worker needs up to three seconds to find the new leader, if the old one hangs. */
+export const GRACE_MS = 5_000;
+
+/** The running jobs of a partition whose workers have no stream here, and may still reclaim them. */
+export class ReservedJobs {
+  readonly #timers: Timers;
+  readonly #onExpired: (job: Job) => void;
+  /** By lock id. Jobs that were reserved together share a timer. */
+  readonly #jobs = new Map<number, { readonly job: Job; readonly timer: Timer }>();
+
+  constructor(timers: Timers, signal: AbortSignal, onExpired: (job: Job) => void) {
+    this.#timers = timers;
+    this.#onExpired = onExpired;
+    signal.addEventListener('abort', () => {
+      for (const { timer } of this.#jobs.values()) timer.cancel();
+      this.#jobs.clear();
+    });
+  }
+
+  add(jobs: readonly Job[]): void {
+    if (jobs.length === 0) return;
+    const timer = this.#timers.after(GRACE_MS, () => {
+      for (const job of jobs)
+        if (this.#jobs.get(job.lockId)?.timer === timer && this.delete(job)) this.#onExpired(job);
+    });
+    for (const job of jobs) this.#jobs.set(job.lockId, { job, timer });
+  }
+
+  find(lockId: number): Job | undefined {
+    return this.#jobs.get(lockId)?.job;
+  }
+
+  delete({ lockId }: Job): boolean {
+    return this.#jobs.delete(lockId);
+  }
+}

@@ -1,0 +1,61 @@
+import { requireFeature } from '../../metadata/require-feature.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { JOB_DETAILS_LEVEL } from '../../model/features.ts';
+import type { JobPartition, JobService } from '../../rpc/generated/varve/v1/job.ts';
+import { listJobs } from '../queues/job-list.ts';
+import { dropJobs, retryJobs } from '../queues/job-steering.ts';
+import type { QueuePartition } from '../queues/queue-partition.ts';
+import { toWorkOn } from './queues.ts';
+import { onGroup } from './rights.ts';
+import type { Context, UseCaseTable } from './use-case.ts';
+
+/**
+ * The use cases of unfinished jobs; `job.proto` documents them. Whoever may work on a queue sees
+ * its jobs and can end them anyway, so that right is enough.
+ */
+export type JobUseCases = JobService;
+
+const needs = ({ place }: { readonly place?: JobPartition | undefined }) =>
+  toWorkOn(place?.queue ?? '');
+
+function partitionAt({ queues }: Context, place: JobPartition | undefined): QueuePartition {
+  if (place === undefined) throw new ApiError(Errors.INVALID_REQUEST, 'name a place');
+  return queues.partitionAt(place);
+}
+
+export const jobUseCases: UseCaseTable<JobUseCases> = {
+  listJobs: {
+    needs,
+    async run(context, request) {
+      const partition = partitionAt(context, request.place);
+      const { queues } = context;
+      return await listJobs(
+        partition,
+        queues.workersOf(request.place!.queue),
+        request,
+        queues.nowMs(),
+      );
+    },
+  },
+  retryJobs: {
+    needs,
+    changes: ({ place, offsets, all }) => [{ ...place, offsets: offsets.join(), all }],
+    run: async (context, request) => await retryJobs(partitionAt(context, request.place), request),
+  },
+  dropJobs: {
+    needs,
+    changes: ({ place, offsets }) => [{ ...place, offsets: offsets.join() }],
+    async run(context, request) {
+      requireFeature(context.metadata.image, JOB_DETAILS_LEVEL, 'dropping jobs needs');
+      return await dropJobs(partitionAt(context, request.place), request);
+    },
+  },
+  listWorkers: {
+    needs: ({ queue }) => [onGroup('Describe', queue)],
+    run: async ({ queues }, { queue }) => ({
+      workers: queues
+        .workersOf(queue)
+        .map((worker) => ({ ...worker.identity, running: [...worker.heldJobs()].length })),
+    }),
+  },
+};

@@ -1,0 +1,236 @@
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { adminMethods, jobMethods as methods } from '../../rpc/api/services.ts';
+import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import type * as wire from '../../rpc/generated/varve/v1/job.ts';
+import type { Method } from '../../rpc/method.ts';
+import type { Admin } from '../api/admin.ts';
+import type { JobMethods, JobState, SteeredJobs, UnfinishedJob } from '../api/admin-jobs.ts';
+import type { CallOptions } from '../api/calls.ts';
+import { partsOf } from '../cluster/leader-calls.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { onlyKnown, text, wholeNumber } from '../options.ts';
+import { unknownQueue } from '../queue/queue-directory.ts';
+import { Retry } from '../retry.ts';
+import type { AdminCalls } from './admin-calls.ts';
+
+const STATES = {
+  waiting: 'JOB_STATE_WAITING',
+  running: 'JOB_STATE_RUNNING',
+  retrying: 'JOB_STATE_RETRYING',
+} as const;
+const PAGE_BYTES = 1024 * 1024;
+const ATTEMPT_MS = 5_000;
+
+interface Place extends TopicPartition {
+  readonly offset: number;
+}
+
+export function jobMethods(calls: AdminCalls, admin: Admin): JobMethods {
+  async function find(name: string, options: CallOptions): Promise<Queue> {
+    const request = { names: [text('the name of a queue', name)], knownPosition: 0 };
+    const { queues, brokers } = await calls.call(adminMethods.listQueues, request, options);
+    calls.channels.learn(brokers);
+    if (queues[0] === undefined) throw unknownQueue(name);
+    return queues[0];
+  }
+
+  /** In the order of the pages. A topic that was deleted has no jobs. */
+  async function partitionsOf(queue: Queue, options: CallOptions): Promise<TopicPartition[]> {
+    const names = [...queue.topics, queue.redriveTopic].sort();
+    return (await admin.describeTopics(names, options)).flatMap(({ name, partitions, error }) => {
+      if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error;
+      return partitions.map(({ partition }) => ({ topic: name, partition }));
+    });
+  }
+
+  async function atLeader<Request extends { readonly place?: wire.JobPartition | undefined }, Out>(
+    method: Method<Request, Out>,
+    request: Request,
+    { timeoutMs = calls.timeoutMs, signal }: CallOptions,
+  ): Promise<Out> {
+    const { topic, partition } = request.place!;
+    for (const retry = new Retry(calls.env, { timeoutMs, signal }); ; await retry.pause()) {
+      const limits = { timeoutMs: Math.min(retry.leftMs, ATTEMPT_MS), ...(signal && { signal }) };
+      try {
+        const { leaderId = -1 } =
+          (await admin.describeTopic(topic, limits)).partitions[partition] ?? {};
+        // Any broker can tell why a partition has no leader.
+        return calls.channels.channelOf(leaderId) === undefined
+          ? await calls.channels.callAny(method, request, limits)
+          : await calls.channels.callNode(leaderId, method, request, limits);
+      } catch (error) {
+        if (!VarveError.is(error) || !error.retriable || retry.isLast) throw error;
+        if (retry.staysUnknown(error.code === 'UNKNOWN_TOPIC_OR_PARTITION')) throw error;
+      }
+    }
+  }
+
+  async function steer(
+    name: string,
+    ids: readonly string[] | undefined,
+    ask: (place: wire.JobPartition, offsets: readonly number[]) => Promise<wire.DropJobsResponse>,
+    options: CallOptions,
+  ): Promise<SteeredJobs> {
+    const places = [...new Set(ids)].map((id) => placeOf(id, 'the id of a job'));
+    const partitions = await partitionsOf(await find(name, options), options);
+    const chosen = Map.groupBy(places, partitionName);
+    const known = new Set(partitions.map(partitionName));
+    const foreign = places.find((place) => !known.has(partitionName(place)));
+    if (foreign !== undefined)
+      throw argumentError(
+        `queue ${name} does not read ${partitionName(foreign)}, so it has no job ${idOf(foreign)}`,
+      );
+    const steered = { count: 0, skipped: [] as SteeredJobs['skipped'][number][] };
+    for (const each of partitions) {
+      const offsets = (chosen.get(partitionName(each)) ?? []).map(({ offset }) => offset);
+      for (const some of ids === undefined ? [[]] : partsOf(offsets)) {
+        const { count, skipped } = await ask({ queue: name, ...each }, some);
+        steered.count += count;
+        for (const { offset, reason } of skipped)
+          steered.skipped.push({ id: idOf({ ...each, offset }), reason });
+      }
+    }
+    return steered;
+  }
+
+  return {
+    async listJobs(name, options = {}) {
+      calls.check('listJobs', options, 'state', 'limit', 'cursor');
+      const { state, limit = 100, cursor, ...call } = options;
+      wholeNumber('limit', limit, { min: 1, max: 1_000 });
+      if (state !== undefined && !Object.hasOwn(STATES, state))
+        throw argumentError(
+          `\`state\` must be waiting, running or retrying, not ${state}; \`listDeadLetters\` has the dead ones`,
+        );
+      const from = cursor === undefined ? undefined : placeOf(cursor, '`cursor`');
+      const partitions = await partitionsOf(await find(name, call), call);
+      const empty = await emptyPartitions(admin, name, state, call);
+      const jobs: UnfinishedJob[] = [];
+      let bytes = 0;
+      for (const each of partitions) {
+        const order = from === undefined ? 1 : compare(each, from);
+        if (order < 0 || empty.has(partitionName(each))) continue;
+        if (jobs.length === limit || bytes >= PAGE_BYTES)
+          return { jobs, cursor: idOf({ ...each, offset: 0 }) };
+        const request = {
+          place: { queue: name, ...each },
+          state: state === undefined ? ('JOB_STATE_UNSPECIFIED' as const) : STATES[state],
+          fromOffset: order === 0 ? from!.offset : 0,
+          limit: limit - jobs.length,
+        };
+        const page = await atLeader(methods.listJobs, request, call);
+        jobs.push(...page.jobs.map((job) => jobOf(each, job)));
+        for (const { value } of page.jobs) bytes += value?.length ?? 0;
+        if (page.nextOffset !== undefined)
+          return { jobs, cursor: idOf({ ...each, offset: page.nextOffset }) };
+      }
+      return { jobs, cursor: undefined };
+    },
+
+    async retryJobs(name, choice, options = {}) {
+      calls.check('retryJobs', options);
+      const ids = idsOf(choice, true);
+      const all = ids === undefined;
+      return await steer(
+        name,
+        ids,
+        (place, offsets) => atLeader(methods.retryJobs, { place, offsets, all }, options),
+        options,
+      );
+    },
+
+    async dropJobs(name, choice, options = {}) {
+      calls.check('dropJobs', options);
+      return await steer(
+        name,
+        idsOf(choice, false),
+        (place, offsets) => atLeader(methods.dropJobs, { place, offsets }, options),
+        options,
+      );
+    },
+
+    async listWorkers(name, options = {}) {
+      calls.check('listWorkers', options);
+      const { leaderIds } = await find(name, options);
+      const limits = { timeoutMs: options.timeoutMs ?? ATTEMPT_MS, signal: options.signal };
+      const outcomes = await Promise.allSettled(
+        leaderIds.map((id) =>
+          calls.channels.callNode(id, methods.listWorkers, { queue: name }, limits),
+        ),
+      );
+      // Each worker is at every broker, so one that is away only takes its jobs out of the count.
+      const answers = outcomes.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
+      if (answers.length === 0 && outcomes[0]?.status === 'rejected') throw outcomes[0].reason;
+      const streams = answers
+        .flatMap(({ workers }) => workers)
+        .sort((a, b) => a.sinceMs - b.sinceMs);
+      return Array.from(
+        Map.groupBy(streams, ({ workerId }) => workerId),
+        ([id, own]) => {
+          const { clientId, principal, host, sinceMs } = own[0]!;
+          const running = own.reduce((sum, each) => sum + each.running, 0);
+          return { id, clientId, principal, host, sinceMs, running };
+        },
+      );
+    },
+  };
+}
+
+/** Their names. So a page costs no call for each of many partitions. */
+async function emptyPartitions(
+  admin: Admin,
+  name: string,
+  state: JobState | undefined,
+  options: CallOptions,
+): Promise<Set<string>> {
+  const { partitions } = await admin.describeQueue(name, options);
+  const empty = partitions.filter(({ waiting, running, retrying, dying, startOffset }) => {
+    const counts = { waiting, running, retrying: retrying + dying };
+    return startOffset >= 0 && (state ? counts[state] : waiting + running + retrying + dying) === 0;
+  });
+  return new Set(empty.map(partitionName));
+}
+
+/** Undefined for all. */
+function idsOf(choice: object, allowsAll: boolean): readonly string[] | undefined {
+  const advice = `give \`{ ids }\` with a list of ids from \`listJobs\`${allowsAll ? ', or `{ all: true }`' : '; `resetQueue` skips all jobs'}`;
+  if (typeof choice !== 'object' || choice === null || Array.isArray(choice))
+    throw argumentError(advice);
+  onlyKnown('the choice of jobs', choice, { ids: true, all: true });
+  const { ids, all }: { readonly ids?: unknown; readonly all?: unknown } = choice;
+  if (Array.isArray(ids) && all === undefined) return ids;
+  if (allowsAll && all === true && ids === undefined) return undefined;
+  throw argumentError(advice);
+}
+
+const idOf = ({ topic, partition, offset }: Place): string => `${topic}/${partition}/${offset}`;
+
+function placeOf(id: string, what: string): Place {
+  const [, topic, partition, offset] =
+    /^([^/]+)\/(\d{1,9})\/(\d{1,15})$/.exec(text(what, id)) ?? [];
+  if (topic === undefined)
+    throw argumentError(
+      `${what} must come from \`listJobs\`, and look like mail/0/17, not ${JSON.stringify(id.slice(0, 300))}`,
+    );
+  return { topic, partition: Number(partition), offset: Number(offset) };
+}
+
+const compare = (a: TopicPartition, b: TopicPartition): number =>
+  a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1;
+
+const jobOf = (source: TopicPartition, job: wire.UnfinishedJob): UnfinishedJob => ({
+  id: idOf({ ...source, offset: job.sourceOffset }),
+  state: job.state.slice('JOB_STATE_'.length).toLowerCase() as JobState,
+  topic: job.topic,
+  partition: job.partition,
+  offset: job.offset,
+  timestampMs: job.timestampMs,
+  key: job.key ?? null,
+  value: job.value ?? null,
+  headers: job.headers.map(({ key, value = null }) => ({ key, value })),
+  failures: job.failures,
+  lastError: job.lastError || null,
+  dueMs: job.dueMs ?? null,
+  workerId: job.workerId || null,
+  isBlocked: job.blocked,
+});

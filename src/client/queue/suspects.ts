@@ -1,0 +1,32 @@
+import type { Delivery } from './delivery.ts';
+
+/**
+ * The jobs of a process that may have killed other workers. All its workers share one, as a deadly
+ * job takes the jobs of all queues with it.
+ */
+export class Suspects {
+  #held: Delivery[] = [];
+
+  /** Whether a suspect may run now that allows so many at a time. */
+  hasRoom(maxSuspects: number): boolean {
+    this.#held = this.#held.filter(({ isHeld }) => isHeld);
+    const { length } = this.#held;
+    return length < maxSuspects && this.#held.every((each) => length < maxSuspectsOf(each));
+  }
+
+  /** False if it must go back to its broker. */
+  admit(delivery: Delivery): boolean {
+    return this.hasRoom(maxSuspectsOf(delivery)) && this.#held.push(delivery) > 0;
+  }
+}
+
+/** A broker of a released version allows one. */
+export const maxSuspectsOf = ({ job }: Delivery): number => Math.max(1, job.maxSuspects);
+
+const shared = new WeakMap<object, Suspects>();
+
+/** @param scope stands for a process */
+export function suspectsOf(scope: object): Suspects {
+  if (!shared.has(scope)) shared.set(scope, new Suspects());
+  return shared.get(scope)!;
+}

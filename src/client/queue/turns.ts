@@ -1,0 +1,27 @@
+/** A broker from which a worker takes jobs. */
+export interface Source {
+  /** 0 if no job waits there, or else 1 plus the highest priority of those that do. */
+  readonly backlog: number;
+  /** Whether the worker has stopped waiting for that backlog. */
+  readonly isSlow: boolean;
+  /** Higher for a broker that has sent jobs later. */
+  readonly lastTurn: number;
+}
+
+/**
+ * How much of a worker's room each broker gets. If all got the whole room, the nearest would always
+ * fill it. So those with the highest backlog share it, and the one that has waited longest gets
+ * what does not divide.
+ */
+export function shareRoom(sources: readonly Source[], room: number): number[] {
+  const top = Math.max(0, ...sources.map(({ backlog, isSlow }) => (isSlow ? 0 : backlog)));
+  if (top === 0) return sources.map(() => room);
+  const inTurn = sources
+    .filter(({ backlog, isSlow }) => backlog === top && !isSlow)
+    .sort((a, b) => a.lastTurn - b.lastTurn);
+  return sources.map((source) => {
+    const at = inTurn.indexOf(source);
+    if (at < 0) return source.backlog >= top ? room : 0;
+    return Math.floor(room / inTurn.length) + Number(at < room % inTurn.length);
+  });
+}

@@ -1,0 +1,179 @@
+/** The limits of a whole queue. 0 stands for none. */
+export interface QueueLimits {
+  readonly rateJobs: number;
+  readonly ratePerMs: number;
+  readonly concurrency: number;
+}
+
+/** What the leader of some partitions of a queue tells its coordinator. */
+export interface Demand {
+  readonly nodeId: number;
+  /** Random, and new whenever the node counts `serial` from the start. */
+  readonly incarnation: number;
+  readonly serial: number;
+  /** How many partitions it has loaded. */
+  readonly partitions: number;
+  readonly running: number;
+  /** The most jobs that it may run by its last allowance. */
+  readonly slots: number;
+  /** How many more jobs it could begin soon, and the highest priority among them. */
+  readonly wanted: number;
+  readonly priority: number;
+  /** Since its last demand: the jobs that it has begun, and the tokens that it has not used. */
+  readonly begun: number;
+  readonly unused: number;
+}
+
+export interface Allowance {
+  /** It may begin so many jobs, */
+  readonly tokens: number;
+  /** while it runs fewer than these. */
+  readonly slots: number;
+  /** It asks again after this long, unless it needs nothing. */
+  readonly waitMs: number;
+}
+
+/** What the metadata say about the queue. */
+export interface QueueFacts extends QueueLimits {
+  readonly leaderIds: ReadonlySet<number>;
+  /** Those of its partitions that have a leader. */
+  readonly partitions: number;
+}
+
+/** An allowance ends so long after its leader has asked for it. */
+export const ALLOWANCE_MS = 1_000;
+/** The jobs of a former leader still count for so long, as the next one may not know them yet. */
+export const HAND_OVER_MS = 5_000;
+const SHORTEST_WAIT_MS = 50;
+const LONGEST_WAIT_MS = ALLOWANCE_MS / 2;
+/** Tokens pile up for so long. It must outlast the wait between two demands of a busy leader. */
+const BURST_MS = 80;
+/** Slots that do not divide among the leaders move on after this long. */
+const TURN_MS = 250;
+
+interface Leader {
+  demand: Demand;
+  heardMs: number;
+  /** When the metadata last named it as a leader. */
+  ledMs: number;
+  /** The most jobs that it may be running. */
+  slots: number;
+  /** The tokens that it gets with its next demand. */
+  credit: number;
+}
+
+/**
+ * Shares the rate and the concurrency of one queue among its leaders: equally among those with jobs
+ * of the highest priority, and what they leave among the others. Times are monotonic.
+ */
+export class Allowances {
+  /** The leader that has waited longest for a token comes first. */
+  readonly #leaders = new Map<number, Leader>();
+  readonly #beganMs: number;
+  #isReady = false;
+  #tokens = 1;
+  #filledMs: number;
+  #activeMs: number;
+
+  constructor(nowMs: number) {
+    this.#beganMs = this.#filledMs = this.#activeMs = nowMs;
+  }
+
+  /** Undefined if a later demand has overtaken this one. */
+  allow(demand: Demand, facts: QueueFacts, nowMs: number): Allowance | undefined {
+    const known = this.#leaders.get(demand.nodeId);
+    if (known?.demand.incarnation === demand.incarnation && known.demand.serial >= demand.serial)
+      return undefined;
+    const leader = known ?? { demand, heardMs: nowMs, ledMs: nowMs, slots: 0, credit: 0 };
+    this.#leaders.set(demand.nodeId, Object.assign(leader, { demand, heardMs: nowMs }));
+    if (demand.begun > 0) this.#activeMs = nowMs;
+    this.#expire(facts, nowMs);
+    const slots = facts.concurrency > 0 ? this.#slotsOf(leader, facts, nowMs) : 0;
+    // Until this answer arrives, the leader may fill the slots of the last one.
+    leader.slots = Math.max(slots, demand.slots, demand.running);
+    if (facts.rateJobs > 0) this.#deal(demand.unused, facts, nowMs);
+    const tokens = leader.credit;
+    leader.credit = 0;
+    const quietMs = Math.floor((nowMs - this.#activeMs) / 4);
+    const waitMs = Math.min(LONGEST_WAIT_MS, Math.max(SHORTEST_WAIT_MS, quietMs));
+    return { tokens, slots, waitMs };
+  }
+
+  #expire({ leaderIds }: QueueFacts, nowMs: number): void {
+    for (const [nodeId, leader] of this.#leaders) {
+      if (leaderIds.has(nodeId)) leader.ledMs = nowMs;
+      if (nowMs - leader.heardMs > ALLOWANCE_MS) leader.demand = { ...leader.demand, wanted: 0 };
+      if (nowMs - Math.max(leader.ledMs, leader.heardMs) > HAND_OVER_MS)
+        this.#leaders.delete(nodeId);
+    }
+  }
+
+  #slotsOf(asking: Leader, facts: QueueFacts, nowMs: number): number {
+    const leaders = [...this.#leaders.values()].sort((a, b) => a.demand.nodeId - b.demand.nodeId);
+    // A new coordinator does not know what runs until every partition has told it.
+    this.#isReady ||=
+      sum(leaders, ({ demand }) => demand.partitions) >= facts.partitions ||
+      nowMs - this.#beganMs > HAND_OVER_MS;
+    if (!this.#isReady) return 0;
+    const first = Math.floor(nowMs / TURN_MS) % leaders.length;
+    const inTurn = [...leaders.slice(first), ...leaders.slice(0, first)];
+    const wanting = inTurn.filter(({ demand }) => demand.wanted > 0);
+    // A leader without waiting jobs cannot give its running ones up.
+    const kept = sum(leaders, ({ demand }) => (demand.wanted > 0 ? 0 : demand.running));
+    const needOf = ({ demand }: Leader): number => demand.running + demand.wanted;
+    const share = divide(facts.concurrency - kept, wanting, needOf).get(asking) ?? 0;
+    const taken = sum(leaders, (leader) => (leader === asking ? 0 : leader.slots));
+    return Math.max(0, Math.min(share, facts.concurrency - taken));
+  }
+
+  #deal(unused: number, { rateJobs, ratePerMs }: QueueLimits, nowMs: number): void {
+    const leaders = [...this.#leaders.values()];
+    const perMs = rateJobs / ratePerMs;
+    this.#tokens += unused + (nowMs - this.#filledMs) * perMs;
+    this.#filledMs = nowMs;
+    for (const leader of leaders) {
+      const surplus = Math.max(0, leader.credit - leader.demand.wanted);
+      leader.credit -= surplus;
+      this.#tokens += surplus;
+    }
+    // Credit counts as in the bucket, or the leaders could save up for a burst.
+    const credit = sum(leaders, (leader) => leader.credit);
+    this.#tokens = Math.min(this.#tokens, 1 + BURST_MS * perMs - credit);
+    const needOf = ({ demand, credit }: Leader): number => demand.wanted - credit;
+    const shares = divide(Math.floor(this.#tokens), leaders, needOf);
+    const least = Math.min(...shares.values());
+    for (const [leader, share] of shares) {
+      leader.credit += share;
+      this.#tokens -= share;
+      if (share > least && this.#leaders.delete(leader.demand.nodeId))
+        this.#leaders.set(leader.demand.nodeId, leader);
+    }
+  }
+}
+
+const sum = (leaders: readonly Leader[], of: (leader: Leader) => number): number =>
+  leaders.reduce((total, leader) => total + of(leader), 0);
+
+/** Max-min fair shares within each priority. The first leaders get what does not divide. */
+function divide(
+  total: number,
+  leaders: readonly Leader[],
+  needOf: (leader: Leader) => number,
+): Map<Leader, number> {
+  const needy = leaders.filter((leader) => needOf(leader) > 0);
+  const shares = new Map(needy.map((leader) => [leader, 0]));
+  const tiers = [...Map.groupBy(needy, ({ demand }) => demand.priority)];
+  let left = total;
+  for (let [, tier] of tiers.sort(([a], [b]) => b - a)) {
+    while (left > 0 && tier.length > 0) {
+      const each = Math.max(1, Math.floor(left / tier.length));
+      for (const leader of tier) {
+        const more = Math.min(each, left, needOf(leader) - shares.get(leader)!);
+        shares.set(leader, shares.get(leader)! + more);
+        left -= more;
+      }
+      tier = tier.filter((leader) => shares.get(leader)! < needOf(leader));
+    }
+  }
+  return shares;
+}

@@ -14,10 +14,14 @@ const columns: readonly Column<ScheduleRow>[] = [
   { name: 'Due', value: (row) => row.dueMs, cell: (row) => timeInSeconds(row.dueMs) },
   wide({ name: 'Repeats', cell: (row) => row.rule ?? <i>no</i> }),
   wide(numbers('Partition', (row) => row.partition)),
-  wide({ name: 'Key', kind: 'key', cell: (row) => <Excerpt payload={row.key} absent="no key" /> }),
+  wide({
+    name: 'Key',
+    kind: 'excerpt',
+    cell: (row) => <Excerpt payload={row.key} absent="no key" />,
+  }),
   wide({
     name: 'Value',
-    kind: 'key',
+    kind: 'excerpt',
     cell: (row) => <Excerpt payload={row.value} absent="null" />,
   }),
   wide(numbers('Size', (row) => row.value?.size ?? null, size)),

@@ -21,6 +21,7 @@ import type {
 import type { QueueOptions } from './api/queue.ts';
 import type { ConsumerRecord } from './api/records.ts';
 import type { ReplayOptions } from './api/replay.ts';
+import type { RequesterOptions } from './api/requester.ts';
 import type { InputOf, OutputOf, Serialization } from './api/serialization.ts';
 import type { TransactionalProducerOptions } from './api/transaction.ts';
 import type { AnyRecord, ClientEnv } from './client-env.ts';
@@ -50,6 +51,7 @@ import { Queue } from './queue/queue.ts';
 import { type AnyDatabaseOptions, DatabaseProjection } from './replay/database-projection.ts';
 import { Projection, type ProjectionParts } from './replay/projection.ts';
 import { Replay, type ReplayParts } from './replay/replay.ts';
+import { Requester } from './request/requester.ts';
 import { RunningPipeline } from './transaction/pipeline.ts';
 import type { AnyPipelineOptions } from './transaction/pipeline-options.ts';
 import { isInTransactionOf, TransactionalProducer } from './transaction/transactional-producer.ts';
@@ -92,6 +94,7 @@ class Client implements api.Client {
   readonly #unknown: UnknownOptions;
   readonly #open = new Set<Closable>();
   #keys: KeyClient | undefined;
+  #replies: Producer | undefined;
   #isClosed = false;
   readonly #closing = new Closing();
 
@@ -209,10 +212,27 @@ class Client implements api.Client {
     });
   }
 
-  queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
-    name: string,
-    options: QueueOptions<K, V> = {},
-  ): Queue<K, V> {
+  requester<
+    K extends Serialization = 'bytes',
+    V extends Serialization = 'bytes',
+    R extends Serialization = 'json',
+  >(queue: string, options: RequesterOptions<K, V, R> = {}): Requester<K, V, R> {
+    return this.#track(
+      (onClosed) =>
+        new Requester(queue, options, this.#env, {
+          ...this.#consumerParts(onClosed),
+          logger: this.#logger.child({ component: 'requester', queue }),
+          admin: this.#admin,
+          limits: this.#limits,
+        }),
+    );
+  }
+
+  queue<
+    K extends Serialization = 'bytes',
+    V extends Serialization = 'bytes',
+    R extends Serialization = 'json',
+  >(name: string, options: QueueOptions<K, V, R> = {}): Queue<K, V, R> {
     return this.#track(
       (onClosed) =>
         new Queue(name, options, {
@@ -221,9 +241,15 @@ class Client implements api.Client {
           logger: this.#logger.child({ component: 'queue', queue: name }),
           unknown: this.#unknown,
           pacer: this.#pacer,
+          replies: () => this.#replyProducer(),
           onClosed,
         }),
     );
+  }
+
+  #replyProducer(): Producer {
+    this.#replies ??= this.producer({ deliveryTimeoutMs: this.#limits.requestTimeoutMs });
+    return this.#replies;
   }
 
   replay<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(

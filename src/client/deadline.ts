@@ -29,6 +29,8 @@ function endCalls(this: AbortSignal): void {
 export class Deadline {
   /** Why the last attempt has failed. A time-out reports it. */
   lastError: VarveError | undefined;
+  /** What a time-out says if no attempt has failed. */
+  advice: string | undefined;
   readonly #timers: Timers;
   readonly #timer: Timer;
   readonly #signal: AbortSignal | undefined;
@@ -41,8 +43,8 @@ export class Deadline {
     this.#signal = signal;
     this.#timer = timers.after(timeoutMs, () => {
       const cause = this.lastError;
-      const why = cause === undefined ? '' : `; the last error was: ${cause.message}`;
-      const message = `${subject} has not succeeded within ${timeoutMs} ms${why}`;
+      const why = cause === undefined ? this.advice : `the last error was: ${cause.message}`;
+      const message = `${subject} has not succeeded within ${timeoutMs} ms${why ? `; ${why}` : ''}`;
       this.end(new VarveError('REQUEST_TIMED_OUT', message, { cause, retriable: true }));
     });
     if (signal?.aborted) this.end(signal.reason);

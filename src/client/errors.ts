@@ -25,6 +25,8 @@ const clientCodes = {
   TRANSACTION_ABORTED: 'TRANSACTION_ABORTED',
   /** The outcome of a queue's job is not known to be stored, so the job may be delivered again. */
   JOB_LOST: 'JOB_LOST',
+  /** The job of a request was rejected, or its last attempt has failed. It is a dead letter. */
+  JOB_FAILED: 'JOB_FAILED',
   /** Records or tombstones are gone that a replay or projection never saw. */
   INCOMPLETE_REPLAY: 'INCOMPLETE_REPLAY',
   /** A key, a value or a state could not be turned into bytes or back, or its schema refuses it. */

@@ -203,7 +203,14 @@ export type {
   SavedState,
   Versioned,
 } from './api/projection.ts';
-export type { Job, Queue, QueueOptions, RetryOptions, WorkOptions } from './api/queue.ts';
+export type {
+  Job,
+  JobHandler,
+  Queue,
+  QueueOptions,
+  RetryOptions,
+  WorkOptions,
+} from './api/queue.ts';
 export type {
   ConsumedBatch,
   ConsumerRecord,
@@ -213,6 +220,7 @@ export type {
   RecordPlace,
 } from './api/records.ts';
 export type { Checkpoint, Replay, ReplayOptions } from './api/replay.ts';
+export type { JobRequest, Requester, RequesterOptions, RequestOptions } from './api/requester.ts';
 export type {
   InputOf,
   JsonOptions,

@@ -267,6 +267,12 @@ test.concurrent('the programs of the page on queues run in their order', async (
   );
 });
 
+test.concurrent('the program of the page on requests runs', async () => {
+  expect(await run(example('src/manual/guides/requests.md', 'Send a request'))).toBe(
+    '2\nJOB_FAILED\n',
+  );
+});
+
 test.concurrent('the program of the page on delayed delivery runs', async () => {
   expect(await run(example('src/manual/guides/schedules.md', 'Schedule, replace, cancel'))).toBe(
     'your cart waits\n',

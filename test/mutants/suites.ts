@@ -205,6 +205,7 @@ const all: readonly Suite[] = [
   vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster/rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-shards', ['test/unit/broker/transactions']),
+  vitest('requests', ['test/unit/client/request']),
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),
   vitest('transaction-log', ['test/property/transaction-log.test.ts']),
   property('access', 1),

@@ -24,6 +24,7 @@ import { clientPosition, START_POSITION_FORMS } from '../start-position.ts';
 import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
 import { showOrWatch } from '../watch.ts';
 import { withAdmin } from '../with-admin.ts';
+import { addRequest } from './queue-request.ts';
 
 const HEAD = ['QUEUE', 'TOPICS', 'ATTEMPTS', 'BACK-OFF', 'LOCK', 'DEAD-LETTERS', 'HOLDS-RETENTION'];
 
@@ -111,6 +112,8 @@ export function addQueue(program: Command, context: CommandContext): void {
       }),
     ).catch(explainUnknown(name));
   });
+
+  addRequest(noun, context, explainUnknown);
 
   const reset = noun
     .command('reset')

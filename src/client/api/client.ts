@@ -17,6 +17,7 @@ import type {
 import type { Queue, QueueOptions } from './queue.ts';
 import type { ConsumerRecord } from './records.ts';
 import type { Replay, ReplayOptions } from './replay.ts';
+import type { Requester, RequesterOptions } from './requester.ts';
 import type { InputOf, OutputOf, Serialization } from './serialization.ts';
 import type { Table } from './table.ts';
 import type { TransactionalProducer, TransactionalProducerOptions } from './transaction.ts';
@@ -84,10 +85,18 @@ export interface Client extends AsyncDisposable {
    * Makes a worker's view of a queue, whose jobs it shares with any number of others.
    * `admin.createQueue` makes the queue.
    */
-  queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
-    name: string,
-    options?: QueueOptions<K, V>,
-  ): Queue<K, V>;
+  queue<
+    K extends Serialization = 'bytes',
+    V extends Serialization = 'bytes',
+    R extends Serialization = 'json',
+  >(name: string, options?: QueueOptions<K, V, R>): Queue<K, V, R>;
+
+  /** Sends jobs to a queue, and waits for what their handlers return. */
+  requester<
+    K extends Serialization = 'bytes',
+    V extends Serialization = 'bytes',
+    R extends Serialization = 'json',
+  >(queue: string, options?: RequesterOptions<K, V, R>): Requester<K, V, R>;
 
   /**
    * Reads the history of a topic or of several, and continues with live records when it has caught

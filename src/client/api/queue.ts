@@ -1,17 +1,20 @@
 import type { CloseOptions, Running } from './calls.ts';
-import type { Handler } from './group.ts';
+import type { HandlerContext } from './group.ts';
 import type { ConsumerRecord } from './records.ts';
-import type { OutputOf, Serialization } from './serialization.ts';
+import type { InputOf, OutputOf, Serialization } from './serialization.ts';
 
 /** Options of `Client.queue`. */
 export interface QueueOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
+  R extends Serialization = 'json',
 > {
   /** `bytes` by default. */
   readonly key?: K;
   /** `bytes` by default. A record that cannot be read becomes a dead letter. */
   readonly value?: V;
+  /** How results are written for a `Requester` that waits for them; `json` by default. */
+  readonly result?: R;
   /** How long `close` waits for running jobs; 10,000 by default. */
   readonly closeTimeoutMs?: number;
 }
@@ -29,12 +32,12 @@ export interface RetryOptions {
  * when the outcome is stored, and rejects with JOB_LOST if that is not known. You need not await
  * it.
  */
-export interface Job<K = Uint8Array, V = Uint8Array> extends ConsumerRecord<K, V> {
+export interface Job<K = Uint8Array, V = Uint8Array, R = unknown> extends ConsumerRecord<K, V> {
   /** Counted from 1. */
   readonly attempt: number;
 
-  /** The job is done. */
-  accept(): Promise<void>;
+  /** The job is done. A `Requester` that has sent it gets the result. */
+  accept(result?: R | null): Promise<void>;
 
   /**
    * This attempt has failed. The job returns later, or becomes a dead letter if it was the last
@@ -52,6 +55,13 @@ export interface Job<K = Uint8Array, V = Uint8Array> extends ConsumerRecord<K, V
   reject(reason?: unknown): Promise<void>;
 }
 
+/** Works on one job. A `Requester` that has sent the job gets what it returns. */
+export type JobHandler<K, V, R = unknown> = (
+  job: Job<K, V, R>,
+  context: HandlerContext,
+  // biome-ignore lint/suspicious/noConfusingVoidType: a handler may return the promise of `job.reject`
+) => R | null | void | PromiseLike<R | null | void>;
+
 /** Options of `Queue.run`. */
 export interface WorkOptions<K = unknown, V = unknown> {
   /** How many jobs run at a time; 16 by default, and at most 10,000. */
@@ -68,21 +78,24 @@ export interface WorkOptions<K = unknown, V = unknown> {
 }
 
 /** Works on the jobs of a queue, beside any number of other workers. */
-export interface Queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
-  extends Running {
+export interface Queue<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+  R extends Serialization = 'json',
+> extends Running {
   /**
    * Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves
    * after `stop` or `close`.
    */
-  run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
+  run(handler: JobHandler<OutputOf<K>, OutputOf<V>, InputOf<R>>): Promise<void>;
   /** The same, with options such as `concurrency`. */
   run(
     options: WorkOptions<OutputOf<K>, OutputOf<V>>,
-    handler: Handler<Job<OutputOf<K>, OutputOf<V>>>,
+    handler: JobHandler<OutputOf<K>, OutputOf<V>, InputOf<R>>,
   ): Promise<void>;
 
   /** One job at a time. Asking for the next one accepts a job, and leaving the loop retries it. */
-  [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>>, undefined>;
+  [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>, InputOf<R>>, undefined>;
 
   /**
    * Begins no more jobs, waits for those that run, and leaves when their outcomes are stored. It

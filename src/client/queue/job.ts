@@ -4,6 +4,8 @@ import type * as api from '../api/queue.ts';
 import type { RetryOptions } from '../api/queue.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
+import { withoutRequest } from '../request/request-headers.ts';
+import type { Reply } from '../request/responder.ts';
 import type { Delivery } from './delivery.ts';
 
 export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
@@ -16,9 +18,10 @@ export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
   readonly headers: readonly RecordHeader[];
   readonly attempt: number;
   readonly #delivery: Delivery;
+  readonly #reply: Reply | undefined;
 
   /** A queue makes jobs. */
-  constructor(delivery: Delivery, key: K | null, value: V | null) {
+  constructor(delivery: Delivery, key: K | null, value: V | null, reply?: Reply) {
     const { topic, partition, attempt, record } = delivery.job;
     this.topic = topic;
     this.partition = partition;
@@ -26,13 +29,16 @@ export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
     this.timestampMs = record.timestampMs;
     this.key = key;
     this.value = value;
-    this.headers = record.headers.map(({ key, value = null }) => ({ key, value }));
+    const headers = record.headers.map(({ key, value = null }) => ({ key, value }));
+    // A job that a handler makes of this one must not answer its caller.
+    this.headers = reply === undefined ? headers : withoutRequest(headers);
     this.attempt = attempt;
     this.#delivery = delivery;
+    this.#reply = reply;
   }
 
-  accept(): Promise<void> {
-    return this.#acknowledge(AcknowledgeType.accept, '', undefined);
+  accept(result?: unknown): Promise<void> {
+    return this.#acknowledge(AcknowledgeType.accept, this.#reply ? result : '', undefined);
   }
 
   retry(options: RetryOptions = {}): Promise<void> {
@@ -58,8 +64,10 @@ export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
 
   #acknowledge(type: number, reason: unknown, delayMs: number | undefined): Promise<void> {
     const delivery = this.#delivery;
-    delivery.acknowledge(type, reason, delayMs);
-    if (delivery.type === type || delivery.isAborted) return delivery.confirmation(type);
+    const settled = this.#reply?.settle(type, reason, delayMs);
+    if (settled === undefined) delivery.acknowledge(type, reason, delayMs);
+    if ((this.#reply?.type ?? delivery.type) === type || delivery.isAborted)
+      return settled ? confirmationAfter(settled, delivery, type) : delivery.confirmation(type);
     throw argumentError(
       `${delivery.name} has another outcome already; call only one of \`accept\`, \`retry\`, \`postpone\` and \`reject\`, before its handler returns`,
     );
@@ -71,3 +79,16 @@ const checkedDelay = (delayMs: number): number =>
     min: 0,
     max: MAX_DELAY_MS,
   });
+
+function confirmationAfter(
+  settled: Promise<Error | undefined>,
+  delivery: Delivery,
+  type: number,
+): Promise<void> {
+  const confirmed = settled.then((error) =>
+    error === undefined ? delivery.confirmation(type) : Promise.reject(error),
+  );
+  // A program need not await it.
+  confirmed.catch(() => {});
+  return confirmed;
+}

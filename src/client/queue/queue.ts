@@ -8,6 +8,7 @@ import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, text, type UnknownOptions, wholeNumber } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
+import { type Reply, Responder, type ResponderParts } from '../request/responder.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import type { Delivery } from './delivery.ts';
 import { failureWarnings } from './failure-warnings.ts';
@@ -16,19 +17,23 @@ import type { WorkerParts } from './leader-streams.ts';
 import { suspectsOf } from './suspects.ts';
 import { Worker, type WorkLimits } from './worker.ts';
 
-interface QueueParts extends WorkerParts {
+interface QueueParts extends WorkerParts, Pick<ResponderParts, 'replies'> {
   readonly unknown: UnknownOptions;
   onClosed(): void;
 }
 
 const TIMEOUT_MS = 30 * 60_000;
 
-export class Queue<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
-  implements api.Queue<K, V>
+export class Queue<
+  K extends Serialization = 'bytes',
+  V extends Serialization = 'bytes',
+  R extends Serialization = 'json',
+> implements api.Queue<K, V, R>
 {
   readonly #name: string;
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
+  readonly #responder: Responder;
   readonly #closeTimeoutMs: number;
   readonly #parts: QueueParts;
   readonly #warn: ReturnType<typeof failureWarnings>;
@@ -38,12 +43,13 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
   #isClosed = false;
 
   /** `Client.queue` makes queues. */
-  constructor(name: string, options: QueueOptions<K, V>, parts: QueueParts) {
-    onlyKnown('a queue', options, { key: true, value: true, closeTimeoutMs: true });
-    const { key = 'bytes', value = 'bytes', closeTimeoutMs = 10_000 } = options;
+  constructor(name: string, options: QueueOptions<K, V, R>, parts: QueueParts) {
+    onlyKnown('a queue', options, { key: true, value: true, result: true, closeTimeoutMs: true });
+    const { key = 'bytes', value = 'bytes', result = 'json', closeTimeoutMs = 10_000 } = options;
     this.#name = text('the name of a queue', name);
     this.#decodeKey = decoderOf(key, 'key');
     this.#decodeValue = decoderOf(value, 'value');
+    this.#responder = new Responder(name, result, parts);
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
     this.#parts = parts;
     this.#warn = failureWarnings(parts.logger, parts.env.clock);
@@ -151,16 +157,22 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
     handler: Handler<Job<unknown, unknown>>,
     onError: WorkOptions['onError'],
   ): Promise<void> {
+    const reply = this.#responder.open(delivery);
     try {
-      const read = this.#jobOf(worker, delivery);
+      const read = this.#jobOf(worker, delivery, reply);
       const job = isPromise(read) ? await read : read;
       if (job === undefined) return;
       delivery.onError = (error) => void this.#tell(error, delivery, job, onError);
       const context = new JobContext(delivery);
-      await runInScope(delivery, () => handler(job as Job<unknown, unknown>, context));
+      const result = await runInScope(delivery, () =>
+        handler(job as Job<unknown, unknown>, context),
+      );
+      if (reply) await reply.settle(AcknowledgeType.accept, result);
       worker.finish(delivery, AcknowledgeType.accept);
     } catch (error) {
-      worker.finish(delivery, AcknowledgeType.retry, error ?? `the handler has thrown ${error}`);
+      const reason = error ?? `the handler has thrown ${error}`;
+      if (reply) await reply.settle(AcknowledgeType.retry, reason);
+      worker.finish(delivery, AcknowledgeType.retry, reason);
     }
   }
 
@@ -182,31 +194,36 @@ export class Queue<K extends Serialization = 'bytes', V extends Serialization = 
   async *#loop(): AsyncGenerator<{ delivery: Delivery; job: Job<unknown, unknown> }, undefined> {
     const worker = this.#open({ concurrency: 1, timeoutMs: TIMEOUT_MS });
     let delivery: Delivery | undefined;
+    let reply: Reply | undefined;
     try {
       for (delivery = await worker.next(); delivery; delivery = await worker.next()) {
-        const job = await this.#jobOf(worker, delivery);
+        reply = this.#responder.open(delivery);
+        const job = await this.#jobOf(worker, delivery, reply);
         if (job === undefined) continue;
         yield { delivery, job };
+        if (reply) await reply.settle(AcknowledgeType.accept, null);
         worker.finish(delivery, AcknowledgeType.accept);
       }
     } finally {
-      if (delivery !== undefined)
-        worker.finish(delivery, AcknowledgeType.retry, 'the loop was left during the job');
+      const reason = 'the loop was left during the job';
+      if (reply) await reply.settle(AcknowledgeType.retry, reason);
+      if (delivery !== undefined) worker.finish(delivery, AcknowledgeType.retry, reason);
       worker.close(0);
       await left(worker);
     }
   }
 
   /** Undefined if the job must not begin. A promise if a schema checks asynchronously. */
-  #jobOf(worker: Worker, delivery: Delivery): Read | Promise<Read> {
+  #jobOf(worker: Worker, delivery: Delivery, reply: Reply | undefined): Read | Promise<Read> {
     const { key: keyBytes, value: valueBytes } = delivery.job.record;
-    const reject = (cause: unknown): undefined => {
+    const reject = async (cause: unknown): Promise<undefined> => {
       const { message } = serializationError(cause, 'the record cannot be read');
       this.#warn('a job becomes a dead letter', message, delivery);
+      if (reply) await reply.settle(AcknowledgeType.reject, message);
       worker.finish(delivery, AcknowledgeType.reject, message);
     };
     const begin = ([key, value]: unknown[]): Read => {
-      if (delivery.isHeld && !this.#isStopped) return new Job(delivery, key, value);
+      if (delivery.isHeld && !this.#isStopped) return new Job(delivery, key, value, reply);
       worker.finish(delivery, AcknowledgeType.release);
       return undefined;
     };

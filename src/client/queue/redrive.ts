@@ -11,6 +11,7 @@ import type { Consumer } from '../consumer/consumer.ts';
 import { headerText } from '../consumer/record-headers.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Producer } from '../producer/producer.ts';
+import { RequestHeader } from '../request/request-headers.ts';
 
 const LATE_MARKERS =
   'the redrive returns erase markers, which may follow later events of their keys; a worker must delete only what came from offsets below that of the marker';
@@ -58,7 +59,9 @@ export async function redrive(
 
   async function copy(letter: Letter): Promise<void> {
     if (copied.has(placeOf(letter))) return;
-    const { key, value, headers } = letter;
+    const { key, value } = letter;
+    // Workers would skip a request whose deadline has passed, and a redrive is to run it.
+    const headers = letter.headers.filter(({ key }) => key !== RequestHeader.deadline);
     if (!hasWarned && value === null && headers.some(({ key }) => key === ERASE_HEADER)) {
       hasWarned = true;
       logger.warn({ queue: name }, LATE_MARKERS);

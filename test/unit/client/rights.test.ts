@@ -11,6 +11,7 @@ async function open(): Promise<SecuredWorld> {
   const { run, admin, root } = world;
   await run(admin.createTopic({ name: 't' }));
   await run(admin.createTopic({ name: 'o' }));
+  await run(admin.createTopic({ name: 'q.replies' }));
   await run(admin.createEventStore('e', { snapshots: true }));
   await run(admin.createTable('k'));
   await run(admin.createQueue('q', { topics: ['t'], attempts: 1 }));
@@ -27,6 +28,16 @@ const entity = (client: Client) =>
 async function work(client: Client): Promise<void> {
   const queue = client.queue('q');
   await queue.run(() => void queue.close());
+}
+
+/** No worker runs, so the time-out shows that the job is stored. */
+async function request(client: Client): Promise<void> {
+  await client
+    .requester('q')
+    .request({ topic: 't', value: 'y' }, { timeoutMs: 900 })
+    .catch((error) => {
+      if (!error.message.includes('its job is stored')) throw error;
+    });
 }
 
 async function member(client: Client, options: object): Promise<void> {
@@ -76,6 +87,7 @@ const features: readonly (readonly [string, Rights, (client: Client) => Promise<
       c.producer({ transactionalId: 'x' }).transaction((tx) => tx.send({ topic: 't', value: 'y' })),
   ],
   ['pipeline', [READER, { group: 'g' }, { producer: 'o' }, { transactionalId: 'g-*' }], pipe],
+  ['request', [WRITER, { consumer: 'q.replies' }], (c) => request(c)],
   ['worker', [READER, { group: 'q' }], (c) => work(c)],
   [
     'append',
@@ -110,7 +122,7 @@ const features: readonly (readonly [string, Rights, (client: Client) => Promise<
 ];
 
 /** These use more rights if they have them. */
-const ASK_FOR_MORE = ['createEventStore again', 'describeQueue'];
+const ASK_FOR_MORE = ['request', 'createEventStore again', 'describeQueue'];
 const DENIAL = /User:\w+ lacks the right .*; to (grant it|let it write), run: varve acl grant /;
 
 test.for(features)(

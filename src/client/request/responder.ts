@@ -1,0 +1,176 @@
+import type { Clock } from '../../env/ports.ts';
+import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Producer } from '../api/producer.ts';
+import type { ConsumerRecord } from '../api/records.ts';
+import type { Serialization } from '../api/serialization.ts';
+import { VarveError } from '../errors.ts';
+import { type Delivery, errorText } from '../queue/delivery.ts';
+import { type Encoder, encoderOf } from '../serializer.ts';
+import { readBackWarnings } from '../warnings.ts';
+import {
+  isRequestTo,
+  ReplyHeader,
+  type Request,
+  RequestHeader,
+  readRequest,
+  replyTopicOf,
+} from './request-headers.ts';
+
+const BETWEEN_WARNINGS_MS = 60_000;
+
+export interface ResponderParts {
+  readonly env: { readonly clock: Clock };
+  readonly logger: Logger;
+  /** All queues of a client share it. */
+  replies(): Pick<Producer, 'send'>;
+}
+
+/** A worker's half of requests: it finds them among the jobs of a queue, and writes the replies. */
+export class Responder {
+  readonly #queue: string;
+  readonly #topic: string;
+  readonly #encode: Encoder;
+  readonly #parts: ResponderParts;
+  /** By message, when it may be logged again. */
+  readonly #quietUntilMs = new Map<string, number>();
+
+  constructor(queue: string, result: Serialization, parts: ResponderParts) {
+    this.#queue = queue;
+    this.#topic = replyTopicOf(queue);
+    this.#parts = parts;
+    const readBack = { isStrict: false, warn: readBackWarnings(parts.logger) };
+    this.#encode = encoderOf(result, 'result', readBack);
+  }
+
+  /**
+   * Undefined for an ordinary job. A request that must not begin has got its outcome, so that the
+   * delivery is no longer held.
+   */
+  open(delivery: Delivery): Reply | undefined {
+    const { topic, record } = delivery.job;
+    if (!record.headers.some(isQueueHeader)) return undefined;
+    const job = { topic, headers: record.headers as ConsumerRecord['headers'] };
+    if (!delivery.isHeld || !isRequestTo(this.#queue, job)) return undefined;
+    const request = readRequest(job);
+    if (typeof request === 'string') delivery.acknowledge(AcknowledgeType.reject, request);
+    else if (this.isExpired(request)) this.#skip(delivery, request);
+    else return new Reply(delivery, request, this);
+    return undefined;
+  }
+
+  isExpired({ deadlineMs }: Request): boolean {
+    return this.#parts.env.clock.wallMs() > deadlineMs;
+  }
+
+  async sendResult(request: Request, result: unknown): Promise<void> {
+    const isNothing = result === undefined || result === null;
+    await this.#send(request, isNothing ? null : this.#encode(result, this.#topic), {});
+  }
+
+  /** Never rejects: the job has its outcome whether its caller hears of it or not. */
+  async sendError(request: Request, reason: unknown): Promise<void> {
+    try {
+      await this.#send(request, null, { [ReplyHeader.error]: errorText(reason) });
+    } catch (err) {
+      this.warn({ err }, 'a worker cannot store a reply');
+    }
+  }
+
+  warn(fields: { readonly [name: string]: unknown }, message: string): void {
+    const nowMs = this.#parts.env.clock.monotonicMs();
+    if (nowMs < (this.#quietUntilMs.get(message) ?? nowMs)) return;
+    this.#quietUntilMs.set(message, nowMs + BETWEEN_WARNINGS_MS);
+    this.#parts.logger.warn(fields, message);
+  }
+
+  /** The caller still waits if this clock is ahead of its own, and must learn why nothing runs. */
+  #skip(delivery: Delivery, request: Request): void {
+    const lateMs = this.#parts.env.clock.wallMs() - request.deadlineMs;
+    delivery.acknowledge(AcknowledgeType.accept);
+    this.warn({ lateMs }, 'a worker skips requests whose deadline has passed');
+    this.#send(request, null, { [ReplyHeader.expired]: `${lateMs}` }).catch(() => {});
+  }
+
+  async #send(
+    { id: key, replyPartition: partition }: Request,
+    value: Uint8Array | null,
+    headers: Readonly<Record<string, string>>,
+  ): Promise<void> {
+    await this.#parts.replies().send({ topic: this.#topic, partition, key, value, headers });
+  }
+}
+
+const isQueueHeader = ({ key }: { readonly key: string }): boolean => key === RequestHeader.queue;
+
+/** One attempt at a request. It holds a final outcome back until the reply is stored. */
+export class Reply {
+  /** The outcome that the program has chosen. Only the first counts. */
+  type: number | undefined;
+  readonly #delivery: Delivery;
+  readonly #request: Request;
+  readonly #responder: Responder;
+  #settled: Promise<Error | undefined> = Promise.resolve(undefined);
+
+  constructor(delivery: Delivery, request: Request, responder: Responder) {
+    this.#delivery = delivery;
+    this.#request = request;
+    this.#responder = responder;
+    if (!delivery.isLastAttempt) return;
+    // The worker itself fails a job that takes too long, or may have crashed the process.
+    const { signal } = delivery;
+    signal.addEventListener('abort', () => {
+      if (this.type === undefined && delivery.type === AcknowledgeType.retry)
+        void responder.sendError(request, delivery.outcome!.error);
+    });
+  }
+
+  /**
+   * Resolves when the delivery has its outcome: with an error if the job has failed only because
+   * its result cannot be stored. Never rejects.
+   *
+   * @param given the result of an accepted job, or else the reason
+   */
+  settle(type: number, given: unknown, delayMs?: number): Promise<Error | undefined> {
+    if (this.type !== undefined || !this.#delivery.isHeld) return this.#settled;
+    this.type = type;
+    this.#settled =
+      type === AcknowledgeType.accept ? this.#accept(given) : this.#fail(type, given, delayMs);
+    return this.#settled;
+  }
+
+  async #accept(result: unknown): Promise<Error | undefined> {
+    try {
+      await this.#responder.sendResult(this.#request, result);
+    } catch (cause) {
+      this.#responder.warn({ err: cause }, 'a worker cannot store a reply');
+      const isPassing = VarveError.is(cause) && PASSING.has(cause.code);
+      // The work is done, and nobody waits for its result any more.
+      if (!isPassing || !this.#responder.isExpired(this.#request)) {
+        const code = VarveError.is(cause) ? cause.code : 'SERIALIZATION_FAILED';
+        const text = `the result cannot be stored: ${errorText(cause)}`;
+        // Another attempt would repeat the work, and meet the same refusal.
+        await this.#fail(isPassing ? AcknowledgeType.retry : AcknowledgeType.reject, text);
+        return new VarveError(code, text, { cause });
+      }
+    }
+    this.#delivery.acknowledge(AcknowledgeType.accept);
+    return undefined;
+  }
+
+  async #fail(type: number, reason: unknown, delayMs?: number): Promise<undefined> {
+    const delivery = this.#delivery;
+    const isLast = type === AcknowledgeType.retry && delivery.isLastAttempt;
+    if (delivery.isHeld && (isLast || type === AcknowledgeType.reject))
+      await this.#responder.sendError(this.#request, reason);
+    delivery.acknowledge(type, reason, delayMs);
+  }
+}
+
+/** The cluster may take the reply of a later attempt. */
+const PASSING: ReadonlySet<string> = new Set([
+  'BUFFER_FULL',
+  'DELIVERY_TIMEOUT',
+  'OUTCOME_UNKNOWN',
+  'CLOSED',
+]);

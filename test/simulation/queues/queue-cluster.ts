@@ -117,7 +117,7 @@ export class QueueCluster {
 
   /** Starts a worker on a machine of its own, which reaches only these nodes. */
   async work(
-    handler: (job: Job<Uint8Array, string>) => unknown = () => {},
+    handler: (job: Job<Uint8Array, string>, context: { signal: AbortSignal }) => unknown = () => {},
     { reaches = NODES, name = QUEUE } = {},
   ): Promise<ScenarioWorker> {
     const { cluster } = this;
@@ -128,9 +128,9 @@ export class QueueCluster {
     const transport = cluster.wires.endOf(host, incarnation, env.timers);
     const client = await cluster.run(openClient(optionsFor(reaches), { env, transport }));
     const seen: string[] = [];
-    void client.queue(name, { value: 'string', closeTimeoutMs: 0 }).run(async (job) => {
+    void client.queue(name, { value: 'string', closeTimeoutMs: 0 }).run(async (job, context) => {
       seen.push(`${job.value}#${job.attempt}`);
-      await handler(job);
+      await handler(job, context);
     });
     await cluster.pass(500);
     return { machine, seen, close: () => cluster.run(client.close()) };

@@ -1,0 +1,123 @@
+import { expect, test, vi } from 'vitest';
+import { Allowances } from '../../../../src/queue/allowances.ts';
+import { hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
+
+const THREE = { nodes: 3, partitions: 3 };
+
+test.each([[[0, 1, 2]], [[1]]])(
+  'a rate holds in each second, with jobs in partitions %j',
+  async (partitions) => {
+    const { work, send, pass, elapsedMs } = await queueWorld({ rate: { jobs: 100 } }, THREE);
+    for (const partition of partitions) await send(upTo(1_200), { partition });
+    const begun = [];
+    for (const _ of upTo(2)) work(({ partition }) => begun.push({ partition, ms: elapsedMs() }));
+    await pass(11_000);
+    for (const second of upTo(10)) {
+      const count = begun.filter(({ ms }) => Math.floor((ms - begun[0].ms) / 1_000) === second);
+      expect(Math.abs(count.length - 100)).toBeLessThanOrEqual(10);
+    }
+    for (const own of Map.groupBy(begun, ({ partition }) => partition).values())
+      expect(own.length).toBeGreaterThan((0.9 * begun.length) / partitions.length);
+  },
+);
+
+test('a slow rate spreads its jobs evenly, and saves none up', async () => {
+  const rate = { jobs: 2, perMs: 60_000 };
+  const { work, send, pass } = await queueWorld({ rate }, THREE);
+  const { seen } = work();
+  await pass(300_000);
+  for (const partition of upTo(3)) await send([partition, partition], { partition });
+  for (const count of [1, 2, 3, 4]) {
+    await pass(count === 1 ? 15_000 : 30_000);
+    expect(seen).toHaveLength(count);
+  }
+  expect(new Set(seen).size).toBe(3);
+});
+
+test.each([
+  [1, 5],
+  [4, 20],
+  [7, 2_000],
+])('a concurrency of %i holds over all brokers and workers, and is used', async (limit, jobMs) => {
+  const { work, send, pass, sleep } = await queueWorld({ concurrency: limit }, THREE);
+  for (const partition of upTo(3)) await send(upTo(1_000), { partition });
+  let [running, most] = [0, 0];
+  const partitions = [];
+  for (const _ of upTo(3))
+    work(async ({ partition }) => {
+      partitions.push(partition);
+      most = Math.max(most, ++running);
+      await sleep(jobMs);
+      running--;
+    });
+  const spanMs = Math.max(5_000, 20 * jobMs);
+  await pass(spanMs);
+  expect([most, new Set(partitions).size]).toEqual([limit, 3]);
+  expect(partitions.length).toBeGreaterThan((0.5 * limit * spanMs) / jobMs);
+});
+
+test('a limit counts the jobs that run already, and can be lifted', async () => {
+  const { work, send, pass, run, admin } = await queueWorld({}, THREE);
+  const { seen } = work(hang);
+  await send(upTo(3), { partition: 0 });
+  await pass(500);
+  await run(admin.alterQueue('q', { concurrency: 4 }));
+  await pass(100);
+  await send(upTo(3), { partition: 1 });
+  await pass(10_000);
+  expect(seen).toHaveLength(4);
+  await run(admin.alterQueue('q', { concurrency: null }));
+  await pass(500);
+  expect(seen).toHaveLength(6);
+});
+
+test('an idle queue with limits asks its coordinator nothing', async () => {
+  const { work, send, pass, counts } = await queueWorld({ rate: { jobs: 9 }, concurrency: 2 });
+  work();
+  await send(upTo(5));
+  await pass(10_000);
+  const allow = vi.spyOn(Allowances.prototype, 'allow');
+  await pass(60_000);
+  expect([allow.mock.calls.length, await counts()]).toEqual([0, IDLE]);
+});
+
+test('a paused queue hands out nothing, lets running jobs end, and goes on', async () => {
+  const { work, send, pass, run, admin, sleep, counts } = await queueWorld();
+  const { seen } = work(() => sleep(1_000), { concurrency: 1 });
+  await send(upTo(3));
+  await pass(100);
+  await run(admin.pauseQueue('q'));
+  await pass(5_000);
+  expect([seen, await counts()]).toEqual([['0#1'], { ...IDLE, waiting: 2 }]);
+  await run(admin.resumeQueue('q'));
+  await pass(2_500);
+  expect(await counts()).toEqual(IDLE);
+});
+
+test.each([
+  ['one broker', 1, {}],
+  ['different brokers', 2, {}],
+  ['different brokers, under a rate', 2, { rate: { jobs: 20 } }],
+  ['different brokers, under a concurrency', 2, { concurrency: 1 }],
+])('a topic of higher priority goes first, on %s', async (_, nodes, limits) => {
+  const { work, send, pass, run, admin, cluster, sleep } = await queueWorld({}, { nodes });
+  await cluster.addTopic('urgent');
+  await cluster.move('urgent', 0, nodes);
+  const topics = ['t', 'urgent'];
+  await run(admin.createQueue('q', { topics, priorities: { urgent: 1 }, ...limits }));
+  await send(Array(40).fill('low'));
+  const { seen } = work(() => sleep(limits.rate ? 0 : 200), { concurrency: 1 });
+  await pass(700);
+  await send(Array(20).fill('high'), { topic: 'urgent' });
+  await pass(20_000);
+  const [first, last] = [seen.indexOf('high#1'), seen.lastIndexOf('high#1')];
+  expect([seen.length, first < 20, last - first < 22]).toEqual([60, true, true]);
+});
+
+test('slow jobs of 40 partitions on one broker all get their turn', async () => {
+  const { work, send, pass, sleep } = await queueWorld({}, { partitions: 40 });
+  for (const partition of upTo(40)) await send(Array(100).fill(partition), { partition });
+  const { seen } = work(() => sleep(100), { concurrency: 1 });
+  await pass(10_000);
+  expect(new Set(seen).size).toBe(40);
+});

@@ -256,7 +256,7 @@ test.concurrent('the programs of the page on event stores run in their order', a
 test.concurrent('the programs of the page on queues run in their order', async () => {
   await run(example('src/manual/guides/queues.md', 'Create a queue'));
   expect(await run(example('src/manual/guides/queues.md', 'Work on jobs'))).toBe(
-    'mailed ann@example.com at attempt 2\n',
+    'Error: the mail server is busy\nmailed ann@example.com at attempt 2\n',
   );
   expect(await run(example('src/manual/guides/job-order.md', 'Keep the order of a key'))).toBe(
     'packed\nsent\ndelivered\n',
@@ -264,6 +264,20 @@ test.concurrent('the programs of the page on queues run in their order', async (
   expect(await run(example('src/manual/guides/route-jobs.md', 'Route jobs'))).toBe('Ann\n');
   expect(await run(example('src/manual/guides/dead-letters.md', 'Retry dead letters'))).toBe(
     '{ waiting: 0, running: 0, retrying: 0, dead: 1 }\n{"to":"nobody"} no address\n1 redriven\n',
+  );
+});
+
+test.concurrent('the programs that steer and limit jobs run', async () => {
+  expect(await run(example('src/manual/guides/steer-jobs.md', 'See and steer jobs'))).toBe(
+    `Error: the endpoint is down
+Error: the endpoint is gone
+hooks/0/0 1 Error: the endpoint is down
+hooks/0/1 1 Error: the endpoint is gone
+sent at attempt 2
+`,
+  );
+  expect(await run(example('src/manual/guides/limit-jobs.md', 'Limit and prioritise jobs'))).toBe(
+    '4711 at attempt 1\nsale at attempt 1\n',
   );
 });
 

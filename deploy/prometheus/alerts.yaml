@@ -160,18 +160,25 @@ groups:
   - name: varve-queues
     rules:
       - alert: VarveQueueFallingBehind
-        expr: sum by (varve_cluster, queue) (varve_queue_unfinished_jobs{state="waiting"} > 1000 and delta(varve_queue_unfinished_jobs[10m]) >= 0)
+        expr: sum by (varve_cluster, queue) (varve_queue_unfinished_jobs{state="waiting"} > 1000 and delta(varve_queue_unfinished_jobs[10m]) >= 0) unless on (varve_cluster, queue) varve_queue_paused == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} jobs wait in queue {{ $labels.queue }}, and it does not catch up."
 
       - alert: VarveQueueJobOld
-        expr: max by (varve_cluster, queue) (varve_queue_oldest_job_age_seconds) > 3600
+        expr: max by (varve_cluster, queue) (varve_queue_oldest_job_age_seconds) > 3600 unless on (varve_cluster, queue) varve_queue_paused == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The oldest job of queue {{ $labels.queue }} has waited {{ $value | humanizeDuration }}."
+
+      - alert: VarveQueuePaused
+        expr: max by (varve_cluster, queue) (varve_queue_oldest_job_age_seconds and varve_queue_paused == 1) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Queue {{ $labels.queue }} is paused, and its oldest job has waited {{ $value | humanizeDuration }}."
 
       - alert: VarveQueueSlow
         expr: histogram_quantile(0.5, sum by (varve_cluster, queue, le) (rate(varve_queue_accept_seconds_bucket[5m]))) > 20

@@ -9,6 +9,7 @@ import { type BackupUseCases, backupUseCases } from './use-cases/backup.ts';
 import { type ClusterUseCases, clusterUseCases } from './use-cases/cluster.ts';
 import { type ConfigUseCases, configUseCases } from './use-cases/configs.ts';
 import { type CopyUseCases, copyUseCases } from './use-cases/copies.ts';
+import { type DeadLetterUseCases, deadLetterUseCases } from './use-cases/dead-letters.ts';
 import { type DeletedTopicUseCases, deletedTopicUseCases } from './use-cases/deleted-topics.ts';
 import { type GroupUseCases, groupUseCases } from './use-cases/groups.ts';
 import { type IncidentUseCases, incidentUseCases } from './use-cases/incidents.ts';
@@ -32,6 +33,7 @@ export interface UseCases
     GroupUseCases,
     QueueUseCases,
     JobUseCases,
+    DeadLetterUseCases,
     ScheduleUseCases,
     ShareUseCases,
     TransactionUseCases,
@@ -51,6 +53,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...groupUseCases,
   ...queueUseCases,
   ...jobUseCases,
+  ...deadLetterUseCases,
   ...scheduleUseCases,
   ...shareUseCases,
   ...transactionUseCases,

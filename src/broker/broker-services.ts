@@ -24,6 +24,7 @@ import { CommitHold } from './backup/commit-hold.ts';
 import { Cuts } from './backup/cuts.ts';
 import type { BrokerConfig } from './broker-config.ts';
 import { BrokerMeters } from './broker-meters.ts';
+import { DeadLetters } from './dead-letters/dead-letters.ts';
 import { Departures } from './departures.ts';
 import { Dependants } from './dependants/dependants.ts';
 import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './end-offsets.ts';
@@ -115,6 +116,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly producerIds: ProducerIds;
   readonly groups: GroupCoordinator;
   readonly queues: Queues;
+  readonly deadLetters: DeadLetters;
   readonly schedules: Schedules;
   readonly transactions: Transactions;
   readonly erasures: Erasures;
@@ -221,7 +223,7 @@ export function makeServices(
     meters: byPartition,
     partitionCount,
     gate,
-    checkRedriven: (records) => redriveFence.refusal(replicas.image, records),
+    checkRedriven: (records) => redriveFence.refusal(replicas.image, records, 'client'),
   });
   const erasures: Erasures = new Erasures({
     ...parts,
@@ -245,6 +247,7 @@ export function makeServices(
     partitionMeters: byPartition,
   });
   const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce, erasures });
+  const deadLetters = new DeadLetters({ ...parts, nodeId, replicas, lookup, redriveFence });
   const schedules: Schedules = new Schedules({
     ...parts,
     ...settings,
@@ -255,7 +258,7 @@ export function makeServices(
     memory,
   });
   const dependants: Dependants = new Dependants(
-    [groups, queues, deadLetterEraser, snapshotEraser, schedules, transactions],
+    [groups, queues, deadLetters, deadLetterEraser, snapshotEraser, schedules, transactions],
     parts,
   );
   const isActive = () => metadata.leaderId === nodeId;
@@ -271,6 +274,7 @@ export function makeServices(
     meters,
     produce,
     queues,
+    deadLetters,
     schedules,
     transactions,
     erasures,

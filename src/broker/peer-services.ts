@@ -2,6 +2,7 @@ import type { TopicImage } from '../metadata/image.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { CutService } from '../rpc/generated/varve/internal/v1/cut.ts';
+import type { DeadLetterService } from '../rpc/generated/varve/internal/v1/dead_letters.ts';
 import type { ErasureService } from '../rpc/generated/varve/internal/v1/erasure.ts';
 import type { QueueStateService } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { SchedulerService } from '../rpc/generated/varve/internal/v1/scheduler.ts';
@@ -27,6 +28,12 @@ const budgetOf = (maxMiB: number, slackMiB: number): RequestBudget => ({
 export const queuePeerMethods: MethodsOf<QueueStateService> = reflectedMethods(
   'varve/internal/v1/queue_state.proto',
   budgetOf(32, 16),
+);
+
+/** Each id and each range of letters is a field. */
+export const deadLetterPeerMethods: MethodsOf<DeadLetterService> = reflectedMethods(
+  'varve/internal/v1/dead_letters.proto',
+  { ...budgetOf(1, 4), maxFields: 10_000 },
 );
 
 /** The largest request has a scheduled record of the largest size. */

@@ -68,6 +68,10 @@ export type {
   UnfinishedJob,
 } from './api/admin-jobs.ts';
 export type {
+  DeadLetter,
+  DeadLetterChoice,
+  DeadLetterListOptions,
+  DeadLetterPage,
   JobFilter,
   QueueChanges,
   QueueDescription,

@@ -205,7 +205,10 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         these parts, and then those that it has: the holds of version 2 |
  *                         paused int8, rate's jobs int32, rate's ms int32, concurrency int32,
  *                         priorities count int32, and of each topic text, priority int32 |
- *                         altered settings count int32, and of each text
+ *                         altered settings count int32, and of each text |
+ *                         the checkpoint's topic id, leader epoch int32, offset int64, settled ranges
+ *                         count int32, and of each topic id, partition int32, leader epoch int32,
+ *                         from int64, to int64
  *     16 remove-queue     name text
  *     17 acl              principal text | host text | name text | resource int8 | pattern int8 (0 literal,
  *                         1 prefixed) | operation int8 | permission int8 (0 allow, 1 deny)

@@ -200,6 +200,29 @@ export interface QueueRecord {
   readonly controls?: QueueControls;
   /** The settings that `alterQueue` has set, and `createQueue` leaves alone. Missing if none. */
   readonly altered?: readonly string[];
+  /** Missing until its first redrive or discard. */
+  readonly settled?: SettledLetters;
+}
+
+/** The dead letters that were redriven or discarded, and that their log could not delete yet. */
+export interface SettledLetters {
+  readonly ranges: readonly LetterRange[];
+  /** The ranges have all letters whose jobs lie before this place in the redrive topic. */
+  readonly checkpoint: {
+    readonly topicId: string;
+    readonly leaderEpoch: number;
+    readonly offset: number;
+  };
+}
+
+/** Dead letters of one leader epoch. After an unclean election, others may have their offsets. */
+export interface LetterRange {
+  readonly topicId: string;
+  readonly partition: number;
+  readonly leaderEpoch: number;
+  readonly from: number;
+  /** Exclusive. */
+  readonly to: number;
 }
 
 /** What holds back the jobs of a whole queue, and which of them go first. */

@@ -1,6 +1,6 @@
 import type { ByteReader } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
-import type { QueueControls, QueueHolds, QueueRecord } from './metadata-records.ts';
+import type { QueueControls, QueueHolds, QueueRecord, SettledLetters } from './metadata-records.ts';
 import {
   readCount,
   readFlag,
@@ -11,14 +11,14 @@ import {
   writeText,
 } from './record-fields.ts';
 
-export function queueVersion({ holds, controls, altered }: QueueRecord): number {
-  if (controls || altered) return 3;
+export function queueVersion({ holds, controls, altered, settled }: QueueRecord): number {
+  if (controls || altered || settled) return 3;
   return holds ? 2 : 1;
 }
 
 /** The record as `metadata.version` 5 has it. */
 export function firstVersionOf(record: QueueRecord): QueueRecord {
-  const { holds: _, controls: __, altered: ___, ...queue } = record;
+  const { holds: _, controls: __, altered: ___, settled: ____, ...queue } = record;
   return queue;
 }
 
@@ -46,13 +46,28 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
     out.int64(epoch);
   }
   if (queueVersion(queue) === 1) return;
-  const { holds, controls, altered } = queue;
+  const { holds, controls, altered, settled } = queue;
   if (queueVersion(queue) > 2)
-    for (const part of [holds, controls, altered]) out.int8(Number(part !== undefined));
+    for (const part of [holds, controls, altered, settled]) out.int8(Number(part !== undefined));
   if (holds)
     for (const texts of [holds.byAdmin, holds.ended, holds.deletedReaders]) writeTexts(out, texts);
   if (controls) writeControls(out, controls);
   if (altered) writeTexts(out, altered);
+  if (settled) writeSettled(out, settled);
+}
+
+function writeSettled(out: ByteWriter, { checkpoint, ranges }: SettledLetters): void {
+  out.utf8(checkpoint.topicId);
+  out.int32(checkpoint.leaderEpoch);
+  out.int64(checkpoint.offset);
+  out.int32(ranges.length);
+  for (const { topicId, partition, leaderEpoch, from, to } of ranges) {
+    out.utf8(topicId);
+    out.int32(partition);
+    out.int32(leaderEpoch);
+    out.int64(from);
+    out.int64(to);
+  }
 }
 
 function writeControls(out: ByteWriter, controls: QueueControls): void {
@@ -99,11 +114,12 @@ export const readQueue = (reader: ByteReader, version: number): QueueRecord => (
 });
 
 function readParts(reader: ByteReader): Partial<QueueRecord> {
-  const [holds, controls, altered] = Array.from({ length: 3 }, () => readFlag(reader));
+  const [holds, controls, altered, settled] = Array.from({ length: 4 }, () => readFlag(reader));
   return {
     ...(holds && { holds: readHolds(reader) }),
     ...(controls && { controls: readControls(reader) }),
     ...(altered && { altered: readTexts(reader) }),
+    ...(settled && { settled: readSettled(reader) }),
   };
 }
 
@@ -119,6 +135,21 @@ const readControls = (reader: ByteReader): QueueControls => ({
   ratePerMs: readCount(reader),
   concurrency: readCount(reader),
   priorities: readList(reader, 8, () => ({ topic: readText(reader), priority: readCount(reader) })),
+});
+
+const readSettled = (reader: ByteReader): SettledLetters => ({
+  checkpoint: {
+    topicId: readTopicId(reader),
+    leaderEpoch: readCount(reader),
+    offset: readLong(reader),
+  },
+  ranges: readList(reader, 46, () => ({
+    topicId: readTopicId(reader),
+    partition: readCount(reader),
+    leaderEpoch: readCount(reader),
+    from: readLong(reader),
+    to: readLong(reader),
+  })),
 });
 
 const readTexts = (reader: ByteReader): string[] => readList(reader, 4, () => readText(reader));

@@ -287,6 +287,13 @@ export function harmsOfDeletingStore(name: string, logs: TopicChange['logs']): H
 }
 
 export function harmsOfDeletingQueue(queue: QueueDescription): Harm[] {
+  const { name, deadLetters, settledLetters } = queue;
+  if (settledLetters === undefined) return harmsOfDroppingJobs(queue);
+  const text = `${deadLetters} still has ${counted(settledLetters, 'redriven or discarded letter')} behind those that wait. A new queue ${name} would list and redrive them again`;
+  return [...harmsOfDroppingJobs(queue), { text, deletes: false }];
+}
+
+function harmsOfDroppingJobs(queue: QueueDescription): Harm[] {
   const count = queue.waiting + queue.running + queue.retrying;
   const isCounted = queue.obstacles.length + queue.deniedTopics.length === 0;
   if (count === 0 && isCounted) return [];

@@ -2,7 +2,7 @@ import { DeadLetterHeader, isDeadLetterHeader } from '../records/dead-letter-hea
 import type { NewRecord } from '../records/record.ts';
 import type { PlainRecord } from '../rpc/api/log-messages.ts';
 import type { Job } from './job-chunks.ts';
-import { jobPlaceOf, type Origin, originText } from './origin.ts';
+import { jobPlaceOf, type Origin, originText, textOf } from './origin.ts';
 
 /** A record with the place to which its producer has sent it. */
 export interface SentRecord {
@@ -35,6 +35,7 @@ export function deadLetterOf(
     [DeadLetterHeader.attempts]: job.failures,
     [DeadLetterHeader.error]: job.fatalError,
     [DeadLetterHeader.origin]: originText(origin),
+    [DeadLetterHeader.timestamp]: record.timestampMs,
   };
   const headers = [
     ...own.map(({ key, value = null }) => ({ key, value })),
@@ -50,6 +51,13 @@ export function revived(sent: SentRecord): SentRecord {
   if (place === undefined) return sent;
   const { topic, partition, offset } = place;
   const own = headers.filter(({ key }) => !isDeadLetterHeader(key));
-  const record = { ...sent.record, offset, headers: own };
+  const timestampMs = jobTimestampOf(headers) ?? sent.record.timestampMs;
+  const record = { ...sent.record, offset, timestampMs, headers: own };
   return { topic, partition, record };
+}
+
+/** Undefined for a dead letter of an earlier version. */
+export function jobTimestampOf(headers: Parameters<typeof textOf>[0]): number | undefined {
+  const text = textOf(headers, DeadLetterHeader.timestamp);
+  return /^-?\d+$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;
 }

@@ -30,7 +30,7 @@ export function jobPlaceOf(headers: Headers): Origin | undefined {
   );
 }
 
-function parseOrigin(text: string): Origin | undefined {
+export function parseOrigin(text: string): Origin | undefined {
   const [, topic, topicId = '', partition, offset, epoch] =
     /^([^/]+)\/([\w-]{22})?\/(\d{1,9})\/(\d{1,15})(?:\/(\d{1,10}))?$/.exec(text) ?? [];
   if (topic === undefined) return undefined;
@@ -38,7 +38,7 @@ function parseOrigin(text: string): Origin | undefined {
   return { topic, topicId, partition: Number(partition), offset: Number(offset), leaderEpoch };
 }
 
-const textOf = (headers: Headers, name: string): string =>
+export const textOf = (headers: Headers, name: string): string =>
   `${Buffer.from(headers.findLast(({ key }) => key === name)?.value ?? [])}`;
 
 /**

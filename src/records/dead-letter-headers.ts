@@ -9,7 +9,8 @@ export const DeadLetterHeader: {
     | 'queue'
     | 'attempts'
     | 'error'
-    | 'origin']: string;
+    | 'origin'
+    | 'timestamp']: string;
 } = {
   topic: `${PREFIX}topic`,
   partition: `${PREFIX}partition`,
@@ -19,9 +20,14 @@ export const DeadLetterHeader: {
   error: `${PREFIX}message`,
   // All others are Kafka's (KIP-1191).
   origin: `${PREFIX}origin`,
+  // That of the job. The copies have their own, or retention would delete them early.
+  timestamp: `${PREFIX}timestamp`,
 };
 
 /** On a redriven letter: the `redriveFence` of its queue from before the letter was read. */
 export const FENCE_HEADER: string = `${PREFIX}fence`;
+
+/** On a job that a broker has redriven: where its letter lies. No client may write it. */
+export const LETTER_HEADER: string = `${PREFIX}letter`;
 
 export const isDeadLetterHeader = (name: string): boolean => name.startsWith(PREFIX);

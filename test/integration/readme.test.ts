@@ -157,7 +157,7 @@ test('the commands for queues do what their comments say', async () => {
   expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
   expect(stdout).toContain('\nbillers: 1 waiting, 0 running, 0 retrying, 0 dead\n');
   expect(stdout).toContain(
-    '\nmoved 0 dead letters back to billers\nbillers goes on at these offsets\n',
+    '\nmoved 0 dead letters back to billers\ndiscarded 0 dead letters of billers\nbillers goes on at these offsets\n',
   );
 });
 

@@ -191,6 +191,7 @@ const all: readonly Suite[] = [
   vitest('queue-scenarios', ['test/simulation/scenarios/queues.smoke.test.ts']),
   vitest('queue-rules', ['test/unit/queue']),
   vitest('queues', ['test/unit/broker/queues']),
+  vitest('dead-letters', ['test/unit/broker/dead-letters']),
   vitest('share-groups', ['test/unit/broker/share']),
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),

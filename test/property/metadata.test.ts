@@ -227,6 +227,22 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
               priorities: fc.array(fc.record({ topic: text, priority: fc.nat() })),
             }),
             altered: fc.array(text),
+            settled: fc.record({
+              checkpoint: fc.record({
+                topicId: anyTopicId,
+                leaderEpoch: fc.nat(),
+                offset: fc.maxSafeNat(),
+              }),
+              ranges: fc.array(
+                fc.record({
+                  topicId: anyTopicId,
+                  partition: fc.nat(),
+                  leaderEpoch: fc.nat(),
+                  from: fc.maxSafeNat(),
+                  to: fc.maxSafeNat(),
+                }),
+              ),
+            }),
           },
           { requiredKeys: [] },
         )

@@ -135,7 +135,12 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   /** Brings the gauges up to date. */
   async measure(): Promise<void> {
     const described = await this.describe();
-    if (!this.#isEnded) this.#parts.meters.show(described, this.#parts.clock.wallMs());
+    if (!this.#isEnded)
+      this.#parts.meters.show(
+        described,
+        this.#parts.clock.wallMs(),
+        this.queue.controls?.isPaused === true,
+      );
   }
 
   opened(partition: QueuePartition): void {

@@ -11,6 +11,7 @@ interface Families {
   readonly age: Family<Gauge>;
   readonly heldUp: Family<Gauge>;
   readonly holding: Family<Gauge>;
+  readonly paused: Family<Gauge>;
 }
 
 /** Declares the metrics of queues, and returns the maker of one queue's share. */
@@ -46,6 +47,9 @@ export function declareQueueMeters(metrics: Metrics): (queue: string) => QueueMe
       'Partitions that exceed retention.ms or retention.bytes for the sake of unfinished jobs.',
       ['queue'],
     ),
+    paused: metrics.gauge('varve_queue_paused', '1 while the queue is paused, or else 0.', [
+      'queue',
+    ]),
   };
   return (queue) => new QueueMeters(queue, families);
 }
@@ -71,8 +75,9 @@ export class QueueMeters {
     if (afterMs !== undefined) this.#accept.observe(Math.max(0, afterMs) / 1000);
   }
 
-  show(partitions: readonly QueuePartition[], nowMs: number): void {
-    const { unfinished, age, heldUp, holding } = this.#families;
+  show(partitions: readonly QueuePartition[], nowMs: number, isPaused: boolean): void {
+    const { unfinished, age, heldUp, holding, paused } = this.#families;
+    paused.labels(this.#queue).set(Number(isPaused));
     const sum = (of: (partition: QueuePartition) => number | boolean): number =>
       partitions.reduce((total, partition) => total + Number(of(partition)), 0);
     for (const state of STATES) unfinished.labels(this.#queue, state).set(sum((of) => of[state]));

@@ -85,6 +85,10 @@ export async function walkLog(log: Log, from: number): Promise<RecordWalk> {
   throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} cannot be read yet`);
 }
 
-/** Undefined if the record is no dead letter. One has only a few headers more than its job. */
+/** None if the record has too many for a dead letter, which has only a few more than its job. */
+export const letterHeadersAt = (cursor: RecordCursor): RecordCursor['headers'] =>
+  cursor.headerCount > 2 * MAX_HEADERS ? [] : cursor.headers;
+
+/** Undefined if the record is no dead letter. */
 export const originAt = (cursor: RecordCursor): Origin | undefined =>
-  cursor.headerCount > 2 * MAX_HEADERS ? undefined : originOf(cursor.headers);
+  originOf(letterHeadersAt(cursor));

@@ -1,8 +1,12 @@
-import { METADATA_VERSION, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { hasControls } from '../../rpc/api/queue-controls.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
-import type { Queue, QueuePartition, QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
+import type {
+  CountDeadLettersResponse,
+  Queue,
+  QueuePartition,
+  QueueStart,
+} from '../../rpc/generated/varve/v1/admin.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Position } from '../api/admin-groups.ts';
 import type {
@@ -11,7 +15,6 @@ import type {
   QueueReset,
   QueueSettings,
   QueueSpec,
-  RedriveOptions,
 } from '../api/admin-queues.ts';
 import type { OffsetQuery } from '../api/admin-records.ts';
 import type { CallOptions, ValidateOption } from '../api/calls.ts';
@@ -20,12 +23,13 @@ import type { ClientEnv } from '../client-env.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
 import { chosenOf, startPosition } from '../consumer/consumer-options.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import { onlyKnown, text, wholeNumber } from '../options.ts';
+import { onlyKnown, text } from '../options.ts';
 import { unknownQueue } from '../queue/queue-directory.ts';
 import { type RedriveClient, redrive } from '../queue/redrive.ts';
 import { Retry } from '../retry.ts';
 import type { TopicQueries } from './admin-calls.ts';
 import { offsetsOf, placesOf } from './positions.ts';
+import { requireQueueControls } from './queue-level.ts';
 import { alterRequestOf, requestOf, settingsOf } from './queue-spec.ts';
 
 type QueueClient = { admin(): TopicQueries } & RedriveClient;
@@ -66,7 +70,11 @@ export class QueueAdmin {
     const { validateOnly = false, ...call } = options;
     const settings = requestOf(name, spec);
     if (hasControls(settings))
-      await this.#requireControls('a pause, limits and priorities of a queue need', call);
+      await requireQueueControls(
+        this.#channels,
+        this.#limits(call),
+        'a pause, limits and priorities of a queue need',
+      );
     const starts = await this.#startsOfNew(name, settings.topics, spec.from, call);
     const { queue, warnings } = await this.#channels.callAny(
       adminMethods.createQueue,
@@ -84,7 +92,11 @@ export class QueueAdmin {
   ): Promise<QueueSettings> {
     const { validateOnly = false, ...call } = options;
     const request = alterRequestOf(name, changes);
-    await this.#requireControls('altering, pausing and resuming a queue need', call);
+    await requireQueueControls(
+      this.#channels,
+      this.#limits(call),
+      'altering, pausing and resuming a queue need',
+    );
     const starts = await this.#startsOfNew(name, request.addTopics, changes.from, call);
     const { queue } = await this.#channels.callAny(
       adminMethods.alterQueue,
@@ -135,9 +147,7 @@ export class QueueAdmin {
     }
   }
 
-  async redrive(name: string, options: RedriveOptions): Promise<number> {
-    const { limit = Number.MAX_SAFE_INTEGER, ...call } = options;
-    wholeNumber('limit', limit, { min: 1 });
+  async redriveItself(name: string, limit: number, call: CallOptions): Promise<number> {
     const { timeoutMs } = this.#limits(call);
     return await redrive(
       this.#client,
@@ -145,17 +155,6 @@ export class QueueAdmin {
       limit,
       { ...call, timeoutMs },
       this.#logger,
-    );
-  }
-
-  /** A released node would ignore new fields, or say only that it lacks a method. */
-  async #requireControls(needs: string, options: CallOptions): Promise<void> {
-    const limits = { ...this.#limits(options), attemptTimeoutMs: READ_ATTEMPT_MS };
-    const found = await this.#channels.callAny(adminMethods.getCapabilities, {}, limits);
-    if ((found.metadataVersions?.level ?? 0) >= QUEUE_CONTROLS_LEVEL) return;
-    throw new VarveError(
-      'UNSUPPORTED_VERSION',
-      `${needs} ${METADATA_VERSION} ${QUEUE_CONTROLS_LEVEL}; update all nodes, then run "varve cluster upgrade"`,
     );
   }
 
@@ -219,11 +218,13 @@ export class QueueAdmin {
         return obstacle === '' ? [] : [`${each}: ${obstacle}`];
       }),
     ];
-    const dead = await this.#countRecords(ofDead!, options).catch((error: unknown) => {
-      if (!VarveError.is(error) || !error.retriable) throw error;
-      obstacles.push(`the dead letters cannot be counted: ${error.message}`);
-      return 0;
-    });
+    const { count: dead, settled } = await this.#countLetters(queue, ofDead!, options).catch(
+      (error: unknown) => {
+        if (!VarveError.is(error) || !error.retriable) throw error;
+        obstacles.push(`the dead letters cannot be counted: ${error.message}`);
+        return { count: 0, settled: 0 };
+      },
+    );
     const sum = (count: 'waiting' | 'blocked' | 'running' | 'retrying' | 'dying'): number =>
       partitions.reduce((total, partition) => total + partition[count], 0);
     const counts = {
@@ -243,6 +244,7 @@ export class QueueAdmin {
         ...settingsOf(queue),
         ...counts,
         dead,
+        ...(settled > 0 && { settledLetters: settled }),
         oldestMs,
         heldTopics,
         ...(queue.unheldTopics.length > 0 && { unheldTopics: queue.unheldTopics }),
@@ -253,6 +255,17 @@ export class QueueAdmin {
       },
       isWhole,
     };
+  }
+
+  async #countLetters(
+    { name, hasSettledLetters }: Queue,
+    partitions: readonly TopicPartition[],
+    options: CallOptions,
+  ): Promise<CountDeadLettersResponse> {
+    if (!hasSettledLetters || partitions.length === 0)
+      return { count: await this.#countRecords(partitions, options), settled: 0 };
+    const limits = { timeoutMs: DESCRIBE_MAX_WAIT_MS, signal: options.signal };
+    return await this.#channels.callAny(adminMethods.countDeadLetters, { name }, limits);
   }
 
   async #countRecords(

@@ -1,6 +1,7 @@
 import type { QueueMethods } from '../api/admin-queues.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import type { QueueAdmin } from './queue-admin.ts';
+import { discardDeadLetters, listDeadLetters, redrive } from './queue-dead-letters.ts';
 
 export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethods {
   return {
@@ -34,9 +35,21 @@ export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethod
       return await queues.describe(name, options);
     },
 
+    async listDeadLetters(name, options = {}) {
+      calls.check('listDeadLetters', options, 'limit', 'cursor');
+      return await listDeadLetters(calls, name, options);
+    },
+
     async redrive(name, options = {}) {
-      calls.check('redrive', options, 'limit');
-      return await queues.redrive(name, options);
+      calls.check('redrive', options, 'limit', 'ids');
+      return await redrive(calls, name, options, (limit, call) =>
+        queues.redriveItself(name, limit, call),
+      );
+    },
+
+    async discardDeadLetters(name, choice, options = {}) {
+      calls.check('discardDeadLetters', options);
+      return await discardDeadLetters(calls, name, choice, options);
     },
 
     async resetQueue(name, reset, options = {}) {

@@ -1,4 +1,5 @@
 import type { TopicPartition } from '../../model/ids.ts';
+import type { RecordHeader } from '../../records/record.ts';
 import type { CallOptions, ValidateOption } from './calls.ts';
 import type { StartPosition, TopicChoice } from './consumer.ts';
 
@@ -152,8 +153,10 @@ export interface QueueDescription extends QueueSettings {
   readonly running: number;
   /** They wait for another attempt, or to be copied to the dead letters. */
   readonly retrying: number;
-  /** The dead letters that were not redriven. */
+  /** The dead letters that were neither redriven nor discarded. */
   readonly dead: number;
+  /** The others that their topic still has, as older ones wait before them. Absent if none. */
+  readonly settledLetters?: number;
   /** The timestamp of the oldest unfinished job; null if there is none. */
   readonly oldestMs: number | null;
   /** The topics that exceed their retention for the sake of this queue. */
@@ -188,6 +191,53 @@ export interface QueueReset {
 export interface RedriveOptions extends CallOptions {
   /** The most dead letters, oldest first; all by default. */
   readonly limit?: number;
+  /** Only the dead letters with these ids from `listDeadLetters`. */
+  readonly ids?: readonly string[];
+}
+
+/** Which dead letters to discard: those with these ids from `listDeadLetters`, or all. */
+export type DeadLetterChoice = { readonly ids: readonly string[] } | { readonly all: true };
+
+/** Options of `Admin.listDeadLetters`. */
+export interface DeadLetterListOptions extends CallOptions {
+  /** The most letters, up to 1,000; 100 by default. A page also ends at about 1 MiB. */
+  readonly limit?: number | undefined;
+  /** The `cursor` of the page before. */
+  readonly cursor?: string | undefined;
+}
+
+/** A page of dead letters. */
+export interface DeadLetterPage {
+  /** Partition by partition, the oldest first. A page before the last may be short. */
+  readonly letters: readonly DeadLetter[];
+  /** Undefined on the last page. The pages end with the letters that there were at the first. */
+  readonly cursor: string | undefined;
+}
+
+/** The copy of a job that has failed for good. */
+export interface DeadLetter {
+  /** Names this letter in a redrive or a discard. A job that dies again gets another. */
+  readonly id: string;
+  /** The topic to which the job was sent. */
+  readonly topic: string;
+  /** Its partition there. */
+  readonly partition: number;
+  /** Its offset there. */
+  readonly offset: number;
+  /** How often it was tried. */
+  readonly attempts: number;
+  /** The first 400 bytes of its last error. */
+  readonly error: string;
+  /** When it became a dead letter, in ms since 1970. */
+  readonly diedAtMs: number;
+  /** The timestamp of the job; null if an older version of Varve has written the letter. */
+  readonly timestampMs: number | null;
+  /** The key of the job. */
+  readonly key: Uint8Array | null;
+  /** Its value. */
+  readonly value: Uint8Array | null;
+  /** Its headers. */
+  readonly headers: readonly RecordHeader[];
 }
 
 /** The methods of `Admin` for queues. */
@@ -228,11 +278,22 @@ export interface QueueMethods {
    */
   describeQueue(name: string, options?: CallOptions): Promise<QueueDescription>;
 
+  /** A page of the dead letters of a queue, without those that were redriven or discarded. */
+  listDeadLetters(name: string, options?: DeadLetterListOptions): Promise<DeadLetterPage>;
+
   /**
-   * Moves the dead letters that a queue has now back to that queue alone, at least once, and
-   * returns their number. They get all attempts again.
+   * Moves the dead letters that a queue has now back to that queue alone. They get all attempts
+   * again. Each moves once, also if redrives overlap or are repeated; below `metadata.version` 6 at
+   * least once. It returns how many this call has moved, which after a failover may be too few.
    */
   redrive(name: string, options?: RedriveOptions): Promise<number>;
+
+  /** Gives dead letters up for good, and returns their number as `redrive` does. */
+  discardDeadLetters(
+    name: string,
+    choice: DeadLetterChoice,
+    options?: CallOptions,
+  ): Promise<number>;
 
   /**
    * Makes a queue go on at other offsets, and returns them. Records before them count as finished,

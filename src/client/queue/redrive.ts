@@ -13,7 +13,7 @@ import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Producer } from '../producer/producer.ts';
 import { RequestHeader } from '../request/request-headers.ts';
 
-const LATE_MARKERS =
+export const LATE_MARKERS =
   'the redrive returns erase markers, which may follow later events of their keys; a worker must delete only what came from offsets below that of the marker';
 
 type Letter = ConsumerRecord<Uint8Array, Uint8Array>;
@@ -34,6 +34,7 @@ export interface RedriveClient {
 
 /**
  * Copies dead letters to the queue's redrive topic, and then deletes them. Returns their number.
+ * From `metadata.version` 6 on the brokers do that.
  */
 export async function redrive(
   client: RedriveClient,

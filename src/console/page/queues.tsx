@@ -143,9 +143,17 @@ function warningsOf({
   deniedTopics,
   heldTopics,
   unheldTopics,
+  paused,
+  settledLetters,
 }: QueueDescription): string[] {
   const more = obstacles.length - OBSTACLES_MAX;
   return [
+    ...(paused ? ['The queue is paused.'] : []),
+    ...(settledLetters
+      ? [
+          `The dead letters below may include ${count(settledLetters)} that were redriven or discarded.`,
+        ]
+      : []),
     ...deniedTopics.slice(0, OBSTACLES_MAX).map(({ message }) => message),
     ...obstacles.slice(0, OBSTACLES_MAX),
     ...(more > 0 ? [`There are ${count(more)} more obstacles.`] : []),
@@ -166,6 +174,11 @@ const settingsOf = (queue: QueueDescription): Record<string, string> => ({
   deadLetters: queue.deadLetters,
   lockMs: duration(queue.lockMs),
   holdRetention: `${queue.holdRetention}`,
+  rate:
+    queue.rate === null ? 'no limit' : `${count(queue.rate.jobs)} in ${duration(queue.rate.perMs)}`,
+  concurrency: queue.concurrency === null ? 'no limit' : count(queue.concurrency),
+  priorities:
+    Object.keys(queue.priorities).length === 0 ? 'none' : JSON.stringify(queue.priorities),
 });
 
 function DeadLetters({ topic }: { topic: string }): VNode {

@@ -8,6 +8,8 @@ import type {
   ApplyAccessFileResponse,
   ChangeShareGroupRequest,
   ChangeShareGroupResponse,
+  NoteSettledLettersRequest,
+  NoteSettledLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Method } from '../../rpc/method.ts';
@@ -36,6 +38,7 @@ import {
 import { recreatePartition } from '../partitions/recreate-partition.ts';
 import { alterQueue } from '../queues/alter-queue.ts';
 import { createQueue, deleteQueue, resetQueue } from '../queues/queues.ts';
+import { noteSettledLetters } from '../queues/settle-letters.ts';
 import { changeShareGroup } from '../queues/share-groups.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { alterBrokerConfigs } from '../settings/alter-broker-configs.ts';
@@ -168,6 +171,7 @@ export interface ControllerApi extends QuorumApi {
     request: ChangeShareGroupRequest,
     caller: Caller,
   ): Promise<ChangeShareGroupResponse>;
+  noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
   readonly createAcls: AdminCall<'createAcls'>;
   readonly deleteAcls: AdminCall<'deleteAcls'>;
   readonly alterUsers: AdminCall<'alterUsers'>;
@@ -422,6 +426,17 @@ export const operations: {
     run: ({ controller }, request) =>
       controller.plan(false, (plan, context) => {
         changeShareGroup(plan, request, context);
+        return {};
+      }),
+  },
+  noteSettledLetters: {
+    isRepeatable: always,
+    isReadBack: true,
+    // All other redrives of the queue wait meanwhile.
+    timeoutMs: 5_000,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => {
+        noteSettledLetters(plan, request);
         return {};
       }),
   },

@@ -205,6 +205,7 @@ export function describeQueue(image: MetadataImage, queue: QueueImage): Queue {
     leaderIds,
     unheldTopics,
     redriveFence: image.removedTopics.last,
+    hasSettledLetters: (queue.settled?.ranges.length ?? 0) > 0,
   };
 }
 

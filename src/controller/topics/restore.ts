@@ -1,7 +1,11 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { entityKey, hasAcl } from '../../metadata/access.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
-import { decodeMetadataRecord, NewerFormatError } from '../../metadata/metadata-record-codec.ts';
+import {
+  decodeMetadataRecord,
+  levelOf,
+  NewerFormatError,
+} from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { EPOCH_GAP } from '../../metadata/recovery-gaps.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
@@ -11,6 +15,7 @@ import { leaderEpoch, type TopicId } from '../../model/ids.ts';
 import { orThrow } from '../../model/refusal.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
+import { withRestoredLetters } from '../queues/settle-letters.ts';
 import { createTopics } from './create-topics.ts';
 
 /** Leader epochs have 31 bits. */
@@ -81,7 +86,9 @@ export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]
     throw invalid('a request restores at most one queue, as its position becomes the id');
   for (const record of records) {
     const added = lacking(plan, record);
-    if (added !== undefined) orThrow(plan.add([added]));
+    if (added === undefined) continue;
+    requireFeature(plan.image, levelOf(added), `a ${added.type} of this backup needs`);
+    orThrow(plan.add([added]));
   }
 }
 
@@ -108,7 +115,7 @@ function lacking(
     case 'queue':
       return image.queues.has(record.name)
         ? undefined
-        : { ...record, queueId: position, starts: [] };
+        : { ...withRestoredLetters(image, record), queueId: position, starts: [] };
     case 'producer-ids':
       return record.nextProducerId > image.nextProducerId ? record : undefined;
     default:

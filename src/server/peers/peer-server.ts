@@ -3,6 +3,7 @@ import { serveEndOffsets } from '../../broker/end-offsets.ts';
 import { MemoryBudget } from '../../broker/memory-budget.ts';
 import {
   cutPeerMethods,
+  deadLetterPeerMethods,
   erasurePeerMethods,
   queuePeerMethods,
   schedulePeerMethods,
@@ -209,6 +210,7 @@ export class PeerServer {
     serveReplicas(table, () => broker()?.services.replicas.network);
     serveEndOffsets(table, () => broker()?.services.replicas);
     servePeers(table, queuePeerMethods, () => broker()?.services.queues.service);
+    servePeers(table, deadLetterPeerMethods, () => broker()?.services.deadLetters.service);
     servePeers(table, cutPeerMethods, () => broker()?.services.cuts.service);
     servePeers(table, erasurePeerMethods, () => broker()?.services.erasures.service);
     servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);

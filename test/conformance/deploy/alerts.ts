@@ -166,6 +166,8 @@ export const alertSuite: Suite<Scene> = {
       await Promise.all([queue.close(), working]);
       await send(Array(4_000).fill('good'));
       await expectAlerts(scene, named('FallingBehind', 'JobOld', 'HeldUp', 'HoldsRetention'));
+      await admin.pauseQueue('q');
+      await expectAlerts(scene, named('Paused'));
       await admin.deleteQueue('q');
     },
     'records that are too large': async (scene) => {

@@ -29,6 +29,7 @@ const CHECKERS: Readonly<Record<string, Checker>> = {
   'only failed attempts count': onlyFailuresCount,
   'a retry waits': retriesWait,
   'dead letters are deserved': lettersAreDeserved,
+  'a dead letter is redriven once': lettersAreRedrivenOnce,
   'the client tells the truth': clientTellsTheTruth,
 };
 
@@ -79,11 +80,12 @@ function* noJobIsLost(history: QueueHistory): Iterable<string> {
 }
 
 /**
- * Jobs, dead letters and redriven jobs have the topic, key and headers of the record that was sent.
+ * Jobs, dead letters and redriven jobs have the topic, key, headers and timestamp of the record
+ * that was sent.
  */
 function* recordsAreUnchanged({ jobs, runs, letters }: QueueHistory): Iterable<string> {
-  const describe = ({ topic, key, headers }: SeenRecord): string =>
-    JSON.stringify({ topic, key, headers });
+  const describe = ({ topic, key, headers, timestampMs }: SeenRecord): string =>
+    JSON.stringify({ topic, key, headers, timestampMs });
   for (const seen of [...runs, ...letters.values()]) {
     const job = jobs.get(seen.value);
     const sent = job && describe({ ...seen, ...job, topic: TOPIC });
@@ -203,6 +205,11 @@ function* lettersAreDeserved({ deliveries, letters, rules }: QueueHistory): Iter
   }
   for (const delivery of deliveries.filter(isRedriven))
     if (!fatal.has(idOf(delivery))) yield `${nameOf(delivery)} is redriven, and never died`;
+}
+
+function* lettersAreRedrivenOnce({ redrivenLetters }: QueueHistory): Iterable<string> {
+  for (const [place, { length }] of Map.groupBy(redrivenLetters, (each) => each))
+    if (length > 1) yield `the dead letter ${place} was redriven ${length} times`;
 }
 
 /** No delivery runs twice, and `accept()` resolves only after a broker has confirmed it. */

@@ -27,13 +27,12 @@ export interface SeenRecord {
   readonly value: string;
   /** Each as `KEY=VALUE`. */
   readonly headers: readonly string[];
+  readonly timestampMs: number;
 }
 
 /** What a producer has sent. */
-export interface SentJob extends Pick<SeenRecord, 'key' | 'value' | 'headers'> {
+export interface SentJob extends Pick<SeenRecord, 'key' | 'value' | 'headers' | 'timestampMs'> {
   readonly rule: Rule;
-  /** A redriven copy has a later one. Nothing else tells it from the first record. */
-  readonly timestampMs: number;
   /** Known once the record is acknowledged. */
   place?: Pick<SeenRecord, 'partition' | 'offset'>;
 }
@@ -97,6 +96,8 @@ export class QueueHistory {
   readonly letters = new Map<number, DeadLetter>();
   /** The dead letters when the queue had nothing more to do. */
   lastLetters: readonly DeadLetter[] | undefined;
+  /** For each job of the redrive topic, the place of its dead letter. */
+  redrivenLetters: readonly string[] = [];
   /** How many unfinished jobs brokers have reported as deleted. */
   deleted = 0;
   readonly counts = new Map<string, number>();
@@ -117,10 +118,6 @@ export class QueueHistory {
   countOf(name: string): number {
     return this.counts.get(name) ?? 0;
   }
-
-  isRedriven(value: string, timestampMs: number): boolean {
-    return this.jobs.get(value)?.timestampMs !== timestampMs;
-  }
 }
 
 type Bytes = Uint8Array | null | undefined;
@@ -128,4 +125,10 @@ type Bytes = Uint8Array | null | undefined;
 export const textOf = (bytes: Bytes): string | null => (bytes ? `${Buffer.from(bytes)}` : null);
 
 export const headersOf = (headers: readonly { key: string; value?: Bytes }[]): string[] =>
-  headers.map(({ key, value }) => `${key}=${textOf(value)}`);
+  headers.filter(({ key }) => key !== REDRIVEN).map(({ key, value }) => `${key}=${textOf(value)}`);
+
+/** The header that `work-tap.ts` gives to redriven jobs. Nothing else tells them from others. */
+export const REDRIVEN = 'redriven';
+
+export const hasRedrivenMark = (headers: readonly { key: string }[]): boolean =>
+  headers.some(({ key }) => key === REDRIVEN);

@@ -2,7 +2,9 @@ import type { CallOptions } from '../../../src/client/api/calls.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { headerText } from '../../../src/client/consumer/record-headers.ts';
 import { VarveError } from '../../../src/client/errors.ts';
-import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
+import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../../src/metadata/queues.ts';
+import { placeOfLetter } from '../../../src/queue/letter-ids.ts';
+import { LETTER_HEADER } from '../../../src/records/dead-letter-headers.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
@@ -48,7 +50,7 @@ const WHEEL = Object.entries(WEIGHTS).flatMap(([rule, weight]) =>
 /** The load goes on until each of these has occurred so often. */
 const LEAST = { 'acknowledged jobs': 600, 'runs of handlers': 300, 'redriven jobs': 5 };
 
-/** Producers, workers that come and go, and somebody who redrives. */
+/** Producers, workers that come and go, and two who redrive. */
 export class QueueLoad implements ClusterLoad {
   /** The checkers of the jobs judge the states. */
   readonly compacted: ReadonlyMap<string, ReplicaCheck> = new Map(
@@ -110,7 +112,7 @@ export class QueueLoad implements ClusterLoad {
     );
     await Promise.all([
       ...['a', 'b'].map((name) => this.#until(`producer ${name}`, this.#produce(name))),
-      this.#until('the redrives', this.#redrive()),
+      ...['a', 'b'].map((name) => this.#until(`the redrives of ${name}`, this.#redrive(name))),
       this.#until('compacting the states', this.#compactStates()),
     ]);
   }
@@ -121,7 +123,8 @@ export class QueueLoad implements ClusterLoad {
     for (const worker of this.#workers) worker.stop();
     await this.#until('the workers', this.#working!);
     await this.#until('retention', this.#untilAllIsDeleted());
-    this.#history.lastLetters = await this.#until('the dead letters', this.#readLetters());
+    this.#history.lastLetters = await this.#until('the dead letters', this.#listLetters());
+    this.#history.redrivenLetters = await this.#until('the redriven jobs', this.#readRedriven());
     await this.#client!.close();
   }
 
@@ -194,17 +197,22 @@ export class QueueLoad implements ClusterLoad {
   }
 
   /** Reads the dead letters first, so that the checkers see them. */
-  async #redrive(): Promise<void> {
+  async #redrive(name: string): Promise<void> {
     const scene = this.#scene;
-    const random = scene.random.fork('redrives');
+    const random = scene.random.fork(`redrives of ${name}`);
     while (!scene.isOver()) {
       await sleep(scene, random.between(10, 80));
       const { length } = await this.#readLetters();
       this.#world.note(() => `there are ${length} dead letters`);
       if (length === 0) continue;
-      const options = { limit: random.between(1, length), timeoutMs: random.pick([500, 10_000]) };
+      const options = { timeoutMs: random.pick([500, 10_000]) };
+      const admin = this.#client!.admin();
       try {
-        this.#history.count('redriven jobs', await this.#client!.admin().redrive(QUEUE, options));
+        const { letters } = await admin.listDeadLetters(QUEUE, options);
+        const choice = random.chance(0.5)
+          ? { limit: random.between(1, length) }
+          : { ids: letters.filter(() => random.chance(0.5)).map(({ id }) => id) };
+        this.#history.count('redriven jobs', await admin.redrive(QUEUE, { ...options, ...choice }));
       } catch (error) {
         if (!isInterruption(error)) throw error;
         this.#world.note(() => `a redrive is interrupted: ${error}`);
@@ -213,11 +221,11 @@ export class QueueLoad implements ClusterLoad {
     }
   }
 
-  async #readLetters(): Promise<DeadLetter[]> {
-    const records = await answered(this.#scene, () =>
+  #readTopic(topic: string) {
+    return answered(this.#scene, () =>
       Array.fromAsync(
         this.#client!.consumer({
-          topics: [DEAD_LETTERS],
+          topics: [topic],
           from: 'earliest',
           until: 'end',
           key: 'string',
@@ -226,6 +234,32 @@ export class QueueLoad implements ClusterLoad {
         }),
       ),
     );
+  }
+
+  async #readRedriven(): Promise<string[]> {
+    const jobs = await this.#readTopic(redriveTopicOf(QUEUE));
+    return jobs.map((job) => headerText(job, LETTER_HEADER)!);
+  }
+
+  /** Those that wait. Their topic may still have redriven ones. */
+  async #listLetters(): Promise<DeadLetter[]> {
+    await this.#readLetters();
+    const admin = this.#client!.admin();
+    const listed: DeadLetter[] = [];
+    let cursor: string | undefined;
+    do {
+      const page = await answered(this.#scene, (options) =>
+        admin.listDeadLetters(QUEUE, { ...options, cursor }),
+      );
+      for (const { id } of page.letters)
+        listed.push(this.#history.letters.get(placeOfLetter(id).offset)!);
+      cursor = page.cursor;
+    } while (cursor !== undefined);
+    return listed;
+  }
+
+  async #readLetters(): Promise<DeadLetter[]> {
+    const records = await this.#readTopic(DEAD_LETTERS);
     return records.map((record) => {
       const told = (name: string): string => headerText(record, `__dlq.errors.${name}`) ?? '';
       const letter = {
@@ -235,6 +269,7 @@ export class QueueLoad implements ClusterLoad {
         key: record.key,
         value: record.value!,
         headers: headersOf(record.headers.filter(({ key }) => !key.startsWith('__dlq.'))),
+        timestampMs: +told('timestamp'),
         queue: told('group'),
         attempts: +told('delivery.count'),
         error: told('message'),

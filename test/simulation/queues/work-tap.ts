@@ -1,20 +1,34 @@
+import { JobRecords } from '../../../src/broker/queues/job-records.ts';
 import { type WorkResponse, workMethod } from '../../../src/rpc/api/queue-service.ts';
 import type { MessageStream, ServerHandlers, StreamEvents } from '../../../src/rpc/transport.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import {
   type Delivery,
+  hasRedrivenMark,
   headersOf,
   type Moment,
   type QueueHistory,
+  REDRIVEN,
+  TOPIC,
   textOf,
 } from './queue-history.ts';
+
+const { offerOf } = JobRecords.prototype;
+
+function markedOfferOf(this: JobRecords, ...args: Parameters<typeof offerOf>) {
+  const offer = offerOf.apply(this, args);
+  if (!this.isRedrive || offer.topic !== TOPIC) return offer;
+  const headers = [...offer.record.headers, { key: REDRIVEN, value: undefined }];
+  return { ...offer, record: { ...offer.record, headers } };
+}
 
 /**
  * Writes into the history what brokers and workers tell each other. It listens at the broker,
  * because a job that a dead wire swallows counts as an attempt, too.
  */
 export function tapWork(world: ClusterWorld, history: QueueHistory): void {
+  JobRecords.prototype.offerOf = markedOfferOf;
   const clocks = new Map<string, () => Moment>();
   world.cluster.wires.intercept = (host, service): ServerHandlers => {
     const open = service.streams.get(workMethod.path);
@@ -111,7 +125,8 @@ class StreamTap {
         headers: headersOf(record.headers),
         host: this.#host,
         sent: now,
-        isRedriven: history.isRedriven(value, record.timestampMs),
+        timestampMs: record.timestampMs,
+        isRedriven: hasRedrivenMark(record.headers),
       };
       this.#open.set(deliveryId, delivery);
       history.deliveries.push(delivery);

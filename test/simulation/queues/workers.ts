@@ -6,7 +6,7 @@ import { delay } from '../../../src/env/abortable.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
-import { headersOf, QUEUE, type QueueHistory, type Run } from './queue-history.ts';
+import { hasRedrivenMark, headersOf, QUEUE, type QueueHistory, type Run } from './queue-history.ts';
 
 /** What happens to a worker after a while. */
 export const MISHAPS = ['closed', 'killed', 'frozen', 'cut off', 'disconnected'] as const;
@@ -104,7 +104,8 @@ export class WorkerMachine {
       key,
       value,
       headers: headersOf(job.headers),
-      isRedriven: history.isRedriven(value, job.timestampMs),
+      timestampMs: job.timestampMs,
+      isRedriven: hasRedrivenMark(job.headers),
       beganStep: history.step(),
     };
     history.runs.push(run);

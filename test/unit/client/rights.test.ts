@@ -166,6 +166,25 @@ test('a redrive needs the settings of the queue, and its dead letters', async ()
   expect(await world.run(client.admin().redrive('q'))).toBe(1);
 });
 
+test('steering a queue needs only its settings, and its dead letters need their own rights', async () => {
+  const world = await open();
+  const admin = (await world.user('ann', { operation: 'Describe', group: 'q' })).admin();
+  const isDenied = async (call) => expect((await world.failure(call)).message).toMatch(DENIAL);
+  await isDenied(admin.pauseQueue('q'));
+  await world.grant('ann', { operation: 'AlterConfigs', group: 'q' });
+  await world.run(admin.alterQueue('q', { paused: true, concurrency: 1 }));
+  await isDenied(admin.listDeadLetters('q'));
+  await world.grant('ann', { operation: 'Read', topic: 'q.dead-letters' });
+  await world.run(admin.listDeadLetters('q'));
+  await isDenied(admin.discardDeadLetters('q', { ids: [] }));
+  await isDenied(admin.redrive('q', { ids: [] }));
+  // Dead letters of her own would give her the records of a topic that she may not read.
+  await world.run(world.root.admin().createTopic({ name: 'own' }));
+  for (const topic of ['own', 'own.dead']) await world.grant('ann', { operation: 'All', topic });
+  await isDenied(admin.alterQueue('q', { deadLetters: 'own.dead' }));
+  await isDenied(admin.createQueue('q', { topics: ['own'], deadLetters: 'own.dead' }));
+});
+
 test.for<[string, Rights, (client: Client) => Promise<unknown>]>([
   ['a consumer', [READER], (c) => Array.fromAsync(c.consumer({ topics: ['t'] }))],
   [

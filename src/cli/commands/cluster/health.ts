@@ -100,12 +100,16 @@ export function addHealth(noun: Command, context: CommandContext): void {
       // queues.
       const asksQueues = isHealthy && topics.some(({ name }) => isOfQueues(name));
       const queues = asksQueues ? await heldUpQueues(admin, signal) : [];
-      for (const { name, obstacles, heldTopics } of queues) {
+      for (const { name, obstacles, heldTopics, paused } of queues) {
+        if (paused)
+          errors.tell(
+            `warning: queue ${name} is paused; to go on, run: varve queue resume ${name}\n`,
+          );
         if (obstacles.length > 0)
           errors.tell(`warning: queue ${name} is held up: ${printable(obstacles[0]!)}\n`);
         if (heldTopics.length > 0)
           errors.tell(
-            `warning: queue ${name} holds back the retention of ${heldTopics.join(', ')}; start workers, or reset or delete the queue\n`,
+            `warning: queue ${name} holds back the retention of ${heldTopics.join(', ')}; ${paused ? 'resume it' : 'start workers'}, or reset or delete the queue\n`,
           );
       }
       const oldestTransaction = isHealthy ? await checkTransactions(admin, context) : null;
@@ -195,11 +199,14 @@ const isOfQueues = (topic: string): boolean =>
   topic === QUEUE_STATE_TOPIC || topic.startsWith(redriveTopicOf(''));
 
 async function heldUpQueues(admin: Admin, signal: AbortSignal) {
-  const heldUp: Pick<QueueDescription, 'name' | 'obstacles' | 'heldTopics'>[] = [];
+  const heldUp: (Pick<QueueDescription, 'name' | 'obstacles' | 'heldTopics'> & {
+    paused?: true;
+  })[] = [];
   const check = async ({ name }: { readonly name: string }): Promise<void> => {
     try {
-      const { obstacles, heldTopics } = await admin.describeQueue(name, { signal });
-      if (obstacles.length + heldTopics.length > 0) heldUp.push({ name, obstacles, heldTopics });
+      const { obstacles, heldTopics, paused } = await admin.describeQueue(name, { signal });
+      if (obstacles.length + heldTopics.length > 0 || paused)
+        heldUp.push({ name, obstacles, heldTopics, ...(paused && { paused }) });
     } catch (error) {
       if (signal.aborted || !VarveError.is(error)) throw error;
       if (error.code !== 'UNKNOWN_QUEUE')

@@ -4,14 +4,34 @@ import { Cluster } from '../../../../src/backup/cluster.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
+import { LetterLog } from '../../../../src/broker/dead-letters/letter-log.ts';
 import { Producer } from '../../../../src/client/producer/producer.ts';
 import { delay } from '../../../../src/env/abortable.ts';
+import { redriveInClient } from '../../../support/queue-world.ts';
 import { MemoryStore } from '../../backup/backup-world.ts';
 import { erasureWorld } from './erasure-world.ts';
 
 type World = Awaited<ReturnType<typeof erasureWorld>>;
 
-/** Begins a redrive that stalls after so many letters, until the result is called. */
+/** Begins a redrive that stalls with letters in a broker's memory, until the result is called. */
+async function stalledInBroker(world: World): Promise<() => Promise<number>> {
+  const stalled = Promise.withResolvers<void>();
+  const { find } = LetterLog.prototype;
+  using spy = vi.spyOn(LetterLog.prototype, 'find').mockImplementation(async function (...args) {
+    const found = await find.apply(this, args);
+    await stalled.promise;
+    return found;
+  });
+  const redriving = world.admin.redrive('q', { timeoutMs: 60_000 });
+  await world.pass(100);
+  expect(spy).toHaveBeenCalled();
+  return () => {
+    stalled.resolve();
+    return redriving;
+  };
+}
+
+/** The same for a client that copies the letters itself, and stalls after so many. */
 async function stalledRedrive(world: World, passed = 0): Promise<() => Promise<number>> {
   const stalled = Promise.withResolvers<void>();
   const { send } = Producer.prototype;
@@ -19,7 +39,7 @@ async function stalledRedrive(world: World, passed = 0): Promise<() => Promise<n
     if (spy.mock.calls.length > passed) await stalled.promise;
     return await send.call(this, record);
   });
-  const redriving = world.admin.redrive('q', { timeoutMs: 60_000 });
+  const redriving = redriveInClient(world);
   await world.pass(100);
   expect(spy.mock.calls.length).toBeGreaterThan(passed);
   return () => {
@@ -34,9 +54,14 @@ async function jobsOf(world: World): Promise<string[]> {
   return seen;
 }
 
-test.for(['the purge', 'its check'])(
-  'a redrive that stalls until after %s returns no erased event, though the controller is slow',
-  async (stall) => {
+test.for(
+  ['client', 'broker'].flatMap((place) => [
+    [place, 'the purge'],
+    [place, 'its check'],
+  ]),
+)(
+  'a redrive that stalls in the %s until after %s returns no erased event, though the controller is slow',
+  async ([place, stall]) => {
     const world = await erasureWorld();
     const { run, admin } = world;
     // Each of these becomes a batch of dead letters, and the redrive reads the second ahead.
@@ -46,7 +71,7 @@ test.for(['the purge', 'its check'])(
       await world.rejectAll();
     }
     await world.erase('a');
-    const goOn = await stalledRedrive(world);
+    const goOn = await (place === 'client' ? stalledRedrive : stalledInBroker)(world);
     await run(admin.deleteTopic('s'));
     const { controller } = world.cluster.servers.node(1).server.broker.services;
     const purge = controller.purgeTopics.bind(controller);

@@ -37,8 +37,8 @@ test('each option reaches the queue, and a second create sets the defaults again
   });
   expect(await json('list')).toEqual([made]);
   expect((await queue('list')).stdout.split('\n')).toEqual([
-    'QUEUE  TOPICS     ATTEMPTS  BACK-OFF  LOCK  DEAD-LETTERS  HOLDS-RETENTION',
-    'all    mail,post         2  0-1h      5s    morgue        no',
+    'QUEUE  TOPICS     ATTEMPTS  BACK-OFF  LOCK  DEAD-LETTERS  HOLDS-RETENTION  PAUSED  RATE  CONCURRENCY  PRIORITIES',
+    'all    mail,post         2  0-1h      5s    morgue        no               no      -     -            -',
     '',
   ]);
   expect((await queue('create all --topic mail --topic post')).stdout).toBe(
@@ -156,4 +156,59 @@ test('--watch shows an obstacle when it comes, and goes on until a signal', asyn
   await stdout.until('\nobstacle: ');
   controller.abort(new Interrupted('SIGINT'));
   expect((await finished).code).toBe(130);
+});
+
+test('alter, pause and resume steer a queue, and describe, list and health show it', async () => {
+  await queue('create steered --topic mail --rate 500/1m --priority mail=2');
+  expect(
+    await json('alter steered --concurrency 4 --add-topic post --unset priorities.mail'),
+  ).toMatchObject({
+    topics: ['mail', 'post'],
+    rate: { jobs: 500, perMs: 60_000 },
+    concurrency: 4,
+    priorities: {},
+    holdRetention: true,
+  });
+  expect((await queue('pause steered')).stdout).toBe('paused steered\n');
+  const again = await queue('create steered --topic mail --rate 9/s --concurrency 8');
+  expect(again.stderr).toMatch(/goes on reading topic post.*--unset concurrency/s);
+  expect((await queue('describe steered')).stdout).toMatch(
+    /^steered: paused, .*rate: 9\/1s, concurrency: 4.*by create: concurrency/s,
+  );
+  expect((await queue('list')).stdout).toMatch(/steered .* yes +9\/1s +4 +-/);
+  expect((await run(['cluster', 'health'])).stderr).toContain('queue steered is paused');
+  expect((await queue('alter steered --remove-topic mail')).stderr).toContain('--drop-jobs');
+  for (const wrong of [
+    '',
+    ' --rate x',
+    ' --unset nothing',
+    ' --rate 1 --unset rate',
+    ' --priority mail=101',
+  ])
+    expect((await queue(`alter steered${wrong}`)).code).toBe(2);
+  await queue('resume steered');
+  expect(await json('describe steered')).toMatchObject({ paused: false });
+});
+
+test('dead letters are listed in pages, and redriven or discarded by their ids', async () => {
+  await run(['topic', 'create', 'bills', '--partitions', '1']);
+  await run(['produce', 'bills'], { input: 'a\nb\nc\n' });
+  await queue('create billers --topic bills');
+  const worker = client.queue('billers');
+  void worker.run((job) => job.reject('no\u001b[2J'));
+  await expect.poll(async () => (await json('describe billers')).dead).toBe(3);
+  await worker.close();
+  const { stdout, stderr } = await queue('dead-letters billers --limit 1');
+  expect(stdout).toMatch(/bills +0 +0 +1 +- +a +no/);
+  expect(stdout).not.toContain('\u001b');
+  const { letters } = await json(`dead-letters billers ${/--cursor \S+/.exec(stderr)[0]}`);
+  expect(letters.map(({ value }) => value)).toEqual(['b', 'c']);
+  expect((await json(`redrive billers --id ${letters[0].id}`)).count).toBe(1);
+  expect((await queue(`discard billers --id ${letters[0].id}`)).stderr).toContain(
+    'no dead letter waits',
+  );
+  expect((await queue('discard billers')).code).toBe(2);
+  expect((await queue('discard billers --all')).stdout).toBe(
+    'discarded 2 dead letters of billers\n',
+  );
 });

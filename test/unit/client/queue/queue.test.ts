@@ -177,16 +177,8 @@ test('a redrive gives dead letters back to their queue alone, as they were', asy
   expect(await dead()).toEqual(['2 after 1: Error: boom', '0 after 1: Error: boom']);
   expect(await run(admin.redrive('q'))).toBe(2);
   await pass(200);
-  const timeless = jobs.map(({ timestampMs: _, ...job }) => job);
-  expect(timeless.slice(3)).toEqual([0, 1, 2, 0].map((at) => timeless[at]));
+  expect(jobs.slice(3)).toEqual([0, 1, 2, 0].map((at) => jobs[at]));
   expect([await counts(), await cluster.values('t')]).toEqual([IDLE, ['0', '1', '2']]);
-});
-
-test('a redrive touches no record that is not a dead letter of its queue', async () => {
-  const { admin, cluster, failure } = await queueWorld();
-  await cluster.fill('q.dead-letters', 0, 1);
-  expect((await failure(admin.redrive('q'))).message).toContain('is no dead letter of queue q');
-  expect(await cluster.values('q.dead-letters')).toEqual(['x']);
 });
 
 test('a handler that closes its queue loses its job, and its signal says so', async () => {

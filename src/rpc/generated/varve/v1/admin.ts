@@ -711,6 +711,67 @@ export interface Queue {
   readonly concurrency?: number | undefined;
   readonly priorities: readonly TopicPriority[];
   readonly altered: readonly string[];
+  readonly hasSettledLetters: boolean;
+}
+
+export interface ListDeadLettersRequest {
+  readonly name: string;
+  readonly limit: number;
+  readonly cursor: string;
+  readonly onlyIds: boolean;
+}
+
+export interface ListDeadLettersResponse {
+  readonly letters: readonly DeadLetter[];
+  readonly cursor: string;
+  readonly foreignCount: number;
+}
+
+export interface DeadLetter {
+  readonly id: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: number;
+  readonly attempts: number;
+  readonly error: string;
+  readonly diedAtMs: number;
+  readonly timestampMs?: number | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly value?: Uint8Array | undefined;
+  readonly headers: readonly DeadLetter_Header[];
+}
+
+export interface DeadLetter_Header {
+  readonly key: string;
+  readonly value?: Uint8Array | undefined;
+}
+
+export interface CountDeadLettersRequest {
+  readonly name: string;
+}
+
+export interface CountDeadLettersResponse {
+  readonly count: number;
+  readonly settled: number;
+}
+
+export interface RedriveDeadLettersRequest {
+  readonly name: string;
+  readonly ids: readonly string[];
+}
+
+export interface RedriveDeadLettersResponse {
+  readonly count: number;
+  readonly eraseMarkers: number;
+}
+
+export interface DiscardDeadLettersRequest {
+  readonly name: string;
+  readonly ids: readonly string[];
+}
+
+export interface DiscardDeadLettersResponse {
+  readonly count: number;
 }
 
 export interface ListRetentionHoldsRequest {
@@ -811,6 +872,10 @@ export interface AdminService {
   resetQueue(request: ResetQueueRequest): Promise<ResetQueueResponse>;
   listQueues(request: ListQueuesRequest): Promise<ListQueuesResponse>;
   describeQueue(request: DescribeQueueRequest): Promise<DescribeQueueResponse>;
+  listDeadLetters(request: ListDeadLettersRequest): Promise<ListDeadLettersResponse>;
+  countDeadLetters(request: CountDeadLettersRequest): Promise<CountDeadLettersResponse>;
+  redriveDeadLetters(request: RedriveDeadLettersRequest): Promise<RedriveDeadLettersResponse>;
+  discardDeadLetters(request: DiscardDeadLettersRequest): Promise<DiscardDeadLettersResponse>;
   listRetentionHolds(request: ListRetentionHoldsRequest): Promise<ListRetentionHoldsResponse>;
   describeCaller(request: DescribeCallerRequest): Promise<DescribeCallerResponse>;
   explainAccess(request: ExplainAccessRequest): Promise<ExplainAccessResponse>;

@@ -5,6 +5,7 @@
 import type { Acl, UserChange } from "../../v1/access.ts";
 import type { ListClusterEventsResponse, QueueStart } from "../../v1/admin.ts";
 import type { Error } from "../../v1/error.ts";
+import type { LetterRange } from "./dead_letters.ts";
 
 export const ConfigOperationKind = {
   CONFIG_OPERATION_KIND_UNSPECIFIED: "CONFIG_OPERATION_KIND_UNSPECIFIED",
@@ -327,6 +328,24 @@ export interface ChangeShareGroupRequest {
 export interface ChangeShareGroupResponse {
 }
 
+export interface NoteSettledLettersRequest {
+  readonly queue: string;
+  readonly redriveTopicId: string;
+  readonly leaderEpoch: number;
+  readonly offset: number;
+  readonly ranges: readonly LetterRange[];
+  readonly topicId: string;
+  readonly starts: readonly NoteSettledLettersRequest_Start[];
+}
+
+export interface NoteSettledLettersRequest_Start {
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export interface NoteSettledLettersResponse {
+}
+
 export interface ApplyAccessFileRequest {
   readonly revision: number;
   readonly users: readonly UserChange[];
@@ -345,6 +364,7 @@ export interface ControllerService {
   alterBrokerConfigs(request: AlterBrokerConfigsRequest): Promise<AlterBrokerConfigsResponse>;
   alterGroupConfigs(request: AlterGroupConfigsRequest): Promise<AlterGroupConfigsResponse>;
   changeShareGroup(request: ChangeShareGroupRequest): Promise<ChangeShareGroupResponse>;
+  noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
   applyAccessFile(request: ApplyAccessFileRequest): Promise<ApplyAccessFileResponse>;
   registerBroker(request: RegisterBrokerRequest): Promise<RegisterBrokerResponse>;
   heartbeat(request: HeartbeatRequest): Promise<HeartbeatResponse>;

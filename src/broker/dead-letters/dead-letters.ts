@@ -1,0 +1,141 @@
+import { delay } from '../../env/abortable.ts';
+import { hasLifeCycle, topicByName } from '../../metadata/image.ts';
+import { queueOfRedriveTopic, redriveTopicOf } from '../../metadata/queues.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type {
+  DeadLetterService,
+  LetterPlace,
+  TrimLettersRequest,
+  TrimLettersResponse,
+} from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
+import type { Answers, Dependant } from '../dependants/dependant.ts';
+import { deleteRecords } from '../offsets.ts';
+import { deadLetterPeerMethods, Peers } from '../peer-services.ts';
+import { LetterCalls } from './letter-calls.ts';
+import { LetterLog } from './letter-log.ts';
+import { awaitMetadata, type LetterParts, lettersOf, queueIn, WAIT_MS } from './letter-parts.ts';
+import { Settler } from './settler.ts';
+
+const BETWEEN_ATTEMPTS_MS = 1_000;
+
+/** What a broker does for the dead letters and redrive topics that it leads. */
+export class DeadLetters implements Dependant {
+  readonly answers: Answers = {
+    created: 'Settled ranges name the id of their topic, so they hide no letter of a new one.',
+    deleted: 'The ranges of a deleted topic stay.',
+    undeleted: 'They count again.',
+    beforePurge: '`RedriveFence` keeps a redrive from returning erased events.',
+    purged: 'The next redrive or discard forgets the ranges.',
+    restored: 'The ranges of its original count, and `follow` reads the restored jobs.',
+    partitionsAdded: 'The id of a letter names its partition.',
+    retention: (partition) => this.#follow(partition)?.checkpoint ?? Number.POSITIVE_INFINITY,
+    erasure: 'A letter that is gone is neither listed nor redriven.',
+    compaction: 'Topics of dead letters are not compacted.',
+    revocation: 'Each call checks its rights.',
+    fullDisk: 'A redrive waits, and a discard needs no space.',
+  };
+  readonly service: DeadLetterService;
+  readonly calls: LetterCalls;
+  readonly #parts: LetterParts;
+  readonly #peers: Peers<DeadLetterService>;
+  readonly #settlers = new WeakMap<Partition, Settler>();
+  readonly #catchingUp = new Set<Settler>();
+  readonly #stopping = new AbortController();
+
+  constructor(parts: LetterParts) {
+    this.#parts = parts;
+    this.service = {
+      settleLetters: async (request) => {
+        const { queue, position } = request.place!;
+        await awaitMetadata(parts, position);
+        const settler = this.#settlerOf(parts.replicas.partition(redriveTopicOf(queue), 0));
+        if (settler === undefined) throw notLeader(redriveTopicOf(queue), 0);
+        // A request that fails may leave jobs behind the checkpoint.
+        return await settler.settle(request).finally(() => this.#catchUp(settler));
+      },
+      listLetters: async (request) => (await this.#open(request.place!)).list(request),
+      countLetters: async ({ place }) => (await this.#open(place!)).count(),
+      findLetters: async (request) =>
+        (await this.#open(request.place!)).find(request, parts.clock.wallMs()),
+      trimLetters: (request) => this.#trim(request),
+    };
+    this.#peers = new Peers(deadLetterPeerMethods, this.service, parts);
+    this.calls = new LetterCalls(this.#peers, parts);
+  }
+
+  follow(): void {
+    const { replicas } = this.#parts;
+    for (const name of replicas.image.queues.keys())
+      this.#follow(replicas.partition(redriveTopicOf(name), 0));
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+  }
+
+  #follow(partition: Partition | undefined): Settler | undefined {
+    const settler = this.#settlerOf(partition);
+    if (settler !== undefined) this.#catchUp(settler);
+    return settler;
+  }
+
+  /** Undefined unless this broker leads it as partition 0 of a redrive topic. */
+  #settlerOf(partition: Partition | undefined): Settler | undefined {
+    if (!partition?.isLed || partition.topicPartition.partition !== 0) return undefined;
+    const { image } = this.#parts.replicas;
+    const { topic } = partition.topicPartition;
+    const name = queueOfRedriveTopic(topic);
+    if (name === undefined || !image.queues.has(name) || !hasLifeCycle(image)) return undefined;
+    if (topicByName(image, topic)?.restore?.isRunning) return undefined;
+    if (!this.#settlers.get(partition)?.isLeading)
+      this.#settlers.set(partition, new Settler(name, partition, this.#peers, this.#parts));
+    return this.#settlers.get(partition);
+  }
+
+  /** Finishes a redrive that was interrupted, without waiting for the next one. */
+  #catchUp(settler: Settler): void {
+    if (!settler.isBehind || this.#catchingUp.has(settler)) return;
+    const { background, timers } = this.#parts;
+    const { signal } = this.#stopping;
+    const repeat = async (): Promise<void> => {
+      while (settler.isBehind && !signal.aborted) {
+        await settler.catchUp().catch((error: unknown) => {
+          if (!(error instanceof ApiError) && settler.isLeading) throw error;
+        });
+        if (settler.isBehind) await delay(BETWEEN_ATTEMPTS_MS, timers, signal).catch(() => {});
+      }
+    };
+    this.#catchingUp.add(settler);
+    background(
+      'note the redriven dead letters',
+      repeat().finally(() => this.#catchingUp.delete(settler)),
+    );
+  }
+
+  async #open({ queue, topicId, partition: index, position }: LetterPlace): Promise<LetterLog> {
+    const image = await awaitMetadata(this.#parts, position);
+    const topic = lettersOf(image, queue);
+    const partition = this.#parts.replicas.partition(topic.name, index);
+    // A deposed leader could take a letter for missing.
+    const isLed = partition?.topicId === topicId && (await partition.isConfirmedLeader());
+    if (!isLed || topic.topicId !== topicId) throw notLeader(topic.name, index);
+    return new LetterLog(queueIn(image, queue), topic, partition);
+  }
+
+  async #trim({ place, ranges }: TrimLettersRequest): Promise<TrimLettersResponse> {
+    const { lookup, clock, metadata } = this.#parts;
+    const { queue, topicId, partition } = place!;
+    const start = await (await this.#open(place!)).startWithout(ranges);
+    // The name may have passed to another topic during the read.
+    const topic = lettersOf(metadata.image, queue);
+    if (topic.topicId !== topicId) throw notLeader(topic.name, partition);
+    const deadlineMs = clock.monotonicMs() + WAIT_MS;
+    const { error, detail } = await deleteRecords(lookup, topic.name, partition, start, deadlineMs);
+    if (error !== Errors.NONE) throw new ApiError(error, detail);
+    return { start };
+  }
+}
+
+const notLeader = (topic: string, partition: number): ApiError =>
+  new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, `the leader of ${topic}-${partition} changes`);

@@ -1,0 +1,219 @@
+import { nextTurn } from '../../env/abortable.ts';
+import { SerialLane } from '../../env/serial-lane.ts';
+import { topicByName } from '../../metadata/image.ts';
+import type { LetterRange } from '../../metadata/metadata-records.ts';
+import { joinRanges, rangesFrom, sharedEndOf } from '../../metadata/settled-letters.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { LeaderEpoch } from '../../model/ids.ts';
+import { errorOf } from '../../model/refusal.ts';
+import { letterOfJob } from '../../queue/letter-ids.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type {
+  DeadLetterService,
+  SettleLettersRequest,
+  SettleLettersResponse,
+} from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
+import type { Peers } from '../peer-services.ts';
+import { letterHeadersAt, walkLog } from '../queues/record-walk.ts';
+import { awaitMetadata, type LetterParts, lettersOf, queueIn, WAIT_MS } from './letter-parts.ts';
+
+/** They are part of the queue's record in the metadata. */
+export const MAX_RANGES = 10_000;
+const RANGES_PER_NOTE = 1_000;
+const MAX_WAITING = 32;
+
+/**
+ * Redrives and discards the dead letters of one queue, one request at a time, for one leadership of
+ * partition 0 of its redrive topic. Its methods reject with `ApiError`.
+ *
+ * A letter is redriven as soon as its job is committed, for the job names it. The metadata follow,
+ * with a checkpoint. So each request first reads the jobs behind the checkpoint.
+ */
+export class Settler {
+  readonly leaderEpoch: LeaderEpoch;
+  readonly #name: string;
+  readonly #partition: Partition;
+  readonly #peers: Peers<DeadLetterService>;
+  readonly #parts: LetterParts;
+  readonly #lane = new SerialLane();
+  #waiting = 0;
+
+  constructor(
+    name: string,
+    partition: Partition,
+    peers: Peers<DeadLetterService>,
+    parts: LetterParts,
+  ) {
+    this.leaderEpoch = partition.leaderEpoch;
+    this.#name = name;
+    this.#partition = partition;
+    this.#peers = peers;
+    this.#parts = parts;
+  }
+
+  /** The metadata may lack the letters of the jobs from here on, so retention must keep those. */
+  get checkpoint(): number {
+    const { topicId, log } = this.#partition;
+    const last = this.#parts.metadata.image.queues.get(this.#name)?.settled?.checkpoint;
+    if (last?.topicId !== topicId) return log.logStartOffset;
+    // An unclean election may have cut the log before it.
+    const end = log.leaderEpochs.endOffsetFor(last.leaderEpoch as LeaderEpoch, log.logEndOffset);
+    return Math.max(log.logStartOffset, Math.min(last.offset, end?.endOffset ?? 0));
+  }
+
+  get isLeading(): boolean {
+    return this.#partition.leaderEpoch === this.leaderEpoch;
+  }
+
+  /** Whether there are jobs behind the checkpoint that no request is about to read. */
+  get isBehind(): boolean {
+    return (
+      this.isLeading && !this.#lane.isBusy && this.checkpoint < this.#partition.log.logEndOffset
+    );
+  }
+
+  catchUp(): Promise<void> {
+    return this.#lane.run(() => this.#catchUp());
+  }
+
+  async settle(request: SettleLettersRequest): Promise<SettleLettersResponse> {
+    if (this.#waiting >= MAX_WAITING)
+      throw new ApiError(Errors.BROKER_OVERLOADED, `too many redrives of ${this.#name} wait`);
+    this.#waiting++;
+    return await this.#lane.run(() => this.#settle(request)).finally(() => this.#waiting--);
+  }
+
+  async #settle({ place, ids, discards }: SettleLettersRequest): Promise<SettleLettersResponse> {
+    const { metadata, replicas } = this.#parts;
+    await this.#catchUp();
+    const { image } = metadata;
+    const topic = lettersOf(image, this.#name);
+    const { partition, topicId } = place!;
+    // The caller's rights were checked for that topic.
+    if (topic.topicId !== topicId)
+      throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, 'the dead letters have another topic');
+    const { ranges, jobs, decided, eraseMarkers, start } = await this.#peers
+      .atLeader(topic, partition)
+      .findLetters({
+        place: { ...place!, position: image.position },
+        ids,
+        fence: discards ? undefined : replicas.image.removedTopics.last,
+      });
+    const known = queueIn(image, this.#name).settled?.ranges ?? [];
+    const { length } = rangesFrom(joinRanges([...known, ...ranges]), topic, [
+      { partition, offset: start },
+    ]);
+    if (length > Math.max(MAX_RANGES, known.length)) {
+      const detail = `queue ${this.#name} remembers at most ${MAX_RANGES} runs of redriven or discarded letters behind those that wait; redrive or discard the oldest dead letters first`;
+      throw new ApiError(Errors.POLICY_VIOLATION, detail);
+    }
+    if (jobs.length > 0) this.#append(jobs);
+    await this.#note(ranges, await this.#committedEnd(), [partition]);
+    return { count: ranges.length, decided, eraseMarkers, position: metadata.image.position };
+  }
+
+  async #catchUp(): Promise<void> {
+    // A job whose append has timed out, here or at an earlier leader, may still be committed.
+    const end = await this.#committedEnd();
+    await awaitMetadata(this.#parts);
+    const { log } = this.#partition;
+    for (let at = this.checkpoint; at < end; ) {
+      let ranges: LetterRange[] = [];
+      while (at < end && ranges.length < RANGES_PER_NOTE) {
+        this.#checkLeading();
+        const walk = await walkLog(log, Math.max(at, log.logStartOffset));
+        for (const cursor of walk.records(at)) {
+          const letter = letterOfJob(letterHeadersAt(cursor));
+          if (letter !== undefined && cursor.offset < end) ranges.push(letter);
+        }
+        ranges = joinRanges(ranges);
+        at = Math.min(walk.nextOffset, end);
+        await nextTurn(this.#parts.timers);
+      }
+      await this.#note(ranges, at);
+    }
+    // The answer of the controller does not wait long for the metadata of this broker.
+    if (this.checkpoint < end) await awaitMetadata(this.#parts);
+    this.#checkLeading();
+  }
+
+  #append(jobs: Uint8Array): void {
+    const { redriveFence, replicas } = this.#parts;
+    // The leadership may have ended, and a purge may have begun, since the letters were read.
+    this.#checkLeading();
+    const refusal = redriveFence.refusal(replicas.image, jobs, 'broker');
+    // The client repeats its call after this error, and that reads the letters again.
+    if (refusal !== null) throw new ApiError(Errors.NOT_ENOUGH_REPLICAS, refusal.detail);
+    // The log keeps the bytes, and wants no `Buffer`.
+    const outcome = this.#partition.append(new Uint8Array(jobs), 'client');
+    if (!outcome.ok) throw errorOf(outcome);
+  }
+
+  async #committedEnd(): Promise<number> {
+    this.#checkLeading();
+    const offset = this.#partition.log.logEndOffset;
+    const deadlineMs = this.#parts.clock.monotonicMs() + WAIT_MS;
+    await new Promise<void>((resolve, reject) =>
+      this.#partition.whenSafe('all', {
+        offset,
+        deadlineMs,
+        settle: (error) => (error === null ? resolve() : reject(new ApiError(error))),
+      }),
+    );
+    return offset;
+  }
+
+  /**
+   * Deletes what the logs of these letters can, and stores the rest in the metadata.
+   *
+   * @param offset the new checkpoint
+   * @param needed the partitions that must have deleted their letters for the call to succeed
+   */
+  async #note(
+    letters: readonly LetterRange[],
+    offset: number,
+    needed: readonly number[] = [],
+  ): Promise<void> {
+    const { controller, metadata } = this.#parts;
+    const { image } = metadata;
+    const [queue, ranges] = [this.#name, joinRanges(letters)];
+    const topic = topicByName(image, queueIn(image, queue).deadLetters);
+    const topicId = topic?.topicId ?? '';
+    const own = ranges.filter(
+      (each) => topic && sharedEndOf(topic, each.topicId, each.partition) > 0,
+    );
+    const starts = [];
+    let failure: ApiError | undefined;
+    for (const partition of topic
+      ? new Set([...needed, ...own.map((each) => each.partition)])
+      : []) {
+      try {
+        const place = { queue, topicId, partition, position: image.position };
+        const { start } = await this.#peers
+          .atLeader(topic!, partition)
+          .trimLetters({ place, ranges });
+        starts.push({ partition, offset: start });
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        if (needed.includes(partition)) failure = error;
+      }
+    }
+    const { leaderEpoch } = this;
+    const redriveTopicId = this.#partition.topicId;
+    await controller.noteSettledLetters({
+      queue,
+      redriveTopicId,
+      leaderEpoch,
+      offset,
+      ranges,
+      topicId,
+      starts,
+    });
+    if (failure !== undefined) throw failure;
+  }
+
+  #checkLeading(): void {
+    if (!this.isLeading)
+      throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, 'the redriven jobs have a new leader');
+  }
+}

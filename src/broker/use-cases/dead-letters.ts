@@ -1,0 +1,48 @@
+import { redriveTopicOf } from '../../metadata/queues.ts';
+import type { Operation } from '../../model/acl.ts';
+import type { AdminService } from '../../rpc/generated/varve/v1/admin.ts';
+import { type Needs, onGroup, onTopic } from './rights.ts';
+import type { UseCaseTable } from './use-case.ts';
+
+/** The use cases of dead letters. `admin.proto` documents them. */
+export type DeadLetterUseCases = Pick<
+  AdminService,
+  'listDeadLetters' | 'countDeadLetters' | 'redriveDeadLetters' | 'discardDeadLetters'
+>;
+
+/** Whoever may describe a queue may learn the name of its dead letters. */
+const onLettersOf = (queue: string, ...operations: Operation[]): Needs => [
+  onGroup('Describe', queue),
+  ({ queues }) => {
+    const topic = queues.get(queue)?.deadLetters;
+    return topic === undefined ? [] : operations.map((operation) => onTopic(operation, topic));
+  },
+];
+
+/** Each needs what a client would need to do the same with the topics themselves. */
+export const deadLetterUseCases: UseCaseTable<DeadLetterUseCases> = {
+  listDeadLetters: {
+    needs: ({ name }) => onLettersOf(name, 'Read'),
+    run: ({ deadLetters }, request) => deadLetters.calls.list(request),
+  },
+  countDeadLetters: {
+    needs: ({ name }) => onLettersOf(name, 'Describe'),
+    run: ({ deadLetters }, { name }) => deadLetters.calls.count(name),
+  },
+  redriveDeadLetters: {
+    needs: ({ name }) => [
+      ...onLettersOf(name, 'Read', 'Delete'),
+      onTopic('Write', redriveTopicOf(name)),
+    ],
+    changes: ({ name, ids }) => [{ queue: name, ids }],
+    run: ({ deadLetters, caller }, request) =>
+      deadLetters.calls.settle(request, false, caller.signal),
+  },
+  discardDeadLetters: {
+    needs: ({ name }) => onLettersOf(name, 'Delete'),
+    changes: ({ name, ids }) => [{ queue: name, ids }],
+    run: async ({ deadLetters, caller }, request) => ({
+      count: (await deadLetters.calls.settle(request, true, caller.signal)).count,
+    }),
+  },
+};

@@ -1,0 +1,125 @@
+import { isUtf8 } from 'node:buffer';
+import { type Command, Option } from 'commander';
+import type { DeadLetter } from '../../client/main.ts';
+import { printable } from '../../model/printable.ts';
+import { counted } from '../../model/quantities.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { addAdminOptions } from '../declare.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { addItem, someText, wholeNumber } from '../option-values.ts';
+import { withAdmin } from '../with-admin.ts';
+import { explainUnknown, timeText } from './queue-text.ts';
+
+const HEAD = ['ID', 'DIED', 'TOPIC', 'PARTITION', 'OFFSET', 'ATTEMPTS', 'KEY', 'VALUE', 'ERROR'];
+const EXCERPT_LENGTH = 40;
+
+/** The commands that list, redrive and discard dead letters. */
+export function addDeadLetters(noun: Command, context: CommandContext): void {
+  const idOption = () =>
+    new Option(
+      '--id <ID>',
+      'only this one of "varve queue dead-letters"; may be repeated',
+    ).argParser(addItem);
+  const warnOfMissing = (ids: readonly string[] = [], count: number): void => {
+    const missing = new Set(ids).size - count;
+    if (missing > 0)
+      context.errors.tell(
+        `warning: no dead letter waits under ${counted(missing, 'id')}; it may have been redriven or discarded already\n`,
+      );
+  };
+
+  const list = noun
+    .command('dead-letters')
+    .description('list the dead letters of a queue with their ids and errors, the oldest first')
+    .argument('<NAME>')
+    .option('--limit <N>', 'most letters of the page (default: 100)', wholeNumber(1, 1_000))
+    .option('--cursor <CURSOR>', 'go on behind the page that has named it', someText);
+  addAdminOptions(list).action((name, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const page = await admin.listDeadLetters(name, {
+        ...call,
+        limit: options.limit,
+        cursor: options.cursor,
+      });
+      const { letters, cursor = null } = page;
+      if (cursor !== null && !options.json)
+        context.errors.tell(`there are more; add --cursor ${cursor}\n`);
+      return {
+        json: { letters: letters.map(jsonOf), cursor },
+        text: formatColumns(HEAD, letters.map(rowOf)),
+      };
+    }).catch(explainUnknown(name)),
+  );
+
+  const redrive = noun
+    .command('redrive')
+    .description('move dead letters back to the queue, where they get all attempts again')
+    .argument('<NAME>')
+    .option('--limit <N>', 'only the oldest so many', wholeNumber(1, Number.MAX_SAFE_INTEGER))
+    .addOption(idOption().conflicts('limit'));
+  addAdminOptions(redrive).action((name, options) =>
+    withAdmin(context, options, async (admin, call) => {
+      const { limit = Number.MAX_SAFE_INTEGER, id: ids } = options;
+      const count = await admin.redrive(name, { ...call, ...(ids ? { ids } : { limit }) });
+      warnOfMissing(ids, count);
+      return {
+        json: { name, count },
+        text: `moved ${counted(count, 'dead letter')} back to ${name}\n`,
+      };
+    }).catch(explainUnknown(name)),
+  );
+
+  const discard = noun
+    .command('discard')
+    .description('give dead letters up for good')
+    .argument('<NAME>')
+    .option('--all', 'all that the queue has now')
+    .addOption(idOption().conflicts('all'));
+  addAdminOptions(discard).action(async (name, options) => {
+    const { all, id: ids } = options;
+    if (!all && !ids) throw new CommandError(ExitCode.usage, 'give --id or --all');
+    await withAdmin(context, options, async (admin, call) => {
+      const count = await admin.discardDeadLetters(name, ids ? { ids } : { all: true }, call);
+      warnOfMissing(ids, count);
+      return {
+        json: { name, count },
+        text: `discarded ${counted(count, 'dead letter')} of ${name}\n`,
+      };
+    }).catch(explainUnknown(name));
+  });
+}
+
+/** As in the JSON of `consume`, what is not UTF-8 stands as base64 under another name. */
+function fieldOf(name: 'key' | 'value', bytes: Uint8Array | null): Record<string, string | null> {
+  if (bytes === null) return { [name]: null };
+  const buffer = Buffer.from(bytes);
+  return isUtf8(buffer)
+    ? { [name]: `${buffer}` }
+    : { [`${name}Base64`]: buffer.toString('base64') };
+}
+
+const jsonOf = ({ key, value, headers, ...letter }: DeadLetter) => ({
+  ...letter,
+  ...fieldOf('key', key),
+  ...fieldOf('value', value),
+  headers: headers.map((header) => ({ key: header.key, ...fieldOf('value', header.value) })),
+});
+
+function excerptOf(bytes: Uint8Array | null): string {
+  if (bytes === null) return '-';
+  const text = printable(`${Buffer.from(bytes.subarray(0, EXCERPT_LENGTH))}`);
+  return bytes.length > EXCERPT_LENGTH ? `${text}...` : text;
+}
+
+const rowOf = (letter: DeadLetter) => [
+  letter.id,
+  timeText(letter.diedAtMs),
+  printable(letter.topic),
+  letter.partition,
+  letter.offset,
+  letter.attempts,
+  excerptOf(letter.key),
+  excerptOf(letter.value),
+  printable(letter.error),
+];

@@ -28,6 +28,8 @@ interface Connection {
   /** Its calls and streams. */
   openCount: number;
   isChecked: boolean;
+  /** The check for streams that is under way. Thousands of them may open at once. */
+  check?: Promise<void> | undefined;
 }
 
 const CHECK: CallOptions = { timeoutMs: 5_000 };
@@ -82,8 +84,10 @@ export class BalancedChannel implements Channel {
       return status;
     });
     // The check counts on its own, as the owner may give up before it has failed.
-    const check = this.#use(() => this.#check(connection, CHECK));
-    return new DeferredStream(check, watched, () =>
+    connection.check ??= this.#use(() => this.#check(connection, CHECK)).finally(() => {
+      connection.check = undefined;
+    });
+    return new DeferredStream(connection.check, watched, () =>
       connection.channel.stream(path, watched, { nodeId: this.#nodeId }),
     );
   }
@@ -144,7 +148,7 @@ export class BalancedChannel implements Channel {
 
   #connect(): Connection {
     const channel = this.#parts.connect(this.#addresses[this.#turn++ % this.#addresses.length]!);
-    const connection = { channel, openCount: 0, isChecked: false };
+    const connection: Connection = { channel, openCount: 0, isChecked: false };
     this.#connections.add(connection);
     return connection;
   }

@@ -125,8 +125,11 @@ export class GrpcChannel implements Channel {
   #explained(failed: GrpcConnection, status: RpcStatus): RpcStatus {
     const [first] = this.#connections;
     const isFurther = failed !== first && first!.maxOpenCount !== undefined;
-    const isShutOut = failed.maxOpenCount === undefined && status.code === RpcCode.UNAVAILABLE;
-    if (!isFurther || !isShutOut || !status.neverSent || status.isRefused) return status;
+    // A peer that is only slow gives no cause.
+    const { code, cause, neverSent, isRefused } = status;
+    const isShutOut =
+      code === RpcCode.UNAVAILABLE && cause !== undefined && neverSent && !isRefused;
+    if (!isFurther || !isShutOut) return status;
     const advice = `the connections to ${this.#address} are full, and it takes no further one; raise its max.connections, max.connections.per.ip or grpc.connection.max.streams`;
     this.#options.warn?.(advice);
     return { ...status, message: `${status.message}; ${advice}` };

@@ -6,6 +6,7 @@ import { runAccess } from './access.ts';
 import { runBackup } from './backup.ts';
 import { runCuts } from './cuts.ts';
 import { failover } from './failover.ts';
+import { runJobs } from './jobs.ts';
 import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
 import { manyTopics } from './many-topics.ts';
@@ -20,7 +21,7 @@ import { runStoreCopies } from './store-copies.ts';
 import { runUnary } from './unary.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | schedules [--records 1000000] | access [PART… --rounds 9] | unary [PART… --rounds 5] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000] | access [PART… --rounds 9] | unary [PART… --rounds 5] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -29,6 +30,8 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   groups    commits 100 offsets for each of many groups; the size of their topic, and the time and memory of a failover
   keys      writes 10 records for each key, without an index and with one; memory, pauses, failover and rebuild
   copy      copies, exports and imports stores of so many events (1 and 10 million); rate beside a plain producer, and memory
+  jobs      long jobs through restarts, how exact the rate of a queue is, and what 500 idle queues cost
+            parts: long, rate, idle
   schedules lets 10,000 of many scheduled records be due each second, then kills a node; lateness, memory and pauses
   access    with 100,000 ACLs: throughput, the time of a revocation, how exact quotas are, and floods of logins
             parts: revocation, logins, quotas, throughput
@@ -49,6 +52,7 @@ const MEASURES = [
   'groups',
   'keys',
   'copy',
+  'jobs',
   'schedules',
   'access',
   'pauses',
@@ -99,6 +103,7 @@ async function main(): Promise<number> {
     if (what === 'records') {
       return await runRecords(nodes, wires, canCut, Number(values.rounds ?? 50));
     }
+    if (what === 'jobs') return await runJobs(nodes, loads);
     if (what === 'rolling') return await runRolling(nodes, Number(values.rounds ?? 2));
     if (what === 'groups')
       return await runManyGroups(nodes, folder, Number(values.groups), Number(values.rounds ?? 4));

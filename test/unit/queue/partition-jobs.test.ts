@@ -90,13 +90,20 @@ test('a save has only the chunks that have changed', () => {
   for (let offset = 0; offset < 50_000; offset++) jobs.retry(jobs.begin(offset), '', 5, 0, 1e12);
   jobs.takeChanges('details and errors');
   jobs.finish(jobs.begin(60_000));
-  expect(jobs.takeChanges('details and errors').chunks).toEqual([{ index: 234, jobs: new Uint8Array(0) }]);
+  expect(jobs.takeChanges('details and errors').chunks).toEqual([
+    { index: 234, jobs: new Uint8Array(0) },
+  ]);
 });
 
 test('the state is cut where the logs part', () => {
   const before = new PartitionJobs(0, [], 0);
   for (const offset of [3, 9, 600]) before.begin(offset);
   const jobs = new PartitionJobs(601, before.takeChanges('details and errors').chunks, 9);
-  expect([jobs.nextOffset, jobs.waiting.takeDue(0, 9).map(({ offset }) => offset)]).toEqual([9, [3]]);
-  expect(jobs.takeChanges('details and errors').chunks.map((chunk) => decodeJobs(chunk).length)).toEqual([1, 0]);
+  expect([jobs.nextOffset, jobs.waiting.takeDue(0, 9).map(({ offset }) => offset)]).toEqual([
+    9,
+    [3],
+  ]);
+  expect(
+    jobs.takeChanges('details and errors').chunks.map((chunk) => decodeJobs(chunk).length),
+  ).toEqual([1, 0]);
 });

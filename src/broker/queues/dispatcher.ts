@@ -24,9 +24,14 @@ const JOBS_PER_TURN = 2_000;
 /** Due times follow the wall clock, which may jump. */
 const LONGEST_SLEEP_MS = 1_000;
 
+const isEmpty = ({ waiting, running, retrying, dying, obstacle }: Description): boolean =>
+  waiting + running + retrying + dying === 0 && obstacle === '';
+
 /** One queue on one broker. It hands the jobs of its partitions to its workers, both in turn. */
 export class Dispatcher implements LeadEvents, WorkerHost {
   queue: QueueImage;
+  /** Whether the gauges show an empty queue, and nothing has happened since. */
+  isMeasured = false;
   readonly #parts: QueueParts;
   readonly #leads = new Map<Partition, PartitionLead>();
   /** Those that are loaded, by name. */
@@ -53,6 +58,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   /** @param led the partitions of the queue that this broker leads */
   follow(queue: QueueImage, led: ReadonlySet<Partition>): void {
     const before = this.queue;
+    this.isMeasured = false;
     this.queue = queue;
     if (queue.lockMs !== before.lockMs && this.#checkTimer !== undefined) {
       this.#checkTimer.cancel();
@@ -134,7 +140,9 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   /** Brings the gauges up to date. */
   async measure(): Promise<void> {
+    this.isMeasured = true;
     const described = await this.describe();
+    if (described.length < this.#leads.size || !described.every(isEmpty)) this.isMeasured = false;
     if (!this.#isEnded)
       this.#parts.meters.show(
         described,
@@ -164,6 +172,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   wake(): void {
+    this.isMeasured = false;
     const hasWork = this.#workers.size > 0 || this.#limiter !== undefined || this.#isScanning;
     if (this.#isAwake || !hasWork) return;
     this.#isAwake = true;

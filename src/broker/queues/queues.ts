@@ -245,6 +245,7 @@ export class Queues implements Dependant {
         await delay(BETWEEN_MEASUREMENTS_MS, timers, signal).catch(() => {});
         if (signal.aborted) return;
         for (const dispatcher of [...this.#dispatchers.values()]) {
+          if (dispatcher.isMeasured) continue;
           await dispatcher.measure();
           await nextTurn(timers);
         }

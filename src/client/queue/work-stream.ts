@@ -93,7 +93,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   /** How long it needs no tick, while the worker has no job. */
   get restMs(): number {
     if (this.#deliveries.size > 0 || this.#awaitsBacklog) return 0;
-    return this.#toldLockMs || this.#lockMs / HEARTBEATS_PER_LOCK;
+    // Just over a lock, so that one tick without an answer is enough to replace the stream.
+    return this.#toldLockMs > 0 ? this.#toldLockMs + 1 : this.#lockMs / HEARTBEATS_PER_LOCK;
   }
 
   /** Sends the outcomes and claims, and tells the broker how many more jobs the worker would take. */

@@ -128,7 +128,7 @@ test('streams outlast many tokens: no send fails, no group rebalances, and a slo
   expect(given).toHaveLength(9);
 });
 
-test('where the expiry comes by surprise, all goes on with the next token, and no attempt counts', async () => {
+test('where the expiry comes by surprise, all goes on with the next token, and a worker keeps its job', async () => {
   const { withTokens, token, run, env, admin, given } = await open();
   const client = await withTokens(() => `opaque.${token('root', LIFE_MS)}`);
   const producer = client.producer();
@@ -144,7 +144,7 @@ test('where the expiry comes by surprise, all goes on with the next token, and n
         new Promise<void>((resolve) => env.timers.after(500, resolve)),
       ]),
     );
-  expect(attempts).toEqual([1, 1]);
+  expect(attempts).toEqual([1]);
   expect(await run(admin.describeQueue('q'))).toMatchObject({ waiting: 0, dead: 0 });
   expect(given).toHaveLength(3);
 });

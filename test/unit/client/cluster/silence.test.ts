@@ -97,8 +97,19 @@ const streams = [
     },
   },
   {
-    kind: 'queue',
-    ms: 32_000,
+    kind: 'busy queue',
+    ms: 35_000,
+    reaction: 'the broker was silent for 30000 ms',
+    async open({ client, cluster, run, pass }) {
+      await run(client.admin().createQueue('q', { topics: ['t'] }));
+      await cluster.fill('t', 0, 1);
+      void client.queue('q').run({}, () => new Promise(() => {}));
+      await pass(1_000);
+    },
+  },
+  {
+    kind: 'quiet queue',
+    ms: 62_000,
     reaction: 'the broker was silent for 30000 ms',
     async open({ client, run, pass }) {
       await run(client.admin().createQueue('q', { topics: ['t'] }));

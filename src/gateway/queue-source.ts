@@ -93,7 +93,7 @@ class QueueSource implements Source {
       if (delayMs < 0 || delayMs > MAX_DELAY_MS)
         throw invalid(`delay_ms is ${delayMs}; give 0 to ${MAX_DELAY_MS}`);
       if (postpone && reject) throw invalid('set only one of reject and postpone');
-      if (postpone && this.#inHand.get(jobId)!.holder?.canPostpone === false)
+      if (postpone && this.#inHand.get(jobId)!.holder?.isVersion2 === false)
         throw invalid('the leader of the job is too old for postpone; update all nodes');
     }
     for (const { jobId, error, delayMs, reject, postpone } of failed)

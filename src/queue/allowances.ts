@@ -13,6 +13,8 @@ export interface Demand {
   readonly serial: number;
   /** How many partitions it has loaded. */
   readonly partitions: number;
+  /** Whether a partition with running jobs has left it since the last demand that was answered. */
+  readonly hasHandedOver: boolean;
   readonly running: number;
   /** The most jobs that it may run by its last allowance. */
   readonly slots: number;
@@ -36,14 +38,17 @@ export interface Allowance {
 /** What the metadata say about the queue. */
 export interface QueueFacts extends QueueLimits {
   readonly leaderIds: ReadonlySet<number>;
-  /** Those of its partitions that have a leader. */
+  /** The number of its partitions, and of those that have a leader. */
   readonly partitions: number;
+  readonly ledPartitions: number;
+  /** How long workers go on with jobs that have no leader. */
+  readonly claimMs: number;
 }
 
 /** An allowance ends so long after its leader has asked for it. */
 export const ALLOWANCE_MS = 1_000;
-/** The jobs of a former leader still count for so long, as the next one may not know them yet. */
-export const HAND_OVER_MS = 5_000;
+/** A new coordinator waits so long for a leader that is silent. */
+const READY_MS = 5_000;
 const SHORTEST_WAIT_MS = 50;
 const LONGEST_WAIT_MS = ALLOWANCE_MS / 2;
 /** Tokens pile up for so long. It must outlast the wait between two demands of a busy leader. */
@@ -54,8 +59,6 @@ const TURN_MS = 250;
 interface Leader {
   demand: Demand;
   heardMs: number;
-  /** When the metadata last named it as a leader. */
-  ledMs: number;
   /** The most jobs that it may be running. */
   slots: number;
   /** The tokens that it gets with its next demand. */
@@ -69,6 +72,8 @@ interface Leader {
 export class Allowances {
   /** The leader that has waited longest for a token comes first. */
   readonly #leaders = new Map<number, Leader>();
+  /** The slots of former leaders. Their jobs may run on, and no leader has told of them yet. */
+  readonly #orphans = { slots: 0, untilMs: 0 };
   readonly #beganMs: number;
   #isReady = false;
   #tokens = 1;
@@ -84,7 +89,9 @@ export class Allowances {
     const known = this.#leaders.get(demand.nodeId);
     if (known?.demand.incarnation === demand.incarnation && known.demand.serial >= demand.serial)
       return undefined;
-    const leader = known ?? { demand, heardMs: nowMs, ledMs: nowMs, slots: 0, credit: 0 };
+    if (known && (demand.hasHandedOver || known.demand.incarnation !== demand.incarnation))
+      this.#orphan(known, facts, nowMs);
+    const leader = known ?? { demand, heardMs: nowMs, slots: 0, credit: 0 };
     this.#leaders.set(demand.nodeId, Object.assign(leader, { demand, heardMs: nowMs }));
     if (demand.begun > 0) this.#activeMs = nowMs;
     this.#expire(facts, nowMs);
@@ -99,21 +106,29 @@ export class Allowances {
     return { tokens, slots, waitMs };
   }
 
-  #expire({ leaderIds }: QueueFacts, nowMs: number): void {
+  #orphan({ slots }: Leader, { claimMs }: QueueFacts, nowMs: number): void {
+    this.#orphans.slots += slots;
+    this.#orphans.untilMs = nowMs + claimMs;
+  }
+
+  #expire(facts: QueueFacts, nowMs: number): void {
     for (const [nodeId, leader] of this.#leaders) {
-      if (leaderIds.has(nodeId)) leader.ledMs = nowMs;
-      if (nowMs - leader.heardMs > ALLOWANCE_MS) leader.demand = { ...leader.demand, wanted: 0 };
-      if (nowMs - Math.max(leader.ledMs, leader.heardMs) > HAND_OVER_MS)
-        this.#leaders.delete(nodeId);
+      if (nowMs - leader.heardMs <= ALLOWANCE_MS) continue;
+      leader.demand = { ...leader.demand, wanted: 0 };
+      if (!facts.leaderIds.has(nodeId) && this.#leaders.delete(nodeId))
+        this.#orphan(leader, facts, nowMs);
     }
+    const leading = [...this.#leaders.values()].filter(({ demand }) =>
+      facts.leaderIds.has(demand.nodeId),
+    );
+    const loaded = sum(leading, ({ demand }) => demand.partitions);
+    if (loaded >= facts.partitions || nowMs > this.#orphans.untilMs) this.#orphans.slots = 0;
+    // A new coordinator does not know what runs until every partition has told it.
+    this.#isReady ||= loaded >= facts.ledPartitions || nowMs - this.#beganMs > READY_MS;
   }
 
   #slotsOf(asking: Leader, facts: QueueFacts, nowMs: number): number {
     const leaders = [...this.#leaders.values()].sort((a, b) => a.demand.nodeId - b.demand.nodeId);
-    // A new coordinator does not know what runs until every partition has told it.
-    this.#isReady ||=
-      sum(leaders, ({ demand }) => demand.partitions) >= facts.partitions ||
-      nowMs - this.#beganMs > HAND_OVER_MS;
     if (!this.#isReady) return 0;
     const first = Math.floor(nowMs / TURN_MS) % leaders.length;
     const inTurn = [...leaders.slice(first), ...leaders.slice(0, first)];
@@ -123,7 +138,7 @@ export class Allowances {
     const needOf = ({ demand }: Leader): number => demand.running + demand.wanted;
     const share = divide(facts.concurrency - kept, wanting, needOf).get(asking) ?? 0;
     const taken = sum(leaders, (leader) => (leader === asking ? 0 : leader.slots));
-    return Math.max(0, Math.min(share, facts.concurrency - taken));
+    return Math.max(0, Math.min(share, facts.concurrency - taken - this.#orphans.slots));
   }
 
   #deal(unused: number, { rateJobs, ratePerMs }: QueueLimits, nowMs: number): void {

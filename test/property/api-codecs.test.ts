@@ -305,6 +305,7 @@ const kinds: Kind[] = [
           suspect: fc.boolean(),
           maxSuspects: int32,
           lockId: int64,
+          holdsKey: fc.boolean(),
           redrivePartition: fc.option(int32, { nil: undefined }),
         }),
       ),

@@ -168,7 +168,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   released(): void {
-    this.#limiter?.began(-1);
+    this.#limiter?.released();
   }
 
   wake(): void {

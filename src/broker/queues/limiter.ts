@@ -1,6 +1,6 @@
 import type { Timer } from '../../env/ports.ts';
 import { controlsOf, type QueueImage } from '../../metadata/queues.ts';
-import { ALLOWANCE_MS, HAND_OVER_MS, type QueueLimits } from '../../queue/allowances.ts';
+import { ALLOWANCE_MS, type QueueLimits } from '../../queue/allowances.ts';
 import type { QueueParts } from './queue-parts.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 
@@ -26,8 +26,9 @@ export class Limiter {
   #slots = 0;
   #expiresMs = 0;
   #begun = 0;
-  /** The jobs that ran when their partitions left this broker. */
-  #handedOver = 0;
+  /** Tokens of released jobs. They go back to the coordinator, which allows no burst of them. */
+  #refunds = 0;
+  #hasHandedOver = false;
   /** What the coordinator believes may run here. Undefined if it must be told in any case. */
   #toldSlots: number | undefined;
   #toldWanted = 0;
@@ -55,19 +56,21 @@ export class Limiter {
     return Math.max(0, rateJobs > 0 ? Math.min(this.#tokens, free) : free);
   }
 
-  /** @param count negative for jobs that workers have given back without beginning them */
   began(count: number): void {
     if (this.#limits.rateJobs > 0) this.#tokens -= count;
     this.#begun += count;
   }
 
-  /** These jobs go on at another leader, and count here until that one has told of them. */
+  /** A worker has given a job back. */
+  released(): void {
+    if (this.#limits.rateJobs > 0) this.#refunds++;
+  }
+
+  /** A partition has left. Its running jobs go on, so their slots are not free. */
   handOver(running: number): void {
-    this.#handedOver += running;
-    this.#parts.timers.after(HAND_OVER_MS, () => {
-      this.#handedOver -= running;
-      this.update();
-    });
+    this.#hasHandedOver ||= running > 0;
+    this.#slots = Math.max(0, this.#slots - running);
+    this.tellAgain();
   }
 
   /** The limits, the partitions or the coordinator have changed. */
@@ -82,7 +85,8 @@ export class Limiter {
     const { count } = this.#limited.wanted();
     const hasFreed = this.#held < (this.#toldSlots ?? Number.POSITIVE_INFINITY);
     const isHungry = count > 0 && this.room === 0 && (this.#wasServed || this.#toldWanted === 0);
-    const isInUse = count > 0 || this.#tokens > 0 || this.#slots > 0 || this.#toldWanted > 0;
+    const isInUse =
+      count > 0 || this.#tokens + this.#refunds + this.#slots > 0 || this.#toldWanted > 0;
     if (hasFreed || isHungry || (isInUse && this.#pause === undefined))
       this.#parts.background('ask for the limits of a queue', this.#ask());
   }
@@ -93,7 +97,7 @@ export class Limiter {
   }
 
   get #running(): number {
-    return this.#limited.partitions().reduce((sum, { running }) => sum + running, this.#handedOver);
+    return this.#limited.partitions().reduce((sum, { running }) => sum + running, 0);
   }
 
   get #limits(): QueueLimits {
@@ -106,9 +110,9 @@ export class Limiter {
 
   async #ask(): Promise<void> {
     const { clock, timers, nodeId } = this.#parts;
-    const { queueId } = this.#limited.queue();
+    const { queueId, name } = this.#limited.queue();
     const { count, priority } = this.#limited.wanted();
-    const begun = Math.max(0, this.#begun);
+    const [begun, hasHandedOver] = [this.#begun, this.#hasHandedOver];
     // Workers have room for few quick jobs at a time, and a call for each few would slow them down.
     const wanted = Math.max(count, 2 * begun);
     const demand = {
@@ -121,20 +125,23 @@ export class Limiter {
       wanted,
       priority,
       begun,
-      unused: this.#tokens,
+      unused: this.#tokens + this.#refunds,
+      hasHandedOver,
     };
     const askedMs = clock.monotonicMs();
     this.#isAsking = true;
     this.#pause?.cancel();
     this.#toldSlots = this.#held;
     [this.#tokens, this.#begun, this.#toldWanted] = [0, 0, wanted];
+    [this.#refunds, this.#hasHandedOver] = [0, false];
     try {
       const coordinator = await this.#parts.coordinatorOf(queueId);
-      const { tokens, slots, waitMs } = await coordinator.allowJobs({ queueId, ...demand });
+      const { tokens, slots, waitMs } = await coordinator.allowJobs({ queueId, name, ...demand });
       if (this.#ending.signal.aborted) return;
       this.#retrier.succeeded();
       this.#tokens += tokens;
-      this.#slots = slots;
+      // These slots may count on jobs of a partition that has left meanwhile.
+      this.#slots = this.#hasHandedOver ? 0 : slots;
       this.#expiresMs = askedMs + ALLOWANCE_MS;
       // `tellAgain` may have come meanwhile.
       if (this.#toldSlots !== undefined) this.#toldSlots = Math.max(this.#toldSlots, this.#held);
@@ -148,6 +155,7 @@ export class Limiter {
       });
     } catch (error) {
       this.#toldSlots = undefined;
+      this.#hasHandedOver ||= hasHandedOver;
       await this.#retrier.failed(error);
     } finally {
       this.#isAsking = false;

@@ -20,6 +20,7 @@ import {
   saveState,
   stateShard,
 } from '../../queue/state-shard.ts';
+import { longestClaimMs } from '../../rpc/api/queue-service.ts';
 import type {
   AllowJobsRequest,
   AllowJobsResponse,
@@ -131,8 +132,8 @@ class QueueShard {
 
   allow(request: AllowJobsRequest): AllowJobsResponse {
     const image = this.#image();
-    const queue = [...image.queues.values()].find(({ queueId }) => queueId === request.queueId);
-    if (queue === undefined) throw new ApiError(Errors.UNKNOWN_QUEUE);
+    const queue = image.queues.get(request.name);
+    if (queue?.queueId !== request.queueId) throw new ApiError(Errors.UNKNOWN_QUEUE);
     const nowMs = this.#clock.monotonicMs();
     const allowances = this.#allowances.get(queue.queueId) ?? new Allowances(nowMs);
     this.#allowances.set(queue.queueId, allowances);
@@ -164,8 +165,13 @@ class QueueShard {
 }
 
 function factsOf(image: MetadataImage, queue: QueueImage): QueueFacts {
-  const leaders = jobTopicsOf(queue)
-    .flatMap((topic) => topicByName(image, topic)?.partitions ?? [])
-    .flatMap(({ leader }) => leader ?? []);
-  return { ...controlsOf(queue), leaderIds: new Set(leaders), partitions: leaders.length };
+  const all = jobTopicsOf(queue).flatMap((topic) => topicByName(image, topic)?.partitions ?? []);
+  const leaders = all.flatMap(({ leader }) => leader ?? []);
+  return {
+    ...controlsOf(queue),
+    leaderIds: new Set(leaders),
+    partitions: all.length,
+    ledPartitions: leaders.length,
+    claimMs: longestClaimMs(queue.lockMs, false),
+  };
 }

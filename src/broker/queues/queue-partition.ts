@@ -157,12 +157,17 @@ export class QueuePartition {
 
   /** The next job that is at hand. Give it back with `acknowledge`, `release` or `lose`. */
   take(maySuspect: boolean): Offer | undefined {
-    const offer = this.#mayOffer ? this.reader.take(maySuspect) : undefined;
-    if (offer === undefined) return undefined;
-    if (this.jobs.drops.has(offer.job.offset)) return void this.drop(offer.job);
-    if (offer.headerCount > MAX_HEADERS) return this.#refuse(offer);
-    this.#count(offer.job, 1);
-    return offer;
+    while (this.#mayOffer) {
+      const offer = this.reader.take(maySuspect);
+      if (offer === undefined) break;
+      if (this.jobs.drops.has(offer.job.offset)) this.drop(offer.job);
+      else if (offer.headerCount > MAX_HEADERS) return this.#refuse(offer);
+      else {
+        this.#count(offer.job, 1);
+        return offer;
+      }
+    }
+    return undefined;
   }
 
   /** Begins to read records that `take` lacks, if there are any. */
@@ -229,7 +234,7 @@ export class QueuePartition {
     this.#changed(onSaved);
   }
 
-  /** Finishes a job that no worker holds. Its save wakes the queue for the next one. */
+  /** Finishes a job that no worker holds. */
   drop(job: Job): void {
     this.gate.returned(job);
     this.jobs.finish(job);

@@ -1,8 +1,6 @@
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { Job } from '../../queue/job-chunks.ts';
-
-/** A worker needs up to three seconds to find the new leader, if the old one hangs. */
-export const GRACE_MS = 5_000;
+import { GRACE_MS } from '../../rpc/api/queue-service.ts';
 
 /** The running jobs of a partition whose workers have no stream here, and may still reclaim them. */
 export class ReservedJobs {

@@ -184,6 +184,7 @@ export class WorkerSession implements Worker {
       maxSuspects: suspect ? job.maxSuspects : 0,
       lockId: job.lockId,
       redrivePartition: from.records.isRedrive ? from.source.topicPartition.partition : undefined,
+      holdsKey: job.keyHash !== undefined || job.erasableKeyHash !== undefined,
     });
     this.#newsBytes += bytesOf(record) + topic.length;
     if (this.#newsBytes >= MESSAGE_BYTES) this.flush();

@@ -1,11 +1,13 @@
 import type { Clock } from '../../env/ports.ts';
 import { partitionName } from '../../model/ids.ts';
-import { AcknowledgeType, MAX_CLAIMS, type PartitionClaims } from '../../rpc/api/queue-service.ts';
+import {
+  AcknowledgeType,
+  longestClaimMs,
+  MAX_CLAIMS,
+  type PartitionClaims,
+} from '../../rpc/api/queue-service.ts';
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Delivery } from './delivery.ts';
-
-/** Also with a short lock, a job must outlast the election of a new leader. */
-const SHORTEST_WAIT_MS = 10_000;
 
 interface ClaimEvents {
   /** These jobs may go to another worker. */
@@ -73,10 +75,14 @@ export class Claims {
   /** Claims jobs that no stream has any more. Those that cannot be claimed are lost. */
   adopt(deliveries: readonly Delivery[], queue: Queue, why: string): void {
     this.add(deliveries, queue);
-    const untilMs = this.#clock.monotonicMs() + Math.max(queue.lockMs, SHORTEST_WAIT_MS);
+    // A broker forgets a claim that it has refused while the job still had a stream.
+    this.version++;
+    const nowMs = this.#clock.monotonicMs();
     const lost: Delivery[] = [];
     for (const delivery of deliveries) {
       const claim = this.#byLock.get(delivery.job.lockId);
+      const untilMs =
+        nowMs + longestClaimMs(queue.lockMs, delivery.job.holdsKey && delivery.isHeld);
       if (claim?.delivery === delivery) claim.orphaned = { why, untilMs };
       else lost.push(delivery);
       // It must not begin while no broker knows of it.

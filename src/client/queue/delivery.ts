@@ -12,7 +12,7 @@ export type Outcome = Omit<Acknowledgement, 'deliveryId'>;
 /** The stream that has a job. */
 export interface Holder {
   /** False for a broker of a released version. */
-  readonly canPostpone: boolean;
+  readonly isVersion2: boolean;
   /** Set by the worker when jobs arrive. */
   lastTurn: number;
   acknowledge(deliveryId: number, outcome: Outcome): void;
@@ -32,7 +32,7 @@ export class Delivery implements AsyncScope {
   outcome: Outcome | undefined;
   hasBegun = false;
   /** Set if the process has had an uncaught error that this job may have caused. */
-  crash: { readonly error: unknown } | undefined;
+  crash: { readonly error: unknown; readonly atMs: number } | undefined;
   /** Tells the program that its handler has thrown or timed out. */
   onError: ((error: unknown) => void) | undefined;
   /** The worker no longer waits for the program to finish it. */

@@ -50,7 +50,7 @@ export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
 
   postpone(options: { readonly delayMs: number }): Promise<void> {
     onlyKnown('`postpone`', options, { delayMs: true });
-    if (this.#delivery.holder?.canPostpone === false)
+    if (this.#delivery.holder?.isVersion2 === false)
       throw new VarveError(
         'UNSUPPORTED_VERSION',
         'the broker is too old for `postpone`; update all nodes',

@@ -61,7 +61,7 @@ export async function redrive(
   async function copy(letter: Letter): Promise<void> {
     if (copied.has(placeOf(letter))) return;
     const { key, value } = letter;
-    // Workers would skip a request whose deadline has passed, and a redrive is to run it.
+    // A released broker does not tell that a job is redriven, so workers would skip a late request.
     const headers = letter.headers.filter(({ key }) => key !== RequestHeader.deadline);
     if (!hasWarned && value === null && headers.some(({ key }) => key === ERASE_HEADER)) {
       hasWarned = true;

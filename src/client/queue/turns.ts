@@ -2,6 +2,8 @@
 export interface Source {
   /** 0 if no job waits there, or else 1 plus the highest priority of those that do. */
   readonly backlog: number;
+  /** False for a broker of a released version, which gets all the room. */
+  readonly isVersion2: boolean;
   /** Whether the worker has stopped waiting for that backlog. */
   readonly isSlow: boolean;
   /** Higher for a broker that has sent jobs later. */
@@ -21,7 +23,7 @@ export function shareRoom(sources: readonly Source[], room: number): number[] {
     .sort((a, b) => a.lastTurn - b.lastTurn);
   return sources.map((source) => {
     const at = inTurn.indexOf(source);
-    if (at < 0) return source.backlog >= top ? room : 0;
+    if (at < 0) return source.backlog >= top || !source.isVersion2 ? room : 0;
     return Math.floor(room / inTurn.length) + Number(at < room % inTurn.length);
   });
 }

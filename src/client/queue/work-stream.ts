@@ -86,7 +86,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     return this.#unservedMs > SLOW_MS || this.#state !== 'open';
   }
 
-  get canPostpone(): boolean {
+  get isVersion2(): boolean {
     return this.#toldLockMs > 0;
   }
 

@@ -10,6 +10,8 @@ import { maxSuspectsOf, type Suspects } from './suspects.ts';
 import { shareRoom } from './turns.ts';
 
 const TICK_MS = 100;
+/** A program that works on for longer after an uncaught error does not close because of it. */
+const CRASH_MS = 10_000;
 const CLOSED = 'the worker has closed';
 /** How long a closing worker waits for its last confirmations. */
 const CONFIRM_TIMEOUT_MS = 5_000;
@@ -140,6 +142,9 @@ export class Worker {
   stop(): void {
     if (this.#state !== 'working') return;
     this.#state = 'finishing';
+    const sinceMs = this.#parts.env.clock.monotonicMs() - CRASH_MS;
+    for (const each of this.#running)
+      if (each.crash && each.crash.atMs < sinceMs) each.crash = undefined;
     this.#releaseArrived(Number.POSITIVE_INFINITY);
     for (const each of this.#waitingSuspects.splice(0)) each.acknowledge(AcknowledgeType.release);
     this.#wake?.();
@@ -183,9 +188,11 @@ export class Worker {
 
   /** If the program now closes the worker, that is no ordinary deploy for these jobs. */
   #blame(error: unknown): void {
+    if (this.#state !== 'working') return;
     const scopes = currentScopes().filter(({ isOver }) => !isOver);
+    const crash = { error, atMs: this.#parts.env.clock.monotonicMs() };
     for (const delivery of this.#running)
-      if (scopes.length === 0 || scopes.includes(delivery)) delivery.crash = { error };
+      if (scopes.length === 0 || scopes.includes(delivery)) delivery.crash = crash;
   }
 
   #onLost(deliveries: readonly Delivery[], why: string): void {

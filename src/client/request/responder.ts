@@ -53,8 +53,10 @@ export class Responder {
     const job = { topic, headers: record.headers as ConsumerRecord['headers'] };
     if (!delivery.isHeld || !isRequestTo(this.#queue, job)) return undefined;
     const request = readRequest(job);
+    const isRedriven = delivery.job.redrivePartition !== undefined;
     if (typeof request === 'string') delivery.acknowledge(AcknowledgeType.reject, request);
-    else if (this.isExpired(request)) this.#skip(delivery, request);
+    // A redrive is to run the job, whenever it comes.
+    else if (this.isExpired(request) && !isRedriven) this.#skip(delivery, request);
     else return new Reply(delivery, request, this);
     return undefined;
   }
@@ -117,11 +119,12 @@ export class Reply {
     this.#request = request;
     this.#responder = responder;
     if (!delivery.isLastAttempt) return;
-    // The worker itself fails a job that takes too long, or may have crashed the process.
+    // The worker itself fails a job that takes too long. One that may have crashed it returns.
     const { signal } = delivery;
     signal.addEventListener('abort', () => {
-      if (this.type === undefined && delivery.type === AcknowledgeType.retry)
-        void responder.sendError(request, delivery.outcome!.error);
+      const { outcome } = delivery;
+      if (this.type === undefined && outcome?.type === AcknowledgeType.retry && !outcome.crashed)
+        void responder.sendError(request, outcome.error);
     });
   }
 

@@ -70,6 +70,7 @@ export interface DeliveredJob {
   readonly maxSuspects: number;
   readonly lockId: number;
   readonly redrivePartition: number | undefined;
+  readonly holdsKey: boolean;
 }
 
 export interface WorkResponse {
@@ -85,6 +86,16 @@ export interface WorkResponse {
 export const MAX_CAPACITY = 10_000;
 /** The most jobs that one stream claims. */
 export const MAX_CLAIMS = 50_000;
+/** A new leader keeps running jobs so long. A worker needs up to 3 s to find it, if the old one hangs. */
+export const GRACE_MS = 5_000;
+
+/**
+ * How long a worker goes on with a job that no broker has granted it. The next job of a key must
+ * find this one stopped. Any other job loses nothing by waiting for a broker that restarts.
+ */
+export const longestClaimMs = (lockMs: number, holdsKey: boolean): number =>
+  holdsKey ? GRACE_MS - 1_000 : Math.max(lockMs, 2 * GRACE_MS);
+
 /** The longest wait for a retry: a year. */
 export const MAX_DELAY_MS: number = 366 * 24 * 3_600_000;
 
@@ -200,7 +211,8 @@ const jobCodec: EntryCodec<DeliveredJob> = {
     boolFieldSize(job.suspect) +
     integerFieldSize(job.maxSuspects) +
     integerFieldSize(job.lockId) +
-    presentIntegerFieldSize(job.redrivePartition),
+    presentIntegerFieldSize(job.redrivePartition) +
+    boolFieldSize(job.holdsKey),
 
   write(writer, job) {
     writer.integerField(1, job.deliveryId);
@@ -212,6 +224,7 @@ const jobCodec: EntryCodec<DeliveredJob> = {
     writer.integerField(7, job.maxSuspects);
     writer.integerField(8, job.lockId);
     writer.presentIntegerField(9, job.redrivePartition);
+    writer.boolField(10, job.holdsKey);
   },
 
   read(reader) {
@@ -225,6 +238,7 @@ const jobCodec: EntryCodec<DeliveredJob> = {
       maxSuspects: 0,
       lockId: 0,
       redrivePartition: undefined as number | undefined,
+      holdsKey: false,
     };
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -237,6 +251,7 @@ const jobCodec: EntryCodec<DeliveredJob> = {
       else if (tag === integerTag(7)) job.maxSuspects = reader.int32();
       else if (tag === integerTag(8)) job.lockId = reader.int64();
       else if (tag === integerTag(9)) job.redrivePartition = reader.int32();
+      else if (tag === integerTag(10)) job.holdsKey = reader.bool();
       else reader.skip(tag);
     }
     return job;

@@ -100,6 +100,15 @@ test('a worker that reaches no new leader gives its job up', async () => {
   expect([other.seen, told]).toEqual([['long#1'], ['aborted']]);
 });
 
+test('a job has stopped before the next one of its key begins elsewhere', async () => {
+  const { queues, cluster, other, told } = await running({ order: 'key' });
+  await queues.sendAs('k', 'second');
+  for (const id of [2, 3]) cluster.wires.cut('worker-1', hostOf(id));
+  cluster.crash(1);
+  while (other.seen.length === 0) await cluster.pass(100);
+  expect(told).toEqual(['aborted']);
+});
+
 test('a much lower lock takes no job away, and then holds for a frozen worker', async () => {
   const { cluster, admin, holder, other, told } = await running({ lockMs: 3_600_000 });
   await cluster.pass(20_000);

@@ -71,6 +71,36 @@ test('a limit counts the jobs that run already, and can be lifted', async () => 
   expect(seen).toHaveLength(6);
 });
 
+test('a concurrency counts the jobs of a broker that restarts', async () => {
+  const settings = { 'offsets.topic.num.partitions': '1' };
+  const { work, send, pass, cluster } = await queueWorld(
+    { concurrency: 4 },
+    { nodes: 2, partitions: 2, settings },
+  );
+  const { seen } = work(hang);
+  await send(upTo(4), { partition: 1 });
+  await pass(2_000);
+  await cluster.move('__queue_state', 0, 1);
+  await send(upTo(20), { partition: 0 });
+  await pass(7_000);
+  await cluster.killNode(2);
+  await pass(14_000);
+  await cluster.startNode(2);
+  await pass(60_000);
+  expect(seen).toHaveLength(4);
+});
+
+test('the jobs that a closing worker gives back keep to the rate', async () => {
+  const { work, send, pass, run } = await queueWorld({ rate: { jobs: 1 } });
+  await send(upTo(200));
+  const first = work(hang, { concurrency: 100 });
+  await pass(40_000);
+  await run(first.queue.close({ signal: AbortSignal.abort() }));
+  const { seen } = work(hang, { concurrency: 100 });
+  await pass(3_000);
+  expect(seen.length).toBeLessThanOrEqual(4);
+});
+
 test('an idle queue with limits asks its coordinator nothing', async () => {
   const { work, send, pass, counts } = await queueWorld({ rate: { jobs: 9 }, concurrency: 2 });
   work();

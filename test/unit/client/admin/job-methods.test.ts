@@ -121,6 +121,15 @@ test('dropped jobs never run, whatever they have waited for, also after a restar
   expect([await counts(), await dead()]).toEqual([IDLE, []]);
 });
 
+test('many dropped records hold up no job', async () => {
+  const { work, send, pass, run, admin } = await world();
+  await send(upTo(2_001));
+  await run(admin.dropJobs('q', { ids: upTo(2_000).map((offset) => `t/0/${offset}`) }));
+  const { seen } = work();
+  await pass(200);
+  expect(seen).toEqual(['2000#1']);
+});
+
 test('a redriven job is listed as the record that it was, and can be dropped', async () => {
   const { work, send, pass, run, admin, list, counts } = await world({ attempts: 1 });
   const { queue } = work(({ value }) => value && fail());

@@ -107,6 +107,18 @@ test('a close after an uncaught error counts for the job that has thrown, and no
   ]);
 });
 
+test('an uncaught error that the program has outlived makes no later close count', async () => {
+  const world = await queueWorld({ attempts: 1 });
+  await world.send([0]);
+  const { client, uncaught } = await processOf(world);
+  void client.queue('q', { closeTimeoutMs: 100 }).run(hang);
+  await world.pass(1_000);
+  uncaught(new Error('logged'));
+  await world.pass(11_000);
+  await world.run(client.close());
+  expect(await world.counts()).toEqual({ ...IDLE, waiting: 1 });
+});
+
 test('a deadly job takes no job of its process with it, and slows few down', async () => {
   const world = await queueWorld({ attempts: 1 });
   const { send, pass, run, admin, cluster, sleep, dead, counts } = world;

@@ -2,7 +2,12 @@ import { expect, test, vi } from 'vitest';
 import { shareRoom } from '../../../../src/client/queue/turns.ts';
 import { queueWorld, upTo } from '../../../support/queue-world.ts';
 
-const source = (backlog: number, lastTurn = 0, isSlow = false) => ({ backlog, lastTurn, isSlow });
+const source = (backlog: number, lastTurn = 0, isSlow = false) => ({
+  backlog,
+  lastTurn,
+  isSlow,
+  isVersion2: true,
+});
 
 test.each([
   ['without a backlog any broker may fill it', [source(0), source(0)], 4, [4, 4]],
@@ -10,6 +15,12 @@ test.each([
   ['equals share it', [source(1, 2), source(1, 1)], 5, [2, 3]],
   ['a higher priority takes all', [source(1), source(2, 9)], 5, [0, 5]],
   ['a slow broker holds up no other', [source(2, 0, true), source(1)], 5, [5, 5]],
+  [
+    'a released broker tells no backlog',
+    [{ ...source(0), isVersion2: false }, source(1)],
+    5,
+    [5, 5],
+  ],
 ])('the room of a worker: %s', (_, sources, room, shares) => {
   expect(shareRoom(sources, room)).toEqual(shares);
 });

@@ -98,6 +98,8 @@ export interface AllowJobsRequest {
   readonly priority: number;
   readonly begun: number;
   readonly unused: number;
+  readonly name: string;
+  readonly hasHandedOver: boolean;
 }
 
 export interface AllowJobsResponse {

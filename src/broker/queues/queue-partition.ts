@@ -1,23 +1,21 @@
-import { Compression } from '../../codec/compression.ts';
 import { orAbort } from '../../env/abortable.ts';
 import { backoffMs } from '../../env/backoff.ts';
 import type { Timer } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { JOB_DETAILS_LEVEL, METADATA_VERSION } from '../../model/features.ts';
-import type { Offset } from '../../model/ids.ts';
-import { deadLetterOf, storableError } from '../../queue/dead-letters.ts';
+import { storableError } from '../../queue/dead-letters.ts';
 import type { Job } from '../../queue/job-chunks.ts';
-import { type Origin, originIdOf } from '../../queue/origin.ts';
 import type { PartitionJobs, Stored } from '../../queue/partition-jobs.ts';
-import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { countHeldBack, countRecords } from '../count-records.ts';
+import { DyingJobs } from './dying-jobs.ts';
 import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
+import { OldestJob } from './oldest-job.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import { ReservedJobs } from './reserved-jobs.ts';
@@ -30,11 +28,9 @@ const BETWEEN_WARNINGS_MS = 10_000;
 const LOCK_DELAY_MS = 5;
 /** A smaller step back of the clock is not worth a look at every waiting job. */
 const CLOCK_STEP_MS = 1_000;
-const DEAD_LETTERS_AT_A_TIME = 1_000;
 
 /**
- * One partition of a queue at its leader. It hands out jobs, saves what becomes of them, and writes
- * dead letters.
+ * One partition of a queue at its leader. It hands out jobs, and saves what becomes of them.
  */
 export class QueuePartition {
   readonly gate: ErasureGate;
@@ -45,7 +41,9 @@ export class QueuePartition {
   readonly #saved: SavedJobs;
   readonly #owner: PartitionOwner;
   readonly #parts: QueueParts;
-  readonly #retriers: { readonly [work in 'save' | 'copy']: QueueRetrier };
+  readonly #retrier: QueueRetrier;
+  readonly #dying: DyingJobs;
+  readonly #oldest: OldestJob;
   readonly #reserved: ReservedJobs;
   /** Lock ids count on from a random number, so that no other leader has given them out. */
   #lastLockId: number;
@@ -54,13 +52,9 @@ export class QueuePartition {
   #running = 0;
   /** Those of the running jobs that have failed before. */
   #runningAgain = 0;
-  #oldest: { readonly offset: number; readonly timestampMs: number } | undefined;
   #quietUntilMs = 0;
   /** For each change that is not stored yet, whom to tell when it is. */
   readonly #unsaved: ((() => void) | undefined)[] = [];
-  /** Stored as dying, and not copied yet. */
-  readonly #dying: Job[] = [];
-  #isCopying = false;
 
   constructor(partition: Partition, saved: SavedJobs, owner: PartitionOwner, parts: QueueParts) {
     this.#partition = partition;
@@ -69,17 +63,18 @@ export class QueuePartition {
     this.records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
     this.#parts = parts;
-    this.#retriers = {
-      save: new QueueRetrier('its state cannot be saved', parts, owner.signal),
-      copy: new QueueRetrier('its dead letters cannot be stored', parts, owner.signal),
-    };
+    this.#retrier = new QueueRetrier('its state cannot be saved', parts, owner.signal);
+    this.#oldest = new OldestJob(owner.queue.name, partition, saved.jobs, parts);
     const events = {
       changed: () => this.#changed(),
-      deleted: this.#drop.bind(this),
+      deleted: this.#deleted.bind(this),
       erased: this.#erase.bind(this),
     };
     this.gate = new ErasureGate(partition, saved.jobs, owner, parts);
     this.reader = new JobReader(partition, saved, this.gate, owner, events, parts);
+    const { jobs, records, gate } = this;
+    const source = { ...events, jobs, records, gate, dropped: this.drop.bind(this) };
+    this.#dying = new DyingJobs(partition, source, owner, parts);
     this.#lastLockId = (parts.random.uint32() >>> 16) * 2 ** 32 + parts.random.uint32();
     this.#reserved = new ReservedJobs(parts.timers, owner.signal, (job) => {
       this.#unhold(job);
@@ -120,10 +115,9 @@ export class QueuePartition {
   }
 
   async describe(): Promise<Description> {
-    const oldestMs = await this.#oldestMs();
+    const oldestMs = await this.#oldest.timestampMs();
     const { size, dyingCount, failedCount, blockedCount, nextOffset, drops } = this.jobs;
     const retrying = failedCount - this.#runningAgain;
-    const { save, copy } = this.#retriers;
     const described = {
       ...this.#partition.topicPartition,
       waiting: blockedCount + size - dyingCount - retrying - this.#running - drops.size,
@@ -133,8 +127,12 @@ export class QueuePartition {
       dying: dyingCount,
       startOffset: this.startOffset,
       oldestMs,
-      holdsRetention: oldestMs !== undefined && this.#exceedsRetention(oldestMs),
-      obstacle: save.obstacle || copy.obstacle || this.reader.obstacle || this.gate.obstacle,
+      holdsRetention: oldestMs !== undefined && this.#oldest.exceedsRetention(oldestMs),
+      obstacle:
+        this.#retrier.obstacle ||
+        this.#dying.obstacle ||
+        this.reader.obstacle ||
+        this.gate.obstacle,
     };
     // Last, so that all numbers are of one moment.
     const [unread, heldBack] = await Promise.all([
@@ -292,40 +290,6 @@ export class QueuePartition {
     this.#lastNowMs = nowMs;
   }
 
-  async #oldestMs(): Promise<number | undefined> {
-    const { log } = this.#partition;
-    const offset = Math.max(this.jobs.startOffset, log.logStartOffset);
-    if (offset >= this.#partition.readableEnd('read_committed')) return undefined;
-    if (this.#oldest?.offset === offset) return this.#oldest.timestampMs;
-    try {
-      const timestampMs = await this.records.timestampAt(offset);
-      // A record may have no timestamp.
-      if (timestampMs === undefined || timestampMs < 0) return undefined;
-      this.#oldest = { offset, timestampMs };
-      return timestampMs;
-    } catch (error) {
-      // The reader reports it as an obstacle.
-      if (error instanceof ApiError) return undefined;
-      throw error;
-    }
-  }
-
-  #exceedsRetention(oldestMs: number): boolean {
-    const { config, sizeInBytes, logStartOffset, logEndOffset } = this.#partition.log;
-    const { cleanupPolicy, retentionMs, retentionBytes } = config;
-    const isHeld = this.#parts.holdsRetention(
-      this.#owner.queue.name,
-      this.#partition.topicPartition.topic,
-    );
-    if (!isHeld || !cleanupPolicy.includes('delete')) return false;
-    // An estimate, which is good once retention has come close to the oldest job.
-    const share = (logEndOffset - this.jobs.startOffset) / (logEndOffset - logStartOffset);
-    return (
-      (retentionMs >= 0 && this.#parts.clock.wallMs() - oldestMs > retentionMs) ||
-      (retentionBytes >= 0 && share * sizeInBytes > retentionBytes)
-    );
-  }
-
   /** No worker could decode the job. Its save wakes the queue for the next one. */
   #refuse({ job, headerCount }: Offer): undefined {
     const error = `the record has ${headerCount} headers, and a job at most ${MAX_HEADERS}; its dead letter lacks them`;
@@ -343,7 +307,7 @@ export class QueuePartition {
   }
 
   /** @param others the number of deleted records that were no jobs yet */
-  #drop(gone: readonly Job[], others = 0): void {
+  #deleted(gone: readonly Job[], others = 0): void {
     const { logStartOffset } = this.#partition.log;
     let count = others;
     for (const job of gone) {
@@ -387,72 +351,15 @@ export class QueuePartition {
       try {
         const { dying } = await this.#saved.save(this.#stored);
         if (this.#isEnded) return;
-        this.#retriers.save.succeeded();
+        this.#retrier.succeeded();
         for (const onSaved of this.#unsaved.splice(0, count)) onSaved?.();
-        for (const job of dying) this.#dying.push(job);
+        this.#dying.add(dying);
       } catch (error) {
         if (error instanceof ApiError && error.error === Errors.FENCED_LEADER_EPOCH) throw error;
-        await this.#retriers.save.failed(error);
+        await this.#retrier.failed(error);
         continue;
       }
-      if (this.#dying.length > 0 && !this.#isCopying) this.#owner.run(this.#copy());
       this.#owner.wake();
     }
-  }
-
-  /** Copies the dying jobs to the dead letters. It never gives one up. */
-  async #copy(): Promise<void> {
-    this.#isCopying = true;
-    let limit = DEAD_LETTERS_AT_A_TIME;
-    while (this.#dying.length > 0 && !this.#isEnded) {
-      let jobs = this.#dying.splice(0, limit);
-      const { drops } = this.jobs;
-      const dropped = jobs.filter(({ offset }) => drops.has(offset));
-      jobs = jobs.filter(({ offset }) => !drops.has(offset));
-      for (const job of dropped) this.drop(job);
-      try {
-        const { offers, gone, unread } = await this.records.find(jobs);
-        const { erased } = await this.gate.checkOffers(offers);
-        const dead = offers.filter(({ job }) => !erased.has(job.offset));
-        if (this.#isEnded) return;
-        // The stored errors of erased jobs must go, also while no dead letter can be written.
-        this.#dying.unshift(...unread);
-        this.#drop(gone);
-        this.#erase(jobs.filter(({ offset }) => erased.has(offset)));
-        jobs = dead.map(({ job }) => job);
-        if (dead.length > 0) await this.#appendDeadLetters(dead);
-        if (this.#isEnded) return;
-        for (const job of jobs) this.jobs.finish(job);
-        this.#changed();
-        this.#retriers.copy.succeeded();
-      } catch (error) {
-        // One record that is too large must not hold up the others.
-        if (error instanceof ApiError && error.error === Errors.MESSAGE_TOO_LARGE) limit = 1;
-        this.#dying.push(...jobs);
-        await this.#retriers.copy.failed(error);
-      }
-    }
-    this.#isCopying = false;
-  }
-
-  #originAt(offset: number): Origin {
-    const { topicId: ownId, topicPartition, log } = this.#partition;
-    const topicId = originIdOf(this.#parts.replicas.image, ownId, topicPartition.partition, offset);
-    const leaderEpoch = log.leaderEpochs.epochAt(offset as Offset);
-    const hasEpoch = topicId === ownId && leaderEpoch >= 0;
-    return { ...topicPartition, topicId, offset, leaderEpoch: hasEpoch ? leaderEpoch : undefined };
-  }
-
-  async #appendDeadLetters(offers: readonly Offer[]): Promise<void> {
-    const { name, deadLetters } = this.#owner.queue;
-    const builder = new BatchBuilder({ compression: Compression.none });
-    const nowMs = this.#parts.clock.wallMs();
-    const { partition } = this.#partition.topicPartition;
-    for (const offer of offers) {
-      const { job, origin = this.#originAt(job.offset) } = offer;
-      builder.append(deadLetterOf(name, offer, job, origin, nowMs));
-    }
-    await this.#parts.appendDeadLetters(deadLetters, partition, builder.build());
-    this.#parts.meters.outcomes.dead.add(offers.length);
   }
 }

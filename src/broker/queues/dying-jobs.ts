@@ -1,0 +1,111 @@
+import { Compression } from '../../codec/compression.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import type { Offset } from '../../model/ids.ts';
+import { deadLetterOf } from '../../queue/dead-letters.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+import { type Origin, originIdOf } from '../../queue/origin.ts';
+import type { PartitionJobs } from '../../queue/partition-jobs.ts';
+import { BatchBuilder } from '../../records/batch-builder.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { ErasureGate } from './erasure-gate.ts';
+import type { ReaderEvents } from './job-reader.ts';
+import type { JobRecords, Offer } from './job-records.ts';
+import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import { QueueRetrier } from './queue-retrier.ts';
+
+const DEAD_LETTERS_AT_A_TIME = 1_000;
+
+/** The partition of a queue from which the jobs come. */
+interface Source extends ReaderEvents {
+  readonly jobs: PartitionJobs;
+  readonly records: JobRecords;
+  readonly gate: ErasureGate;
+  dropped(job: Job): void;
+}
+
+/** Copies the dying jobs of a partition to the dead letters. It never gives one up. */
+export class DyingJobs {
+  readonly #partition: Partition;
+  readonly #source: Source;
+  readonly #owner: PartitionOwner;
+  readonly #parts: QueueParts;
+  readonly #retrier: QueueRetrier;
+  readonly #dying: Job[] = [];
+  #isCopying = false;
+
+  constructor(partition: Partition, source: Source, owner: PartitionOwner, parts: QueueParts) {
+    this.#partition = partition;
+    this.#source = source;
+    this.#owner = owner;
+    this.#parts = parts;
+    this.#retrier = new QueueRetrier('its dead letters cannot be stored', parts, owner.signal);
+  }
+
+  get obstacle(): string {
+    return this.#retrier.obstacle;
+  }
+
+  /** They must be stored as dying. */
+  add(jobs: readonly Job[]): void {
+    for (const job of jobs) this.#dying.push(job);
+    if (this.#dying.length > 0 && !this.#isCopying) this.#owner.run(this.#copy());
+  }
+
+  async #copy(): Promise<void> {
+    this.#isCopying = true;
+    let limit = DEAD_LETTERS_AT_A_TIME;
+    while (this.#dying.length > 0 && !this.#owner.signal.aborted) {
+      let jobs = this.#dying.splice(0, limit);
+      const { drops } = this.#source.jobs;
+      const dropped = jobs.filter(({ offset }) => drops.has(offset));
+      jobs = jobs.filter(({ offset }) => !drops.has(offset));
+      for (const job of dropped) this.#source.dropped(job);
+      try {
+        const { offers, gone, unread } = await this.#source.records.find(jobs);
+        const { erased } = await this.#source.gate.checkOffers(offers);
+        const dead = offers.filter(({ job }) => !erased.has(job.offset));
+        if (this.#owner.signal.aborted) return;
+        // The stored errors of erased jobs must go, also while no dead letter can be written.
+        this.#dying.unshift(...unread);
+        this.#source.deleted(gone, 0);
+        this.#source.erased(
+          jobs.filter(({ offset }) => erased.has(offset)),
+          0,
+        );
+        jobs = dead.map(({ job }) => job);
+        if (dead.length > 0) await this.#appendDeadLetters(dead);
+        if (this.#owner.signal.aborted) return;
+        for (const job of jobs) this.#source.jobs.finish(job);
+        this.#source.changed();
+        this.#retrier.succeeded();
+      } catch (error) {
+        // One record that is too large must not hold up the others.
+        if (error instanceof ApiError && error.error === Errors.MESSAGE_TOO_LARGE) limit = 1;
+        this.#dying.push(...jobs);
+        await this.#retrier.failed(error);
+      }
+    }
+    this.#isCopying = false;
+  }
+
+  #originAt(offset: number): Origin {
+    const { topicId: ownId, topicPartition, log } = this.#partition;
+    const topicId = originIdOf(this.#parts.replicas.image, ownId, topicPartition.partition, offset);
+    const leaderEpoch = log.leaderEpochs.epochAt(offset as Offset);
+    const hasEpoch = topicId === ownId && leaderEpoch >= 0;
+    return { ...topicPartition, topicId, offset, leaderEpoch: hasEpoch ? leaderEpoch : undefined };
+  }
+
+  async #appendDeadLetters(offers: readonly Offer[]): Promise<void> {
+    const { name, deadLetters } = this.#owner.queue;
+    const builder = new BatchBuilder({ compression: Compression.none });
+    const nowMs = this.#parts.clock.wallMs();
+    const { partition } = this.#partition.topicPartition;
+    for (const offer of offers) {
+      const { job, origin = this.#originAt(job.offset) } = offer;
+      builder.append(deadLetterOf(name, offer, job, origin, nowMs));
+    }
+    await this.#parts.appendDeadLetters(deadLetters, partition, builder.build());
+    this.#parts.meters.outcomes.dead.add(offers.length);
+  }
+}

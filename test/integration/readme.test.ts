@@ -154,8 +154,12 @@ test('the commands for queues do what their comments say', async () => {
   const { code, stdout, stderr } = await finished(
     spawn('bash', ['--norc', '-c', script], { env, stdio: ['ignore', 'pipe', 'pipe'] }),
   );
-  expect({ code, stderr }).toEqual({ code: 0, stderr: '' });
+  expect({ code, stderr }).toEqual({
+    code: 0,
+    stderr: expect.stringMatching(/^warning: this drops 1 job.*\n$/),
+  });
   expect(stdout).toContain('\nbillers: 1 waiting, 0 running, 0 retrying, 0 dead\n');
+  expect(stdout).toMatch(/\ninvoices\/0\/0 +waiting .* invoice 17 .*\ndropped 1 job of billers\n/s);
   expect(stdout).toContain(
     '\nmoved 0 dead letters back to billers\ndiscarded 0 dead letters of billers\nbillers goes on at these offsets\n',
   );

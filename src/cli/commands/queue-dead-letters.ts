@@ -1,18 +1,18 @@
-import { isUtf8 } from 'node:buffer';
 import { type Command, Option } from 'commander';
 import type { DeadLetter } from '../../client/main.ts';
 import { printable } from '../../model/printable.ts';
 import { counted } from '../../model/quantities.ts';
+import { harmsOfDiscard } from '../../operations/queue-harm.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { addAdminOptions } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { addItem, someText, wholeNumber } from '../option-values.ts';
+import { warnOfHarm } from '../warn-of-harm.ts';
 import { withAdmin } from '../with-admin.ts';
-import { explainUnknown, timeText } from './queue-text.ts';
+import { excerptOf, explainUnknown, jsonOfJob, timeText } from './queue-text.ts';
 
 const HEAD = ['ID', 'DIED', 'TOPIC', 'PARTITION', 'OFFSET', 'ATTEMPTS', 'KEY', 'VALUE', 'ERROR'];
-const EXCERPT_LENGTH = 40;
 
 /** The commands that list, redrive and discard dead letters. */
 export function addDeadLetters(noun: Command, context: CommandContext): void {
@@ -46,7 +46,7 @@ export function addDeadLetters(noun: Command, context: CommandContext): void {
       if (cursor !== null && !options.json)
         context.errors.tell(`there are more; add --cursor ${cursor}\n`);
       return {
-        json: { letters: letters.map(jsonOf), cursor },
+        json: { letters: letters.map(jsonOfJob), cursor },
         text: formatColumns(HEAD, letters.map(rowOf)),
       };
     }).catch(explainUnknown(name)),
@@ -75,41 +75,22 @@ export function addDeadLetters(noun: Command, context: CommandContext): void {
     .description('give dead letters up for good')
     .argument('<NAME>')
     .option('--all', 'all that the queue has now')
-    .addOption(idOption().conflicts('all'));
+    .addOption(idOption().conflicts('all'))
+    .option('--yes', 'do not wait after a warning');
   addAdminOptions(discard).action(async (name, options) => {
     const { all, id: ids } = options;
     if (!all && !ids) throw new CommandError(ExitCode.usage, 'give --id or --all');
     await withAdmin(context, options, async (admin, call) => {
+      const most = ids ? new Set(ids).size : (await admin.describeQueue(name, call)).dead;
+      const warned = await warnOfHarm(harmsOfDiscard(name, most), options, context);
       const count = await admin.discardDeadLetters(name, ids ? { ids } : { all: true }, call);
       warnOfMissing(ids, count);
       return {
-        json: { name, count },
+        json: { name, count, ...warned },
         text: `discarded ${counted(count, 'dead letter')} of ${name}\n`,
       };
     }).catch(explainUnknown(name));
   });
-}
-
-/** As in the JSON of `consume`, what is not UTF-8 stands as base64 under another name. */
-function fieldOf(name: 'key' | 'value', bytes: Uint8Array | null): Record<string, string | null> {
-  if (bytes === null) return { [name]: null };
-  const buffer = Buffer.from(bytes);
-  return isUtf8(buffer)
-    ? { [name]: `${buffer}` }
-    : { [`${name}Base64`]: buffer.toString('base64') };
-}
-
-const jsonOf = ({ key, value, headers, ...letter }: DeadLetter) => ({
-  ...letter,
-  ...fieldOf('key', key),
-  ...fieldOf('value', value),
-  headers: headers.map((header) => ({ key: header.key, ...fieldOf('value', header.value) })),
-});
-
-function excerptOf(bytes: Uint8Array | null): string {
-  if (bytes === null) return '-';
-  const text = printable(`${Buffer.from(bytes.subarray(0, EXCERPT_LENGTH))}`);
-  return bytes.length > EXCERPT_LENGTH ? `${text}...` : text;
 }
 
 const rowOf = (letter: DeadLetter) => [

@@ -1,8 +1,11 @@
 import { VarveError } from '../../client/errors.ts';
-import type { QueueSettings } from '../../client/main.ts';
+import type { QueueSettings, UnfinishedJob } from '../../client/main.ts';
+import { textField } from '../../codec/record-text.ts';
 import { describeQuantity, timeUnits } from '../../config/units.ts';
 import { printable } from '../../model/printable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+
+const EXCERPT_LENGTH = 40;
 
 /** As an option takes it, and as one word for `awk`. */
 export const durationText = (ms: number): string =>
@@ -48,3 +51,22 @@ export const explainUnknown =
 
 /** A producer may give any number as a timestamp. */
 export const timeText = (ms: number): string => new Date(ms).toJSON() ?? `${ms}ms`;
+
+/** A job or a dead letter. As in the JSON of `consume`, what is not UTF-8 stands as base64. */
+export const jsonOfJob = ({
+  key,
+  value,
+  headers,
+  ...rest
+}: Pick<UnfinishedJob, 'key' | 'value' | 'headers'>): object => ({
+  ...rest,
+  ...textField('key', key),
+  ...textField('value', value),
+  headers: headers.map((header) => ({ key: header.key, ...textField('value', header.value) })),
+});
+
+export function excerptOf(bytes: Uint8Array | null): string {
+  if (bytes === null) return '-';
+  const text = printable(`${Buffer.from(bytes.subarray(0, EXCERPT_LENGTH))}`);
+  return bytes.length > EXCERPT_LENGTH ? `${text}...` : text;
+}

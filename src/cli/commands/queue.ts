@@ -13,6 +13,7 @@ import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
 import { showOrWatch } from '../watch.ts';
 import { withAdmin } from '../with-admin.ts';
 import { addDeadLetters } from './queue-dead-letters.ts';
+import { addJobs } from './queue-jobs.ts';
 import { addRequest } from './queue-request.ts';
 import { addQueueSettings } from './queue-settings.ts';
 import { explainUnknown, settingsText, timeText } from './queue-text.ts';
@@ -20,7 +21,11 @@ import { explainUnknown, settingsText, timeText } from './queue-text.ts';
 const PARTITIONS_HEAD = ['TOPIC', 'PARTITION', 'WAITING', 'RUNNING', 'RETRYING', 'START-OFFSET'];
 
 export function addQueue(program: Command, context: CommandContext): void {
-  const noun = addNoun(program, 'queue', 'make, show and steer queues and their dead letters');
+  const noun = addNoun(
+    program,
+    'queue',
+    'make, show and steer queues, their jobs and their dead letters',
+  );
   addQueueSettings(noun, context);
 
   const describe = noun
@@ -39,6 +44,7 @@ export function addQueue(program: Command, context: CommandContext): void {
     ).catch(explainUnknown(name));
   });
 
+  addJobs(noun, context);
   addRequest(noun, context, explainUnknown);
 
   const reset = noun

@@ -208,7 +208,54 @@ test('dead letters are listed in pages, and redriven or discarded by their ids',
     'no dead letter waits',
   );
   expect((await queue('discard billers')).code).toBe(2);
-  expect((await queue('discard billers --all')).stdout).toBe(
-    'discarded 2 dead letters of billers\n',
+  expect(await queue('discard billers --all')).toMatchObject({
+    stdout: 'discarded 2 dead letters of billers\n',
+    stderr: expect.stringContaining('warning: this discards 2 dead letters'),
+  });
+});
+
+test('jobs and workers are listed, and jobs are retried or dropped by their ids', async () => {
+  await run(['topic', 'create', 'hooks', '--partitions', '1']);
+  await run(['produce', 'hooks'], { input: 'a\nb\u001b[2J\nslow\n' });
+  await queue('create senders --topic hooks --backoff 1h --max-backoff 1h');
+  const worker = client.queue('senders', { value: 'string' });
+  const slow = Promise.withResolvers<void>();
+  void worker.run({ concurrency: 3, onError() {} }, async ({ value, attempt }) => {
+    if (value === 'slow') await slow.promise;
+    else if (attempt === 1) throw new Error('no\u001b[2J\nanswer');
+  });
+  await expect.poll(() => json('describe senders')).toMatchObject({ retrying: 2, running: 1 });
+  const all = (await queue('jobs senders')).stdout;
+  expect(all).toMatch(/\nhooks\/0\/0 +retrying +1 +20\S+Z +- +- +a +Error: no.*answer\n/);
+  expect(all).not.toContain('\u001b');
+  const { stderr } = await queue('jobs senders --state retrying --limit 1');
+  expect(
+    await json(`jobs senders --state retrying ${/--cursor \S+/.exec(stderr)[0]}`),
+  ).toMatchObject({
+    jobs: [{ id: 'hooks/0/1', value: 'b\u001b[2J', failures: 1 }],
+    cursor: null,
+  });
+  const [{ id }] = await json('workers senders');
+  expect((await queue('workers senders')).stdout).toMatch(new RegExp(`\n${id} .*Z +1\n$`));
+  expect((await json('jobs senders --state running')).jobs).toMatchObject([{ workerId: id }]);
+
+  const dropped = await queue('drop senders --id hooks/0/1 --id hooks/0/2');
+  expect(dropped).toMatchObject({ code: 4, stdout: 'dropped 1 job of senders\n' });
+  expect(dropped.stderr).toMatch(
+    /^warning: this drops 2 jobs.*skipped hooks\/0\/2: a worker runs/s,
   );
+  expect(await json('retry senders --all')).toEqual({ name: 'senders', count: 1, skipped: [] });
+  slow.resolve();
+  await expect.poll(async () => (await json('jobs senders')).jobs).toEqual([]);
+  await worker.close();
+  expect((await queue('retry senders --id hooks/0/0')).stderr).toContain('it is finished');
+  for (const wrong of [
+    'retry senders',
+    'drop senders',
+    'drop senders --id 7',
+    'jobs senders --state dead',
+  ])
+    expect((await queue(wrong)).code, wrong).toBe(2);
+  for (const missing of ['jobs no', 'workers no', 'retry no --all', 'drop no --id a/0/0'])
+    expect((await queue(missing)).code, missing).toBe(3);
 });

@@ -7,6 +7,7 @@ import type {
 } from '../client/api/admin-access.ts';
 import type { ConfigEntry } from '../client/api/admin-configs.ts';
 import type { GroupDescription, GroupListing } from '../client/api/admin-groups.ts';
+import type { JobState, QueueWorker, UnfinishedJob } from '../client/api/admin-jobs.ts';
 import type { QueueDescription } from '../client/api/admin-queues.ts';
 import type { QuorumDescription } from '../client/api/admin-quorum.ts';
 import type { DeletedTopicListing } from '../client/api/admin-topics.ts';
@@ -46,7 +47,7 @@ export interface UserApi {
     topic: string;
     cursor?: string | undefined;
     id?: string | undefined;
-  }): SchedulesView;
+  }): Paged<ScheduleRow>;
   messages(input: MessageQuery): MessagePage;
   message(input: { topic: string; partition: number; offset: number }): Message;
   /**
@@ -57,7 +58,11 @@ export interface UserApi {
   groups(input: Nothing): { groups: readonly GroupRow[]; warnings: readonly string[] };
   group(input: { group: string }): GroupView;
   queues(input: Nothing): readonly QueueRow[];
-  queue(input: { queue: string }): QueueDescription;
+  queue(input: { queue: string }): QueueView;
+  jobs(input: { queue: string; state: JobState; cursor?: string | undefined }): Paged<JobRow>;
+  job(input: { queue: string; id: string }): Message;
+  deadLetters(input: { queue: string; cursor?: string | undefined }): Paged<LetterRow>;
+  workers(input: { queue: string }): Some<QueueWorker>;
   transactions(input: Nothing): TransactionsView;
   users(input: { part?: string | undefined }): Some<UserDescription>;
   acls(input: AclQuery): Some<Acl>;
@@ -106,6 +111,12 @@ export interface InsideView extends NodeView {
 export interface Some<Row> {
   readonly rows: readonly Row[];
   readonly hasMore: boolean;
+}
+
+export interface Paged<Row> {
+  readonly rows: readonly Row[];
+  /** Asks for the next page; null on the last one. */
+  readonly cursor: string | null;
 }
 
 export interface AclQuery {
@@ -258,12 +269,6 @@ export interface TopicView extends TopicSummary {
   readonly rates: Series;
 }
 
-export interface SchedulesView {
-  readonly rows: readonly ScheduleRow[];
-  /** Asks for the next page; null on the last one. */
-  readonly cursor: string | null;
-}
-
 export interface ScheduleRow {
   readonly id: string;
   readonly dueMs: number;
@@ -292,12 +297,33 @@ export interface GroupView extends GroupDescription, Lag {
 export interface QueueRow {
   readonly name: string;
   readonly topics: readonly string[];
+  readonly paused: boolean;
   readonly waiting: number | null;
   readonly running: number | null;
   readonly retrying: number | null;
   readonly dead: number | null;
   /** It has an obstacle. */
   readonly isHeldUp: boolean;
+}
+
+export interface QueueView extends QueueDescription {
+  /** The cluster cannot yet alter a queue, drop jobs, or list and choose dead letters. */
+  readonly needsUpgrade: boolean;
+}
+
+export interface JobRow extends Omit<UnfinishedJob, 'key' | 'value' | 'headers'> {
+  readonly key: Payload | null;
+  readonly value: Payload | null;
+}
+
+export interface LetterRow extends DeadLetter {
+  /** Null before the upgrade. */
+  readonly id: string | null;
+  /** In the topic of the dead letters. */
+  readonly place: Place;
+  readonly diedAtMs: number;
+  readonly key: Payload | null;
+  readonly value: Payload | null;
 }
 
 export interface TransactionsView extends Pick<TransactionSurvey, 'coordinated' | 'stray'> {
@@ -383,7 +409,9 @@ export type TopicChange =
   | 'produce';
 export type ScheduleChange = 'cancelSchedule';
 export type GroupChange = 'resetOffsets' | 'deleteOffsets' | 'deleteGroup';
-export type QueueChange = 'redrive';
+export type QueueChange = 'pauseQueue' | 'resumeQueue' | 'alterQueue';
+export type JobChange = 'retryJob' | 'retryAllJobs' | 'dropJob';
+export type LetterChange = 'redrive' | 'redriveChosen' | 'discardChosen' | 'discardAll';
 export type TransactionChange = 'abortTransaction' | 'abortHangingTransaction';
 export type ClusterChange =
   | 'reassign'
@@ -411,6 +439,8 @@ export type ChangeName =
   | ScheduleChange
   | GroupChange
   | QueueChange
+  | JobChange
+  | LetterChange
   | TransactionChange
   | ClusterChange
   | RebalanceChange

@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { BRIEFLY } from '../client/admin/briefly.ts';
 import type { Client } from '../client/api/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import { OPERATIONS, RESOURCES } from '../model/acl.ts';
@@ -6,9 +7,11 @@ import type { Logger } from '../telemetry/logger.ts';
 import type { ChangeName, NodeView, Output, Some, UserApi } from './api.ts';
 import { type Call, call } from './call.ts';
 import { accessChanges } from './changes/access-changes.ts';
-import { type Change, succeeded } from './changes/change.ts';
+import { type Change, requireController, succeeded } from './changes/change.ts';
 import { clusterChanges } from './changes/cluster-changes.ts';
 import { groupChanges } from './changes/group-changes.ts';
+import { jobChanges } from './changes/job-changes.ts';
+import { letterChanges } from './changes/letter-changes.ts';
 import { queueChanges } from './changes/queue-changes.ts';
 import { rebalanceChanges } from './changes/rebalance-changes.ts';
 import { scheduleChanges } from './changes/schedule-changes.ts';
@@ -17,6 +20,7 @@ import { transactionChanges } from './changes/transaction-changes.ts';
 import {
   aclName,
   group,
+  jobId,
   list,
   nodeId,
   offset,
@@ -31,17 +35,12 @@ import {
 } from './inputs.ts';
 import type { Session } from './login/session.ts';
 import { exportMessages, readMessage, readMessages } from './records/messages.ts';
+import { messageOf, WHOLE } from './records/record-view.ts';
 import { Refusal } from './refusal.ts';
 import { brokerView, clusterView, contactView } from './views/cluster-views.ts';
+import { findJob, jobsView, lettersView, queuesView, queueView } from './views/queue-views.ts';
 import { schedulesView } from './views/schedules-view.ts';
-import {
-  groupsView,
-  groupView,
-  queuesView,
-  topicsView,
-  topicView,
-  transactionsView,
-} from './views/views.ts';
+import { groupsView, groupView, topicsView, topicView, transactionsView } from './views/views.ts';
 
 export interface CallContext {
   readonly node: NodeView;
@@ -55,7 +54,7 @@ export interface CallContext {
   readonly signal: AbortSignal;
 }
 
-/** The most users, ACLs or quotas in one answer. */
+/** The most users, ACLs, quotas or workers in one answer. */
 const ROWS_MAX = 500;
 
 const some = <Row>(rows: readonly Row[]): Some<Row> => ({
@@ -71,6 +70,8 @@ export const changes: Readonly<Record<ChangeName, Change>> = {
   ...scheduleChanges,
   ...groupChanges,
   ...queueChanges,
+  ...jobChanges,
+  ...letterChanges,
   ...transactionChanges,
   ...clusterChanges,
   ...rebalanceChanges,
@@ -81,7 +82,9 @@ const ofLeaders = {
   produce: true,
   ...scheduleChanges,
   ...groupChanges,
-  ...queueChanges,
+  ...jobChanges,
+  // It looks for the controller by itself.
+  redrive: true,
   ...transactionChanges,
 };
 const changeNames = Object.keys(changes) as ChangeName[];
@@ -106,9 +109,7 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
   groups: call({}, (_, { session }) => groupsView(session)),
   group: call({ group }, ({ group }, { session }) => groupView(session, group)),
   queues: call({}, (_, { session }) => queuesView(session)),
-  queue: call({ queue }, ({ queue }, { session }) =>
-    session.adminFor('queue', queue).describeQueue(queue),
-  ),
+  queue: call({ queue }, ({ queue }, { session }) => queueView(session, queue)),
   transactions: call({}, (_, { session }) => transactionsView(session)),
 
   topicSettings: call({ topic }, async ({ topic }, { session }) => {
@@ -121,6 +122,26 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
     { topic, cursor: v.optional(text(1, 512)), id: v.optional(scheduleId) },
     ({ topic, ...page }, { session, signal }) =>
       schedulesView(session.adminFor('schedules', topic), topic, { ...page, signal }),
+  ),
+
+  jobs: call(
+    { queue, state: oneOf(['waiting', 'running', 'retrying']), cursor: v.optional(jobId) },
+    ({ queue, ...page }, { session, signal }) =>
+      jobsView(session.adminFor('jobs', queue), queue, { ...page, signal }),
+  ),
+
+  job: call({ queue, id: jobId }, async ({ queue, id }, { session }) =>
+    messageOf(await findJob(session.admin, queue, id), WHOLE),
+  ),
+
+  deadLetters: call(
+    { queue, cursor: v.optional(text(1, 65_536)) },
+    ({ queue, cursor }, { session, env, signal }) =>
+      lettersView(queue, cursor, { client: session.clientFor('deadLetters', queue), env, signal }),
+  ),
+
+  workers: call({ queue }, async ({ queue }, { session }) =>
+    some(await session.adminFor('workers', queue).listWorkers(queue, BRIEFLY)),
   ),
 
   brokerSettings: call({ nodeId }, async ({ nodeId }, { session, connect }) => {
@@ -209,15 +230,7 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
     },
     async ({ change, input }, { node, session }) => {
       if (node.isReadOnly) throw new Refusal(403, 'console.read.only forbids changes');
-      // Otherwise the preview would wait for a controller until its time is up.
-      if (
-        !Object.hasOwn(ofLeaders, change) &&
-        (await session.polling.describeCluster({ confirmed: true })).controllerId < 0
-      )
-        throw new Refusal(
-          503,
-          'this change needs a controller, and there is none; start a majority of the voters',
-        );
+      if (!Object.hasOwn(ofLeaders, change)) await requireController(session);
       const plan = await changes[change](input, session);
       const { apply: _, ...preview } = plan;
       return { ...preview, token: session.confirmations.offer(plan) };

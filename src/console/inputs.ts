@@ -31,6 +31,10 @@ export const topic: Schema<string> = text(1, 249);
 export const group: Schema<string> = text(1, 32_767);
 export const queue: Schema<string> = text(1, 249);
 export const scheduleId: Schema<string> = text(1, 256);
+export const jobId: Schema<string> = v.pipe(
+  text(1, 300),
+  v.regex(/^[^/]+\/\d{1,9}\/\d{1,15}$/, 'must be TOPIC/PARTITION/OFFSET'),
+);
 export const partition: Schema<number> = whole(0);
 export const nodeId: Schema<number> = whole(0);
 export const offset: Schema<number> = whole(0, Number.MAX_SAFE_INTEGER);

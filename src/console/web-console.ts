@@ -21,6 +21,8 @@ const LOGIN_BYTES_MAX = 8 * 1024;
 /** Shorter than the HTTP listener's idle timeout. */
 const CALL_MS = 25_000;
 
+const READS = /messages?$|^jobs?$|^deadLetters$/i;
+
 /** What the console needs from its node. */
 export type ConsoleParts = SessionParts & OidcParts & { readonly node: NodeView };
 
@@ -126,7 +128,7 @@ export class WebConsole {
   ): Promise<unknown> {
     const { id, login } = this.#gate.visitorOf(visit);
     if (!Object.hasOwn(calls, name)) throw new Refusal(404, 'the console has no such call');
-    const slots = /messages?$/i.test(name) ? this.#reads : this.#calls;
+    const slots = READS.test(name) ? this.#reads : this.#calls;
     const free = slots.take(id === '' ? undefined : login.principal);
     const late = new AbortController();
     const timer = this.#parts.env.timers.after(CALL_MS, () => {

@@ -15,6 +15,7 @@ const topic = 'known-topic';
 const group = 'known-group';
 const queue = 'known-queue';
 const place = { topic, partition: 0 };
+const job = { queue, id: `${topic}/0/0` };
 const acl = {
   principal: 'User:bob',
   host: '*',
@@ -45,6 +46,10 @@ const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
   group: [{ group }, 403],
   queues: [{}, 200],
   queue: [{ queue }, 403],
+  jobs: [{ queue, state: 'waiting' }, 403],
+  job: [job, 403],
+  deadLetters: [{ queue }, 403],
+  workers: [{ queue }, 403],
   transactions: [{}, 200],
   users: [{}, 403],
   acls: [{}, 403],
@@ -66,7 +71,16 @@ const CHANGES: Record<ChangeName, object> = {
   resetOffsets: { group, to: 'latest' },
   deleteOffsets: { group, topic },
   deleteGroup: { group },
+  pauseQueue: { queue },
+  resumeQueue: { queue },
+  alterQueue: { queue, changes: { concurrency: 1 } },
+  retryJob: job,
+  retryAllJobs: { queue },
+  dropJob: job,
   redrive: { queue },
+  redriveChosen: { queue, ids: ['0-0-a'] },
+  discardChosen: { queue, ids: ['0-0-a'] },
+  discardAll: { queue },
   cancelSchedule: { topic, id: 'known-id' },
   abortTransaction: { id: 'known-id' },
   abortHangingTransaction: { ...place, producerId: 0 },
@@ -309,4 +323,31 @@ test('the audit log has the snapshots that go with a store', async () => {
     action: 'deleteTopics',
     subject: { topic: 's.snapshots', store: 's' },
   });
+});
+
+test('who may only describe a queue sees its workers, but no job, and steers nothing', async () => {
+  await using node = await consoleNode();
+  await fill(node);
+  await node.admin.grant([
+    { user: 'nobody', operation: 'Describe', group: queue },
+    { user: 'nobody', operation: 'Describe', topic: ['secret-topic', `${queue}.dead-letters`] },
+  ]);
+  const viewer = await node.browser().logIn('nobody');
+  const job = { queue, id: 'secret-topic/0/0' };
+  await until(
+    'the job waits',
+    async () => (await viewer.call('queue', { queue })).body.waiting === 1,
+  );
+  expect((await viewer.call('workers', { queue })).body.rows).toEqual([]);
+  for (const { status, text } of [
+    await viewer.call('jobs', { queue, state: 'waiting' }),
+    await viewer.call('job', job),
+    await viewer.call('deadLetters', { queue }),
+    await viewer.make('dropJob', job),
+    await viewer.make('retryAllJobs', { queue }),
+    await viewer.make('pauseQueue', { queue }),
+  ])
+    expect([status, text]).toEqual([403, expect.stringContaining('User:nobody lacks the right')]);
+  expect((await (await node.browser().logIn('root')).make('dropJob', job)).status).toBe(200);
+  expect(node.audit('change').at(-1)).toMatchObject({ principal: 'User:root', action: 'dropJobs' });
 });

@@ -20,6 +20,15 @@ export const change =
 
 export const DRY_RUN: { readonly validateOnly: true } = { validateOnly: true };
 
+/** Otherwise a change would wait for a controller until its time is up. */
+export async function requireController({ polling }: Session): Promise<void> {
+  if ((await polling.describeCluster({ confirmed: true })).controllerId >= 0) return;
+  throw new Refusal(
+    503,
+    'this change needs a controller, and there is none; start a majority of the voters',
+  );
+}
+
 /** The outcomes, if none has failed. */
 export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
   const errors = outcomes.flatMap(({ error }) => error ?? []);

@@ -1,27 +1,81 @@
 import * as v from 'valibot';
-import { counted } from '../../model/quantities.ts';
+import type { JobFilter, QueueChanges, QueueSettings } from '../../client/api/admin-queues.ts';
+import { harmsOfAlteringQueue } from '../../operations/queue-harm.ts';
 import type { QueueChange } from '../api.ts';
-import { queue, whole } from '../inputs.ts';
+import { list, oneOf, queue, type Schema, topic, whole } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
-import { type Change, change } from './change.ts';
+import { type QueueSettingName, settingTexts } from '../views/queue-settings.ts';
+import { type Change, change, DRY_RUN, warningsOf } from './change.ts';
+
+const ms = whole(0, Number.MAX_SAFE_INTEGER);
+/** Null gives a setting its default. */
+const setting = <T>(schema: Schema<T>) => v.exactOptional(v.nullable(schema));
+const fields = <Entries extends v.ObjectEntries>(entries: Entries) =>
+  v.strictObject(entries, `must be an object with ${Object.keys(entries).join(', ')}`);
+
+/** The client checks its parts. `v.record` would drop a topic or header named `constructor`. */
+const anyObject = <T>(): Schema<T> =>
+  v.custom<T>((value) => typeof value === 'object', 'must be an object');
+
+/** The controller checks the ranges. */
+const changes: Schema<QueueChanges> = fields({
+  addTopics: v.exactOptional(list(topic, 100)),
+  from: v.exactOptional(oneOf(['earliest', 'latest'])),
+  removeTopics: v.exactOptional(list(topic, 100)),
+  order: setting(oneOf(['key', 'none'])),
+  filter: setting(anyObject<JobFilter>()),
+  attempts: setting(whole(1)),
+  backoff: setting(fields({ firstMs: ms, maxMs: ms })),
+  deadLetters: setting(topic),
+  lockMs: setting(ms),
+  holdRetention: setting(v.boolean('must be true or false')),
+  rate: setting(fields({ jobs: whole(1), perMs: whole(1) })),
+  concurrency: setting(whole(1)),
+  priorities: setting(anyObject<Record<string, number | null>>()),
+});
 
 export const queueChanges: Readonly<Record<QueueChange, Change>> = {
-  redrive: change({ queue, limit: v.optional(whole(1)) }, async ({ queue, limit }, { admin }) => {
-    const { dead, deadLetters, obstacles, deniedTopics } = await admin.describeQueue(queue);
-    if (dead === 0) {
-      const denial = deniedTopics.find(({ topic }) => topic === deadLetters);
-      if (denial !== undefined) throw new Refusal(403, denial.message);
-      const reason = [`queue ${queue} has no dead letters to redrive`, ...obstacles.slice(-1)];
-      throw new Refusal(409, reason.join('; '));
-    }
-    // The number of the preview, although more jobs may die until the confirmation.
-    const shown = Math.min(dead, limit ?? dead);
+  pauseQueue: change({ queue }, async ({ queue }, { admin }) => {
+    await admin.alterQueue(queue, { paused: true }, DRY_RUN);
     return {
-      summary: `Gives ${shown.toLocaleString('en')} of ${counted(dead, 'dead letter')} back to ${queue}, and deletes them from ${deadLetters}. They get all attempts again.`,
-      async apply() {
-        const count = await admin.redrive(queue, { limit: shown });
-        return `Gave ${counted(count, 'dead letter')} back to ${queue}.`;
-      },
+      summary: `Pauses ${queue}: no job begins until you resume it. Workers finish the jobs that they have, and producers can send more.`,
+      apply: () => admin.pauseQueue(queue).then(() => `Paused ${queue}.`),
+    };
+  }),
+
+  resumeQueue: change({ queue }, async ({ queue }, { admin }) => {
+    await admin.alterQueue(queue, { paused: false }, DRY_RUN);
+    return {
+      summary: `Resumes ${queue}: its workers get the jobs that are due.`,
+      apply: () => admin.resumeQueue(queue).then(() => `Resumed ${queue}.`),
+    };
+  }),
+
+  alterQueue: change({ queue, changes }, async ({ queue, changes }, { admin }) => {
+    if (Object.keys(changes).length === 0) throw new Refusal(400, 'changes must name a setting');
+    const after = await admin.alterQueue(queue, changes, DRY_RUN);
+    const before = await admin.describeQueue(queue);
+    const [now, then] = [settingTexts(before), settingTexts(after)];
+    const names = (Object.keys(now) as QueueSettingName[]).filter(
+      (name) => name in changes || now[name] !== then[name],
+    );
+    return {
+      summary: `Changes ${names.join(', ') || 'nothing'} of ${queue}. ${lifeText(changes)}`,
+      ...warningsOf(harmsOfAlteringQueue(before, after), queue),
+      table: [['Setting', 'Now', 'After'], ...names.map((name) => [name, now[name], then[name]])],
+      apply: () => admin.alterQueue(queue, changes).then(() => `Changed ${queue}.`),
     };
   }),
 };
+
+/** For a change that makes jobs due. */
+export const pauseWarnings = ({ name, paused }: QueueSettings): string[] =>
+  paused ? [`${name} is paused, so no job begins until you resume it.`] : [];
+
+/** How the change fares when a service starts. */
+function lifeText(changes: QueueChanges): string {
+  if (changes.removeTopics) return 'A service that names a topic in createQueue brings it back.';
+  return Object.values(changes).includes(null)
+    ? 'The next createQueue of a service may set it again.'
+    : 'The change holds against the createQueue of a service.';
+}

@@ -8,16 +8,24 @@ import { Dialog, Notice, valuesOf, Warnings } from './parts.tsx';
 import type { Params } from './route.ts';
 import { type Column, Table } from './table.tsx';
 
+const LONG_CELL = 30;
+
 type Begin = ((action: Action) => void) | undefined;
 
 /** Opens the dialog of an action. A read-only console has none, and shows no actions. */
 export const BeginAction: Context<Begin> = createContext<Begin>(undefined);
 
-export function ActionButton({ action }: { action: Action }): VNode | undefined {
+export function ActionButton({
+  action,
+  kind = 'primary',
+}: {
+  action: Action;
+  kind?: 'primary' | '';
+}): VNode | undefined {
   const begin = useContext(BeginAction);
   return (
     begin && (
-      <button type="button" class="primary" onClick={() => begin(action)}>
+      <button type="button" class={kind} onClick={() => begin(action)}>
         {action.label}
       </button>
     )
@@ -30,7 +38,7 @@ export function ActionMenu({
 }: {
   of: string;
   actions: readonly (Action | false)[];
-}): VNode | undefined {
+}): VNode | false | undefined {
   const begin = useContext(BeginAction);
   const id = useId();
   const menu = useRef<HTMLDivElement>(null);
@@ -46,7 +54,8 @@ export function ActionMenu({
     begin!(action);
   };
   return (
-    begin && (
+    begin &&
+    actions.some(Boolean) && (
       <>
         <button
           type="button"
@@ -177,6 +186,8 @@ function Grid({ cells: [head = [], ...rows] = [] }: { cells: Cells | undefined }
   const columns = head.map(
     (name, at): Column<typeof head> => ({
       name: `${name}`,
+      // An error or a filter would push the other columns out of sight.
+      kind: rows.some((row) => `${row[at]}`.length > LONG_CELL) ? 'name' : '',
       cell: ({ [at]: value }) => (typeof value === 'number' ? count(value) : value),
     }),
   );

@@ -321,12 +321,3 @@ export const groupActions = (group: GroupView): Action[] => [
   },
   { ...direct('Delete group', 'deleteGroup', { group: group.groupId }), after: () => go('groups') },
 ];
-
-export const redrive = (queue: string): Action => ({
-  label: 'Redrive',
-  change: 'redrive',
-  form: () => (
-    <Field label="Dead letters, the oldest first" name="limit" type="number" blank="All" />
-  ),
-  input: ({ limit }) => ({ queue, limit: numberOf(limit) }),
-});

@@ -30,6 +30,6 @@ function stopsAround(target: HTMLElement): HTMLElement[] {
     .closest('.card, .jump')
     ?.querySelectorAll<HTMLElement>('[type=search], .jump input, li, tbody tr');
   return [...(found ?? [])].flatMap((each) =>
-    each.matches('input') ? each : (each.querySelector<HTMLElement>('a, button') ?? []),
+    each.matches('input') ? each : (each.querySelector<HTMLElement>('a, button, input') ?? []),
   );
 }

@@ -1,4 +1,4 @@
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import type { Message, Payload } from '../api.ts';
 import { call, type Loaded, Show } from './data.tsx';
@@ -36,17 +36,42 @@ export function MessageDialog({
   onClose(): void;
 }): VNode {
   const { partition, offset, timestampMs } = excerpt;
+  return (
+    <RecordDialog
+      title="Message"
+      file={`${topic}-${partition}-${offset}`}
+      load={() => call('message', { topic, partition, offset })}
+      onClose={onClose}
+    >
+      <Stats of={{ Partition: `${partition}`, Offset: count(offset), Time: time(timestampMs) }} />
+    </RecordDialog>
+  );
+}
+
+/** Shows a whole record below its children. `file` begins the names of what it saves. */
+export function RecordDialog({
+  title,
+  file,
+  load,
+  onClose,
+  children,
+}: {
+  title: string;
+  file: string;
+  load(): Promise<Message>;
+  onClose(): void;
+  children: ComponentChildren;
+}): VNode {
   const [loaded, setLoaded] = useState<Loaded<Message>>({});
   useLayoutEffect(() => {
-    call('message', { topic, partition, offset }).then(
+    load().then(
       (data) => setLoaded({ data }),
       (error: Error) => setLoaded({ error: error.message }),
     );
   }, []);
-  const file = `${topic}-${partition}-${offset}`;
   return (
-    <Dialog title="Message" kind="drawer" onClose={onClose}>
-      <Stats of={{ Partition: `${partition}`, Offset: count(offset), Time: time(timestampMs) }} />
+    <Dialog title={title} kind="drawer" onClose={onClose}>
+      {children}
       <Show loaded={loaded}>
         {({ key, value, headers, headerCount }) => (
           <>

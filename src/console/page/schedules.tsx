@@ -2,12 +2,13 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ScheduleRow } from '../api.ts';
 import { menuColumn } from './actions.tsx';
+import { PagedTable, useCursors } from './cursor-pages.tsx';
 import { Show, useCall } from './data.tsx';
 import { size, timeInSeconds } from './format.ts';
 import { direct } from './forms.tsx';
 import { Excerpt } from './message.tsx';
 import { Card } from './parts.tsx';
-import { type Column, numbers, Table, wide } from './table.tsx';
+import { type Column, numbers, wide } from './table.tsx';
 
 const columns: readonly Column<ScheduleRow>[] = [
   { name: 'Id', kind: 'name', value: (row) => row.id },
@@ -28,10 +29,9 @@ const columns: readonly Column<ScheduleRow>[] = [
 ];
 
 export function Schedules({ topic }: { topic: string }): VNode {
-  /** Of the pages after the first, up to the one that is shown. */
-  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const at = useCursors();
   const [id, setId] = useState('');
-  const loaded = useCall('schedules', { topic, cursor: cursors.at(-1), id: id || undefined });
+  const loaded = useCall('schedules', { topic, cursor: at.cursor, id: id || undefined });
   const menu = menuColumn<ScheduleRow>(
     (row) => row.id,
     (row) => [direct('Cancel record', 'cancelSchedule', { topic, id: row.id })],
@@ -44,7 +44,7 @@ export function Schedules({ topic }: { topic: string }): VNode {
       maxLength={256}
       onInput={(event) => {
         setId(event.currentTarget.value);
-        setCursors([]);
+        at.setCursors([]);
       }}
     />
   );
@@ -52,38 +52,15 @@ export function Schedules({ topic }: { topic: string }): VNode {
   return (
     <Card title="Scheduled records" note={field}>
       <Show loaded={loaded}>
-        {({ rows, cursor }) => {
-          const hasPages = cursor !== null || cursors.length > 0;
-          return (
-            <>
-              <Table
-                rows={rows}
-                columns={[...columns, menu]}
-                id={(row) => `${row.id} ${row.dueMs}`}
-                empty={hasPages ? 'This page has no records.' : none}
-              />
-              {hasPages && (
-                <footer>
-                  <span>Page {cursors.length + 1}. Other pages may have earlier records.</span>
-                  <button
-                    type="button"
-                    disabled={cursors.length === 0}
-                    onClick={() => setCursors(cursors.slice(0, -1))}
-                  >
-                    Previous
-                  </button>
-                  <button
-                    type="button"
-                    disabled={cursor === null}
-                    onClick={() => setCursors([...cursors, cursor!])}
-                  >
-                    Next
-                  </button>
-                </footer>
-              )}
-            </>
-          );
-        }}
+        {(page) => (
+          <PagedTable
+            {...{ page, at }}
+            columns={[...columns, menu]}
+            id={(row) => `${row.id} ${row.dueMs}`}
+            empty={none}
+            note="Other pages may have earlier records."
+          />
+        )}
       </Show>
     </Card>
   );

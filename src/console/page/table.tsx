@@ -5,6 +5,8 @@ import { Card } from './parts.tsx';
 
 export interface Column<Row> {
   readonly name: string;
+  /** Stands in place of the name. */
+  readonly head?: VNode;
   /** Sorts the rows, and fills the cell if there is no `cell`. */
   readonly value?: (row: Row) => string | number | null;
   readonly cell?: (row: Row) => ComponentChildren;
@@ -69,14 +71,14 @@ export function Table<Row>({ rows, columns, id, empty, pageSize = 50 }: TablePro
         <table>
           <thead>
             <tr>
-              {columns.map(({ name, kind, value }, at) => (
+              {columns.map(({ name, head, kind, value }, at) => (
                 <th key={name} class={kind} aria-sort={at === sort.at ? direction : undefined}>
                   {value ? (
                     <button type="button" onClick={() => sortBy(at)}>
                       {name}
                     </button>
                   ) : (
-                    <span>{name}</span>
+                    <span>{head ?? name}</span>
                   )}
                 </th>
               ))}

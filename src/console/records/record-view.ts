@@ -47,7 +47,7 @@ function deadLetterOf(record: ConsumerRecord): DeadLetter | null {
   };
 }
 
-const payloadOf = (bytes: Uint8Array | null, max: number): Payload | null =>
+export const payloadOf = (bytes: Uint8Array | null, max: number): Payload | null =>
   bytes && { base64: bufferOf(bytes).toString('base64', 0, max), size: bytes.length };
 
 /** The search of a query. It compares bytes, and decodes a record only for a field. */

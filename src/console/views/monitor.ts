@@ -32,7 +32,7 @@ export class Monitor {
   readonly outgoing: History = new History();
   readonly lags: History = new History();
   readonly groups: Samples<GroupDescription> = new Samples();
-  readonly queues: Samples<Omit<QueueRow, 'name' | 'topics'>> = new Samples();
+  readonly queues: Samples<Omit<QueueRow, 'name' | 'topics' | 'paused'>> = new Samples();
   readonly #admin: Admin;
   readonly #clock: Clock;
   #logs = new Map<string, LogExtent>();

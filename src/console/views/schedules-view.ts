@@ -1,7 +1,7 @@
 import type { Admin } from '../../client/api/admin.ts';
 import type { ListSchedulesOptions } from '../../client/api/admin-schedules.ts';
 import { ruleText } from '../../operations/schedules.ts';
-import type { Payload, SchedulesView } from '../api.ts';
+import type { Paged, Payload, ScheduleRow } from '../api.ts';
 
 const PAGE_ROWS = 50;
 
@@ -9,7 +9,7 @@ export async function schedulesView(
   admin: Admin,
   topic: string,
   options: ListSchedulesOptions,
-): Promise<SchedulesView> {
+): Promise<Paged<ScheduleRow>> {
   const page = await admin.listSchedules(topic, { ...options, limit: PAGE_ROWS });
   const rows = page.schedules.map(({ id, dueMs, repeat, partition, ...record }) => ({
     id,

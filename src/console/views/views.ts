@@ -11,7 +11,6 @@ import type {
   GroupView,
   Output,
   PartitionState,
-  QueueRow,
   Retention,
   TopicRow,
   TopicSummary,
@@ -93,24 +92,6 @@ export async function groupView(session: Session, groupId: string): Promise<Grou
     throw new Refusal(503, `the coordinator of this group cannot be asked: ${errorText(error)}`);
   });
   return { ...group, ...lagOf(group), lags: session.monitor.lags.of(groupId) };
-}
-
-export async function queuesView({
-  polling: admin,
-  monitor,
-  sampled,
-}: Session): Promise<QueueRow[]> {
-  const [queues] = await Promise.all([admin.listQueues(), sampled]);
-  return queues.map(({ name, topics }) => ({
-    name,
-    topics,
-    waiting: null,
-    running: null,
-    retrying: null,
-    dead: null,
-    isHeldUp: false,
-    ...monitor.queues.of(name),
-  }));
 }
 
 export async function transactionsView(session: Session): Promise<TransactionsView> {

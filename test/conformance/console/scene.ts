@@ -44,6 +44,8 @@ export const PAGES: Readonly<Record<string, string>> = {
   group: 'group?name=billing',
   queues: 'queues',
   queue: 'queue?name=mailers',
+  jobs: 'queue?name=mailers&tab=waiting',
+  'queue-settings': 'queue?name=mailers&tab=settings',
 };
 
 export const GROUPS: readonly string[] = [

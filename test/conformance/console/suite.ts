@@ -3,9 +3,10 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { Locator, Page } from 'playwright-core';
+import type { Page } from 'playwright-core';
 import { until } from '../../support/cluster-processes.ts';
 import type { Suite } from '../check.ts';
+import { card, choose, click, confirm, fill, row, see } from './gestures.ts';
 import {
   createGroup,
   createLopsided,
@@ -19,30 +20,11 @@ import {
   visit,
 } from './scene.ts';
 import { logIn, type Secured, startSecured } from './secured.ts';
+import { mendWebhook } from './webhook.ts';
 
 const ORDERS = 3_000;
 /** One order a second. */
 const timeOf = (id: number): number => Date.parse('2024-01-01T00:00:00Z') + id * 1000;
-
-const click = (page: Page, name: string): Promise<void> =>
-  page.getByRole('button', { name, exact: true }).click();
-const fill = (page: Page, label: string, text: string): Promise<void> =>
-  page.getByLabel(label, { exact: true }).last().fill(text);
-const see = (where: Page | Locator, text: string | RegExp): Promise<void> =>
-  where.getByText(text).first().waitFor();
-const card = (page: Page, name: string): Locator => page.getByRole('region', { name, exact: true });
-const row = (where: Page | Locator, hasText: string): Locator =>
-  where.locator('tbody tr', { hasText });
-
-async function choose(page: Page, of: string, action: string): Promise<void> {
-  await click(page, `Actions for ${of}`);
-  await click(page, action);
-}
-
-async function confirm(page: Page, done: string): Promise<void> {
-  await click(page, 'Confirm');
-  await see(page.locator('.toast'), done);
-}
 
 async function seeOrders(page: Page, first: number, count: number, step: number): Promise<void> {
   const keys = Array.from({ length: count }, (_, at) => `order-${first + at * step}`).join();
@@ -347,14 +329,14 @@ export const consoleSuite: Suite<Scenes> = {
         await createQueue(client, 'printers', 'prints', ['out of paper', markup]);
         await see(row(page, 'printers').locator('td').last(), /^2$/);
         await page.getByRole('link', { name: 'printers' }).click();
-        const letters = card(page, 'Newest dead letters');
-        await see(row(letters, markup), 'prints-0 at 1');
+        const letters = card(page, 'Dead letters');
+        await see(row(letters, markup), 'prints/0/1');
         await see(row(letters, markup).locator('td.number'), /^1$/);
         assert.equal(await page.locator('main img, main b').count(), 0);
-        await row(letters, markup).getByRole('button').click();
+        await row(letters, markup).locator('.job button').click();
         await see(card(page, 'Value'), 'user-1@example.com');
         await click(page, 'Close');
-        await click(page, 'Redrive');
+        await click(page, 'Redrive all');
         await fill(page, 'Dead letters, the oldest first', '1');
         await click(page, 'Review');
         await see(page, 'Gives 1 of 2 dead letters back to printers');
@@ -366,12 +348,16 @@ export const consoleSuite: Suite<Scenes> = {
         await see(stat('Oldest job'), /^\d+ (s|min)$/);
         const spec = { topics: ['prints'], order: 'key', filter: { key: markup } } as const;
         await client.admin().createQueue('printers', spec);
+        await page.getByRole('link', { name: 'Settings' }).click();
         await see(card(page, 'Settings'), `{"key":["${markup}"]}`);
         await see(stat('Blocked by key'), /^0$/);
+        await page.getByRole('link', { name: 'Dead letters' }).click();
         await row(letters, markup).getByRole('link').click();
         await see(page.locator('tbody tr').first(), 'user-1@example.com');
       },
     ),
+
+    'finds and mends a failing webhook': mendWebhook,
 
     'works by keyboard alone': on('cluster', async (page) => {
       const { keyboard } = page;
@@ -416,7 +402,8 @@ export const consoleSuite: Suite<Scenes> = {
         assert.equal(await page.getByRole('button', { name: /Send|Actions/ }).count(), 0);
         await page.goto(page.url().replace(/#.*/, `#/${PAGES['queue']}`));
         await see(page, 'no such domain');
-        assert.equal(await page.getByRole('button', { name: 'Redrive' }).count(), 0);
+        const changes = page.getByRole('button', { name: /Redrive|Discard|Pause|Actions/ });
+        assert.equal(await changes.or(page.getByRole('checkbox')).count(), 0);
       },
       { node: 3 },
     ),

@@ -1,0 +1,99 @@
+import type { Admin } from '../../client/api/admin.ts';
+import type { JobState, UnfinishedJob } from '../../client/api/admin-jobs.ts';
+import { VarveError } from '../../client/errors.ts';
+import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
+import { placeOfLetter } from '../../queue/letter-ids.ts';
+import type { JobRow, LetterRow, Paged, QueueRow, QueueView } from '../api.ts';
+import type { Session } from '../login/session.ts';
+import { type Reading, readMessages } from '../records/messages.ts';
+import { EXCERPT, payloadOf } from '../records/record-view.ts';
+import { Refusal } from '../refusal.ts';
+
+const PAGE_ROWS = 50;
+/** A read holds one of few slots, so it gives up on a leader that is away. */
+const READ_MS = 10_000;
+
+export async function queuesView({
+  polling: admin,
+  monitor,
+  sampled,
+}: Session): Promise<QueueRow[]> {
+  const [queues] = await Promise.all([admin.listQueues(), sampled]);
+  return queues.map(({ name, topics, paused }) => ({
+    name,
+    topics,
+    paused,
+    waiting: null,
+    running: null,
+    retrying: null,
+    dead: null,
+    isHeldUp: false,
+    ...monitor.queues.of(name),
+  }));
+}
+
+/** If the level is not known, the brokers' refusals tell. */
+export const needsUpgrade = async (session: Session): Promise<boolean> =>
+  ((await session.surveyCluster()).metadataVersion ?? Infinity) < QUEUE_CONTROLS_LEVEL;
+
+export async function queueView(session: Session, name: string): Promise<QueueView> {
+  const [queue, isOld] = await Promise.all([
+    session.adminFor('queue', name).describeQueue(name),
+    needsUpgrade(session),
+  ]);
+  return { ...queue, needsUpgrade: isOld };
+}
+
+export async function jobsView(
+  admin: Admin,
+  queue: string,
+  options: { state: JobState; cursor?: string | undefined; signal: AbortSignal },
+): Promise<Paged<JobRow>> {
+  const page = await admin.listJobs(queue, { ...options, limit: PAGE_ROWS, timeoutMs: READ_MS });
+  const rows = page.jobs.map(({ headers: _, ...job }) => ({ ...job, ...excerptsOf(job) }));
+  return { rows, cursor: page.cursor ?? null };
+}
+
+export async function findJob(admin: Admin, queue: string, id: string): Promise<UnfinishedJob> {
+  // A cursor is the id of the first job that its page may have.
+  const { jobs } = await admin.listJobs(queue, { cursor: id, limit: 1, timeoutMs: READ_MS });
+  if (jobs[0]?.id === id) return jobs[0];
+  throw new Refusal(404, `queue ${queue} has no unfinished job ${id}; it may have ended just now`);
+}
+
+export async function lettersView(
+  queue: string,
+  cursor: string | undefined,
+  reading: Reading,
+): Promise<Paged<LetterRow>> {
+  const options = { cursor, limit: PAGE_ROWS, signal: reading.signal, timeoutMs: READ_MS };
+  try {
+    const page = await reading.client.admin().listDeadLetters(queue, options);
+    const rows = page.letters.map(({ headers: _, timestampMs: __, ...letter }) => ({
+      ...letter,
+      ...excerptsOf(letter),
+      place: placeOfLetter(letter.id),
+    }));
+    return { rows, cursor: page.cursor ?? null };
+  } catch (error) {
+    if (!VarveError.is(error) || error.code !== 'UNSUPPORTED_VERSION') throw error;
+    return { rows: await newestLetters(queue, reading), cursor: null };
+  }
+}
+
+/** The brokers of a cluster that is not upgraded list no letters, but their topic has them. */
+async function newestLetters(queue: string, reading: Reading): Promise<LetterRow[]> {
+  const { deadLetters: topic } = await reading.client.admin().describeQueue(queue);
+  const { messages, warnings } = await readMessages({ topic, order: 'newest' }, reading);
+  if (messages.length === 0 && warnings.length > 0) throw new Refusal(503, warnings[0]!);
+  return messages.flatMap(({ deadLetter, partition, offset, timestampMs: diedAtMs, key, value }) =>
+    deadLetter === null
+      ? []
+      : { ...deadLetter, id: null, place: { partition, offset }, diedAtMs, key, value },
+  );
+}
+
+const excerptsOf = ({ key, value }: Pick<UnfinishedJob, 'key' | 'value'>) => ({
+  key: payloadOf(key, EXCERPT.bytes),
+  value: payloadOf(value, EXCERPT.bytes),
+});

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { QueueChanges, QueueRate, QueueSettings } from '../../client/main.ts';
+import { harmsOfAlteringQueue } from '../../operations/queue-harm.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
 import { addAdminOptions } from '../declare.ts';
@@ -15,6 +16,7 @@ import {
   wholeNumber,
 } from '../option-values.ts';
 import { clientPosition } from '../start-position.ts';
+import { warnOfHarm } from '../warn-of-harm.ts';
 import { withAdmin } from '../with-admin.ts';
 import {
   backoffText,
@@ -105,6 +107,7 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
       addUnset,
     )
     .option('--dry-run', 'only show what would change')
+    .option('--yes', 'do not wait after a warning')
     .addHelpText('after', ALTER_HELP);
   addAdminOptions(altering).action(async (name, options) => {
     const {
@@ -124,8 +127,13 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
     if (Object.keys(changes).length === 0)
       throw new CommandError(ExitCode.usage, 'name a change (see: varve queue alter --help)');
     await withAdmin(context, options, async (admin, call) => {
-      const queue = await admin.alterQueue(name, changes, { ...call, validateOnly: dryRun });
-      return resultOf(queue, dryRun ? 'would be changed' : 'is changed');
+      const after = await admin.alterQueue(name, changes, { ...call, validateOnly: true });
+      const before = (await admin.listQueues(call)).find((each) => each.name === name) ?? after;
+      const warned = await warnOfHarm(harmsOfAlteringQueue(before, after), options, context);
+      const { json, text } = dryRun
+        ? resultOf(after, 'would be changed')
+        : resultOf(await admin.alterQueue(name, changes, call), 'is changed');
+      return { json: { ...json, ...warned }, text };
     }).catch(explainUnknown(name));
   });
 

@@ -177,6 +177,7 @@ test('alter, pause and resume steer a queue, and describe, list and health show 
   );
   expect((await queue('list')).stdout).toMatch(/steered .* yes +9\/1s +4 +-/);
   expect((await run(['cluster', 'health'])).stderr).toContain('queue steered is paused');
+  expect((await queue('alter steered --key x --dry-run')).stderr).toContain('passes over');
   expect((await queue('alter steered --remove-topic mail')).stderr).toContain('--drop-jobs');
   for (const wrong of [
     '',

@@ -4,6 +4,7 @@ import type { Timer } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { onBehalfOf } from '../rpc/callers.ts';
 import type { CallerClient, GatewayNode } from './call.ts';
+import type { RunningWrites } from './running-writes.ts';
 
 interface Entry {
   readonly opening: Promise<Client>;
@@ -19,12 +20,14 @@ const MAX_CLIENTS = 1_000;
 /** Calls of the same user, address and client id share a client, with its streams. */
 export class Clients {
   readonly #node: GatewayNode;
+  readonly #writes: RunningWrites;
   readonly #timeoutMs: number;
   /** Oldest first. It counts as a user of each. */
   readonly #current = new Map<string, Entry>();
   readonly #open = new Set<Entry>();
 
-  constructor(node: GatewayNode, timeoutMs: number) {
+  constructor(node: GatewayNode, writes: RunningWrites, timeoutMs: number) {
+    this.#writes = writes;
     this.#node = node;
     this.#timeoutMs = timeoutMs;
   }
@@ -39,6 +42,7 @@ export class Clients {
         keyedTopics: new Map(),
         retain: () => this.#retain(entry),
       };
+      entry.client.parts.keys.router.onAbandoned ??= this.#writes.abandoned(caller);
       return await work(entry.client);
     } finally {
       if (entry.client === undefined && this.#current.get(key) === entry) this.#retire(key);

@@ -57,11 +57,11 @@ export class Gateway {
 
   constructor({ memoryBytes }: GatewayConfig, node: GatewayNode) {
     this.#node = node;
-    this.#clients = new Clients(node, TIMEOUT_MS);
+    this.#writes = new RunningWrites(node.requestMemoryBytes);
+    this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
     this.#sessions = new Sessions(memoryBytes, node.env.timers, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
     this.#members = new Members(this.#sessions);
-    this.#writes = new RunningWrites(node.requestMemoryBytes);
     const sends = new Sends();
     this.handlers = {
       send: this.#limited(

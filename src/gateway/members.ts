@@ -46,7 +46,7 @@ interface Opening {
 const USUAL_WAIT_MS = 5_000;
 const MAX_FORMER = 20_000;
 const GONE =
-  'the lease has run out, or a node has stopped, failed or was short of memory, so the last records may come again; if they took long, raise lease_ms or lower limit';
+  'the lease has run out, a right has changed, or a node has stopped, failed or was short of memory, so the last records may come again; if they took long, raise lease_ms or lower limit';
 const STOPPING =
   'the node of this cursor is stopping, and the lease ends with it (gateway.drain.ms); finish the records now, or they come again';
 

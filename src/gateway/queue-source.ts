@@ -106,7 +106,11 @@ class QueueSource implements Source {
         );
     this.#confirmations = Array.from(this.#inHand.values(), (delivery) => {
       this.#worker.finish(delivery, AcknowledgeType.accept);
-      return delivery.confirmation(delivery.type ?? AcknowledgeType.accept);
+      // A worker that has failed has given the job back, which finishes nothing.
+      const { type = AcknowledgeType.release } = delivery;
+      return delivery.confirmation(
+        type === AcknowledgeType.release ? AcknowledgeType.accept : type,
+      );
     });
     this.#inHand = new Map();
   }

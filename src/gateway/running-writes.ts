@@ -9,6 +9,8 @@ const USER_TIMES = 3;
 const CLIENT_TIMES = 1;
 /** A write needs the rest to store its batches. */
 const LONE_SHARE = 3 / 4;
+/** The request, the item of a stream, and the message that has left. */
+const ABANDONED_COPIES = 3;
 
 /**
  * Limits the memory of the calls of `Send` and `Append` that run. Each keeps its request until the
@@ -27,23 +29,18 @@ export class RunningWrites {
   }
 
   /** @throws ApiError if the write does not fit */
-  async run<T>(
-    { principal, clientId }: Caller,
-    bytes: number,
-    write: () => Promise<T>,
-  ): Promise<T> {
+  async run<T>(caller: Caller, bytes: number, write: () => Promise<T>): Promise<T> {
     if (bytes > LONE_SHARE * this.#limitBytes)
       throw invalid(
         `the request takes ${bytes} bytes of memory, which is too much of the node's ${this.#limitBytes} (queued.max.request.bytes); send less at a time, or raise that setting`,
       );
-    const shares = new Map([[JSON.stringify([principal, clientId]), CLIENT_TIMES]]);
-    // Without logins all programs are this user.
-    if (principal !== ANONYMOUS) shares.set(JSON.stringify([principal]), USER_TIMES);
+    const shares = sharesOf(caller);
     const freeBytes = ALL_SHARE * this.#limitBytes - this.#allBytes;
     if (this.#allBytes > 0 && bytes > freeBytes) throw overloaded('this node');
     for (const [key, times] of shares) {
       const taken = this.#bytes.get(key);
-      if (taken !== undefined && taken + bytes > times * freeBytes) throw overloaded(principal);
+      if (taken !== undefined && taken + bytes > times * freeBytes)
+        throw overloaded(caller.principal);
     }
     this.#count(shares, bytes);
     try {
@@ -51,6 +48,12 @@ export class RunningWrites {
     } finally {
       this.#count(shares, -bytes);
     }
+  }
+
+  /** A write whose caller has hung up counts until its leader has answered, or its stream has ended. */
+  abandoned(caller: Caller): (growth: number) => void {
+    const shares = sharesOf(caller);
+    return (growth) => this.#count(shares, ABANDONED_COPIES * growth);
   }
 
   #count(shares: ReadonlyMap<string, number>, growth: number): void {
@@ -61,6 +64,13 @@ export class RunningWrites {
       else this.#bytes.set(key, bytes);
     }
   }
+}
+
+function sharesOf({ principal, clientId }: Caller): Map<string, number> {
+  const shares = new Map([[JSON.stringify([principal, clientId]), CLIENT_TIMES]]);
+  // Without logins all programs are this user.
+  if (principal !== ANONYMOUS) shares.set(JSON.stringify([principal]), USER_TIMES);
+  return shares;
 }
 
 const overloaded = (whose: string): ApiError =>

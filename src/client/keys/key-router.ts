@@ -25,6 +25,8 @@ const IDLE_MS = 2_000;
 
 /** Brings items to the leaders of their partitions, and repeats them until they are answered. */
 export class KeyRouter {
+  /** Hears how the bytes of items change that are still on their way, although their calls have ended. */
+  onAbandoned: ((growth: number) => void) | undefined;
   readonly #env: ClientEnv;
   readonly #channels: BrokerChannels;
   readonly #metadata: ClusterMetadata;
@@ -108,7 +110,12 @@ export class KeyRouter {
     if (channel === undefined) return noLeader(item);
     const name = this.#channels.streamName(nodeId);
     const to = { nodeId, channel, name, maxMessageBytes: this.#maxMessageBytes };
-    const stream = new KeyStream(kind, this.#env, to);
+    const stream = new KeyStream(
+      kind,
+      this.#env,
+      to,
+      kind === POLLS ? undefined : this.onAbandoned,
+    );
     this.#streams.push(stream);
     this.#watch.begin();
     return stream;

@@ -143,6 +143,9 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   #bytes = 0;
   /** Of the unsent items whose calls have ended since the last sweep. */
   #withdrawnBytes = 0;
+  /** Of all items whose calls have ended, as long as this stream or its broker holds them. */
+  #abandonedBytes = 0;
+  readonly #onAbandoned: ((growth: number) => void) | undefined;
   #mayWrite = true;
   #isFlushDue = false;
   #isClosed = false;
@@ -151,7 +154,9 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     kind: StreamKind,
     env: ClientEnv,
     to: { nodeId: number; channel: Channel; name: string; maxMessageBytes: number },
+    onAbandoned?: (growth: number) => void,
   ) {
+    this.#onAbandoned = onAbandoned;
     this.kind = kind;
     this.nodeId = to.nodeId;
     this.#env = env;
@@ -190,13 +195,15 @@ export class KeyStream implements TypedStreamEvents<unknown> {
 
   /** Its call has ended. A broker that does not read must not make such items pile up. */
   withdraw(attempt: Attempt): void {
+    if (!attempt.isAwaited) return;
     attempt.settle(undefined);
+    this.#countAbandoned(attempt.call.bytes);
     if (!attempt.isSent) this.#withdrawnBytes += attempt.call.bytes;
     if (2 * this.#withdrawnBytes <= this.#bytes) return;
     this.#withdrawnBytes = 0;
-    this.#unsent.remove(({ isAwaited, call }) => {
-      if (!isAwaited) this.#bytes -= call.bytes;
-      return !isAwaited;
+    this.#unsent.remove((each) => {
+      if (!each.isAwaited) this.#forget(each);
+      return !each.isAwaited;
     });
   }
 
@@ -212,7 +219,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     if (this.awaits(() => true)) this.silence.reset();
     for (const answer of this.kind.answersOf(response)) {
       const attempt = this.#sent.remove(answer.correlationId);
-      this.#bytes -= attempt?.call.bytes ?? 0;
+      if (attempt !== undefined) this.#forget(attempt);
       attempt?.settle(answer);
     }
     if (this.#unsent.size > 0) this.#flushSoon();
@@ -228,12 +235,24 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   }
 
   onClose(status: RpcStatus): void {
+    this.#countAbandoned(-this.#abandonedBytes);
     this.#isClosed = true;
     let error: VarveError | undefined;
     for (const attempt of this.awaited()) {
       error ??= errorOfStatus(status, this.#name);
       attempt.settle(error);
     }
+  }
+
+  #forget({ isAwaited, call }: Attempt): void {
+    this.#bytes -= call.bytes;
+    if (!isAwaited) this.#countAbandoned(-call.bytes);
+  }
+
+  #countAbandoned(growth: number): void {
+    if (this.#isClosed || growth === 0) return;
+    this.#abandonedBytes += growth;
+    this.#onAbandoned?.(growth);
   }
 
   #flushSoon(): void {
@@ -261,7 +280,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
       if (isAwaited && (isFull || this.#sent.size >= this.kind.maxSent)) break;
       this.#unsent.shift();
       if (!isAwaited) {
-        this.#bytes -= call.bytes;
+        this.#forget(next);
         continue;
       }
       next.isSent = true;

@@ -82,6 +82,11 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     return this.#deliveries.values();
   }
 
+  /** Also those whose outcome is not confirmed. */
+  get hasJobs(): boolean {
+    return this.#deliveries.size > 0;
+  }
+
   get isSlow(): boolean {
     return this.#unservedMs > SLOW_MS || this.#state !== 'open';
   }
@@ -92,7 +97,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
 
   /** How long it needs no tick, while the worker has no job. */
   get restMs(): number {
-    if (this.#deliveries.size > 0 || this.#awaitsBacklog) return 0;
+    if (this.hasJobs || this.#awaitsBacklog) return 0;
     // Just over a lock, so that one tick without an answer is enough to replace the stream.
     return this.#toldLockMs > 0 ? this.#toldLockMs + 1 : this.#lockMs / HEARTBEATS_PER_LOCK;
   }
@@ -163,6 +168,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
       this.#deliveries.get(id)?.confirmed();
       this.#deliveries.delete(id);
     }
+    if (confirmed.length > 0 && !this.hasJobs) owner.onChange();
     if (arrived.length > 0) owner.onJobs(arrived);
     const orphans = this.#remove(lost);
     if (orphans.length > 0)

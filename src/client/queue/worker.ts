@@ -303,7 +303,9 @@ export class Worker {
       this.#limit?.cancel();
       this.#limit = this.#parts.env.timers.after(CONFIRM_TIMEOUT_MS, () => this.abandonStreams());
     }
+    // Until its outcomes are stored, it may have to take them to a new leader.
     if (this.#state !== 'leaving' || this.#leaders.claims.hasOutcomes) return;
+    if (streams.some(({ hasJobs }) => hasJobs)) return;
     this.#leaders.stop(CLOSED);
     for (const stream of streams) stream.leave();
     if (streams.length > 0) return;

@@ -232,7 +232,7 @@ test.each(['read', 'consume', 'take'])(
   },
 );
 
-test('a job whose leader has died is neither extended nor given again', async () => {
+test('a job whose leader has died at once is neither extended nor given again', async () => {
   const { ask, refusal, drain, run, admin, cluster, pass } = await filled(0, 3);
   const { partition } = (await run(admin.describeTopic('t'))).partitions.find(
     ({ leaderId }) => leaderId === 3,
@@ -270,4 +270,38 @@ test('a stop ends although a member that leaves reaches no coordinator', async (
   await run(cluster.servers.node(3).server.close());
   expect(await run(left)).toBe('refused');
   expect(elapsedMs() - startMs).toBeLessThan(30_000);
+});
+
+test.each([
+  ['is killed', ({ cluster }) => cluster.killNode(3)],
+  ['hangs', ({ cluster }) => cluster.servers.node(3).machine.pause()],
+])('a caller finishes its job at the next leader, when the first %s', async (_, happen) => {
+  const world = await filled(0, 3);
+  const { ask, drain, run, admin, pass } = world;
+  const { partitions } = await run(admin.describeTopic('t'));
+  const { partition } = partitions.find(({ leaderId }) => leaderId === 3);
+  await ask('send', { records: [{ ...keyed(['a'])[0], partition }] });
+  const { cursor } = await ask('take', { node: 1 });
+  await pass(200);
+  await happen(world);
+  await ask('take', { node: 1, cursor, leave: true });
+  expect((await drain('take', { node: 2, waitMs: 8_000 })).values).toEqual([]);
+});
+
+test('a job that a revoked worker has given back does not count as finished', async () => {
+  const { ask, refusal, user, run, admin, pass, cluster } = await filled(0, 3);
+  await user('ann', { consumer: 't', group: 'q' });
+  const { partitions } = await run(admin.describeTopic('t'));
+  const { partition } = partitions.find(({ leaderId }) => leaderId === 3);
+  await ask('send', { records: [{ ...keyed(['a'])[0], partition }] });
+  const { cursor } = await ask('take', { user: 'ann', node: 2 });
+  cluster.servers.wires.cut(hostOf(1), hostOf(3));
+  const revoked = admin.deleteAcls({ principal: 'User:ann', resource: 'topic' });
+  await pass(300);
+  cluster.servers.wires.mend();
+  await run(revoked);
+  await pass(1_000);
+  expect(await refusal('take', { user: 'ann', node: 2, cursor, leave: true })).toMatch(
+    /come again/,
+  );
 });

@@ -258,3 +258,25 @@ test('the writes of a caller over its quota leave room for others, and all are s
   const huge = { records: numbers(4).map(() => ({ value: Buffer.alloc(500_000) })) };
   expect(await refusal('send', huge)).toMatch(/^INVALID_ARGUMENT: .*queued.max.request.bytes/);
 });
+
+test('throttled writes whose callers have hung up take their share until their stream ends', async () => {
+  const settings = { 'queued.max.request.bytes': '4000000' };
+  const { begin, user, run, admin, pass } = await gatewayWorld(1, { settings });
+  await user('ann', { producer: 't' });
+  await run(admin.setQuota({ user: 'ann' }, { producerByteRate: 1_000 }));
+  await pass(100);
+  const request = { node: 1, user: 'ann', records: [{ value: Buffer.alloc(100_000) }] };
+  async function isRefused() {
+    const hangUp = new AbortController();
+    const outcome = begin('send', { ...request, signal: hangUp.signal }).catch(
+      ({ message }) => message,
+    );
+    await pass(200);
+    hangUp.abort();
+    return /running writes/.test(await run(outcome));
+  }
+  const refusals = [];
+  for (const _ of numbers(8)) refusals.push(await isRefused());
+  await pass(3_000);
+  expect([refusals[0], refusals.at(-1), await isRefused()]).toEqual([false, true, false]);
+});

@@ -41,3 +41,21 @@ test('the messages of the broker count against silence only while a call waits',
   stream.withdraw(attempt);
   expect(isSilentAfterGreeting()).toBe(true);
 });
+
+test('an item whose call has ended counts until it is answered, left out or cut off', () => {
+  const turns = [];
+  const env = { clock: { monotonicMs: () => 0 }, timers: { nextTurn: (work) => turns.push(work) } };
+  const kind = { ...APPENDS, method: { path: '', request: { encode() {} } } };
+  const channel = { stream: () => ({ send: () => true, fail() {} }) };
+  const counts = [0];
+  const to = { nodeId: 1, channel, name: '', maxMessageBytes: 1e6 };
+  const stream = new KeyStream(kind, env, to, (growth) => counts.push(counts.at(-1) + growth));
+  const send = (bytes) => stream.send({ item: {}, bytes, isInDoubt: false });
+  const [answered, cutOff, awaited] = [send(100), send(20), send(500)];
+  turns.pop()();
+  for (const attempt of [answered, cutOff, cutOff, send(3)]) stream.withdraw(attempt);
+  turns.pop()();
+  stream.onMessage({ appends: [answered, awaited].map(({ call }) => call.item) });
+  stream.abandon('over');
+  expect(counts).toEqual([0, 100, 120, 123, 120, 20, 0]);
+});

@@ -38,9 +38,8 @@ export interface Allowance {
 /** What the metadata say about the queue. */
 export interface QueueFacts extends QueueLimits {
   readonly leaderIds: ReadonlySet<number>;
-  /** The number of its partitions, and of those that have a leader. */
+  /** Also those without a leader, as workers keep their jobs. */
   readonly partitions: number;
-  readonly ledPartitions: number;
   /** How long workers go on with jobs that have no leader. */
   readonly claimMs: number;
 }
@@ -121,10 +120,13 @@ export class Allowances {
     const leading = [...this.#leaders.values()].filter(({ demand }) =>
       facts.leaderIds.has(demand.nodeId),
     );
-    const loaded = sum(leading, ({ demand }) => demand.partitions);
-    if (loaded >= facts.partitions || nowMs > this.#orphans.untilMs) this.#orphans.slots = 0;
+    // A partition that has moved may still count at its former leader, too.
+    const knowsAll =
+      leading.length === facts.leaderIds.size &&
+      sum(leading, ({ demand }) => demand.partitions) >= facts.partitions;
+    if (knowsAll || nowMs > this.#orphans.untilMs) this.#orphans.slots = 0;
     // A new coordinator does not know what runs until every partition has told it.
-    this.#isReady ||= loaded >= facts.ledPartitions || nowMs - this.#beganMs > READY_MS;
+    this.#isReady ||= knowsAll || nowMs - this.#beganMs > READY_MS;
   }
 
   #slotsOf(asking: Leader, facts: QueueFacts, nowMs: number): number {

@@ -171,7 +171,6 @@ function factsOf(image: MetadataImage, queue: QueueImage): QueueFacts {
     ...controlsOf(queue),
     leaderIds: new Set(leaders),
     partitions: all.length,
-    ledPartitions: leaders.length,
     claimMs: longestClaimMs(queue.lockMs, false),
   };
 }

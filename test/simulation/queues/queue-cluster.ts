@@ -106,10 +106,18 @@ export class QueueCluster {
     return this.sendAs(null, ...values);
   }
 
-  async sendAs(key: string | null, ...values: string[]): Promise<void> {
+  sendAs(key: string | null, ...values: string[]): Promise<void> {
+    return this.#send(TOPIC, key, values);
+  }
+
+  sendTo(topic: string, ...values: string[]): Promise<void> {
+    return this.#send(topic, null, values);
+  }
+
+  async #send(topic: string, key: string | null, values: readonly string[]): Promise<void> {
     const producer = this.#client!.producer({ key: 'string', value: 'string' });
     for (const value of values) {
-      await this.cluster.run(producer.send({ topic: TOPIC, key, value }));
+      await this.cluster.run(producer.send({ topic, key, value }));
       await this.cluster.pass(200);
     }
     await this.cluster.run(producer.close());

@@ -134,3 +134,19 @@ test('a concurrency holds through the death of a leader and of the coordinator',
   await cluster.pass(6_000);
   expect([...holder.seen, ...other.seen]).toEqual(['long#1', 'next#1']);
 });
+
+test('a new coordinator counts on the jobs of a partition that has no leader just now', async () => {
+  const { queues, cluster, admin, holder, other } = await running({ concurrency: 1 });
+  await cluster.run(admin.createTopic({ name: 'more', partitionCount: 1, replicationFactor: 3 }));
+  await cluster.run(admin.alterQueue(QUEUE, { addTopics: ['more'] }));
+  await queues.place('more', [2, 3, 1]);
+  await queues.place(TOPIC, [1]);
+  await queues.sendTo('more', 'next');
+  cluster.crash(1);
+  await cluster.pass(2_500);
+  await queues.place(QUEUE_STATE_TOPIC, [2, 3, 1]);
+  await cluster.pass(1_000);
+  await queues.start(1);
+  await cluster.pass(10_000);
+  expect([holder.seen, other.seen]).toEqual([['long#1'], []]);
+});

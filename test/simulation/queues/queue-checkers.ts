@@ -1,18 +1,30 @@
 import { AcknowledgeType } from '../../../src/rpc/api/queue-service.ts';
 import type { Violation } from '../checkers/all.ts';
+import { CONTROL_CHECKERS } from './control-checkers.ts';
 import {
-  type DeadLetter,
+  type Checker,
+  explains,
+  firstLives,
+  idOf,
+  isLast,
+  isStored,
+  mayBeFatal,
+  mayDieWithWorker,
+  nameOf,
+  reaches,
+  tellsOfLostWorker,
+} from './deliveries.ts';
+import {
   type Delivery,
   QUEUE,
   type QueueHistory,
-  type QueueRules,
   type SeenRecord,
   TOPIC,
 } from './queue-history.ts';
 
-const { accept, retry, reject, release } = AcknowledgeType;
-
-type Checker = (history: QueueHistory) => Iterable<string>;
+const { accept, retry, postpone } = AcknowledgeType;
+/** Clocks count whole milliseconds, and the history notes only larger changes of them. */
+const CLOCK_ERROR_MS = 6;
 
 const CHECKERS: Readonly<Record<string, Checker>> = {
   'no job is lost': noJobIsLost,
@@ -22,15 +34,16 @@ const CHECKERS: Readonly<Record<string, Checker>> = {
   'a finished job does not return': finishedJobsDoNotReturn,
   'keys stay in order': keysStayInOrder,
   'the filter holds': (history) =>
-    history.deliveries
+    [...history.deliveries, ...history.listed]
       .filter(({ value }) => isFilteredOut(value, history))
-      .map((delivery) => `${nameOf(delivery)} is for others`),
+      .map((job) => `${idOf(job)} is for others`),
   'attempts follow each other': attemptsFollowEachOther,
   'only failed attempts count': onlyFailuresCount,
   'a retry waits': retriesWait,
   'dead letters are deserved': lettersAreDeserved,
   'a dead letter is redriven once': lettersAreRedrivenOnce,
   'the client tells the truth': clientTellsTheTruth,
+  ...CONTROL_CHECKERS,
 };
 
 export const queueViolationsOf = (history: QueueHistory): Violation[] =>
@@ -48,9 +61,25 @@ export function countsOf(history: QueueHistory): [string, number][] {
   const moved = [...storedPairs(history)].filter(
     ([one, next]) => one.outcome!.type === retry && one.host !== next.host,
   );
+  const stored = history.deliveries.filter(isStored);
+  const count = (is: (delivery: Delivery) => unknown): number => stored.filter(is).length;
   return [
+    ['stored outcomes of reclaimed jobs', count(({ reclaims }) => reclaims)],
+    ['postponed jobs', count(({ outcome }) => outcome!.type === postpone)],
+    ['jobs that failed by an uncaught error', count(({ outcome }) => outcome!.crashed)],
+    ['suspects that may run with others', count(({ maxSuspects }) => maxSuspects > 1)],
+    ['jobs under a rate', count(() => history.rules.rate)],
+    ['jobs under a concurrency', count(() => history.rules.concurrency)],
+    ['jobs of a lower priority', count(({ isRedriven }) => isRedriven && history.rules.priorities)],
+    ['jobs at metadata.version 5', count(() => history.level === 5)],
+    ['listed jobs with an error', history.listed.filter(({ lastError }) => lastError).length],
+    ['results of requests', history.replies.filter(({ result }) => result).length],
+    ['failures of requests', history.replies.filter(({ error }) => error).length],
     ['dead letters', letters.size],
-    ['dead letters of lost workers', [...letters.values()].filter(tellsOfLostWorker).length],
+    [
+      'dead letters of lost workers',
+      [...letters.values()].filter(({ error }) => tellsOfLostWorker(error)).length,
+    ],
     ['deliveries by deposed leaders', [...lateDeliveries(history)].length],
     ['retries that returned from another broker', moved.length],
     [
@@ -63,7 +92,7 @@ export function countsOf(history: QueueHistory): [string, number][] {
 
 /**
  * In the end a program has done each acknowledged job, and a broker has heard of it; or it is a
- * dead letter.
+ * dead letter, or was dropped.
  */
 function* noJobIsLost(history: QueueHistory): Iterable<string> {
   const { jobs, runs, deliveries, lastLetters } = history;
@@ -73,6 +102,7 @@ function* noJobIsLost(history: QueueHistory): Iterable<string> {
   const accepted = idsOf(deliveries.filter(({ outcome }) => outcome?.type === accept));
   for (const { value, place } of jobs.values()) {
     if (isFilteredOut(value, history)) continue;
+    if (place && history.dropJobs.some((drop) => reaches(drop, place))) continue;
     const id = place && idOf({ ...place, value });
     if (id !== undefined && !dead.has(id) && !(done.has(id) && accepted.has(id)))
       yield `${id} is neither accepted nor a dead letter`;
@@ -83,10 +113,10 @@ function* noJobIsLost(history: QueueHistory): Iterable<string> {
  * Jobs, dead letters and redriven jobs have the topic, key, headers and timestamp of the record
  * that was sent.
  */
-function* recordsAreUnchanged({ jobs, runs, letters }: QueueHistory): Iterable<string> {
+function* recordsAreUnchanged({ jobs, runs, letters, listed }: QueueHistory): Iterable<string> {
   const describe = ({ topic, key, headers, timestampMs }: SeenRecord): string =>
     JSON.stringify({ topic, key, headers, timestampMs });
-  for (const seen of [...runs, ...letters.values()]) {
+  for (const seen of [...runs, ...letters.values(), ...listed]) {
     const job = jobs.get(seen.value);
     const sent = job && describe({ ...seen, ...job, topic: TOPIC });
     if (describe(seen) !== sent)
@@ -118,9 +148,12 @@ function* finishedJobsDoNotReturn(history: QueueHistory): Iterable<string> {
 function* keysStayInOrder(history: QueueHistory): Iterable<string> {
   for (const [before, [next]] of keyPairs(history)) {
     const { step } = next!.sent;
-    const hasEnded = before.some(
-      (each) => isLast(each, history.rules) && (each.outcome?.received ?? each.sent).step < step,
-    );
+    const hasEnded =
+      before.some(
+        (each) =>
+          (isLast(each, history.rules) && each.outcome!.received.step < step) ||
+          (mayDieWithWorker(each, history.rules) && each.sent.step < step),
+      ) || history.dropJobs.some((drop) => reaches(drop, before[0]!) && drop.askedStep < step);
     const goesOn = before.some(
       (each) =>
         (isStored(each) && each.outcome!.received.step > step) ||
@@ -143,11 +176,12 @@ function* keyPairs({ rules, deliveries }: QueueHistory): Iterable<[Delivery[], D
 const isFilteredOut = (value: string, { jobs, rules }: QueueHistory): boolean =>
   rules.filter.headers !== undefined && jobs.get(value)?.rule === 'is for others';
 
-/** The deliveries whose outcomes were stored do not overlap, and their attempts rise. */
+/** The deliveries whose outcomes were stored do not overlap. Only a postponement uses no attempt. */
 function* attemptsFollowEachOther(history: QueueHistory): Iterable<string> {
   for (const [one, next] of storedPairs(history)) {
-    const overlaps = next.sent.step < one.outcome!.received.step;
-    if (overlaps || isLast(one, history.rules) || next.attempt <= one.attempt)
+    const least = one.attempt + Number(one.outcome!.type !== postpone);
+    const overlaps = (next.reclaims ?? next).sent.step < one.outcome!.received.step;
+    if (overlaps || isLast(one, history.rules) || next.attempt < least)
       yield `the outcomes of both ${nameOf(one)} and ${nameOf(next)} were stored`;
   }
 }
@@ -163,29 +197,32 @@ function* onlyFailuresCount({ deliveries }: QueueHistory): Iterable<string> {
   }
 }
 
-/**
- * By the wall clocks of the broker that took the retry, and of the one that sends the job again.
- */
+/** It may return early only by as much as the brokers' times have differed meanwhile. */
 function* retriesWait(history: QueueHistory): Iterable<string> {
+  const { skews, retryJobs } = history;
   const { firstMs, maxMs } = history.rules.backoff;
   for (const [one, next] of storedPairs(history)) {
-    const { type, received, delayMs } = one.outcome!;
-    if (type !== retry || next.attempt !== one.attempt + 1) continue;
+    const { received, delayMs, crashed } = one.outcome!;
+    const { sent } = next.reclaims ?? next;
+    const isRetried = retryJobs.some(
+      (call) =>
+        reaches(call, one) &&
+        call.askedStep < sent.step &&
+        (call.confirmedStep ?? Infinity) > received.step,
+    );
+    if (crashed || isRetried) continue;
     const leastMs = delayMs ?? Math.min(firstMs * 2 ** (one.attempt - 1), maxMs) / 2;
-    const waitedMs = next.sent.wallMs - received.wallMs;
-    if (waitedMs < leastMs && !hasJumped(history, next, received.step))
+    const during = skews
+      .slice(skews.findLastIndex(({ step }) => step <= received.step))
+      .filter(({ step }) => step <= sent.step);
+    const spreadMs =
+      Math.max(...during.map(({ mostMs }) => mostMs)) -
+      Math.min(...during.map(({ leastMs }) => leastMs));
+    const waitedMs = sent.atMs - received.atMs;
+    if (waitedMs + spreadMs + CLOCK_ERROR_MS < leastMs)
       yield `${nameOf(next)} was sent after ${waitedMs} of ${leastMs} ms`;
   }
 }
-
-/** A broker may find a job due, and send it after its clock has jumped back. */
-const hasJumped = (
-  { deliveries }: QueueHistory,
-  { host, sent }: Delivery,
-  since: number,
-): boolean =>
-  deliveries.findLast((each) => each.host === host && each.sent.step < since)?.sent.jumps !==
-  sent.jumps;
 
 /**
  * A dead letter names an attempt that was rejected, or that was the last and has failed. Only such
@@ -193,14 +230,13 @@ const hasJumped = (
  */
 function* lettersAreDeserved({ deliveries, letters, rules }: QueueHistory): Iterable<string> {
   const fatal = Map.groupBy(
-    deliveries.filter((each) => isFatal(each, rules)),
+    deliveries.filter((each) => mayBeFatal(each, rules)),
     idOf,
   );
   for (const letter of letters.values()) {
     const { queue, attempts, error } = letter;
-    const explains = ({ attempt, outcome }: Delivery): boolean =>
-      attempt === attempts && (outcome ? outcome.error === error : tellsOfLostWorker(letter));
-    if (queue !== QUEUE || !fatal.get(idOf(letter))?.some(explains))
+    const isCause = (each: Delivery): boolean => each.attempt === attempts && explains(each, error);
+    if (queue !== QUEUE || !fatal.get(idOf(letter))?.some(isCause))
       yield `${idOf(letter)} is a dead letter of ${queue} after ${attempts} attempts: ${error}`;
   }
   for (const delivery of deliveries.filter(isRedriven))
@@ -217,10 +253,13 @@ function* clientTellsTheTruth({ deliveries, runs }: QueueHistory): Iterable<stri
   const byId = Map.groupBy(deliveries, idOf);
   for (const [id, own] of Map.groupBy(runs, idOf)) {
     const sent = byId.get(id) ?? [];
-    const accepts = sent.filter(({ outcome }) => outcome?.type === accept).length;
+    const { length } = sent.filter(({ reclaims }) => !reclaims);
+    // A worker sends its outcome again when it has reclaimed the job.
+    const { size: accepts } = new Set(
+      sent.flatMap((each) => (each.outcome?.type === accept ? (each.reclaims ?? each) : [])),
+    );
     const confirmed = sent.filter((each) => isStored(each) && each.outcome!.type === accept);
-    if (own.length > sent.length)
-      yield `${id} ran ${own.length} times in ${sent.length} deliveries`;
+    if (own.length > length) yield `${id} ran ${own.length} times in ${length} deliveries`;
     if (accepts > own.filter(({ isDone }) => isDone).length)
       yield `${id} was accepted more often than it was done`;
     for (const { acceptedStep } of own) {
@@ -230,16 +269,9 @@ function* clientTellsTheTruth({ deliveries, runs }: QueueHistory): Iterable<stri
   }
 }
 
-/** The deliveries of each job before any redrive. Redriven copies cannot be told apart. */
-const firstLives = ({ deliveries }: QueueHistory): Iterable<Delivery[]> =>
-  Map.groupBy(
-    deliveries.filter((each) => !each.isRedriven),
-    idOf,
-  ).values();
-
 /** Each delivery whose outcome was stored, with the next such one of its job. */
 function* storedPairs(history: QueueHistory): Iterable<readonly [Delivery, Delivery]> {
-  for (const all of firstLives(history)) {
+  for (const all of firstLives(history).values()) {
     const stored = all.filter(isStored);
     for (let at = 1; at < stored.length; at++) yield [stored[at - 1]!, stored[at]!];
   }
@@ -247,45 +279,13 @@ function* storedPairs(history: QueueHistory): Iterable<readonly [Delivery, Deliv
 
 /** The delivery that has finished a job, with each one that was sent after its confirmation. */
 function* lateDeliveries(history: QueueHistory): Iterable<readonly [Delivery, Delivery]> {
-  for (const all of firstLives(history)) {
+  for (const all of firstLives(history).values()) {
     const last = all.find((each) => isStored(each) && isLast(each, history.rules));
     if (last === undefined) continue;
     for (const late of all) if (late.sent.step > last.confirmed!.step) yield [last, late];
   }
 }
 
-/** A release is confirmed without a save. */
-const isStored = ({ confirmed, outcome }: Delivery): boolean =>
-  confirmed !== undefined && outcome?.type !== release;
-
-const isLast = (delivery: Delivery, rules: QueueRules): boolean =>
-  delivery.outcome?.type === accept || isFatal(delivery, rules);
-
-/** The first two lost workers only make a job a suspect. */
-const isFatal = (
-  { outcome, attempt, hasLostWorker }: Delivery,
-  { attempts }: QueueRules,
-): boolean =>
-  outcome?.type === reject ||
-  (attempt >= attempts && (outcome?.type === retry || (hasLostWorker === true && attempt > 2)));
-
 const isRedriven = (delivery: Delivery): boolean => delivery.isRedriven;
 
-const tellsOfLostWorker = ({ error }: DeadLetter): boolean =>
-  /^the (connection to the worker has ended|worker was silent)/.test(error);
-
 const idsOf = (records: readonly SeenRecord[]): Set<string> => new Set(records.map(idOf));
-
-/**
- * A producer stores a record twice if retention has deleted the first one before the repeat comes.
- * Those are two jobs.
- */
-const idOf = ({
-  value,
-  partition,
-  offset,
-}: Pick<SeenRecord, 'value' | 'partition' | 'offset'>): string =>
-  `${value} (${partition}/${offset})`;
-
-const nameOf = (delivery: Delivery): string =>
-  `${idOf(delivery)} in attempt ${delivery.attempt} at ${delivery.host}`;

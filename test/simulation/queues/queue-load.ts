@@ -10,17 +10,24 @@ import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
+import type { SimulatedRandom } from '../env/simulated-random.ts';
+import { BrokerWatch } from './broker-watch.ts';
+import { changeLeader } from './handover.ts';
+import { alterQueue, steerJobs } from './operator.ts';
 import { countsOf, queueViolationsOf } from './queue-checkers.ts';
 import {
   DEAD_LETTERS,
   type DeadLetter,
   headersOf,
+  isInterruption,
   QUEUE,
   QueueHistory,
   type Rule,
   type SentJob,
   TOPIC,
 } from './queue-history.ts';
+import { shareTap } from './share-tap.ts';
+import { serveShareSessions } from './share-wire.ts';
 import { tapWork } from './work-tap.ts';
 import { CLIENT_OPTIONS, WorkerMachine } from './workers.ts';
 
@@ -30,13 +37,16 @@ const CONFIGS = { 'retention.ms': '200', 'segment.ms': '1500' };
 /** The faults of the cluster also cut off the host `clients`. */
 const WORKER_HOSTS = ['clients', 'worker-1', 'worker-2', 'worker-3'];
 const DELETED = 'records were deleted before their jobs were finished';
+/** No reply topic can be made while brokers are away. */
+const UNANSWERED = ['REQUEST_TIMED_OUT', 'INVALID_REPLICATION_FACTOR'];
 const DAY_MS = 86_400_000;
 
 const WEIGHTS: Readonly<Record<Rule, number>> = {
   succeeds: 220,
   'is slow': 6,
   'fails once': 20,
-  'is delayed': 20,
+  'is delayed': 14,
+  'is postponed': 8,
   'always fails': 4,
   'fails until it is redriven': 6,
   'is rejected': 6,
@@ -50,7 +60,10 @@ const WHEEL = Object.entries(WEIGHTS).flatMap(([rule, weight]) =>
 /** The load goes on until each of these has occurred so often. */
 const LEAST = { 'acknowledged jobs': 600, 'runs of handlers': 300, 'redriven jobs': 5 };
 
-/** Producers, workers that come and go, and two who redrive. */
+/** The share of the seeds that have each of these parts. */
+const SHARES = { steering: 0.4, alterations: 0.4, requests: 0.25, shares: 0.35, handover: 0.25 };
+
+/** Producers, workers that come and go, two who redrive, and in some seeds an operator and a caller. */
 export class QueueLoad implements ClusterLoad {
   /** The checkers of the jobs judge the states. */
   readonly compacted: ReadonlyMap<string, ReplicaCheck> = new Map(
@@ -61,22 +74,35 @@ export class QueueLoad implements ClusterLoad {
   readonly #history: QueueHistory;
   readonly #workers: WorkerMachine[];
   readonly #busy = new Set<string>();
+  readonly #has: (part: keyof typeof SHARES) => boolean;
   #working: Promise<unknown> | undefined;
   #client: Client | undefined;
 
-  constructor(world: ClusterWorld) {
+  /** @param level the cluster's `metadata.version` */
+  constructor(world: ClusterWorld, level: number) {
     const random = world.scene.random.fork('queue');
     this.#world = world;
     this.#scene = world.scene;
-    this.#history = new QueueHistory({
-      attempts: random.pick([1, 2, 3, 5]),
-      backoff: { firstMs: random.pick([0, 50, 400]), maxMs: 1_000 },
-      lockMs: random.pick([1_000, 3_000]),
-      order: random.pick(['key', 'none']),
-      filter: random.chance(0.5) ? { headers: { for: 'us' } } : {},
-    });
-    this.#workers = WORKER_HOSTS.map((host) => new WorkerMachine(host, world, this.#history));
-    tapWork(world, this.#history);
+    this.#history = new QueueHistory(
+      {
+        attempts: random.pick([1, 2, 3, 5]),
+        backoff: { firstMs: random.pick([0, 50, 400]), maxMs: 1_000 },
+        lockMs: random.pick([1_000, 3_000]),
+        order: random.pick(['key', 'none']),
+        filter: random.chance(0.5) ? { headers: { for: 'us' } } : {},
+        ...(level >= 6 && random.chance(0.15) && { rate: { jobs: 60, perMs: 1_000 } }),
+        ...(level >= 6 && random.chance(0.2) && { concurrency: random.pick([6, 12]) }),
+        ...(level >= 6 && random.chance(0.4) && { priorities: { [TOPIC]: 1 } }),
+      },
+      level,
+    );
+    this.#has = (part) => world.scene.random.fork(`has ${part}`).chance(SHARES[part]);
+    this.#workers = WORKER_HOSTS.map(
+      (host, at) => new WorkerMachine(host, world, this.#history, at < 2 && this.#has('shares')),
+    );
+    const watch = new BrokerWatch(world, this.#history);
+    tapWork(watch);
+    serveShareSessions(world, (id) => shareTap(id, watch));
     const { onLogged } = world.cluster;
     world.cluster.onLogged = (id, line) => {
       if (line.message === DELETED) this.#history.deleted += Number(line.fields['count']);
@@ -110,21 +136,39 @@ export class QueueLoad implements ClusterLoad {
         worker.run().catch((error) => this.#world.cluster.errors.push(error)),
       ),
     );
+    const [scene, history, admin] = [this.#scene, this.#history, this.#client.admin()];
+    const isNew = history.level >= 6;
     await Promise.all([
       ...['a', 'b'].map((name) => this.#until(`producer ${name}`, this.#produce(name))),
-      ...['a', 'b'].map((name) => this.#until(`the redrives of ${name}`, this.#redrive(name))),
+      ...(isNew ? ['a', 'b'] : ['a']).map((name) =>
+        this.#until(`the redrives of ${name}`, this.#redrive(name)),
+      ),
       this.#until('compacting the states', this.#compactStates()),
+      this.#has('requests') && this.#until('the requests', this.#request()),
+      this.#has('steering') && this.#until('the steering', steerJobs(scene, admin, history)),
+      isNew &&
+        this.#has('alterations') &&
+        this.#until('the alterations', alterQueue(scene, admin, history)),
     ]);
   }
 
   async readAll(): Promise<void> {
+    const isNew = this.#history.level >= 6;
+    const admin = this.#client!.admin();
+    // A pause whose call has timed out may have come after its resume.
+    if (isNew) await answered(this.#scene, (options) => admin.resumeQueue(QUEUE, options));
     this.#outrunJumps();
     await this.#drain();
     for (const worker of this.#workers) worker.stop();
     await this.#until('the workers', this.#working!);
+    if (isNew && this.#has('handover')) await this.#until('the handover', this.#changeLeader());
     await this.#until('retention', this.#untilAllIsDeleted());
-    this.#history.lastLetters = await this.#until('the dead letters', this.#listLetters());
-    this.#history.redrivenLetters = await this.#until('the redriven jobs', this.#readRedriven());
+    this.#history.lastLetters = await this.#until(
+      'the dead letters',
+      isNew ? this.#listLetters() : this.#readLetters(),
+    );
+    if (isNew)
+      this.#history.redrivenLetters = await this.#until('the redriven jobs', this.#readRedriven());
     await this.#client!.close();
   }
 
@@ -165,22 +209,63 @@ export class QueueLoad implements ClusterLoad {
       await sleep(this.#scene, 20);
   }
 
+  #draw(value: string, random: SimulatedRandom, rule = random.pick(WHEEL)) {
+    const history = this.#history;
+    const key = random.chance(0.2) ? null : `key ${random.below(50)}`;
+    const headers = [
+      { key: 'of', value: Buffer.from(value) },
+      { key: 'for', value: Buffer.from(rule === 'is for others' ? 'them' : 'us') },
+    ].slice(random.below(history.rules.filter.headers ? 2 : 3));
+    const sent = { key, value, timestampMs: this.#scene.env.clock.wallMs() };
+    const job: SentJob = { ...sent, headers: headersOf(headers), rule, sentStep: history.step() };
+    history.jobs.set(value, job);
+    return { record: { topic: TOPIC, ...sent, headers }, job };
+  }
+
+  async #request(): Promise<void> {
+    const [scene, { replies }] = [this.#scene, this.#history];
+    const random = scene.random.fork('requests');
+    const types = { key: 'string', value: 'string', result: 'string' } as const;
+    const requester = this.#client!.requester(QUEUE, types);
+    const request = async (value: string): Promise<void> => {
+      const { record } = this.#draw(value, random);
+      try {
+        const options = { timeoutMs: 10_000, expires: false };
+        replies.push({ value, result: await requester.request(record, options) });
+      } catch (error) {
+        if (!VarveError.is(error)) throw error;
+        if (error.code === 'JOB_FAILED') replies.push({ value, error: error.message });
+        else if (!isInterruption(error) && !UNANSWERED.includes(error.code)) throw error;
+      }
+    };
+    const requests: Promise<void>[] = [];
+    while (!scene.isOver()) {
+      for (let left = random.between(1, 3); left > 0; left--)
+        requests.push(request(`request ${requests.length}`));
+      await sleep(scene, random.between(2, 20));
+    }
+    await Promise.all(requests);
+    await requester.close();
+  }
+
+  async #changeLeader(): Promise<void> {
+    const random = this.#scene.random.fork('long jobs');
+    await using producer = this.#client!.producer({ key: 'string', value: 'string' });
+    await changeLeader(this.#world, this.#client!, this.#history, async (value, partition) => {
+      const { record, job } = this.#draw(value, random, 'succeeds');
+      job.place = await producer.send({ ...record, partition });
+    });
+  }
+
   async #produce(name: string): Promise<void> {
     const [scene, history] = [this.#scene, this.#history];
     const random = scene.random.fork(`producer ${name}`);
     const producer = this.#client!.producer({ key: 'string', value: 'string' });
     const send = async (value: string): Promise<void> => {
-      const key = random.chance(0.2) ? null : `key ${random.below(50)}`;
-      const rule = random.pick(WHEEL);
-      const headers = [
-        { key: 'of', value: Buffer.from(value) },
-        { key: 'for', value: Buffer.from(rule === 'is for others' ? 'them' : 'us') },
-      ].slice(random.below(history.rules.filter.headers ? 2 : 3));
-      const record = { key, value, timestampMs: scene.env.clock.wallMs() };
-      const job: SentJob = { ...record, headers: headersOf(headers), rule };
-      history.jobs.set(value, job);
+      const { record, job } = this.#draw(value, random);
       try {
-        job.place = await producer.send({ topic: TOPIC, ...record, headers });
+        job.place = await producer.send(record);
+        job.acknowledgedStep = history.step();
         history.count('acknowledged jobs');
       } catch (error) {
         if (!isInterruption(error)) throw error;
@@ -208,10 +293,11 @@ export class QueueLoad implements ClusterLoad {
       const options = { timeoutMs: random.pick([500, 10_000]) };
       const admin = this.#client!.admin();
       try {
-        const { letters } = await admin.listDeadLetters(QUEUE, options);
-        const choice = random.chance(0.5)
-          ? { limit: random.between(1, length) }
-          : { ids: letters.filter(() => random.chance(0.5)).map(({ id }) => id) };
+        const chooses = this.#history.level >= 6 && random.chance(0.5);
+        const page = chooses ? await admin.listDeadLetters(QUEUE, options) : undefined;
+        const choice = page
+          ? { ids: page.letters.filter(() => random.chance(0.5)).map(({ id }) => id) }
+          : { limit: random.between(1, length) };
         this.#history.count('redriven jobs', await admin.redrive(QUEUE, { ...options, ...choice }));
       } catch (error) {
         if (!isInterruption(error)) throw error;
@@ -325,7 +411,3 @@ export class QueueLoad implements ClusterLoad {
     return result;
   }
 }
-
-const isInterruption = (error: unknown): boolean =>
-  VarveError.is(error) &&
-  (error.retriable || ['DELIVERY_TIMEOUT', 'OUTCOME_UNKNOWN'].includes(error.code));

@@ -1,3 +1,4 @@
+import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { type ClusterPlan, drawPlan, stretched } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ALL_FAULTS, ClusterTotals } from '../cluster/cluster-totals.ts';
@@ -18,6 +19,23 @@ const NEEDED = [
   'outcomes with JOB_LOST',
   'retries that returned from another broker',
   'runs after a confirmed accept',
+  'stored outcomes of reclaimed jobs',
+  'stored outcomes of share consumers',
+  'calm changes of leader',
+  'postponed jobs',
+  'jobs that failed by an uncaught error',
+  'suspects that may run with others',
+  'pauses',
+  'alterations of the queue',
+  'jobs under a rate',
+  'jobs under a concurrency',
+  'jobs of a lower priority',
+  'jobs at metadata.version 5',
+  'listed jobs with an error',
+  'jobs of dropJobs',
+  'jobs of retryJobs',
+  'results of requests',
+  'failures of requests',
   'a replica cuts off records that were never safe',
 ];
 
@@ -34,5 +52,14 @@ export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
   drawPlan: (seed) => stretched(drawPlan(seed), STRETCH),
-  runPlan: (plan, print) => runPlan(plan, print, (world) => new QueueLoad(world)),
+  async runPlan(plan, print) {
+    const level = plan.seed % 8 === 5 ? 5 : NEWEST_LEVEL;
+    // A new cluster begins at the highest level that its nodes know.
+    Object.assign(supportedFeatures[0]!, { max: level });
+    try {
+      return await runPlan(plan, print, (world) => new QueueLoad(world, level));
+    } finally {
+      Object.assign(supportedFeatures[0]!, { max: NEWEST_LEVEL });
+    }
+  },
 };

@@ -1,18 +1,21 @@
 import { JobRecords } from '../../../src/broker/queues/job-records.ts';
-import { type WorkResponse, workMethod } from '../../../src/rpc/api/queue-service.ts';
+import {
+  AcknowledgeType,
+  type WorkResponse,
+  workMethod,
+} from '../../../src/rpc/api/queue-service.ts';
 import type { MessageStream, ServerHandlers, StreamEvents } from '../../../src/rpc/transport.ts';
 import { hostOf } from '../../support/server-cluster.ts';
-import type { ClusterWorld } from '../cluster/cluster-world.ts';
+import type { BrokerWatch } from './broker-watch.ts';
 import {
   type Delivery,
   hasRedrivenMark,
   headersOf,
-  type Moment,
-  type QueueHistory,
   REDRIVEN,
   TOPIC,
   textOf,
 } from './queue-history.ts';
+import { tapSteering } from './steering-tap.ts';
 
 const { offerOf } = JobRecords.prototype;
 
@@ -27,48 +30,33 @@ function markedOfferOf(this: JobRecords, ...args: Parameters<typeof offerOf>) {
  * Writes into the history what brokers and workers tell each other. It listens at the broker,
  * because a job that a dead wire swallows counts as an attempt, too.
  */
-export function tapWork(world: ClusterWorld, history: QueueHistory): void {
+export function tapWork(watch: BrokerWatch): void {
+  const { cluster, ids } = watch.world;
   JobRecords.prototype.offerOf = markedOfferOf;
-  const clocks = new Map<string, () => Moment>();
-  world.cluster.wires.intercept = (host, service): ServerHandlers => {
+  cluster.wires.intercept = (host, service): ServerHandlers => {
+    const id = ids.find((each) => hostOf(each) === host);
+    if (id === undefined) return service;
     const open = service.streams.get(workMethod.path);
-    if (open === undefined) return service;
-    const now = clocks.get(host) ?? clockOf(host, world, history);
-    clocks.set(host, now);
-    const streams = new Map(service.streams).set(workMethod.path, (stream, context) =>
-      new StreamTap(host, now, world, history).between(stream, (own) => open(own, context)),
-    );
-    return { ...service, streams };
-  };
-}
-
-function clockOf(host: string, { cluster }: ClusterWorld, history: QueueHistory): () => Moment {
-  const id = [...cluster.nodes.keys()].find((each) => hostOf(each) === host)!;
-  let [jumps, lastAheadMs] = [0, 0];
-  return () => {
-    const { clock } = cluster.node(id).machine;
-    const wallMs = clock.wallMs();
-    const aheadMs = wallMs - clock.monotonicMs();
-    if (Math.abs(aheadMs - lastAheadMs) > 1) jumps++;
-    lastAheadMs = aheadMs;
-    return { step: history.step(), wallMs, jumps };
+    const streams = new Map(service.streams);
+    if (open !== undefined)
+      streams.set(workMethod.path, (stream, context) =>
+        new StreamTap(id, watch).between(stream, (own) => open(own, context)),
+      );
+    return { ...service, streams, unary: tapSteering(host, service, watch) };
   };
 }
 
 /** Follows one stream of a worker. */
 class StreamTap {
-  readonly #host: string;
-  readonly #now: () => Moment;
-  readonly #world: ClusterWorld;
-  readonly #history: QueueHistory;
+  readonly #id: number;
+  readonly #watch: BrokerWatch;
   /** Those that are neither confirmed nor given back. */
   readonly #open = new Map<number, Delivery>();
+  #worker = '';
 
-  constructor(host: string, now: () => Moment, world: ClusterWorld, history: QueueHistory) {
-    this.#host = host;
-    this.#now = now;
-    this.#world = world;
-    this.#history = history;
+  constructor(id: number, watch: BrokerWatch) {
+    this.#id = id;
+    this.#watch = watch;
   }
 
   between(stream: MessageStream, open: (stream: MessageStream) => StreamEvents): StreamEvents {
@@ -85,17 +73,22 @@ class StreamTap {
     });
     return {
       onMessage: (bytes) => {
-        for (const outcome of workMethod.request.decode(bytes).acknowledgements) {
+        const { workerId, acknowledgements } = workMethod.request.decode(bytes);
+        const received = this.#watch.now();
+        this.#worker ||= workerId ?? '';
+        for (const outcome of acknowledgements) {
           const delivery = this.#open.get(outcome.deliveryId);
-          if (delivery === undefined) continue;
-          delivery.outcome ??= { ...outcome, received: this.#now() };
-          this.#note(delivery, `has outcome ${outcome.type}`);
+          if (delivery === undefined || delivery.outcome !== undefined) continue;
+          delivery.outcome = { ...outcome, received };
+          if (outcome.type === AcknowledgeType.release) delivery.released = received;
+          this.#watch.note(delivery, `has outcome ${outcome.type}`);
         }
         events.onMessage(bytes);
       },
       onDrain: () => events.onDrain(),
       onEnd: () => {
-        for (const [id, { outcome }] of this.#open) if (!outcome) this.#open.delete(id);
+        for (const [id, delivery] of this.#open)
+          if (!delivery.outcome && this.#open.delete(id)) delivery.released = this.#watch.now();
         events.onEnd();
       },
       onClose: (status) => {
@@ -106,51 +99,60 @@ class StreamTap {
   }
 
   #sent({ jobs, confirmed, lost, reclaims }: WorkResponse): void {
-    const [history, now] = [this.#history, this.#now()];
-    for (const { lockId, deliveryId } of reclaims) {
-      if (deliveryId === 0) continue;
-      const delivery = history.deliveries.findLast((each) => each.lockId === lockId)!;
-      delivery.host = this.#host;
-      this.#open.set(deliveryId, delivery);
-      history.count('jobs that their workers reclaimed');
-      this.#note(delivery, 'is reclaimed');
-    }
+    const { history } = this.#watch;
+    const now = this.#watch.now();
+    const stream = { host: hostOf(this.#id), worker: this.#worker, sent: now };
+    const isPaused = this.#watch.queueAt(this.#id)?.controls?.isPaused === true;
+    const add = (id: number, delivery: Delivery, what: string): void => {
+      this.#open.set(id, delivery);
+      history.deliveries.push(delivery);
+      this.#watch.note(delivery, `${what} ${this.#worker}`);
+    };
+    for (const id of lost) this.#open.delete(id);
     for (const { deliveryId, record, ...job } of jobs) {
-      const value = textOf(record.value)!;
       const delivery = {
         ...job,
+        ...stream,
         offset: record.offset,
         key: textOf(record.key),
-        value,
+        value: textOf(record.value)!,
         headers: headersOf(record.headers),
-        host: this.#host,
-        sent: now,
         timestampMs: record.timestampMs,
         isRedriven: hasRedrivenMark(record.headers),
+        isPaused,
+        isCrowded: job.suspect && !this.#hasRoomForSuspect(),
       };
-      this.#open.set(deliveryId, delivery);
-      history.deliveries.push(delivery);
-      this.#note(delivery, 'is sent');
+      add(deliveryId, delivery, 'is sent to');
+    }
+    for (const { lockId, deliveryId } of reclaims) {
+      if (deliveryId === 0) continue;
+      const first = history.deliveries.find((each) => each.lockId === lockId)!;
+      const { outcome, confirmed, released, hasLostWorker, isPaused, isCrowded, ...job } = first;
+      add(deliveryId, { ...job, ...stream, reclaims: first }, 'is reclaimed by');
     }
     for (const id of confirmed) {
       const delivery = this.#open.get(id)!;
       delivery.confirmed = now;
-      this.#note(delivery, 'is confirmed');
+      this.#watch.note(delivery, 'is confirmed');
     }
     history.count('deliveries that ended with their leadership', lost.length);
     for (const id of [...confirmed, ...lost]) this.#open.delete(id);
+  }
+
+  /** A new leader does not know that a reclaimed job was a suspect. */
+  #hasRoomForSuspect(): boolean {
+    const held = [...this.#open.values()].filter(
+      ({ maxSuspects, outcome, reclaims }) => maxSuspects > 0 && !outcome && !reclaims,
+    );
+    return held.every(({ maxSuspects }) => held.length < maxSuspects);
   }
 
   #broke(): void {
     for (const delivery of this.#open.values()) {
       if (delivery.outcome !== undefined) continue;
       delivery.hasLostWorker = true;
-      this.#note(delivery, 'has lost its worker');
+      this.#watch.note(delivery, 'has lost its worker');
     }
     this.#open.clear();
-  }
-
-  #note({ value, attempt }: Delivery, what: string): void {
-    this.#world.note(() => `${value} in attempt ${attempt} at ${this.#host} ${what}`);
   }
 }

@@ -35,6 +35,10 @@ export function startMembers(
   if (!company.drawsCaller()) return startClient();
   const all = [startCaller(company, member)];
   if (company.callers.chance(0.3)) all.push(startClient());
+  return together(all);
+}
+
+export function together(all: readonly Running[]): Running {
   return {
     done: Promise.all(all.map(({ done }) => done)),
     async close() {

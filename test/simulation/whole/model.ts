@@ -84,6 +84,8 @@ export class QueueProgress extends Progress {
   readonly redriven = new Set<Entry>();
   /** Redriven at some time. Workers accept these, and may get them twice. */
   readonly cured = new Set<Entry>();
+  /** The cluster has confirmed their drop. They may hold retention until their turn. */
+  readonly dropped = new Set<Entry>();
   readonly team: 'shop' | 'bank';
   readonly name: string;
   readonly topics: readonly Name[];
@@ -93,6 +95,11 @@ export class QueueProgress extends Progress {
     this.team = team;
     this.name = `${team}.jobs`;
     this.topics = topics;
+  }
+
+  override reset(entries: readonly Entry[], to: 'earliest' | 'latest'): void {
+    super.reset(entries, to);
+    for (const entry of entries) this.dropped.delete(entry);
   }
 
   /** Only the shop's queue has a filter, which markers pass. */

@@ -1,8 +1,9 @@
+import { ShareOutcome } from '../../../src/broker/share/share-messages.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import type { FailedJob, Position } from '../../../src/rpc/generated/varve/records/v1/records.ts';
 import type { Violation } from '../checkers/all.ts';
 import { textOf } from './caller.ts';
-import { type CallingMember, type Running, startMembers } from './caller-members.ts';
+import { type CallingMember, type Running, startMembers, together } from './caller-members.ts';
 import { checkOffsets } from './caller-reads.ts';
 import { type Company, passing, readTopic, STRINGS, type User, violationsFor } from './company.ts';
 import {
@@ -15,6 +16,7 @@ import {
   type QueueProgress,
   SHARED,
 } from './model.ts';
+import { startShareConsumer } from './share-member.ts';
 
 export const GROUP = 'bank.audit';
 export const PIPELINE = 'bank.billing';
@@ -106,6 +108,8 @@ export function worker(company: Company, queue: QueueProgress): Program {
     if (!queue.takes(entry)) company.report(violationsFor('a filter holds', [entry]));
     if (queue.cured.has(entry)) return 'accept';
     check(entry);
+    if (queue.dropped.has(entry))
+      company.report(violationsFor('a dropped job never runs', [entry]));
     return entry.trouble === 'retry' && queue.delivered.has(entry)
       ? 'accept'
       : (entry.trouble ?? 'accept');
@@ -133,6 +137,10 @@ export function worker(company: Company, queue: QueueProgress): Program {
       const begun = begin(job);
       if (begun === undefined) return;
       try {
+        if (begun.outcome === 'retry' && begun.entry.serial % 3 === 0) {
+          company.count('postponed jobs');
+          return await job.postpone({ delayMs: 50 });
+        }
         if (begun.outcome === 'retry') return await job.retry({ delayMs: 50 });
         if (begun.outcome === 'reject') return await job.reject('it is wrong');
         await job.accept();
@@ -168,10 +176,23 @@ export function worker(company: Company, queue: QueueProgress): Program {
     },
     progress: queue,
   };
+  const startShare = (): Running =>
+    startShareConsumer(company, queue, () => {
+      noteMarkers();
+      const earlier = new Set(queue.delivered);
+      return (job) => {
+        const outcome = begin(job, earlier)?.outcome ?? 'accept';
+        return ShareOutcome[outcome === 'retry' ? 'release' : outcome];
+      };
+    });
   return {
     user: queue.team,
     needs: [],
-    start: (client) => startMembers(company, () => startClient(client), caller),
+    start(client) {
+      const all = [startMembers(company, () => startClient(client), caller)];
+      if (company.drawsCaller(0.3)) all.push(startShare());
+      return together(all);
+    },
     async lacks(client) {
       const { waiting, running, retrying, obstacles, partitions } = await client
         .admin()

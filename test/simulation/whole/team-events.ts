@@ -34,12 +34,16 @@ async function admit(company: Company, user: 'shop' | 'bank'): Promise<void> {
 }
 
 function createQueue(company: Company, { team, name, topics }: QueueProgress): Promise<void> {
+  const limits = company.random.fork(`limits of ${name}`);
   const spec = {
     topics,
     order: company.random.fork(name).pick(['none', 'key'] as const),
     attempts: 100,
     lockMs: 3_000,
     backoff: { firstMs: 50, maxMs: 200 },
+    ...(limits.chance(0.15) && { concurrency: 3 }),
+    ...(limits.chance(0.1) && { rate: { jobs: 100 } }),
+    ...(limits.chance(0.3) && { priorities: { [limits.pick(topics)]: 1 } }),
     ...(team === 'shop' && { filter: { headers: { urgent: 'true' } } }),
   };
   return company.change(team, (client) => client.admin().createQueue(name, spec));
@@ -79,6 +83,12 @@ export async function revoke(company: Company): Promise<void> {
     'TOPIC_AUTHORIZATION_FAILED',
     'SASL_AUTHENTICATION_FAILED',
   );
+  const list = async (client: Client): Promise<void> => {
+    const { jobs } = await client.admin().listJobs(model.bankQueue.name);
+    company.report(jobs.map(({ id }) => ({ checker: 'a list needs its right', problem: id })));
+  };
+  if (model.bank === 'revoked')
+    await company.insist(() => company.as('bank', list), 'TOPIC_AUTHORIZATION_FAILED');
 }
 
 /** The bank gets its rights back, and its service starts again. */

@@ -162,7 +162,8 @@ export async function restore(company: Company, topic: Topic): Promise<void> {
     // The restore, and not the cleaner, has left it out.
     if (entry.state === 'erased') entry.isGone = true;
     // A restored queue may repeat jobs.
-    for (const { finished } of company.model.queues) finished.delete(entry);
+    for (const { finished, dropped } of company.model.queues)
+      for (const set of [finished, dropped]) set.delete(entry);
   }
 }
 

@@ -4,13 +4,16 @@ import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
+import { serveShareSessions } from '../queues/share-wire.ts';
 import { Company, Violated } from './company.ts';
+import { checkJobs, dropJob, failJobs, pause, request } from './job-events.ts';
 import {
   CUSTOMERS,
   INVOICES,
   isMarker,
   NAMES,
   ORDERS,
+  type QueueProgress,
   SHARED,
   type Topic,
   valueFor,
@@ -78,6 +81,7 @@ function possibleSteps(company: Company): Step[] {
   for (const queue of model.queues)
     if (queue.deadLetters.size > 0)
       atRest(6, `redrive ${queue.name}`, () => redrive(company, queue));
+  underLoad(1, 'requests', () => request(company));
   if (model.bank === 'reader') atRest(4, 'revoke', () => revoke(company));
   else if (SHARED.every((name) => model.live(name))) atRest(15, 'grant', () => grant(company));
   const days = random.pick([2, 20, 20]);
@@ -96,6 +100,7 @@ export class WholeLoad implements ClusterLoad {
 
   constructor(world: ClusterWorld, hasCallers: boolean) {
     this.#company = new Company(world, hasCallers);
+    serveShareSessions(world);
   }
 
   get acknowledged(): number {
@@ -124,6 +129,7 @@ export class WholeLoad implements ClusterLoad {
           company,
           this.#live.filter(() => random.chance(0.25)),
         );
+        await this.#steerJobs();
         if (random.chance(0.15)) void crashSoon(company);
         await this.#take(random.pick(possibleSteps(company)), 0.25);
       }
@@ -173,6 +179,23 @@ export class WholeLoad implements ClusterLoad {
     return this.#company.counts;
   }
 
+  /** The queues whose teams have their rights. */
+  get #queues(): QueueProgress[] {
+    const { queues, bank } = this.#company.model;
+    return queues.filter(({ team }) => team === 'shop' || bank === 'reader');
+  }
+
+  /** It takes no step's place, so that steps meet dropped and failed jobs. */
+  async #steerJobs(): Promise<void> {
+    const company = this.#company;
+    const { random } = company;
+    if (!random.chance(0.15)) return;
+    const steer = random.pick([dropJob, dropJob, failJobs, failJobs, pause]);
+    this.busy = [steer.name];
+    company.note(`JOBS ${steer.name}`);
+    await steer(company, random.pick(this.#queues));
+  }
+
   /** @param share how likely each program is to run, and each topic to be read */
   async #take({ name, run, isUnderLoad }: Step, share: number): Promise<void> {
     const company = this.#company;
@@ -187,6 +210,8 @@ export class WholeLoad implements ClusterLoad {
     const event = isUnderLoad ? company.pause(random.below(60)).then(run) : undefined;
     await Promise.all([event, ...programs.map((one) => runProgram(company, one, event))]);
     company.report(checkTopics(company));
+    if (random.chance(name === 'erase' ? 0.6 : 0.1))
+      await checkJobs(company, random.pick(this.#queues));
     // The next step counts on the scheduled orders that are due to have arrived.
     await checkReads(
       company,

@@ -7,6 +7,7 @@ import { copySuite } from '../copies/copy-suite.ts';
 import { RESTORE_COUNTS, restoreSuite } from '../restores/restore-suite.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { CALLER_COUNTS } from './caller.ts';
+import { JOB_COUNTS } from './job-events.ts';
 import { LEDGER_COUNTS, LedgerLoad } from './ledger-load.ts';
 import { ALL_PAIRS } from './pairs.ts';
 import { STEPS, WholeLoad } from './whole-load.ts';
@@ -42,6 +43,7 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
     new ClusterTotals([
       ...ALL_PAIRS,
       ...CALLER_COUNTS,
+      ...JOB_COUNTS,
       ...RESTORE_COUNTS,
       ...LEDGER_COUNTS,
       ...COPY_COUNTS,

@@ -209,6 +209,27 @@ test.each(['at once', 'after another load'])(
   },
 );
 
+test('after an unclean election, a drop does not take the new record at its offset', async () => {
+  const queues = await QueueCluster.open();
+  const { cluster, admin } = queues;
+  await queues.place(TOPIC, [1, 2]);
+  await queues.send('kept');
+  await cluster.stop(2);
+  await queues.send('dropped');
+  expect((await cluster.run(admin.dropJobs(QUEUE, { ids: [`${TOPIC}/0/1`] }))).count).toBe(1);
+  await cluster.stop(1);
+  await queues.start(2);
+  // So the offset has its new record before the leader loads the drop.
+  const arrive = queues.holdUp('LoadQueueState');
+  await cluster.pass(5_000);
+  await cluster.run(admin.electLeaders([{ topic: TOPIC, partition: 0 }], { unclean: true }));
+  await queues.send('new');
+  await arrive();
+  const { seen } = await queues.work();
+  await cluster.pass(15_000);
+  expect(seen).toEqual(['kept#1', 'new#1']);
+});
+
 test('a coordinator that has not heard of a new queue keeps its state', async () => {
   const queues = await QueueCluster.open({ 'broker.session.timeout.ms': '300000' });
   const { cluster, admin } = queues;

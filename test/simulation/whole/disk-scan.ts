@@ -8,6 +8,7 @@ const PLACES = [
   ['dead letters', /\.dead-letters-/],
   ['redriven jobs', /\/__redrive\./],
   ['schedules', /\/__scheduled-/],
+  ['states of queues', /\/__queue_state-/],
   ['snapshots', /\.snapshots-/],
   ['journal', /commit-journal/],
   ['logs', /./],

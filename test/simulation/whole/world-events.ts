@@ -1,4 +1,5 @@
 import { SCHEDULED_TOPIC, topicByName } from '../../../src/metadata/image.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
 import { allDone, type Company, passing, WRITE_MS } from './company.ts';
 import { scanDisks } from './disk-scan.ts';
 import { CUSTOMERS, DAY_MS, REMINDERS } from './model.ts';
@@ -36,8 +37,9 @@ export async function passDays(company: Company, days: number): Promise<void> {
   await scheduleNightly(company);
   // A purged record gets its tombstone within minutes, and compaction counts its day from then.
   scheduler.skippedMs += HOUR_MS;
-  if (scanDisks(company).some(({ checker }) => checker.endsWith('schedules')))
-    await letSchedulesWork(company);
+  const left = scanDisks(company).map(({ checker }) => checker);
+  if (left.includes('purged bytes leave the states of queues')) await letStatesBeSwept(company);
+  if (left.some((checker) => checker.endsWith('schedules'))) await letSchedulesWork(company);
   scheduler.skippedMs += days * DAY_MS - HOUR_MS;
   const leapMs = model.nowMs();
   model.age();
@@ -60,6 +62,17 @@ export async function passDays(company: Company, days: number): Promise<void> {
   }
   await checkRetention(company);
   await checkNightly(company, leapMs);
+}
+
+/** A coordinator deletes the states of purged topics, with their errors, once a minute. */
+async function letStatesBeSwept(company: Company): Promise<void> {
+  const epochs = (): string =>
+    `${topicByName(company.image, QUEUE_STATE_TOPIC)!.partitions.map((one) => one.leaderEpoch)}`;
+  for (let calmSeconds = 0; calmSeconds < 62; ) {
+    const before = epochs();
+    await company.pause(1_000);
+    calmSeconds = company.world.isHealed && epochs() === before ? calmSeconds + 1 : 0;
+  }
 }
 
 /** Waits until one leader of the schedules has been able to write for two seconds. */

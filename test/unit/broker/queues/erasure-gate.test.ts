@@ -80,6 +80,34 @@ test.each(['marker', 'purge'])(
   },
 );
 
+test('a marker waits for a job of its key that has outlasted its leader', async () => {
+  const world = await erasureWorld({}, 3);
+  await world.cluster.move('s', 0, 2);
+  await world.append('a', 'SECRET');
+  const slow = Promise.withResolvers<void>();
+  const { seen } = world.work((job) => job.value === 'SECRET' && slow.promise);
+  await world.pass(500);
+  await world.cluster.move('s', 0, 3);
+  await world.erase('a');
+  await world.pass(7_000);
+  expect(seen).toEqual(['SECRET#1']);
+  slow.resolve();
+  await world.pass(500);
+  expect(seen).toEqual(['SECRET#1', 'null#1']);
+});
+
+test('an error that quotes an event leaves the disk with it, also while its job waits', async () => {
+  const world = await erasureWorld({ attempts: 5 });
+  await world.append('a', 'SECRET');
+  world.work((job) => job.value && job.retry({ delayMs: 1e10, reason: `${job.value} is wrong` }));
+  await world.pass(500);
+  const { jobs } = await world.run(world.admin.listJobs('q'));
+  expect(jobs.map(({ lastError }) => lastError)).toEqual(['SECRET is wrong']);
+  await world.erase('a');
+  await world.passDeadline();
+  expect(await world.secretFiles()).toEqual([]);
+});
+
 test('a marker passes a filter of headers, but not one of keys', async () => {
   const world = await erasureWorld({ filter: { key: 'eu.*', headers: { type: 'paid' } } });
   for (const key of ['eu.1', 'us.1']) await world.append(key, 'x').then(() => world.erase(key));

@@ -189,6 +189,7 @@ const all: readonly Suite[] = [
   vitest('key-scenarios', ['test/simulation/scenarios/keys.smoke.test.ts']),
   queueClusters,
   vitest('queue-scenarios', ['test/simulation/scenarios/queues.smoke.test.ts']),
+  vitest('reclaim-scenarios', ['test/simulation/scenarios/reclaims.smoke.test.ts']),
   vitest('queue-rules', ['test/unit/queue']),
   vitest('queues', ['test/unit/broker/queues']),
   vitest('dead-letters', ['test/unit/broker/dead-letters']),

@@ -298,3 +298,14 @@ test('a reset holds through failovers, and only once', async () => {
   await queues.cluster.pass(1_500);
   expect(seen.slice(2)).toEqual(['runs#1', 'done#1']);
 });
+
+test('a record that was dropped before its turn does not run at the next leader', async () => {
+  const queues = await QueueCluster.open();
+  const { cluster, admin } = queues;
+  await queues.send('a', 'dropped', 'b');
+  await cluster.run(admin.dropJobs(QUEUE, { ids: [`${TOPIC}/0/1`] }));
+  cluster.crash(1);
+  await cluster.pass(5_000);
+  const { seen } = await queues.work(undefined, { reaches: [2, 3] });
+  expect(seen).toEqual(['a#1', 'b#1']);
+});

@@ -150,3 +150,15 @@ test('a new coordinator counts on the jobs of a partition that has no leader jus
   await cluster.pass(10_000);
   expect([holder.seen, other.seen]).toEqual([['long#1'], []]);
 });
+
+test('a job counts while its partition moves, before the next leader has loaded it', async () => {
+  const { queues, cluster, admin, holder, other } = await running({ concurrency: 1 });
+  await cluster.run(admin.createTopic({ name: 'more', partitionCount: 1, replicationFactor: 3 }));
+  await cluster.run(admin.alterQueue(QUEUE, { addTopics: ['more'] }));
+  await queues.place('more', [1, 3, 2]);
+  await queues.sendTo('more', 'next');
+  queues.holdUp('LoadQueueState');
+  await queues.place(TOPIC, [2, 1, 3]);
+  await cluster.pass(3_000);
+  expect([holder.seen, other.seen]).toEqual([['long#1'], []]);
+});

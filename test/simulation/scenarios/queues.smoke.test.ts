@@ -183,7 +183,7 @@ test('while the dead letters have no leader, a dying job waits, runs no more, an
   expect(seen).toEqual(['bad#1', 'good#1', 'later#1']);
 });
 
-test.each(['at once', 'after another load'])(
+test.each(['at once', 'after another load', 'after a late load'])(
   'after an unclean election, new records at finished offsets are delivered %s',
   async (when) => {
     const queues = await QueueCluster.open();
@@ -198,10 +198,12 @@ test.each(['at once', 'after another load'])(
     await cluster.stop(1);
     await queues.start(2);
     await cluster.pass(5_000);
+    const arrive = when === 'after a late load' ? queues.holdUp('LoadQueueState') : undefined;
     await cluster.run(admin.electLeaders([{ topic: TOPIC, partition: 0 }], { unclean: true }));
     await queues.send('a', 'b', 'c', 'd');
-    await queues.start(1);
     // The log is longer than the state now, so only the epochs tell where they part.
+    await arrive?.();
+    await queues.start(1);
     if (when !== 'at once') await queues.place(TOPIC, [1, 2]);
     const { seen } = await queues.work();
     await cluster.pass(3_000);
@@ -295,7 +297,8 @@ test('a reset holds through failovers, and only once', async () => {
   await queues.cluster.pass(500);
   await queues.cluster.run(queues.admin.resetQueue(QUEUE, { to: 'latest' }));
   await queues.place(TOPIC, [2, 1, 3]);
-  await queues.cluster.pass(1_500);
+  // Longer than a new leader would keep the job that ran.
+  await queues.cluster.pass(7_000);
   expect(seen.slice(2)).toEqual(['runs#1', 'done#1']);
 });
 

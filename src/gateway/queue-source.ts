@@ -117,8 +117,14 @@ class QueueSource implements Source {
 
   async close(why: Ending): Promise<void> {
     const worker = this.#worker;
-    // After a broken stream the brokers count the attempts, and look for a job that kills workers.
-    if (why === 'vanished' && this.#inHand.size > 0) worker.abandonStreams();
+    // The brokers then look for a job that kills workers.
+    for (const delivery of why === 'vanished' ? this.#inHand.values() : [])
+      delivery.acknowledge(
+        AcknowledgeType.retry,
+        'the lease of the worker has run out',
+        0,
+        'crashed',
+      );
     const type = why === 'left' ? AcknowledgeType.retry : AcknowledgeType.release;
     for (const delivery of this.#inHand.values())
       worker.finish(delivery, type, 'the worker has left during the job');

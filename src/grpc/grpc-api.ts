@@ -115,7 +115,10 @@ export class GrpcApi {
       (stream, caller) =>
         new ItemStream(readService(broker.as(caller)), stream, { ...itemParts, caller }),
     );
-    this.#serve(workMethod, (stream, caller) => new WorkStream(env, broker, caller, stream));
+    this.#serve(
+      workMethod,
+      (stream, caller, _, isRelayed) => new WorkStream(env, broker, caller, stream, isRelayed),
+    );
     this.#serve(
       groupMethods.join,
       (stream, caller, peer) => new GroupStream(broker, caller, stream, peer),
@@ -191,7 +194,12 @@ export class GrpcApi {
 
   #serve<In, Out>(
     method: Method<In, Out>,
-    open: (stream: TypedStream<Out>, caller: Caller, peer: string) => OpenStream<In>,
+    open: (
+      stream: TypedStream<Out>,
+      caller: Caller,
+      peer: string,
+      isRelayed: boolean,
+    ) => OpenStream<In>,
   ): void {
     this.handlers.onStream(method, (typed, context) => {
       // The signal of the call fires only if the client breaks off. What watches rights must stop
@@ -200,7 +208,8 @@ export class GrpcApi {
       // It begins first, so that a client whose login has ended is told that, and not that it lacks
       // a right.
       const unwatch = context.admission?.watch((reason) => stream.shutdown(reason));
-      const stream = open(typed, { ...callerOf(context), signal: over.signal }, peerOf(context));
+      const caller = { ...callerOf(context), signal: over.signal };
+      const stream = open(typed, caller, peerOf(context), context.caller !== undefined);
       this.#open.add(stream);
       // A stream can still arrive between the stop and the end of its connection.
       if (this.#isStopping) stream.shutdown(new ApiError(Errors.BROKER_STOPPING));

@@ -14,6 +14,7 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
   readonly #caller: Caller;
   readonly #stream: TypedStream<WorkResponse>;
   readonly #throttle: Throttle;
+  readonly #isRelayed: boolean;
   #worker: OpenWorker | undefined;
   #isClosed = false;
 
@@ -22,7 +23,9 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
     broker: BrokerApi,
     caller: Caller,
     stream: TypedStream<WorkResponse>,
+    isRelayed: boolean,
   ) {
+    this.#isRelayed = isRelayed;
     this.#broker = broker;
     this.#caller = caller;
     this.#stream = stream;
@@ -60,7 +63,7 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
     else this.#worker.leave();
   }
 
-  /** The jobs that the worker holds go to others, and their attempts do not count. */
+  /** The attempts of the jobs that the worker holds do not count. */
   shutdown(reason: ApiError): void {
     this.#worker?.close();
     this.#end(reason);
@@ -69,7 +72,8 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
   onClose(): void {
     this.#isClosed = true;
     this.#throttle.close();
-    this.#worker?.close('the connection to the worker has ended');
+    // The node in between may have died, and not the worker.
+    this.#worker?.close('the connection to the worker has ended', this.#isRelayed);
   }
 
   #send(news: WorkResponse): boolean {

@@ -12,11 +12,19 @@ export interface SentRecord {
 }
 
 const MAX_ERROR_BYTES = 400;
+const SHORT_ERROR_BYTES = 40;
 
 /** Shortens an error, so that all dying jobs of a partition fit into one save. */
-export function storableError(error: string, maxBytes: number = MAX_ERROR_BYTES): string {
-  const { read } = new TextEncoder().encodeInto(error, new Uint8Array(maxBytes));
+export function storableError(error: string): string {
+  const { read } = new TextEncoder().encodeInto(error, new Uint8Array(MAX_ERROR_BYTES));
   return error.slice(0, read).toWellFormed();
+}
+
+/** The end of an error names its cause. */
+export function endOfError(error: string): string {
+  const bytes = Buffer.from(error);
+  if (bytes.length <= SHORT_ERROR_BYTES) return error;
+  return `…${bytes.subarray(3 - SHORT_ERROR_BYTES)}`.replace(/^…\uFFFD+/, '…');
 }
 
 export function deadLetterOf(

@@ -1,6 +1,6 @@
 import { assert } from '../model/assert.ts';
 import { BusyKey } from './busy-key.ts';
-import { storableError } from './dead-letters.ts';
+import { endOfError } from './dead-letters.ts';
 import {
   CHUNK_OFFSETS,
   type Chunk,
@@ -14,9 +14,8 @@ import {
 } from './job-chunks.ts';
 import { WaitingJobs } from './waiting-jobs.ts';
 
-/** Beyond so many bytes of last errors, a partition keeps only the start of each further one. */
+/** Beyond so many bytes of last errors, a partition keeps only the end of each further one. */
 const MAX_ERROR_BYTES = 2 * 1024 * 1024;
-const SHORT_ERROR_BYTES = 40;
 /** With each lost worker, suspects run in groups that are so many times smaller. */
 const SUSPECTS_DIVISOR = 8;
 
@@ -400,7 +399,7 @@ export class PartitionJobs {
   #fail(job: Job, error: string): void {
     if (job.failures++ === 0) this.failedCount++;
     const hasRoom = this.#errorBytes < MAX_ERROR_BYTES;
-    this.#setError(job, hasRoom ? error : storableError(error, SHORT_ERROR_BYTES));
+    this.#setError(job, hasRoom ? error : endOfError(error));
   }
 
   #setError(job: Job, error: string): void {

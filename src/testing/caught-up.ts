@@ -24,7 +24,7 @@ interface End extends TopicPartition {
   readonly offset: number;
 }
 
-/** Resolves when a group has committed all records that its topics have now. */
+/** Resolves when a group has committed all records that its topics have now, or a queue has no job. */
 export async function caughtUp(
   target: AdminTarget,
   group: string,
@@ -43,7 +43,11 @@ export async function caughtUp(
   try {
     await waitUntil(`group ${group} has not caught up`, timeoutMs, async (leftMs) => {
       try {
-        return await progress.missing({ timeoutMs: Math.max(leftMs, MIN_CALL_MS) });
+        const call = { timeoutMs: Math.max(leftMs, MIN_CALL_MS) };
+        const isQueue = (await client.admin().listQueues(call)).some(({ name }) => name === group);
+        return await (isQueue
+          ? unfinished(client.admin(), group, names, call)
+          : progress.missing(call));
       } catch (error) {
         if (!VarveError.is(error)) throw error;
         // The first member may still be on its way.
@@ -54,6 +58,19 @@ export async function caughtUp(
   } finally {
     await client.close();
   }
+}
+
+async function unfinished(
+  admin: Admin,
+  queue: string,
+  topics: readonly string[] | undefined,
+  options: CallOptions,
+): Promise<string | undefined> {
+  const { partitions, obstacles } = await admin.describeQueue(queue, options);
+  const count = partitions
+    .filter(({ topic }) => topics?.includes(topic) ?? true)
+    .reduce((sum, each) => sum + each.waiting + each.running + each.retrying + each.dying, 0);
+  return obstacles[0] ?? (count > 0 ? `it is a queue with ${count} unfinished jobs` : undefined);
 }
 
 class GroupProgress {

@@ -80,7 +80,7 @@ export class TestBroker implements AsyncDisposable {
     return this.#clients.connect({ ...options, brokers: [this.address] });
   }
 
-  /** Resolves when a group has committed all records that its topics have now. */
+  /** Resolves when a group has committed all records that its topics have now, or a queue has no job. */
   caughtUp(group: string, options: CaughtUpOptions = {}): Promise<void> {
     return caughtUp(adminTarget([this.address], this.#adminAuth), group, options);
   }

@@ -63,7 +63,7 @@ export interface TestCluster extends AsyncDisposable {
   heal(): Promise<void>;
   /** The id of the node that leads a partition. Waits for a failover that is under way. */
   leaderOf(topic: string, partition: number): Promise<number>;
-  /** Resolves when a group has committed all records that its topics have now. */
+  /** Resolves when a group has committed all records that its topics have now, or a queue has no job. */
   caughtUp(group: string, options?: CaughtUpOptions): Promise<void>;
   /** Ends all nodes, and drops their data. */
   close(): Promise<void>;

@@ -252,6 +252,7 @@ const kinds: Kind[] = [
           error: text,
           delayMs: version,
           crashed: fc.boolean(),
+          skipped: fc.boolean(),
         }),
       ),
       workerId: text,

@@ -171,6 +171,10 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#limiter?.released();
   }
 
+  skipped(): void {
+    this.#limiter?.skipped();
+  }
+
   wake(): void {
     this.isMeasured = false;
     const hasWork = this.#workers.size > 0 || this.#limiter !== undefined || this.#isScanning;
@@ -273,9 +277,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     return count;
   }
 
-  /** Under a limit the coordinator decides whose turn it is, and not the workers. */
   #backlog(nowMs: number): Backlog {
-    const rings = this.#limiter === undefined ? this.#openRings : [];
+    const rings = this.#openRings;
     const levelOf = (has: (partition: QueuePartition) => boolean): number =>
       1 + (rings.find(({ partitions }) => partitions.some(has))?.priority ?? -1);
     return {

@@ -61,6 +61,7 @@ export class JobReader {
   #suspects: CheckedOffer[] = [];
   #filter: QueueFilter | undefined;
   #matcher: Matcher | undefined;
+  #isTurnOfNew = false;
   #passed = 0;
   #isReading = false;
   /** How many waiting jobs that read is for, without suspects. */
@@ -145,6 +146,11 @@ export class JobReader {
   }
 
   take(maySuspect: boolean): Offer | undefined {
+    // Jobs that are postponed again and again must not starve the new ones.
+    this.#isTurnOfNew = !this.#isTurnOfNew;
+    const isRetryNext = (this.#retries.at(-1)?.offer.job.dueMs ?? 0) > 0;
+    const fresh = this.#isTurnOfNew && isRetryNext ? this.#takeFresh() : undefined;
+    if (fresh !== undefined) return fresh;
     for (;;) {
       const next = (maySuspect ? this.#suspects.pop() : undefined) ?? this.#retries.pop();
       if (next === undefined) return this.#takeFresh();

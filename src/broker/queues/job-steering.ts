@@ -1,6 +1,6 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
-import type { Job } from '../../queue/job-chunks.ts';
+import { type Job, newJob } from '../../queue/job-chunks.ts';
 import type {
   DropJobsRequest,
   DropJobsResponse,
@@ -14,7 +14,7 @@ const MAX_OFFSETS = 1_000;
 /** The most dropped records of a partition whose turn has not come. */
 const MAX_DROPS = 10_000;
 const RUNS = 'a worker runs it';
-const FINISHED = 'it is finished';
+const FINISHED = 'it is finished, or was redriven and has another id';
 
 // Both answer only after a save, which a leader that was deposed cannot make. They reject with
 // `ApiError`.
@@ -48,6 +48,8 @@ export async function dropJobs(
 ): Promise<DropJobsResponse> {
   const chosen = checked(offsets);
   const { jobs, source } = partition;
+  const records = await unreadRecords(partition, chosen);
+  // The queue may have gone on meanwhile, so only now are the jobs looked at.
   partition.demandBlocked();
   partition.reader.putBack();
   const waiting = new Set<Job | undefined>(
@@ -60,7 +62,8 @@ export async function dropJobs(
     const job = jobs.jobAt(offset);
     if (job?.isRunning) return RUNS;
     if (waiting.has(job)) return void partition.drop(job!);
-    if (offset >= source.readableEnd('read_committed')) return 'the partition has no such record';
+    if (offset >= jobs.nextOffset && !records.has(offset))
+      return 'the partition has no such record';
     if (job === undefined && offset < jobs.nextOffset && !blocked.has(offset)) return FINISHED;
     if (jobs.drops.size >= MAX_DROPS)
       return `${MAX_DROPS} dropped records wait for their turn; to skip more, reset the queue`;
@@ -69,6 +72,22 @@ export async function dropJobs(
   });
   await partition.save();
   return { count: chosen.size - skipped.length, skipped };
+}
+
+/** Those of the offsets that the queue has not read, and that have a committed record. */
+async function unreadRecords(
+  { jobs, records, source }: QueuePartition,
+  offsets: ReadonlySet<number>,
+): Promise<Set<number>> {
+  const end = source.readableEnd('read_committed');
+  const unread = [...offsets].filter((offset) => offset >= jobs.nextOffset && offset < end);
+  const found = new Set<number>();
+  for (let left = unread.map((offset) => newJob(offset, undefined)); left.length > 0; ) {
+    const { offers, unread } = await records.find(left);
+    for (const { job } of offers) found.add(job.offset);
+    left = unread;
+  }
+  return found;
 }
 
 function checked(offsets: readonly number[]): Set<number> {

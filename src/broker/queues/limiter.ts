@@ -61,6 +61,11 @@ export class Limiter {
     this.#begun += count;
   }
 
+  /** Nothing has begun, so the next job takes the token. Late requests would use up all. */
+  skipped(): void {
+    if (this.#limits.rateJobs > 0) this.#tokens++;
+  }
+
   /** A worker has given a job back. */
   released(): void {
     if (this.#limits.rateJobs > 0) this.#refunds++;

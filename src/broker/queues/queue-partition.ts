@@ -76,12 +76,9 @@ export class QueuePartition {
     const source = { ...events, jobs, records, gate, dropped: this.drop.bind(this) };
     this.#dying = new DyingJobs(partition, source, owner, parts);
     this.#lastLockId = (parts.random.uint32() >>> 16) * 2 ** 32 + parts.random.uint32();
-    this.#reserved = new ReservedJobs(parts.timers, owner.signal, (job) => {
-      this.#unhold(job);
-      owner.wake();
-    });
+    this.#reserved = new ReservedJobs(parts.timers, owner.signal);
     for (const job of this.jobs.locked) this.#count(job, 1);
-    this.#reserved.add(this.jobs.locked.splice(0));
+    this.reserve(this.jobs.locked.splice(0), (job) => this.#unhold(job));
     owner.signal.addEventListener('abort', () => this.#lockTimer?.cancel());
     this.#nowMs();
     if (this.jobs.hasDying) this.#changed();
@@ -181,10 +178,13 @@ export class QueuePartition {
     this.#saveSoon();
   }
 
-  /** The stream of the worker has ended without its fault. It may reclaim the jobs with a lock. */
-  reserve(jobs: readonly Job[]): void {
-    for (const job of jobs) if (job.lockId === 0) this.#unhold(job);
-    if (!this.#isEnded) this.#reserved.add(jobs.filter(({ lockId }) => lockId > 0));
+  /** Keeps taken jobs with a lock for their worker. `end` gives back those that it leaves. */
+  reserve(jobs: readonly Job[], end: (job: Job) => void): void {
+    if (this.#isEnded) return;
+    this.#reserved.add(jobs, (job) => {
+      end(job);
+      this.#owner.wake();
+    });
   }
 
   /** Like `take`, for the job with this lock. Undefined if it has gone on without its worker. */

@@ -136,21 +136,19 @@ export class WorkerSession implements Worker {
     this.#sliceBytes = bytes;
   }
 
-  /** The worker takes no more jobs, and has begun none of those that it holds. */
+  /** The stream ends in order. A node that forwards it does that, too, when it stops. */
   leave(): void {
     this.#isLeaving = true;
-    for (const { partition, job } of this.#giveBack()) partition.release(job);
+    this.#giveBack(undefined, this.#capacity > 0);
   }
 
-  /** @param loss why the worker is gone; without it, it may reclaim its jobs */
-  close(loss?: string): void {
+  /**
+   * @param loss why the worker is gone; without it the attempts of its jobs do not count
+   * @param mayReturn whether its jobs wait for it to reclaim them
+   */
+  close(loss?: string, mayReturn: boolean = loss === undefined): void {
     this.isClosed = true;
-    const held = this.#giveBack();
-    if (loss !== undefined)
-      for (const { partition, job } of held) partition.lose(job, loss, held.length);
-    else
-      for (const [partition, own] of Map.groupBy(held, ({ partition }) => partition))
-        partition.reserve(own.map(({ job }) => job));
+    this.#giveBack(loss, mayReturn);
   }
 
   /** Ends the session, and tells the worker why. */
@@ -301,6 +299,7 @@ export class WorkerSession implements Worker {
     if (type === AcknowledgeType.retry && acknowledgement.crashed)
       partition.lose(job, acknowledgement.error, crashed, onSaved);
     else partition.acknowledge(job, acknowledgement, onSaved);
+    if (acknowledgement.skipped) this.#host.skipped();
   }
 
   /** Returns the id of the delivery. */
@@ -319,13 +318,20 @@ export class WorkerSession implements Worker {
     if (isSuspect(job) && --this.#suspects === 0) this.#maxSuspects = Number.POSITIVE_INFINITY;
   }
 
-  #giveBack(): Delivery[] {
+  #giveBack(loss: string | undefined, mayReturn: boolean): void {
     const held = [...this.#held.values()];
     this.#capacity = 0;
     this.#claims = [];
     this.#held.clear();
+    for (const [partition, own] of Map.groupBy(held, ({ partition }) => partition)) {
+      const end = (job: Job): void =>
+        loss === undefined ? partition.release(job) : partition.lose(job, loss, held.length);
+      const jobs = own.map(({ job }) => job);
+      const waits = ({ lockId }: Job): boolean => mayReturn && lockId > 0;
+      partition.reserve(jobs.filter(waits), end);
+      for (const job of jobs) if (!waits(job)) end(job);
+    }
     this.#host.wake();
-    return held;
   }
 }
 

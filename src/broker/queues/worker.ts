@@ -27,6 +27,8 @@ export interface WorkerHost {
   readonly queue: QueueImage;
   /** Makes the queue hand out jobs, and call `flush`. */
   wake(): void;
+  /** A worker has finished a job without running it. */
+  skipped(): void;
   /** Undefined unless this broker leads the partition, and has loaded its jobs. */
   find(place: TopicPartition): QueuePartition | undefined;
   /** Whether the queue has the partition, at any broker. */

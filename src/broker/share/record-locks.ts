@@ -11,6 +11,7 @@ const verdictOf = (type: number, error: string): Acknowledgement => ({
   error,
   delayMs: undefined,
   crashed: false,
+  skipped: false,
 });
 
 const VERDICTS = new Map<number, Acknowledgement>([

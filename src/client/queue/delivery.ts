@@ -85,9 +85,20 @@ export class Delivery implements AsyncScope {
   }
 
   /** Only the first outcome counts. */
-  acknowledge(type: number, reason: unknown = '', delayMs?: number, crashed = false): void {
+  acknowledge(
+    type: number,
+    reason: unknown = '',
+    delayMs?: number,
+    how?: 'crashed' | 'skipped',
+  ): void {
     if (!this.isHeld) return;
-    this.outcome = { type, error: errorText(reason), delayMs, crashed };
+    this.outcome = {
+      type,
+      error: errorText(reason),
+      delayMs,
+      crashed: how === 'crashed',
+      skipped: how === 'skipped',
+    };
     this.holder?.acknowledge(this.id, this.outcome);
   }
 

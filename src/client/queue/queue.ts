@@ -167,8 +167,9 @@ export class Queue<
       const result = await runInScope(delivery, () =>
         handler(job as Job<unknown, unknown>, context),
       );
-      if (reply) await reply.settle(AcknowledgeType.accept, result);
+      const failure = reply && (await reply.settle(AcknowledgeType.accept, result));
       worker.finish(delivery, AcknowledgeType.accept);
+      if (failure !== undefined && onError !== undefined) delivery.onError(failure);
     } catch (error) {
       const reason = error ?? `the handler has thrown ${error}`;
       if (reply) await reply.settle(AcknowledgeType.retry, reason);

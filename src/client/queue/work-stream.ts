@@ -27,6 +27,7 @@ const RELEASE: Outcome = {
   error: '',
   delayMs: undefined,
   crashed: false,
+  skipped: false,
 };
 
 export interface StreamOwner {
@@ -226,8 +227,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     this.#owner.onChange();
   }
 
-  #queue(deliveryId: number, { type, error, delayMs, crashed }: Outcome): void {
-    this.#unsent.push({ deliveryId, type, error, delayMs, crashed });
+  #queue(deliveryId: number, { type, error, delayMs, crashed, skipped }: Outcome): void {
+    this.#unsent.push({ deliveryId, type, error, delayMs, crashed, skipped });
     this.#owner.onChange();
   }
 

@@ -158,7 +158,7 @@ export class Worker {
     if (this.#state === 'closed') return;
     // The last message leaves in this turn.
     this.#limit?.cancel();
-    this.#limit = this.#parts.env.timers.after(TICK_MS, () => this.abandonStreams());
+    this.#limit = this.#parts.env.timers.after(TICK_MS, () => this.#abandonStreams());
   }
 
   /** Resolves when a job may begin, or the worker stops. Only the last caller is woken. */
@@ -269,14 +269,14 @@ export class Worker {
     const { isHeld, crash } = delivery;
     if (crash !== undefined) {
       const reason = `the worker has closed after an uncaught error: ${errorText(crash.error)}`;
-      delivery.acknowledge(AcknowledgeType.retry, reason, undefined, true);
+      delivery.acknowledge(AcknowledgeType.retry, reason, undefined, 'crashed');
     }
     this.finish(delivery, AcknowledgeType.release);
     if (isHeld) delivery.abort(closedError('queue'));
   }
 
   /** Breaks the streams, as the death of a worker does. */
-  abandonStreams(): void {
+  #abandonStreams(): void {
     this.#leaders.stop(CLOSED);
     this.#flushSoon();
     for (const stream of this.#leaders.streams) stream.abandon(CLOSED);
@@ -301,7 +301,7 @@ export class Worker {
     if (this.#state === 'finishing' && this.#running.size === 0) {
       this.#state = 'leaving';
       this.#limit?.cancel();
-      this.#limit = this.#parts.env.timers.after(CONFIRM_TIMEOUT_MS, () => this.abandonStreams());
+      this.#limit = this.#parts.env.timers.after(CONFIRM_TIMEOUT_MS, () => this.#abandonStreams());
     }
     // Until its outcomes are stored, it may have to take them to a new leader.
     if (this.#state !== 'leaving' || this.#leaders.claims.hasOutcomes) return;

@@ -89,7 +89,7 @@ export class Responder {
   /** The caller still waits if this clock is ahead of its own, and must learn why nothing runs. */
   #skip(delivery: Delivery, request: Request): void {
     const lateMs = this.#parts.env.clock.wallMs() - request.deadlineMs;
-    delivery.acknowledge(AcknowledgeType.accept);
+    delivery.acknowledge(AcknowledgeType.accept, '', undefined, 'skipped');
     this.warn({ lateMs }, 'a worker skips requests whose deadline has passed');
     this.#send(request, null, { [ReplyHeader.expired]: `${lateMs}` }).catch(() => {});
   }

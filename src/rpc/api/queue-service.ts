@@ -32,6 +32,7 @@ export interface Acknowledgement {
   readonly error: string;
   readonly delayMs: number | undefined;
   readonly crashed: boolean;
+  readonly skipped: boolean;
 }
 
 export interface PartitionClaims {
@@ -100,19 +101,21 @@ export const longestClaimMs = (lockMs: number, holdsKey: boolean): number =>
 export const MAX_DELAY_MS: number = 366 * 24 * 3_600_000;
 
 const acknowledgementCodec: EntryCodec<Acknowledgement> = {
-  size: ({ deliveryId, type, error, delayMs, crashed }) =>
+  size: ({ deliveryId, type, error, delayMs, crashed, skipped }) =>
     integerFieldSize(deliveryId) +
     integerFieldSize(type) +
     textFieldSize(error) +
     presentIntegerFieldSize(delayMs) +
-    boolFieldSize(crashed),
+    boolFieldSize(crashed) +
+    boolFieldSize(skipped),
 
-  write(writer, { deliveryId, type, error, delayMs, crashed }) {
+  write(writer, { deliveryId, type, error, delayMs, crashed, skipped }) {
     writer.integerField(1, deliveryId);
     writer.integerField(2, type);
     writer.textField(3, error);
     writer.presentIntegerField(4, delayMs);
     writer.boolField(5, crashed);
+    writer.boolField(6, skipped);
   },
 
   read(reader) {
@@ -121,6 +124,7 @@ const acknowledgementCodec: EntryCodec<Acknowledgement> = {
     let error = '';
     let delayMs: number | undefined;
     let crashed = false;
+    let skipped = false;
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === integerTag(1)) deliveryId = reader.int64();
@@ -128,9 +132,10 @@ const acknowledgementCodec: EntryCodec<Acknowledgement> = {
       else if (tag === bytesTag(3)) error = reader.text();
       else if (tag === integerTag(4)) delayMs = reader.int64();
       else if (tag === integerTag(5)) crashed = reader.bool();
+      else if (tag === integerTag(6)) skipped = reader.bool();
       else reader.skip(tag);
     }
-    return { deliveryId, type, error, delayMs, crashed };
+    return { deliveryId, type, error, delayMs, crashed, skipped };
   },
 };
 

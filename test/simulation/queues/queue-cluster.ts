@@ -25,6 +25,7 @@ type Detour = (handle: () => Promise<Uint8Array>) => Promise<Uint8Array>;
 
 export interface ScenarioWorker {
   readonly machine: SimulatedMachine;
+  readonly incarnation: SimulatedMachine['incarnation'];
   /** Each job as `VALUE#ATTEMPT`. */
   readonly seen: string[];
   close(): Promise<void>;
@@ -126,7 +127,7 @@ export class QueueCluster {
   /** Starts a worker on a machine of its own, which reaches only these nodes. */
   async work(
     handler: (job: Job<Uint8Array, string>, context: { signal: AbortSignal }) => unknown = () => {},
-    { reaches = NODES, name = QUEUE } = {},
+    { through = undefined, reaches = through ?? NODES, name = QUEUE } = {},
   ): Promise<ScenarioWorker> {
     const { cluster } = this;
     const host = `worker-${++this.#workers}`;
@@ -134,14 +135,19 @@ export class QueueCluster {
     const { env, incarnation } = machine;
     for (const id of NODES) if (!reaches.includes(id)) cluster.wires.cut(host, hostOf(id));
     const transport = cluster.wires.endOf(host, incarnation, env.timers);
-    const client = await cluster.run(openClient(optionsFor(reaches), { env, transport }));
+    const client = await cluster.run(
+      openClient(
+        { ...optionsFor(reaches), loadBalanced: through !== undefined },
+        { env, transport },
+      ),
+    );
     const seen: string[] = [];
     void client.queue(name, { value: 'string', closeTimeoutMs: 0 }).run(async (job, context) => {
       seen.push(`${job.value}#${job.attempt}`);
       await handler(job, context);
     });
     await cluster.pass(500);
-    return { machine, seen, close: () => cluster.run(client.close()) };
+    return { machine, incarnation, seen, close: () => cluster.run(client.close()) };
   }
 
   /** Each as `VALUE STATE`. */

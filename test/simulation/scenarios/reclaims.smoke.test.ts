@@ -49,6 +49,23 @@ test.each([
   expect([holder.seen, other.seen, told]).toEqual([['long#1'], [], ['stored']]);
 });
 
+test.each([
+  ['stops', (cluster) => cluster.stop(2)],
+  ['is killed', (cluster) => cluster.crash(2)],
+])('a job stays with its worker when the node that forwards its stream %s', async (_, happen) => {
+  const queues = await QueueCluster.open();
+  const holder = await queues.work(() => new Promise(() => {}), { through: [2, 3] });
+  await queues.send('long');
+  const other = await queues.work();
+  await happen(queues.cluster);
+  await queues.cluster.pass(20_000);
+  expect([holder.seen, other.seen]).toEqual([['long#1'], []]);
+  holder.machine.crash('process');
+  queues.cluster.wires.died(holder.incarnation);
+  await queues.cluster.pass(6_000);
+  expect(other.seen).toEqual(['long#2']);
+});
+
 test('an outcome during the change reaches the new leader, also from a worker that closes', async () => {
   const { cluster, holder, other, finish, told } = await running();
   cluster.crash(1);

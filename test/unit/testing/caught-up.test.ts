@@ -48,3 +48,13 @@ test('a group that never comes, and wrong options, are errors', async () => {
   await expect(broker.caughtUp('g', { topics: 'orders' as never })).rejects.toThrow(/is a list/);
   await expect(broker.caughtUp('g', { timeout: 1 } as never)).rejects.toThrow(/has no `timeout`/);
 });
+
+test('a queue has caught up when no job is unfinished', async () => {
+  await client.admin().createQueue('jobs', { topics: ['orders'] });
+  await expect(broker.caughtUp('jobs', { timeoutMs: 20 })).rejects.toThrow('3 unfinished jobs');
+  let handled = 0;
+  await using queue = client.queue('jobs');
+  void queue.run(() => handled++);
+  await broker.caughtUp('jobs');
+  expect(handled).toBe(3);
+});

@@ -101,6 +101,24 @@ test('the jobs that a closing worker gives back keep to the rate', async () => {
   expect(seen.length).toBeLessThanOrEqual(4);
 });
 
+test('jobs that are postponed for ever leave room for new ones', async () => {
+  const { work, send, pass } = await queueWorld({ rate: { jobs: 10 } });
+  const { seen } = work((job) => job.value === 0 && job.postpone({ delayMs: 1_000 }));
+  await send([...Array(20).fill(0), 1]);
+  await pass(6_000);
+  expect(seen).toContain('1#1');
+});
+
+test('requests that have expired use none of the rate', async () => {
+  const { work, pass, run, client } = await queueWorld({ rate: { jobs: 2 } });
+  const requester = client.requester('q', { value: 'json' });
+  const ask = (timeoutMs) => requester.request({ value: 0 }, { timeoutMs });
+  await run(Promise.allSettled(upTo(100).map(() => ask(2_000))));
+  await pass(100);
+  work(() => 'done');
+  expect(await run(ask(5_000))).toBe('done');
+});
+
 test('an idle queue with limits asks its coordinator nothing', async () => {
   const { work, send, pass, counts } = await queueWorld({ rate: { jobs: 9 }, concurrency: 2 });
   work();
@@ -128,6 +146,11 @@ test.each([
   ['one broker', 1, {}],
   ['different brokers', 2, {}],
   ['different brokers, under a rate', 2, { rate: { jobs: 20 } }],
+  [
+    'different brokers, under limits that are never reached',
+    2,
+    { concurrency: 50, rate: { jobs: 999 } },
+  ],
   ['different brokers, under a concurrency', 2, { concurrency: 1 }],
 ])('a topic of higher priority goes first, on %s', async (_, nodes, limits) => {
   const { work, send, pass, run, admin, cluster, sleep } = await queueWorld({}, { nodes });
@@ -136,7 +159,7 @@ test.each([
   const topics = ['t', 'urgent'];
   await run(admin.createQueue('q', { topics, priorities: { urgent: 1 }, ...limits }));
   await send(Array(40).fill('low'));
-  const { seen } = work(() => sleep(limits.rate ? 0 : 200), { concurrency: 1 });
+  const { seen } = work(() => sleep(limits.rate?.jobs === 20 ? 0 : 200), { concurrency: 1 });
   await pass(700);
   await send(Array(20).fill('high'), { topic: 'urgent' });
   await pass(20_000);

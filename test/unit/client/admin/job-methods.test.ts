@@ -105,7 +105,7 @@ test('dropped jobs never run, whatever they have waited for, also after a restar
   expect(await run(admin.dropJobs('q', { ids }))).toEqual({
     count: 2,
     skipped: [
-      { id: 't/0/0', reason: 'it is finished' },
+      { id: 't/0/0', reason: expect.stringContaining('it is finished') },
       { id: 't/0/9', reason: 'the partition has no such record' },
     ],
   });

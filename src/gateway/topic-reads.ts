@@ -1,4 +1,5 @@
 import type { StartPosition } from '../client/api/consumer.ts';
+import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { VarveError } from '../client/errors.ts';
 import { isTransient } from '../client/keys/keyed-topic.ts';
 import { noPartition } from '../client/producer/admission.ts';
@@ -162,8 +163,14 @@ async function startOf(
       `the cursor is of ${cursor.partition < 0 ? 'all partitions' : `partition ${cursor.partition}`}; keep the field partition as it was`,
     );
   const last = first + Math.max(1, cursor?.offsets.length ?? 0) - 1;
-  const topic = await topicOf(call, request.topic, last);
-  if (cursor !== undefined && cursor.topic !== hashOf(topic.topicId)) throw recreated(topic.name);
+  const load = async (partition: number): Promise<TopicMetadata> => {
+    const topic = await topicOf(call, request.topic, partition);
+    if (cursor !== undefined && cursor.topic !== hashOf(topic.topicId)) throw recreated(topic.name);
+    return topic;
+  };
+  // A topic that was created again may never get the partitions of the cursor.
+  const known = await load(0);
+  const topic = last < known.partitions.length ? known : await load(last);
   if (last >= topic.partitions.length) throw noPartition(topic, last);
   const count = partition === undefined ? topic.partitions.length : 1;
   const places = placesOf(topic.name, first, count);

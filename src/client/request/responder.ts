@@ -147,7 +147,7 @@ export class Reply {
       await this.#responder.sendResult(this.#request, result);
     } catch (cause) {
       this.#responder.warn({ err: cause }, 'a worker cannot store a reply');
-      const isPassing = VarveError.is(cause) && PASSING.has(cause.code);
+      const isPassing = VarveError.is(cause) && (cause.retriable || PASSING.has(cause.code));
       // The work is done, and nobody waits for its result any more.
       if (!isPassing || !this.#responder.isExpired(this.#request)) {
         const code = VarveError.is(cause) ? cause.code : 'SERIALIZATION_FAILED';

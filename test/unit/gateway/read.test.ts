@@ -192,3 +192,14 @@ test('the long poll of a user who is deleted meanwhile gets no record', async ()
   await ask('send', { records: keyed(['secret']) });
   expect((await poll()).status.code).toBe(RpcCode.UNAUTHENTICATED);
 });
+
+test('a cursor is refused at once if its topic was created again with fewer partitions', async () => {
+  const { ask, refusal, run, admin, pass, elapsedMs } = await gatewayWorld(3);
+  const { cursor } = await ask('read');
+  await run(admin.deleteTopic('t', { purge: true }));
+  await run(admin.createTopic({ name: 't', partitionCount: 1 }));
+  await pass(100);
+  const startMs = elapsedMs();
+  expect(await refusal('read', { cursor })).toContain('created again');
+  expect(elapsedMs() - startMs).toBeLessThan(1_000);
+});

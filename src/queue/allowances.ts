@@ -52,7 +52,7 @@ const SHORTEST_WAIT_MS = 50;
 const LONGEST_WAIT_MS = ALLOWANCE_MS / 2;
 /** Tokens pile up for so long. It must outlast the wait between two demands of a busy leader. */
 const BURST_MS = 80;
-/** Slots that do not divide among the leaders move on after this long. */
+/** Slots that do not divide among the leaders move on so long after their first use. */
 const TURN_MS = 250;
 
 interface Leader {
@@ -60,9 +60,17 @@ interface Leader {
   heardMs: number;
   /** The most jobs that it may be running. */
   slots: number;
+  /** The slots of its last answer. */
+  granted: number;
+  /** When it began its first job of this turn. Undefined while it waits for that. */
+  turnMs: number | undefined;
+  /** The same for its last turn that is over. */
+  lastTurnMs: number;
   /** The tokens that it gets with its next demand. */
   credit: number;
 }
+
+const NEWCOMER = { slots: 0, granted: 0, turnMs: undefined, lastTurnMs: -1, credit: 0 };
 
 /**
  * Shares the rate and the concurrency of one queue among its leaders: equally among those with jobs
@@ -90,11 +98,12 @@ export class Allowances {
       return undefined;
     if (known && (demand.hasHandedOver || known.demand.incarnation !== demand.incarnation))
       this.#orphan(known, facts, nowMs);
-    const leader = known ?? { demand, heardMs: nowMs, slots: 0, credit: 0 };
+    const leader: Leader = known ?? { ...NEWCOMER, demand, heardMs: nowMs };
     this.#leaders.set(demand.nodeId, Object.assign(leader, { demand, heardMs: nowMs }));
-    if (demand.begun > 0) this.#activeMs = nowMs;
+    if (demand.begun > 0) [this.#activeMs, leader.turnMs] = [nowMs, leader.turnMs ?? nowMs];
     this.#expire(facts, nowMs);
-    const slots = facts.concurrency > 0 ? this.#slotsOf(leader, facts, nowMs) : 0;
+    const slots = facts.concurrency > 0 ? this.#slotsOf(leader, facts) : 0;
+    leader.granted = slots;
     // Until this answer arrives, the leader may fill the slots of the last one.
     leader.slots = Math.max(slots, demand.slots, demand.running);
     if (facts.rateJobs > 0) this.#deal(demand.unused, facts, nowMs);
@@ -112,6 +121,8 @@ export class Allowances {
 
   #expire(facts: QueueFacts, nowMs: number): void {
     for (const [nodeId, leader] of this.#leaders) {
+      if (leader.turnMs !== undefined && nowMs - leader.turnMs >= TURN_MS)
+        [leader.lastTurnMs, leader.turnMs] = [leader.turnMs, undefined];
       if (nowMs - leader.heardMs <= ALLOWANCE_MS) continue;
       leader.demand = { ...leader.demand, wanted: 0 };
       if (!facts.leaderIds.has(nodeId) && this.#leaders.delete(nodeId))
@@ -129,12 +140,10 @@ export class Allowances {
     this.#isReady ||= knowsAll || nowMs - this.#beganMs > READY_MS;
   }
 
-  #slotsOf(asking: Leader, facts: QueueFacts, nowMs: number): number {
-    const leaders = [...this.#leaders.values()].sort((a, b) => a.demand.nodeId - b.demand.nodeId);
+  #slotsOf(asking: Leader, facts: QueueFacts): number {
+    const leaders = [...this.#leaders.values()].sort((a, b) => a.lastTurnMs - b.lastTurnMs);
     if (!this.#isReady) return 0;
-    const first = Math.floor(nowMs / TURN_MS) % leaders.length;
-    const inTurn = [...leaders.slice(first), ...leaders.slice(0, first)];
-    const wanting = inTurn.filter(({ demand }) => demand.wanted > 0);
+    const wanting = leaders.filter(({ demand }) => demand.wanted > 0);
     // A leader without waiting jobs cannot give its running ones up.
     const kept = sum(leaders, ({ demand }) => (demand.wanted > 0 ? 0 : demand.running));
     const needOf = ({ demand }: Leader): number => demand.running + demand.wanted;
@@ -143,20 +152,23 @@ export class Allowances {
     return Math.max(0, Math.min(share, facts.concurrency - taken - this.#orphans.slots));
   }
 
-  #deal(unused: number, { rateJobs, ratePerMs }: QueueLimits, nowMs: number): void {
+  #deal(unused: number, { rateJobs, ratePerMs, concurrency }: QueueLimits, nowMs: number): void {
     const leaders = [...this.#leaders.values()];
     const perMs = rateJobs / ratePerMs;
     this.#tokens += unused + (nowMs - this.#filledMs) * perMs;
     this.#filledMs = nowMs;
+    // A token is of no use without a slot. One that is full becomes free soon if the jobs are quick.
+    const wantedBy = ({ granted, demand: { running, begun, wanted } }: Leader): number =>
+      concurrency === 0 || granted > running || (granted > 0 && begun > running) ? wanted : 0;
     for (const leader of leaders) {
-      const surplus = Math.max(0, leader.credit - leader.demand.wanted);
+      const surplus = Math.max(0, leader.credit - wantedBy(leader));
       leader.credit -= surplus;
       this.#tokens += surplus;
     }
     // Credit counts as in the bucket, or the leaders could save up for a burst.
     const credit = sum(leaders, (leader) => leader.credit);
     this.#tokens = Math.min(this.#tokens, 1 + BURST_MS * perMs - credit);
-    const needOf = ({ demand, credit }: Leader): number => demand.wanted - credit;
+    const needOf = (leader: Leader): number => wantedBy(leader) - leader.credit;
     const shares = divide(Math.floor(this.#tokens), leaders, needOf);
     const least = Math.min(...shares.values());
     for (const [leader, share] of shares) {

@@ -127,10 +127,7 @@ export class PartitionJobs {
     return this.#changed.size > 0;
   }
 
-  get waiting(): Pick<
-    WaitingJobs,
-    'nextDueMs' | 'suspectCount' | 'mostDue' | 'takeDue' | 'takeSuspects' | 'takeAll'
-  > {
+  get waiting(): Omit<WaitingJobs, 'add'> {
     return this.#waiting;
   }
 
@@ -161,7 +158,7 @@ export class PartitionJobs {
     return job;
   }
 
-  /** Takes a new record if its key is busy. It returns through `takeDue` when its turn has come. */
+  /** Takes a new record if its key is busy. It waits with the other jobs when its turn has come. */
   block(offset: number, keyHash: number): boolean {
     const key = this.#keys.get(keyHash);
     if (key === undefined) return false;
@@ -440,8 +437,6 @@ export class PartitionJobs {
     if (key !== undefined) key.isParked = key.isScanning && key.size === 0;
     if (key?.isParked) return;
     if (job.fatalError !== undefined) this.#dying.push(job);
-    else if (key !== undefined && job.failures === 0 && job.dueMs === 0)
-      this.#waiting.addUnblocked(job);
     else this.#waiting.add(job);
   }
 

@@ -4,13 +4,14 @@ import { isSuspect, type Job } from './job-chunks.ts';
 const newHeap = (): Heap<Job> =>
   new Heap((a, b) => a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.offset < b.offset));
 
+/** Whether its key has let it go, and no handler has had it. */
+export const isUnblocked = ({ keyHash, failures, dueMs }: Job): boolean =>
+  keyHash !== undefined && failures === 0 && dueMs === 0;
+
 /** The jobs of a partition that wait for their time, or for a worker. */
 export class WaitingJobs {
   #byDue = newHeap();
-  /**
-   * The jobs whose key has let them go. They have no due time, and would starve retries in the
-   * heap.
-   */
+  /** They have no due time, and would starve retries in the heap. */
   readonly #unblocked = new Set<Job>();
   #suspects: Job[] = [];
 
@@ -23,7 +24,7 @@ export class WaitingJobs {
     return this.#suspects.length;
   }
 
-  /** The most jobs that `takeDue` could give. */
+  /** The most jobs that `takeDue` and `takeUnblocked` could give. */
   mostDue(nowMs: number): number {
     return this.#unblocked.size + (this.nextDueMs <= nowMs ? this.#byDue.size : 0);
   }
@@ -31,22 +32,20 @@ export class WaitingJobs {
   /** A suspect is due at once. */
   add(job: Job): void {
     if (isSuspect(job)) this.#suspects.push(job);
+    else if (isUnblocked(job)) this.#unblocked.add(job);
     else this.#byDue.push(job);
-  }
-
-  addUnblocked(job: Job): void {
-    this.#unblocked.add(job);
   }
 
   takeDue(nowMs: number, limit: number): Job[] {
     const due: Job[] = [];
     while (due.length < limit && this.nextDueMs <= nowMs) due.push(this.#byDue.pop()!);
-    for (const job of this.#unblocked) {
-      if (due.length === limit) break;
-      this.#unblocked.delete(job);
-      due.push(job);
-    }
     return due;
+  }
+
+  takeUnblocked(limit: number): Job[] {
+    const jobs = this.#unblocked.values().take(limit).toArray();
+    for (const job of jobs) this.#unblocked.delete(job);
+    return jobs;
   }
 
   takeSuspects(limit: number): Job[] {

@@ -237,6 +237,9 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     const count = this.#handOut(Math.min(JOBS_PER_TURN, this.#limiter?.room ?? Infinity), nowMs);
     if (count === JOBS_PER_TURN) this.wake();
     this.#limiter?.began(count);
+    if (this.#limiter !== undefined && this.#workers.values().some(({ room }) => room > 0))
+      for (const ring of this.#openRings)
+        for (const { reader } of ring.partitions) reader.passOver();
     const backlog = this.#backlog(nowMs);
     for (const worker of this.#workers) {
       worker.flush(backlog);
@@ -296,7 +299,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       const before = jobs;
       for (const partition of ring.partitions) {
         const readers = takers.filter((each) => each.reads(partition));
-        if (readers.length > 0) jobs += partition.backlog(nowMs);
+        if (readers.length > 0) jobs += partition.backlog(nowMs, true);
         if (readers.some(({ maySuspect }) => maySuspect)) jobs += partition.reader.suspectCount;
       }
       if (before === 0 && jobs > 0) priority = ring.priority;

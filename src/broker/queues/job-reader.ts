@@ -4,6 +4,7 @@ import { keyHashOf } from '../../queue/busy-key.ts';
 import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import { type Matcher, matcherOf } from '../../queue/job-filter.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
+import { isUnblocked } from '../../queue/waiting-jobs.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
@@ -24,6 +25,8 @@ const RETRIES_AT_A_TIME = 1_000;
 const SUSPECTS_AT_A_TIME = 16;
 /** A partition passes over so many filtered or blocked records in one turn of the event loop. */
 const PASSED_PER_TURN = 1_000;
+
+const NO_KEY = { keyHash: undefined };
 
 /** What a reader tells its partition. */
 export interface ReaderEvents {
@@ -58,6 +61,7 @@ export class JobReader {
   #scan: RecordWalk | undefined;
   /** Read and not handed out yet, the next one last. */
   #retries: CheckedOffer[] = [];
+  #unblocked: CheckedOffer[] = [];
   #suspects: CheckedOffer[] = [];
   #filter: QueueFilter | undefined;
   #matcher: Matcher | undefined;
@@ -93,7 +97,7 @@ export class JobReader {
   /** Whether it holds records that it could hand out, or is reading some. */
   get isBuffering(): boolean {
     const hasFresh = this.#fresh !== undefined && this.#mayBegin;
-    return this.#isReading || hasFresh || this.#retries.length > 0;
+    return this.#isReading || hasFresh || this.#retries.length + this.#unblocked.length > 0;
   }
 
   /** Empty if there is none. */
@@ -116,12 +120,17 @@ export class JobReader {
     return this.#suspects.length + this.#jobs.waiting.suspectCount;
   }
 
-  /** The most jobs that it can give soon, without suspects. */
-  backlog(nowMs: number): number {
+  /**
+   * The most jobs that it can give soon, without suspects.
+   *
+   * @param isSure leaves new records out unless one is at hand, as they may be no jobs
+   */
+  backlog(nowMs: number, isSure = false): number {
     if (this.#retrier.obstacle !== '' || !this.#partition.knowsSafeRecords) return 0;
     const unread = this.#partition.readableEnd('read_committed') - this.#jobs.nextOffset;
-    const fresh = this.#mayBegin ? Math.max(0, unread) : 0;
-    return fresh + this.#retries.length + this.#beingRead + this.#jobs.waiting.mostDue(nowMs);
+    const hasFresh = this.#mayBegin && (!isSure || this.#fresh !== undefined);
+    const atHand = this.#retries.length + this.#unblocked.length + this.#beingRead;
+    return (hasFresh ? Math.max(0, unread) : 0) + atHand + this.#jobs.waiting.mostDue(nowMs);
   }
 
   wantsRead(nowMs: number): boolean {
@@ -131,8 +140,8 @@ export class JobReader {
   /** Forgets the records at hand. Their jobs wait again. */
   putBack(): void {
     this.#fresh = undefined;
-    for (const { offer } of [...this.#retries.splice(0), ...this.#suspects.splice(0)])
-      this.#jobs.release(offer.job);
+    for (const offers of [this.#retries, this.#unblocked, this.#suspects])
+      for (const { offer } of offers.splice(0).reverse()) this.#jobs.release(offer.job);
   }
 
   isJob(cursor: RecordCursor): boolean {
@@ -149,15 +158,17 @@ export class JobReader {
     // Jobs that are postponed again and again must not starve the new ones.
     this.#isTurnOfNew = !this.#isTurnOfNew;
     const isRetryNext = (this.#retries.at(-1)?.offer.job.dueMs ?? 0) > 0;
-    const fresh = this.#isTurnOfNew && isRetryNext ? this.#takeFresh() : undefined;
-    if (fresh !== undefined) return fresh;
-    for (;;) {
-      const next = (maySuspect ? this.#suspects.pop() : undefined) ?? this.#retries.pop();
-      if (next === undefined) return this.#takeFresh();
-      if (!this.#gate.admit(next.offer, next.check)) continue;
-      this.#endOrder(next.offer);
-      return next.offer;
-    }
+    return (
+      (maySuspect ? this.#takeFrom(this.#suspects) : undefined) ??
+      (this.#isTurnOfNew && isRetryNext ? this.#takeNew() : undefined) ??
+      this.#takeFrom(this.#retries) ??
+      this.#takeNew()
+    );
+  }
+
+  /** Goes on to the next new record that can begin. That needs no room under a limit. */
+  passOver(): void {
+    this.#takeFresh(false);
   }
 
   /** Begins to read records that `take` lacks, if there are any. Call it once in a turn. */
@@ -169,6 +180,7 @@ export class JobReader {
     const wanted = [
       ...(this.#suspects.length === 0 ? jobs.waiting.takeSuspects(SUSPECTS_AT_A_TIME) : []),
       ...(this.#retries.length === 0 ? jobs.waiting.takeDue(nowMs, RETRIES_AT_A_TIME) : []),
+      ...(this.#unblocked.length === 0 ? jobs.waiting.takeUnblocked(RETRIES_AT_A_TIME) : []),
     ];
     const hasNew = jobs.nextOffset < this.#partition.readableEnd('read_committed');
     const wantsFresh = hasNew && this.#fresh === undefined && this.#mayBegin;
@@ -190,7 +202,20 @@ export class JobReader {
     return this.#owner.signal.aborted;
   }
 
-  #takeFresh(): Offer | undefined {
+  #takeNew(): Offer | undefined {
+    return this.#takeFrom(this.#unblocked) ?? this.#takeFresh(true);
+  }
+
+  #takeFrom(offers: CheckedOffer[]): Offer | undefined {
+    for (let next = offers.pop(); next !== undefined; next = offers.pop()) {
+      if (!this.#gate.admit(next.offer, next.check)) continue;
+      this.#endOrder(next.offer);
+      return next.offer;
+    }
+    return undefined;
+  }
+
+  #takeFresh(mayTake: boolean): Offer | undefined {
     if (this.#gate.hasExpired(this.#freshCheck)) this.#fresh = undefined;
     const walk = this.#fresh;
     if (walk === undefined) return undefined;
@@ -199,9 +224,11 @@ export class JobReader {
       for (; this.#mayBegin && this.#passed < PASSED_PER_TURN; this.#passed++) {
         const cursor = walk.seek(this.#jobs.nextOffset);
         if (cursor === undefined) return this.#endWalk(walk);
-        const job = this.#begin(cursor);
-        const offer = job && this.#records.offerOf(job, cursor);
-        if (offer !== undefined && this.#gate.admit(offer, this.#freshCheck)) return offer;
+        const next = this.#passOrKeep(cursor);
+        if (next === undefined) continue;
+        if (!mayTake) break;
+        const offer = this.#records.offerOf(this.#jobs.begin(cursor.offset, next.keyHash), cursor);
+        if (this.#gate.admit(offer, this.#freshCheck)) return offer;
       }
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
@@ -218,8 +245,8 @@ export class JobReader {
     this.#skipTo(walk.nextOffset);
   }
 
-  /** Undefined if the record is no job, or must wait for its key. */
-  #begin(cursor: RecordCursor): Job | undefined {
+  /** Passes a record that is no job, or must wait for its key. Otherwise tells which key it holds. */
+  #passOrKeep(cursor: RecordCursor): Pick<Job, 'keyHash'> | undefined {
     const jobs = this.#jobs;
     const { offset } = cursor;
     if (!this.isJob(cursor)) return void jobs.skipTo(offset + 1);
@@ -231,10 +258,10 @@ export class JobReader {
     const ordersKeys = this.#owner.queue.ordersKeys || this.#records.isMarker(cursor);
     // Keys that are busy stay in order, also if the queue no longer asks for that.
     const key = ordersKeys || jobs.hasBusyKeys ? cursor.key : null;
-    if (key === null) return jobs.begin(offset);
+    if (key === null) return NO_KEY;
     const keyHash = keyHashOf(key);
     if (jobs.block(offset, keyHash)) return void this.#noteBlocked(cursor);
-    return jobs.begin(offset, ordersKeys ? keyHash : undefined);
+    return ordersKeys ? { keyHash } : NO_KEY;
   }
 
   #noteBlocked(cursor: RecordCursor): void {
@@ -281,7 +308,8 @@ export class JobReader {
     for (const offer of offers.toReversed()) {
       if (offer.isMarker) this.#blockedMarkers.delete(offer.job.offset);
       if (check.erased.has(offer.job.offset)) this.#events.erased([offer.job], 0);
-      else (isSuspect(offer.job) ? this.#suspects : this.#retries).push({ offer, check });
+      else if (isSuspect(offer.job)) this.#suspects.push({ offer, check });
+      else (isUnblocked(offer.job) ? this.#unblocked : this.#retries).push({ offer, check });
     }
     for (const job of unread) this.#jobs.release(job);
     this.#events.deleted(gone, 0);

@@ -139,9 +139,9 @@ export class QueuePartition {
     return { ...described, waiting: Math.max(0, described.waiting + unread + heldBack) };
   }
 
-  /** The most jobs that `take` can give soon, without suspects. */
-  backlog(nowMs: number): number {
-    return this.#mayOffer ? this.reader.backlog(nowMs) : 0;
+  /** See `JobReader.backlog`. */
+  backlog(nowMs: number, isSure = false): number {
+    return this.#mayOffer ? this.reader.backlog(nowMs, isSure) : 0;
   }
 
   /** @throws ApiError while it does not know all blocked records */

@@ -115,8 +115,9 @@ function* higherPriorityGoesFirst(history: QueueHistory): Iterable<string> {
     const sinceStep = Math.max(loadedStep, acknowledgedStep);
     // An earlier leader may have stored it, and this one may not know yet that it is safe.
     if (place?.offset !== offset || loadedStep > jobs.get(value)!.sentStep) continue;
+    // The messages of one turn leave in the order of the workers, not in that of the jobs.
     const overtakes = (each: Delivery): boolean =>
-      each.host === host && each.sent.step > sinceStep && each.sent.step < sent.step;
+      each.host === host && each.sent.step > sinceStep && each.sent.atMs < sent.atMs;
     for (const each of lower.filter(overtakes))
       yield `${nameOf(each)} has overtaken ${nameOf(first!)}`;
   }

@@ -42,7 +42,7 @@ function partition(log: number[]) {
         jobs.scanTo(jobs.scanOffset + 1);
       }
     },
-    take: () => jobs.waiting.takeDue(1, 9).forEach(offer),
+    take: () => [...jobs.waiting.takeDue(1, 9), ...jobs.waiting.takeUnblocked(9)].forEach(offer),
     accept: withJob(finish),
     retry: withJob((job) => jobs.retry(job, '', 3, 0, 1)),
     save() {

@@ -56,6 +56,51 @@ test.each([
   expect(partitions.length).toBeGreaterThan((0.5 * limit * spanMs) / jobMs);
 });
 
+test.each([2, 4])(
+  '%i brokers with slow jobs pass their only slot on without a stall',
+  async (nodes) => {
+    const { work, send, pass, sleep } = await queueWorld(
+      { concurrency: 1 },
+      { nodes, partitions: nodes },
+    );
+    for (const partition of upTo(nodes)) await send(upTo(50), { partition });
+    const { seen } = work(() => sleep(5_000));
+    await pass(200_000);
+    expect(seen.length).toBeGreaterThan(35);
+  },
+);
+
+test.each([1, 10])('a concurrency of 1 leaves a rate of %i whole', async (jobs) => {
+  const { work, send, pass } = await queueWorld({ concurrency: 1, rate: { jobs } }, THREE);
+  for (const partition of upTo(3)) await send(upTo(200), { partition });
+  const { seen } = work();
+  await pass(20_000);
+  expect(Math.abs(seen.length / 20 - jobs)).toBeLessThanOrEqual(jobs / 10);
+});
+
+test('records that a filter passes over take nothing of a limit', async () => {
+  const { work, send, pass, run, admin, cluster, sleep } = await queueWorld({}, { nodes: 2 });
+  await cluster.addTopic('urgent');
+  await cluster.move('urgent', 0, 2);
+  const spec = { priorities: { urgent: 1 }, filter: { key: 'job' }, concurrency: 1 };
+  await run(admin.createQueue('q', { topics: ['t', 'urgent'], ...spec }));
+  await send(upTo(200), { key: 'job' });
+  const { seen } = work(() => sleep(100));
+  for (const _ of upTo(300)) await send([0], { topic: 'urgent' }).then(() => pass(10));
+  expect(seen.length).toBeGreaterThan(25);
+});
+
+test('postponed keys leave room for the next jobs of others', async () => {
+  const { work, send, pass, run, client } = await queueWorld({ rate: { jobs: 100 }, order: 'key' });
+  const waiting = upTo(300).map((key) => ({ topic: 't', key: `${key}`, value: '0' }));
+  await run(client.producer().sendBatch(waiting));
+  const { seen } = work((job) => job.value === 0 && job.postpone({ delayMs: 100 }));
+  await pass(5_000);
+  await send([1, 2, 3, 4, 5], { key: 'healthy' });
+  await pass(2_000);
+  expect(seen).toContain('5#1');
+});
+
 test('a limit counts the jobs that run already, and can be lifted', async () => {
   const { work, send, pass, run, admin } = await queueWorld({}, THREE);
   const { seen } = work(hang);

@@ -70,9 +70,11 @@ function* leadersKeepRunningJobs(history: QueueHistory): Iterable<string> {
 function* concurrencyHolds({ deliveries, rules }: QueueHistory): Iterable<string> {
   const { concurrency } = rules;
   if (concurrency === undefined) return;
-  const spans = deliveries
-    .filter(isStored)
-    .map((each) => ({ first: each.reclaims ?? each, end: each.outcome!.received }))
+  // A worker repeats an outcome at the next leader, but its job has ended with the first one.
+  const answered = deliveries.filter(({ outcome }) => outcome !== undefined);
+  const spans = [...Map.groupBy(answered, (each) => each.reclaims ?? each)]
+    .filter(([, own]) => own.some(isStored))
+    .map(([first, own]) => ({ first, end: own[0]!.outcome!.received }))
     .sort((a, b) => a.first.sent.step - b.first.sent.step);
   let held: typeof spans = [];
   for (const span of spans) {

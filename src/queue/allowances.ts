@@ -109,6 +109,7 @@ export class Allowances {
     if (facts.rateJobs > 0) this.#deal(demand.unused, facts, nowMs);
     const tokens = leader.credit;
     leader.credit = 0;
+    if (tokens > 0) this.#activeMs = nowMs;
     const quietMs = Math.floor((nowMs - this.#activeMs) / 4);
     const waitMs = Math.min(LONGEST_WAIT_MS, Math.max(SHORTEST_WAIT_MS, quietMs));
     return { tokens, slots, waitMs };
@@ -124,7 +125,7 @@ export class Allowances {
       if (leader.turnMs !== undefined && nowMs - leader.turnMs >= TURN_MS)
         [leader.lastTurnMs, leader.turnMs] = [leader.turnMs, undefined];
       if (nowMs - leader.heardMs <= ALLOWANCE_MS) continue;
-      leader.demand = { ...leader.demand, wanted: 0 };
+      leader.demand = { ...leader.demand, wanted: 0, begun: 0 };
       if (!facts.leaderIds.has(nodeId) && this.#leaders.delete(nodeId))
         this.#orphan(leader, facts, nowMs);
     }
@@ -147,7 +148,11 @@ export class Allowances {
     // A leader without waiting jobs cannot give its running ones up.
     const kept = sum(leaders, ({ demand }) => (demand.wanted > 0 ? 0 : demand.running));
     const needOf = ({ demand }: Leader): number => demand.running + demand.wanted;
-    const share = divide(facts.concurrency - kept, wanting, needOf).get(asking) ?? 0;
+    const shares = divide(facts.concurrency - kept, wanting, needOf);
+    // Slots for jobs that may come are only those that no waiting job needs.
+    const spare = facts.concurrency - kept - sum(wanting, (leader) => shares.get(leader)!);
+    const ahead = divide(spare, leaders, ({ demand }) => 2 * demand.begun).get(asking) ?? 0;
+    const share = (shares.get(asking) ?? (ahead > 0 ? asking.demand.running : 0)) + ahead;
     const taken = sum(leaders, (leader) => (leader === asking ? 0 : leader.slots));
     return Math.max(0, Math.min(share, facts.concurrency - taken - this.#orphans.slots));
   }
@@ -159,7 +164,12 @@ export class Allowances {
     this.#filledMs = nowMs;
     // A token is of no use without a slot. One that is full becomes free soon if the jobs are quick.
     const wantedBy = ({ granted, demand: { running, begun, wanted } }: Leader): number =>
-      concurrency === 0 || granted > running || (granted > 0 && begun > running) ? wanted : 0;
+      concurrency === 0 || granted > running || (granted > 0 && begun > running)
+        ? Math.max(wanted, 2 * begun)
+        : 0;
+    // Credit of a higher rate would be a debt that the lower one takes long to pay off.
+    if (sum(leaders, ({ credit }) => credit) > 1 + BURST_MS * perMs)
+      for (const leader of leaders) leader.credit = 0;
     for (const leader of leaders) {
       const surplus = Math.max(0, leader.credit - wantedBy(leader));
       leader.credit -= surplus;

@@ -291,7 +291,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     };
   }
 
-  #wanted(): { count: number; priority: number } {
+  #wanted(): { count: number; jobs: number; priority: number } {
     const nowMs = this.#parts.nowMs();
     const takers = [...this.#workers].filter(({ room }) => room > 0);
     let [jobs, priority] = [0, 0];
@@ -305,7 +305,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       if (before === 0 && jobs > 0) priority = ring.priority;
     }
     const room = takers.reduce((sum, worker) => sum + worker.room, 0);
-    return { count: Math.min(jobs, room), priority };
+    return { count: Math.min(jobs, room), jobs, priority };
   }
 
   #readAhead(nowMs: number): void {

@@ -9,8 +9,8 @@ export interface Limited {
   queue(): QueueImage;
   /** Those that are loaded. */
   partitions(): readonly { readonly running: number }[];
-  /** How many more jobs the workers would take now, and the highest priority among them. */
-  wanted(): { readonly count: number; readonly priority: number };
+  /** How many `jobs` wait, the `count` of them that workers would take now, and their top priority. */
+  wanted(): { readonly count: number; readonly jobs: number; readonly priority: number };
   wake(): void;
 }
 
@@ -116,10 +116,10 @@ export class Limiter {
   async #ask(): Promise<void> {
     const { clock, timers, nodeId } = this.#parts;
     const { queueId, name } = this.#limited.queue();
-    const { count, priority } = this.#limited.wanted();
+    const { count, jobs, priority } = this.#limited.wanted();
     const [begun, hasHandedOver] = [this.#begun, this.#hasHandedOver];
     // Workers have room for few quick jobs at a time, and a call for each few would slow them down.
-    const wanted = Math.max(count, 2 * begun);
+    const wanted = Math.min(jobs, Math.max(count, 2 * begun));
     const demand = {
       nodeId,
       incarnation: this.#incarnation,

@@ -101,6 +101,30 @@ test('postponed keys leave room for the next jobs of others', async () => {
   expect(seen).toContain('5#1');
 });
 
+test('brokers that keep up with quick jobs leave their slots to one with a backlog', async () => {
+  const { work, send, pass, sleep, client } = await queueWorld({ concurrency: 12 }, THREE);
+  await send(Array(500).fill(200), { partition: 0 });
+  const { seen } = work(({ value }) => sleep(value), { concurrency: 50 });
+  const producer = client.producer({ value: 'json' });
+  for (const _ of upTo(200)) {
+    for (const partition of [1, 2]) void producer.send({ topic: 't', partition, value: 5 });
+    await pass(20);
+  }
+  expect(seen.filter((job) => job === '200#1').length).toBeGreaterThan(160);
+});
+
+test('a much lower rate holds up no job for the tokens of the old one', async () => {
+  const { work, send, pass, run, admin } = await queueWorld({ rate: { jobs: 1_000 } }, THREE);
+  for (const partition of upTo(3)) await send(upTo(1_000), { partition });
+  const { seen } = work();
+  await pass(1_000);
+  await run(admin.alterQueue('q', { rate: { jobs: 1 } }));
+  await pass(1_000);
+  const { length } = seen;
+  await pass(5_000);
+  expect(Math.abs(seen.length - length - 5)).toBeLessThanOrEqual(1);
+});
+
 test('a limit counts the jobs that run already, and can be lifted', async () => {
   const { work, send, pass, run, admin } = await queueWorld({}, THREE);
   const { seen } = work(hang);

@@ -9,6 +9,8 @@ const USER_TIMES = 3;
 const CLIENT_TIMES = 1;
 /** A write needs the rest to store its batches. */
 const LONE_SHARE = 3 / 4;
+/** Of the memory for all writes. Callers that have hung up on a write leave the rest to others. */
+const ABANDONING_SHARE = 3 / 4;
 /** The request, the item of a stream, and the message that has left. */
 const ABANDONED_COPIES = 3;
 
@@ -37,6 +39,9 @@ export class RunningWrites {
     const shares = sharesOf(caller);
     const freeBytes = ALL_SHARE * this.#limitBytes - this.#allBytes;
     if (this.#allBytes > 0 && bytes > freeBytes) throw overloaded('this node');
+    const isAbandoning = this.#bytes.has(abandonedKey(caller));
+    if (isAbandoning && this.#allBytes + bytes > ABANDONING_SHARE * ALL_SHARE * this.#limitBytes)
+      throw overloaded(caller.principal);
     for (const [key, times] of shares) {
       const taken = this.#bytes.get(key);
       if (taken !== undefined && taken + bytes > times * freeBytes)
@@ -52,7 +57,7 @@ export class RunningWrites {
 
   /** A write whose caller has hung up counts until its leader has answered, or its stream has ended. */
   abandoned(caller: Caller): (growth: number) => void {
-    const shares = sharesOf(caller);
+    const shares = sharesOf(caller).set(abandonedKey(caller), 0);
     return (growth) => this.#count(shares, ABANDONED_COPIES * growth);
   }
 
@@ -65,6 +70,9 @@ export class RunningWrites {
     }
   }
 }
+
+const abandonedKey = ({ principal, clientId }: Caller): string =>
+  JSON.stringify([principal, clientId, 'abandoned']);
 
 function sharesOf({ principal, clientId }: Caller): Map<string, number> {
   const shares = new Map([[JSON.stringify([principal, clientId]), CLIENT_TIMES]]);

@@ -23,3 +23,19 @@ test('a client id, a user and all callers each have their share, which they get 
   await Promise.all(running);
   expect([fill('eve', 'a', 601), fill('eve', 'a', 600)]).toEqual([0, 1]);
 });
+
+test('programs that have hung up on writes leave a quarter to the others', async () => {
+  const writes = new RunningWrites(8_000);
+  const write = (clientId, bytes) =>
+    writes.run({ principal: 'User:ANONYMOUS', clientId }, bytes, async () => {});
+  const pods = Array.from({ length: 40 }, (_, at) => `pod-${at}`);
+  const hangUp = (clientId) => writes.abandoned({ principal: 'User:ANONYMOUS', clientId })(10);
+  for (let round = 0; round < 10; round++)
+    for (const pod of pods)
+      await write(pod, 30).then(
+        () => hangUp(pod),
+        () => {},
+      );
+  await expect(write('pod-0', 30)).rejects.toThrow('take their share');
+  await write('billing', 1_000);
+});

@@ -1,4 +1,5 @@
 import { assert } from '../model/assert.ts';
+import { UnreadAnswers } from './unread-answers.ts';
 
 /**
  * The memory that the requests and answers of all connections may take. The broker accepts requests
@@ -8,6 +9,8 @@ import { assert } from '../model/assert.ts';
  */
 export class MemoryBudget {
   readonly limitBytes: number;
+  /** They may take half, so that they never make the broker refuse a request. */
+  readonly unread: UnreadAnswers;
   readonly #arrivingLimitBytes: number;
   readonly #leavingLimitBytes: number;
   #usedBytes = 0;
@@ -17,6 +20,7 @@ export class MemoryBudget {
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
+    this.unread = new UnreadAnswers(limitBytes / 2);
     this.#arrivingLimitBytes = limitBytes + Math.floor(limitBytes / 4);
     this.#leavingLimitBytes = limitBytes + Math.floor(limitBytes / 2);
   }

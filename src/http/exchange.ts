@@ -58,6 +58,11 @@ export class Exchange {
     return this.#response.headersSent;
   }
 
+  /** Its answers count against the program that `ownerOf` names. */
+  belongsTo(ownerOf: () => string): void {
+    this.#sendQueue.ownerOf = ownerOf;
+  }
+
   abort(reason: ApiError): void {
     this.#aborter.abort(reason);
   }

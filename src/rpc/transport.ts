@@ -138,6 +138,17 @@ export interface MemoryAccount {
    */
   hold(bytes: number): boolean;
   give(bytes: number): void;
+  /** Cuts answers of unary calls when too many of them wait. */
+  readonly unread?: { add(answer: UnreadAnswer): void; delete(answer: UnreadAnswer): void };
+}
+
+/** The answer of a unary call, while it waits for its caller to read it. */
+export interface UnreadAnswer {
+  /** The same for all calls of one program. */
+  readonly owner: string;
+  readonly bytes: number;
+  /** Ends its call, and gives its memory back. */
+  cut(): void;
 }
 
 export interface CallOptions extends Routing {

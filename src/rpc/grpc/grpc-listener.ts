@@ -15,6 +15,7 @@ import type { Timer, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { formatAddress, parseAddress } from '../address.ts';
 import { admit } from '../admit.ts';
+import { hostOf, onBehalfOf } from '../callers.ts';
 import { isOutcome, refusalOf, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
 import { toBuffer, toBytes } from '../plain-bytes.ts';
 import type {
@@ -315,6 +316,8 @@ class GrpcListener implements Listener {
             const begin = (admission: Admitted): void => {
               const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
               this.#admissions.set(metadata, { admission, lowerReserve });
+              sendQueue.ownerOf = () =>
+                admission === undefined ? hostOf(sendQueue.call.peer) : onBehalfOf(admission);
               if (!isOver) pass(metadata);
             };
             if (isHealth(path)) pass(metadata);
@@ -378,15 +381,16 @@ function chargedCall(
   const send = charged.sendMessage.bind(charged);
   charged.sendMessage = (message: unknown, callback: () => void): void => {
     const bytes = message instanceof Uint8Array ? message.length : STANDARD_ANSWER_BYTES;
-    sendQueue.send(bytes, (left) =>
-      send(message, () => {
-        left();
-        callback();
-      }),
-    );
+    sendQueue.send(bytes, (left) => send(message, both(left, callback)));
   };
   return charged;
 }
+
+/** A closure beside the message would keep it in memory, although grpc-js has copied it. */
+const both = (first: () => void, second: () => void) => (): void => {
+  first();
+  second();
+};
 
 /** `varve.v1.LogService` of `/varve.v1.LogService/Produce`. */
 const serviceOf = (path: string): string => path.split('/')[1]!;

@@ -1,6 +1,6 @@
 import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../error-message.ts';
-import type { ListenOptions, RpcStatus } from '../transport.ts';
+import type { ListenOptions, RpcStatus, UnreadAnswer } from '../transport.ts';
 
 type Limits = Pick<ListenOptions, 'memory' | 'stalledReaderMs' | 'onRefused'>;
 
@@ -22,7 +22,11 @@ interface UnsentMessage {
   readonly bytes: number;
   /** The tick in which it was handed over. */
   readonly tick: number;
+  unread: UnreadAnswer | undefined;
 }
+
+/** A smaller answer takes less memory than its open call does. */
+const SMALL_ANSWER_BYTES = 16 * 1024;
 
 /** How often the waiting messages are checked within `stalledReaderMs`. */
 export const STALL_TICKS = 4;
@@ -52,7 +56,16 @@ export class UnsentMessages {
 
   remove(message: UnsentMessage): void {
     this.#messages.delete(message);
+    if (message.unread !== undefined) this.#limits.memory.unread?.delete(message.unread);
     this.#limits.memory.give(message.bytes);
+  }
+
+  /** Counts a message against the limit for the unread answers of all listeners, too. */
+  addUnread(message: UnsentMessage, owner: string): void {
+    if (!this.#messages.has(message)) return;
+    const cut = (): void => this.#cut(message.sendQueue, 'has left most answers unread');
+    message.unread = { owner, bytes: message.bytes, cut };
+    this.#limits.memory.unread?.add(message.unread);
   }
 
   /** How often `tick` was called. */
@@ -64,17 +77,16 @@ export class UnsentMessages {
    * Ends calls until the rest fits. Begins with the client that has left a message unread longest.
    */
   shed(): void {
-    const { memory, onRefused } = this.#limits;
     for (const { sendQueue } of this.#messages) {
-      if (memory.hold(0)) return;
-      onRefused('queued.max.request.bytes', sendQueue.call.peer);
-      sendQueue.call.cut(
-        rpcStatusOfError(
-          Errors.BROKER_OVERLOADED,
-          'requests and answers take all the memory that they may, and this client has left an answer unread longest',
-        ),
-      );
+      if (this.#limits.memory.hold(0)) return;
+      this.#cut(sendQueue, 'has left an answer unread longest');
     }
+  }
+
+  #cut({ call }: SendQueue, why: string): void {
+    this.#limits.onRefused('queued.max.request.bytes', call.peer);
+    const detail = `requests and answers take all the memory that they may, and this client ${why}`;
+    call.cut(rpcStatusOfError(Errors.BROKER_OVERLOADED, detail));
   }
 
   /** Must be called `STALL_TICKS` times in `stalledReaderMs`. */
@@ -103,6 +115,8 @@ export class SendQueue {
   #isClosed = false;
   /** The client was told that it reads too slowly. */
   isStalled = false;
+  /** Set for a unary call: names the program that has made it. */
+  ownerOf: (() => string) | undefined;
 
   constructor(call: SendingCall, all: UnsentMessages) {
     this.call = call;
@@ -116,10 +130,12 @@ export class SendQueue {
       send(this.#left);
       return;
     }
-    const message = { sendQueue: this, bytes, tick: this.#all.ticks };
+    const message = { sendQueue: this, bytes, tick: this.#all.ticks, unread: undefined };
     this.#messages.push(message);
     const fits = this.#all.add(message);
     send(this.#left);
+    if (this.ownerOf !== undefined && bytes > SMALL_ANSWER_BYTES)
+      this.#all.addUnread(message, this.ownerOf());
     if (!fits) this.#all.shed();
   }
 

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import { afterEach, describe, expect, test } from 'vitest';
 import { MemoryBudget } from '../../../../src/broker/memory-budget.ts';
@@ -107,6 +108,17 @@ describe('what waits to be sent', () => {
     await until(() => request.closed);
     expect(world.refused).toEqual(['grpc.stalled.reader.ms']);
     await until(() => world.memory.usedBytes === 0);
+    expect(await echo(world.connect())).toEqual(bytes(1));
+    expect(world.unexpected).toEqual([]);
+  });
+
+  test('leaves room for requests, however many unary answers a program does not read', async () => {
+    const world = await openRefusing();
+    const requests = Array.from({ length: 10 }, () => openCall(world, unaryPath('Large'), 10));
+    for (const request of requests) request.end(Buffer.alloc(5));
+    await Promise.all(requests.map((request) => once(request, 'response')));
+    expect(world.memory.usedBytes).toBeLessThan(7 * MIB);
+    expect(world.refused).toContain('queued.max.request.bytes');
     expect(await echo(world.connect())).toEqual(bytes(1));
     expect(world.unexpected).toEqual([]);
   });

@@ -160,7 +160,9 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
       const { written, read } = this.#service;
       if (written !== undefined) this.#throttle.charge(written(item));
       const answer = await this.#service.run(item);
-      if (read !== undefined) this.#throttle.charge(read(answer));
+      // An answer without records must not make the next read wait for the debt of other streams.
+      const readBytes = read?.(answer) ?? 0;
+      if (readBytes > 0) this.#throttle.charge(readBytes);
       this.#answer(item, answer);
     } catch (error) {
       this.#failed(item, error);

@@ -21,6 +21,8 @@ import { payloadBytes } from './throttle.ts';
 const ITEM_BYTES = 256;
 /** Each read may take a megabyte for its answer. */
 const READS_AT_A_TIME = 64;
+/** A stream carries out any further withdrawn reads. */
+const MAX_WITHDRAWN = 10_000;
 
 const bytesOfRecords = (records: readonly KeyRecord[]): number =>
   records.reduce((sum, record) => sum + sizeOf(record), ITEM_BYTES);
@@ -28,6 +30,7 @@ const bytesOfKeys = (keys: readonly KeyVersion[]): number =>
   keys.reduce((sum, { key }) => sum + 64 + key.length, 0);
 
 const CONFLICT = toErrorMessage(Errors.VERSION_CONFLICT);
+const WITHDRAWN = toErrorMessage(Errors.REQUEST_TIMED_OUT, 'the client has withdrawn the read');
 
 /** `varve.v1.KeyService.Append`. */
 export const appendService = (
@@ -58,23 +61,37 @@ export const appendService = (
   responseOf: (appends) => ({ appends }),
 });
 
-/** `varve.v1.KeyService.ReadKey`. */
-export const readService = (
+/** `varve.v1.KeyService.ReadKey`, for one stream. */
+export function readService(
   broker: UseCases,
-): ItemService<ReadKeyRequest, KeyRead, KeyRecords, ReadKeyResponse> => ({
-  name: 'ReadKey',
-  concurrency: READS_AT_A_TIME,
-  read: ({ records }) => payloadBytes(records),
-  itemsOf: ({ reads }) => reads,
-  bytesOf: ({ key }) => ITEM_BYTES + key.length,
-  wait: (read) => (read.maxWaitMs > 0 ? broker.waitForKey(read) : undefined),
-  run: async (read) => ({ correlationId: read.correlationId, ...(await broker.readKey(read)) }),
-  refused: ({ correlationId }, { error, message }) => ({
-    correlationId,
-    error: toErrorMessage(error, message),
-    records: [],
-    more: false,
-  }),
-  sizeOf: ({ records }) => bytesOfRecords(records),
-  responseOf: (reads) => ({ reads }),
+): ItemService<ReadKeyRequest, KeyRead, KeyRecords, ReadKeyResponse> {
+  /** The id of a read that was answered meanwhile stays until the client uses it again. */
+  const unwanted = new Set<number>();
+  return {
+    name: 'ReadKey',
+    concurrency: READS_AT_A_TIME,
+    read: ({ records }) => payloadBytes(records),
+    itemsOf({ reads, withdrawn }) {
+      for (const { correlationId } of withdrawn)
+        if (unwanted.size < MAX_WITHDRAWN) unwanted.add(correlationId);
+      if (unwanted.size > 0) for (const { correlationId } of reads) unwanted.delete(correlationId);
+      return reads;
+    },
+    bytesOf: ({ key }) => ITEM_BYTES + key.length,
+    wait: (read) => (read.maxWaitMs > 0 ? broker.waitForKey(read) : undefined),
+    run: async (read) =>
+      unwanted.delete(read.correlationId)
+        ? failedRead(read, WITHDRAWN)
+        : { correlationId: read.correlationId, ...(await broker.readKey(read)) },
+    refused: (read, { error, message }) => failedRead(read, toErrorMessage(error, message)),
+    sizeOf: ({ records }) => bytesOfRecords(records),
+    responseOf: (reads) => ({ reads }),
+  };
+}
+
+const failedRead = ({ correlationId }: KeyRead, error: KeyRecords['error']): KeyRecords => ({
+  correlationId,
+  error,
+  records: [],
+  more: false,
 });

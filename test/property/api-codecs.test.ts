@@ -219,6 +219,7 @@ const kinds: Kind[] = [
           appendId: text,
         }),
       ),
+      withdrawn: some(fc.record({ correlationId: int32 })),
     }),
   },
   {

@@ -14,6 +14,7 @@ import {
   type KeyItem,
   KeyStream,
   POLLS,
+  READS,
   type StreamKind,
 } from './key-stream.ts';
 
@@ -25,7 +26,7 @@ const IDLE_MS = 2_000;
 
 /** Brings items to the leaders of their partitions, and repeats them until they are answered. */
 export class KeyRouter {
-  /** Hears how the bytes of items change that are still on their way, although their calls have ended. */
+  /** Hears how the bytes of writes change that are still on their way, although their calls have ended. */
   onAbandoned: ((growth: number) => void) | undefined;
   readonly #env: ClientEnv;
   readonly #channels: BrokerChannels;
@@ -114,7 +115,7 @@ export class KeyRouter {
       kind,
       this.#env,
       to,
-      kind === POLLS ? undefined : this.onAbandoned,
+      kind === READS || kind === POLLS ? undefined : this.onAbandoned,
     );
     this.#streams.push(stream);
     this.#watch.begin();

@@ -47,6 +47,8 @@ export interface StreamKind<Item extends KeyItem = KeyItem, Answer extends KeyAn
   /** The most items of one message, if not only its size limits them. */
   readonly maxItems?: number;
   requestOf(items: readonly Item[]): unknown;
+  /** The request that asks the broker to leave out these items, if it can. */
+  withdrawalOf?(items: readonly KeyItem[]): unknown;
   answersOf(response: unknown): readonly Answer[];
 }
 
@@ -64,7 +66,8 @@ export const READS: StreamKind<KeyRead, KeyRecords> = {
   waitMs: 0,
   maxBytes: Number.POSITIVE_INFINITY,
   maxSent: Number.POSITIVE_INFINITY,
-  requestOf: (reads) => ({ reads }),
+  requestOf: (reads) => ({ reads, withdrawn: [] }),
+  withdrawalOf: (withdrawn) => ({ reads: [], withdrawn }),
   answersOf: ({ reads }: { reads: KeyRecords[] }) => reads,
 };
 
@@ -84,6 +87,7 @@ export const POLLS: StreamKind<KeyRead, KeyRecords> = {
  */
 export const ITEM_BYTES = 256;
 const MESSAGE_BYTES = 1024 * 1024;
+const WITHDRAWALS_IN_A_MESSAGE = 1_000;
 
 /** An item on its way, over all its attempts. */
 export interface KeyCall<Item extends KeyItem = KeyItem> {
@@ -140,6 +144,8 @@ export class KeyStream implements TypedStreamEvents<unknown> {
    * ended.
    */
   readonly #sent = new Slots<Attempt>();
+  /** Sent and unanswered, and the broker is yet to hear that their calls have ended. */
+  readonly #unwanted = new Set<Attempt>();
   #bytes = 0;
   /** Of the unsent items whose calls have ended since the last sweep. */
   #withdrawnBytes = 0;
@@ -199,6 +205,11 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     attempt.settle(undefined);
     this.#countAbandoned(attempt.call.bytes);
     if (!attempt.isSent) this.#withdrawnBytes += attempt.call.bytes;
+    else if (this.kind.withdrawalOf !== undefined) {
+      // Under a quota they wait at the broker, and would use up what their repeats need.
+      this.#unwanted.add(attempt);
+      this.#flushSoon();
+    }
     if (2 * this.#withdrawnBytes <= this.#bytes) return;
     this.#withdrawnBytes = 0;
     this.#unsent.remove((each) => {
@@ -244,9 +255,12 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     }
   }
 
-  #forget({ isAwaited, call }: Attempt): void {
-    this.#bytes -= call.bytes;
-    if (!isAwaited) this.#countAbandoned(-call.bytes);
+  #forget(attempt: Attempt): void {
+    this.#bytes -= attempt.call.bytes;
+    if (attempt.isAwaited) return;
+    this.#countAbandoned(-attempt.call.bytes);
+    // Another item may get its correlation id now.
+    this.#unwanted.delete(attempt);
   }
 
   #countAbandoned(growth: number): void {
@@ -262,6 +276,12 @@ export class KeyStream implements TypedStreamEvents<unknown> {
 
   #flush(): void {
     this.#isFlushDue = false;
+    while (this.#mayWrite && this.#unwanted.size > 0) {
+      const attempts = [...this.#unwanted].slice(0, WITHDRAWALS_IN_A_MESSAGE);
+      for (const attempt of attempts) this.#unwanted.delete(attempt);
+      const items = attempts.map(({ call }) => call.item);
+      this.#mayWrite = this.#stream.send(this.kind.withdrawalOf!(items));
+    }
     while (this.#mayWrite) {
       const items = this.#nextMessage();
       if (items.length === 0) return;

@@ -8,6 +8,7 @@ import type {
   KeyRecord,
   KeyRecords,
   KeyVersion,
+  WithdrawnRead,
 } from '../generated/varve/v1/key.ts';
 import {
   boolFieldSize,
@@ -235,6 +236,24 @@ export const keyReadCodec: EntryCodec<KeyRead> = {
       else reader.skip(tag);
     }
     return read;
+  },
+};
+
+export const withdrawnReadCodec: EntryCodec<WithdrawnRead> = {
+  size: ({ correlationId }) => integerFieldSize(correlationId),
+
+  write(writer, { correlationId }) {
+    writer.integerField(1, correlationId);
+  },
+
+  read(reader) {
+    let correlationId = 0;
+    while (reader.hasMore) {
+      const tag = reader.tag();
+      if (tag === integerTag(1)) correlationId = reader.int32();
+      else reader.skip(tag);
+    }
+    return { correlationId };
   },
 };
 

@@ -1,5 +1,10 @@
 import { CorruptError } from '../../codec/reader.ts';
-import type { KeyService } from '../generated/varve/v1/key.ts';
+import type {
+  KeyRead,
+  KeyService,
+  ReadKeyRequest,
+  WithdrawnRead,
+} from '../generated/varve/v1/key.ts';
 import type { MessageCodec } from '../method.ts';
 import type { MethodsOf } from '../protobuf/proto-codec.ts';
 import {
@@ -9,7 +14,13 @@ import {
   ProtobufReader,
   ProtobufWriter,
 } from '../protobuf/protobuf.ts';
-import { keyAppendCodec, keyAppendedCodec, keyReadCodec, keyRecordsCodec } from './key-codecs.ts';
+import {
+  keyAppendCodec,
+  keyAppendedCodec,
+  keyReadCodec,
+  keyRecordsCodec,
+  withdrawnReadCodec,
+} from './key-codecs.ts';
 import { MAX_ENTRIES } from './log-codecs.ts';
 
 const MIB = 1024 * 1024;
@@ -39,12 +50,40 @@ function listCodec<Name extends string, Item>(
       while (reader.hasMore) {
         const tag = reader.tag();
         if (tag !== bytesTag(1)) reader.skip(tag);
-        else if (items.push(reader.entry(codec)) > MAX_ENTRIES)
-          throw new CorruptError(`a message has more than ${MAX_ENTRIES} ${name}`);
+        else add(items, reader.entry(codec), name);
       }
       return { [name]: items } as Record<Name, Item[]>;
     },
   };
+}
+
+const readRequestCodec: MessageCodec<ReadKeyRequest> = {
+  encode({ reads, withdrawn = [] }) {
+    const size = entriesSize(keyReadCodec, reads) + entriesSize(withdrawnReadCodec, withdrawn);
+    const writer = new ProtobufWriter(size);
+    writer.entries(1, keyReadCodec, reads);
+    writer.entries(2, withdrawnReadCodec, withdrawn);
+    return writer.finish();
+  },
+
+  decode(bytes) {
+    const reader = new ProtobufReader(bytes, requestHeapBytes(bytes.length));
+    const reads: KeyRead[] = [];
+    const withdrawn: WithdrawnRead[] = [];
+    while (reader.hasMore) {
+      const tag = reader.tag();
+      if (tag === bytesTag(1)) add(reads, reader.entry(keyReadCodec), 'reads');
+      else if (tag === bytesTag(2))
+        add(withdrawn, reader.entry(withdrawnReadCodec), 'withdrawn reads');
+      else reader.skip(tag);
+    }
+    return { reads, withdrawn };
+  },
+};
+
+function add<Item>(items: Item[], item: Item, name: string): void {
+  if (items.push(item) > MAX_ENTRIES)
+    throw new CorruptError(`a message has more than ${MAX_ENTRIES} ${name}`);
 }
 
 /** The streams of `varve.v1.KeyService`. */
@@ -56,7 +95,7 @@ export const keyMethods: MethodsOf<KeyService> = {
   },
   readKey: {
     path: '/varve.v1.KeyService/ReadKey',
-    request: listCodec('reads', keyReadCodec, requestHeapBytes),
+    request: readRequestCodec,
     response: listCodec('reads', keyRecordsCodec),
   },
 };

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { RunningWrites } from '../../../src/gateway/running-writes.ts';
 import { RpcCode } from '../../../src/rpc/transport.ts';
 import { bytes, gatewayWorld, keyed, numbers, valuesOf } from './gateway-world.ts';
 
@@ -202,4 +203,56 @@ test('a cursor is refused at once if its topic was created again with fewer part
   const startMs = elapsedMs();
   expect(await refusal('read', { cursor })).toContain('created again');
   expect(elapsedMs() - startMs).toBeLessThan(1_000);
+});
+
+test('reads of a key get their quota, although their callers repeat them at their deadline', async () => {
+  const { ask, begin, user, admin, run, pass, env } = await gatewayWorld(1, { nodes: 1 });
+  await run(admin.createTable('prices', { partitionCount: 1 }));
+  const of = { topic: 'prices', key: bytes('tea') };
+  await ask('append', { ...of, values: [Buffer.alloc(10_000)] });
+  await user('ann', { consumer: 'prices', group: 'g' });
+  await run(admin.setQuota({ user: 'ann' }, { consumerByteRate: 100_000 }));
+  let answers = 0;
+  let isOver = false;
+  const repeat = async () => {
+    while (!isOver) {
+      const late = new AbortController();
+      env.timers.after(2_000, () => late.abort());
+      await begin('read', { ...of, user: 'ann', signal: late.signal }).then(
+        () => answers++,
+        () => {},
+      );
+    }
+  };
+  const threads = [];
+  for (const _ of numbers(40)) {
+    threads.push(repeat());
+    await pass(50);
+  }
+  await pass(8_000);
+  const before = answers;
+  await pass(5_000);
+  expect(answers - before).toBeGreaterThan(35);
+  expect(answers - before).toBeLessThan(55);
+  isOver = true;
+  await run(Promise.all(threads));
+});
+
+test('reads whose callers have hung up take none of the memory for writes', async () => {
+  const { ask, begin, user, admin, run, pass } = await gatewayWorld(1, { nodes: 1 });
+  await run(admin.createTable('prices', { partitionCount: 1 }));
+  const of = { topic: 'prices', key: bytes('tea') };
+  await ask('append', { ...of, values: [Buffer.alloc(50_000)] });
+  await user('ann', { consumer: 'prices', group: 'g' });
+  await run(admin.setQuota({ user: 'ann' }, { consumerByteRate: 1_000 }));
+  await pass(100);
+  const count = vi.fn();
+  using _ = vi.spyOn(RunningWrites.prototype, 'abandoned').mockReturnValue(count);
+  await ask('read', { ...of, user: 'ann' });
+  const gone = new AbortController();
+  const late = begin('read', { ...of, user: 'ann', signal: gone.signal }).catch(() => 'gone');
+  await pass(1_000);
+  gone.abort();
+  await pass(100);
+  expect([await late, count.mock.calls]).toEqual(['gone', []]);
 });

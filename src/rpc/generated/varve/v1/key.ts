@@ -53,6 +53,11 @@ export interface KeyAppended {
 
 export interface ReadKeyRequest {
   readonly reads: readonly KeyRead[];
+  readonly withdrawn: readonly WithdrawnRead[];
+}
+
+export interface WithdrawnRead {
+  readonly correlationId: number;
 }
 
 export interface KeyRead {

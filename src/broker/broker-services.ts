@@ -5,6 +5,7 @@ import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import type { Clock, FileSystem, PasswordHashing, Random, Timers } from '../env/ports.ts';
+import { Lanes } from '../env/serial-lane.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { LoginConfig } from '../login/login-config.ts';
@@ -36,6 +37,7 @@ import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
 import { KeyWaits } from './keys/key-waits.ts';
+import { ANNOUNCING_READS } from './keys/read-key.ts';
 import { RecordCache } from './keys/record-cache.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { PartitionMeters } from './partition-meters.ts';
@@ -134,6 +136,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly partitionMeters: PartitionMeters;
   readonly keyWaits: KeyWaits;
   readonly recordCache: RecordCache;
+  readonly announcingReads: Lanes;
   readonly refusals: RefusalLog;
 }
 
@@ -286,6 +289,7 @@ export function makeServices(
     partitionMeters: byPartition,
     keyWaits: new KeyWaits({ ...parts, replicas }),
     recordCache: new RecordCache(),
+    announcingReads: new Lanes(ANNOUNCING_READS),
     producerIds,
     uncleanElections: new UncleanElections({ ...parts, image, isActive, logEnds }),
     topicPurges: new TopicPurges({

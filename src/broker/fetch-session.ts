@@ -40,6 +40,8 @@ export interface FetchedRecords {
   readonly resumeOffset?: Offset;
   /** The follower to which the reader is redirected; set with NOT_LEADER_OR_FOLLOWER. */
   readonly nearbyId?: NodeId;
+  /** The size of records that wait for `FetchSession.sendAnnounced`. */
+  readonly announcedBytes?: number;
 }
 
 /** Where a session sends what it read. It is never called inside a call of the session. */
@@ -74,6 +76,11 @@ export interface FetchLimits {
    * is larger.
    */
   readonly messageBytes: number;
+  /**
+   * When more is ready at once, the session announces it and waits for `sendAnnounced`. So one write
+   * does not make it send a copy to each of a gateway's many readers at the same time.
+   */
+  readonly announceAboveBytes?: number | undefined;
 }
 
 /** A session that found no memory for a read tries again after this time. */
@@ -118,6 +125,9 @@ export class FetchSession {
   #creditBytes = 0;
   /** Taken off the credit for the reads that are under way; 0 if none is. */
   #reservedBytes = 0;
+  /** What it may still send without an announcement, until all readers are parked. */
+  #unannouncedBytes: number;
+  #hasAnnounced = false;
   #sinkIsFull = false;
   #pumpIsDue = false;
   #isFinishing = false;
@@ -132,6 +142,7 @@ export class FetchSession {
     sink: FetchSink,
   ) {
     this.#limits = limits;
+    this.#unannouncedBytes = limits.announceAboveBytes ?? Number.POSITIVE_INFINITY;
     this.#timers = timers;
     this.#memory = memory;
     this.#lookup = lookup;
@@ -147,6 +158,13 @@ export class FetchSession {
   grant(bytes: number): void {
     const limitBytes = this.#limits.creditBytes - this.#reservedBytes;
     this.#creditBytes = Math.min(this.#creditBytes + bytes, limitBytes);
+    this.#pumpSoon();
+  }
+
+  /** The client has room for the announced records. */
+  sendAnnounced(): void {
+    this.#hasAnnounced = false;
+    this.#unannouncedBytes = Number.POSITIVE_INFINITY;
     this.#pumpSoon();
   }
 
@@ -262,7 +280,7 @@ export class FetchSession {
   #pump(): void {
     // A reader that has more is added again, behind the others.
     for (const reader of this.#ready) {
-      if (this.#creditBytes <= 0 || this.#sinkIsFull || this.#closed) break;
+      if (this.#creditBytes <= 0 || this.#sinkIsFull || this.#hasAnnounced || this.#closed) break;
       const heldBytes = this.#takeMemory(reader);
       if (heldBytes === undefined) break;
       this.#ready.delete(reader);
@@ -286,7 +304,7 @@ export class FetchSession {
   /** Whether no read or message is pending, and none will be without another request. */
   get #isSpent(): boolean {
     if (this.#gathered.length > 0 || this.#reservedBytes > 0) return false;
-    return this.#creditBytes <= 0 || this.#size === 0;
+    return this.#creditBytes <= 0 || this.#size === 0 || this.#hasAnnounced;
   }
 
   /**
@@ -350,6 +368,12 @@ export class FetchSession {
       return;
     }
     const { bytes, nextOffset, release } = outcome;
+    if (bytes > this.#unannouncedBytes) {
+      release?.();
+      this.#announce(reader, bytes);
+      return;
+    }
+    this.#unannouncedBytes -= bytes;
     if (bytes > 0 || this.#unanswered.has(reader)) this.#answer(reader, outcome);
     else release?.();
     const hasAdvanced = nextOffset > reader.nextOffset;
@@ -357,6 +381,25 @@ export class FetchSession {
     if (bytes > 0) this.#ready.add(reader);
     else if (hasAdvanced) this.#readOnLater(reader);
     else this.#park(reader);
+  }
+
+  /** The session keeps no records meanwhile, and reads them again. */
+  #announce(reader: Reader, announcedBytes: number): void {
+    const {
+      start,
+      nextOffset,
+      partition: { offsets },
+    } = reader;
+    this.#ready.add(reader);
+    if (this.#hasAnnounced) return;
+    this.#hasAnnounced = true;
+    this.#gather({
+      ...refused(start, Errors.NONE, ''),
+      fromOffset: nextOffset,
+      nextOffset,
+      offsets,
+      announcedBytes,
+    });
   }
 
   #answer(reader: Reader, { batches, bytes, nextOffset, release }: Omit<LogRead, 'ok'>): void {
@@ -388,6 +431,8 @@ export class FetchSession {
 
   /** Waits until the partition has a record at the reader's offset. */
   #park(reader: Reader): void {
+    if (this.#ready.size === 0 && this.#reservedBytes === 0)
+      this.#unannouncedBytes = this.#limits.announceAboveBytes ?? Number.POSITIVE_INFINITY;
     const waiter: OffsetWaiter = {
       offset: offsetAfter(reader.nextOffset, 1),
       deadlineMs: Number.POSITIVE_INFINITY,

@@ -22,6 +22,28 @@ export class SerialLane {
   }
 }
 
+/** Runs at most `limit` pieces of asynchronous work at a time. Further ones begin in their order. */
+export class Lanes {
+  readonly #waiting = new Set<() => void>();
+  #free: number;
+
+  constructor(limit: number) {
+    this.#free = limit;
+  }
+
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free--;
+    else await new Promise<void>((begin) => this.#waiting.add(begin));
+    try {
+      return await work();
+    } finally {
+      const [next] = this.#waiting;
+      if (next === undefined) this.#free++;
+      else if (this.#waiting.delete(next)) next();
+    }
+  }
+}
+
 /** Runs `work` for every item, at most `limit` at a time. Rejects with the first failure. */
 export async function forEachLimited<T>(
   items: Iterable<T>,

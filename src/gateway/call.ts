@@ -7,6 +7,7 @@ import type { Right } from '../model/acl.ts';
 import type { Caller } from '../model/caller.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
+import type { Turn } from './large-answers.ts';
 import { invalid } from './statuses.ts';
 
 /** What the gateway needs of its node. */
@@ -47,6 +48,10 @@ export interface Call {
   readonly node: GatewayNode;
   readonly caller: Caller;
   readonly client: CallerClient;
+}
+
+export interface ReadCall extends Call {
+  readonly turn: Turn;
 }
 
 /** After this long a step ends with UNAVAILABLE. It outlasts a failover, and no proxy's patience. */

@@ -4,11 +4,19 @@ import { type RecordMethods, recordMethods } from '../rpc/api/record-service.ts'
 import type { ReadRequest, ReadResponse } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Method } from '../rpc/method.ts';
 import { type CallContext, RpcCode, RpcError, type RpcStatus } from '../rpc/transport.ts';
-import { type Call, demandOn, type GatewayNode, MAX_WAIT_MS, TIMEOUT_MS } from './call.ts';
+import {
+  type Call,
+  demandOn,
+  type GatewayNode,
+  MAX_WAIT_MS,
+  type ReadCall,
+  TIMEOUT_MS,
+} from './call.ts';
 import { Clients } from './clients.ts';
 import type { GatewayConfig } from './gateway-config.ts';
 import { groupOf } from './group-source.ts';
 import { append, readKey } from './keys.ts';
+import { LargeAnswers, type Turn } from './large-answers.ts';
 import { Members } from './members.ts';
 import { queueOf } from './queue-source.ts';
 import { RunningWrites } from './running-writes.ts';
@@ -52,12 +60,14 @@ export class Gateway {
   readonly #reads: TopicReads;
   readonly #members: Members;
   readonly #writes: RunningWrites;
+  readonly #answers: LargeAnswers;
   readonly #forwards = new Set<{ close(): Promise<void> }>();
   #isClosed = false;
 
   constructor({ memoryBytes }: GatewayConfig, node: GatewayNode) {
     this.#node = node;
     this.#writes = new RunningWrites(node.requestMemoryBytes);
+    this.#answers = new LargeAnswers(node.requestMemoryBytes, node.env.timers);
     this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
     this.#sessions = new Sessions(memoryBytes, node.env.timers, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
@@ -74,10 +84,12 @@ export class Gateway {
         this.#handler(recordMethods.append, append),
         ({ values, headers }) => values.length + headers.length,
       ),
-      read: this.#handler(
-        recordMethods.read,
-        (call, request, cursor) => this.#read(call, request, cursor),
-        cursorOfReader,
+      read: this.#inTurn((turn) =>
+        this.#handler(
+          recordMethods.read,
+          (call, request, cursor) => this.#read({ ...call, turn }, request, cursor),
+          cursorOfReader,
+        ),
       ),
       consume: this.#handler(
         recordMethods.consume,
@@ -105,6 +117,7 @@ export class Gateway {
     this.#isClosed = true;
     this.#sessions.close();
     this.#reads.close();
+    this.#answers.close();
     for (const route of this.#forwards) void route.close();
     await this.#clients.close(late.signal);
     timer.cancel();
@@ -123,6 +136,26 @@ export class Gateway {
         .catch((error: unknown) => {
           throw error instanceof ApiError ? answerTo(error) : error;
         });
+    };
+  }
+
+  /** A turn that the read takes lasts until its answer has left. */
+  #inTurn(readWith: (turn: Turn) => Handler<ReadRequest>): Handler<ReadRequest> {
+    return async (request, caller, bytes, context) => {
+      const turn = this.#answers.turnOf(caller, request.topic);
+      try {
+        const encode = await readWith(turn)(request, caller, bytes, context);
+        return () => {
+          const answer = encode();
+          turn.leave(answer.length);
+          if (context.whenLeft === undefined) turn.end();
+          else context.whenLeft(turn.end);
+          return answer;
+        };
+      } catch (error) {
+        turn.end();
+        throw error;
+      }
     };
   }
 
@@ -186,7 +219,11 @@ export class Gateway {
     }
   }
 
-  #read(call: Call, request: ReadRequest, cursor: TopicCursor | undefined): Promise<ReadResponse> {
+  #read(
+    call: ReadCall,
+    request: ReadRequest,
+    cursor: TopicCursor | undefined,
+  ): Promise<ReadResponse> {
     const { topic, key, fromLatest, fromOffset, fromTimestampMs } = request;
     demandOn(call, 'topic', topic, 'Read');
     if (

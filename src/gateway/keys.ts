@@ -15,10 +15,12 @@ import {
   demandOn,
   MAX_WAIT_MS,
   notNegative,
+  type ReadCall,
   TIMEOUT_MS,
   topicOf,
   writeLimits,
 } from './call.ts';
+import { SMALL_ANSWER_BYTES } from './large-answers.ts';
 import { USUAL_LIMIT } from './records.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, keyCursor } from './tokens.ts';
@@ -81,7 +83,7 @@ function valuesOf(
 }
 
 export async function readKey(
-  call: Call,
+  call: ReadCall,
   request: ReadRequest,
   bytes: Uint8Array,
 ): Promise<ReadResponse> {
@@ -92,12 +94,18 @@ export async function readKey(
   const subject = { topic: hashOf(topicId), key: crc32c(bytes) };
   const limit = bound('limit', request.limit, USUAL_LIMIT, MAX_EVENTS);
   const maxWaitMs = bound('wait_ms', request.waitMs, 0, MAX_WAIT_MS);
+  const announceAboveBytes = SMALL_ANSWER_BYTES;
   const seen =
     seenOf(request, subject, isTable) ??
-    (await keyed.page(key, { limit: 1 }, { signal })).version ??
+    (await keyed.page(key, { limit: 1, announceAboveBytes }, { signal })).version ??
     NO_VERSION;
-  const query = { after: seen === NO_VERSION ? undefined : seen, limit, maxWaitMs };
-  const page = await keyed.page(key, query, { signal, timeoutMs: maxWaitMs + TIMEOUT_MS });
+  const query = { after: seen === NO_VERSION ? undefined : seen, limit };
+  const limits = { signal, timeoutMs: maxWaitMs + TIMEOUT_MS };
+  let page = await keyed.page(key, { ...query, maxWaitMs, announceAboveBytes }, limits);
+  if (page.announcedBytes !== undefined) {
+    await call.turn.take(page.announcedBytes);
+    page = await keyed.page(key, query, { signal, timeoutMs: TIMEOUT_MS });
+  }
   // A caller that appends after only a part of the events must meet a conflict.
   const version = page.more ? page.records.at(-1)!.offset : (page.version ?? NO_VERSION);
   const isDeleted = isTable && version === NO_VERSION && seen !== NO_VERSION;

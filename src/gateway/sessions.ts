@@ -4,7 +4,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 /** What a node keeps for a caller between its calls. */
 export interface Session {
   readonly principal: string;
-  /** The memory of its records. */
+  /** The memory of its records and partitions. */
   readonly heldBytes: number;
   /** Must `delete` the session at once. Its waiting calls fail with the reason. */
   end(reason: ApiError): void;
@@ -48,7 +48,7 @@ export class Sessions {
     const session = make();
     this.#users.set(principal, user);
     user.sessions.set(session, 0);
-    this.#count(user, session, SESSION_BYTES);
+    this.#count(user, session, SESSION_BYTES + session.heldBytes);
     this.#recountLater();
     return session;
   }

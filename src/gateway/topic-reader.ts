@@ -1,15 +1,20 @@
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { consumerSettings } from '../client/consumer/consumer-options.ts';
+import type { FetchedBatch } from '../client/consumer/fetch-buffer.ts';
 import { Fetcher } from '../client/consumer/fetcher.ts';
 import { PartitionReader, ReaderTable } from '../client/consumer/partition-reader.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
-import { type Call, TIMEOUT_MS } from './call.ts';
+import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
+import { SMALL_ANSWER_BYTES, type Turn } from './large-answers.ts';
 import { LongPolls } from './long-polls.ts';
-import { FetchedRecords, PREFETCH_BYTES } from './records.ts';
+import { ANSWER_BYTES, FetchedRecords, PREFETCH_BYTES } from './records.ts';
 import type { Session } from './sessions.ts';
 import { loggerInto } from './warnings.ts';
+
+/** What a reader takes for each partition, at both ends of its streams. */
+const PARTITION_BYTES = 320;
 
 export interface ReadStart {
   readonly topic: TopicMetadata;
@@ -46,6 +51,12 @@ export class TopicReader implements Session {
   readonly #records: FetchedRecords;
   readonly #polls: LongPolls;
   readonly #cleanups: readonly (() => void)[];
+  /** Of the call that takes records. */
+  #turn: Turn | undefined;
+  /** The next batch, while it waits for a turn. */
+  #next: FetchedBatch | undefined;
+  /** Of announced records that are on their way or in the buffer. */
+  #dueBytes = 0;
   #ended: { readonly reason: unknown } | undefined;
 
   constructor(
@@ -77,13 +88,17 @@ export class TopicReader implements Session {
     this.#fetcher = new Fetcher(
       settings,
       env,
-      { ...client.parts, logger: loggerInto(this.warnings) },
+      {
+        ...client.parts,
+        logger: loggerInto(this.warnings),
+        announceAboveBytes: SMALL_ANSWER_BYTES,
+      },
       table,
     );
     const { buffer } = this.#fetcher;
     const wait = () => buffer.whenArrived().then(() => true);
     this.#records = new FetchedRecords({
-      take: () => buffer.take(),
+      take: () => this.#takeBatch(),
       advance: (reader, offset) => buffer.advance(reader, offset),
       wait,
       end() {},
@@ -93,7 +108,9 @@ export class TopicReader implements Session {
   }
 
   get heldBytes(): number {
-    return this.#fetcher.buffer.bytes + this.#records.heldBytes;
+    const fetchedBytes = this.#fetcher.buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0);
+    const partitionBytes = PARTITION_BYTES * this.#partitions.length;
+    return Math.max(fetchedBytes, this.#dueBytes) + this.#records.heldBytes + partitionBytes;
   }
 
   get offsets(): number[] {
@@ -101,7 +118,7 @@ export class TopicReader implements Session {
   }
 
   /** Returns no records only if the leaders have confirmed that there are none. */
-  async read(call: Call, limit: number, waitMs: number): Promise<Record[]> {
+  async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[]> {
     const waited = await this.#poll(call, limit, waitMs);
     if (waited !== undefined) return waited;
     const starts = this.offsets;
@@ -135,22 +152,54 @@ export class TopicReader implements Session {
     for (const cleanup of this.#cleanups) cleanup();
   }
 
+  /** For the records that wait for a turn. A leader sends as much as its credit allows. */
+  get #neededBytes(): number {
+    const { announcedBytes } = this.#fetcher;
+    if (announcedBytes > 0) return Math.max(announcedBytes, PREFETCH_BYTES);
+    return this.#next === undefined ? 0 : answerBytesOf(this.#next);
+  }
+
+  #takeBatch(): FetchedBatch | undefined {
+    const next = this.#next ?? this.#fetcher.buffer.take();
+    this.#next = next;
+    if (next === undefined || !this.#turn!.tryTake(answerBytesOf(next))) return undefined;
+    this.#next = undefined;
+    this.#dueBytes = Math.max(0, this.#dueBytes - next.batch.sizeInBytes);
+    return next;
+  }
+
   /** Undefined when the time is up. */
   async #poll(
-    { node, caller }: Call,
+    { node, caller, turn }: ReadCall,
     limit: number,
     ms: number,
     isAtEnd?: () => boolean,
   ): Promise<Record[] | undefined> {
     const { clock } = node.env;
-    for (const untilMs = clock.monotonicMs() + ms; ; ) {
+    for (let untilMs = clock.monotonicMs() + ms; ; ) {
       caller.signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
+      const neededBytes = this.#neededBytes;
+      if (!turn.tryTake(neededBytes)) {
+        const leftMs = untilMs - clock.monotonicMs();
+        await turn.take(neededBytes);
+        untilMs = clock.monotonicMs() + leftMs;
+        continue;
+      }
+      this.#dueBytes += this.#fetcher.announcedBytes;
+      this.#fetcher.sendAnnounced();
+      this.#turn = turn;
       const records = this.#records.take(limit);
+      this.#turn = undefined;
       if (records.length > 0 || isAtEnd?.()) return records;
+      if (this.#next !== undefined) continue;
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) return undefined;
       await this.#polls.wait(Math.ceil(leftMs), caller.signal);
     }
   }
 }
+
+/** Nothing tells how large a compressed batch will be. */
+const answerBytesOf = ({ batch }: FetchedBatch): number =>
+  batch.compression === 0 ? batch.sizeInBytes : ANSWER_BYTES;

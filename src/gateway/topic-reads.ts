@@ -13,7 +13,15 @@ import type {
   ReadResponse,
   Record,
 } from '../rpc/generated/varve/records/v1/records.ts';
-import { bound, type Call, MAX_WAIT_MS, notNegative, TIMEOUT_MS, topicOf } from './call.ts';
+import {
+  bound,
+  type Call,
+  MAX_WAIT_MS,
+  notNegative,
+  type ReadCall,
+  TIMEOUT_MS,
+  topicOf,
+} from './call.ts';
 import { USUAL_LIMIT } from './records.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
@@ -39,7 +47,7 @@ export class TopicReads {
   }
 
   async read(
-    call: Call,
+    call: ReadCall,
     request: ReadRequest,
     given: TopicCursor | undefined,
   ): Promise<ReadResponse> {
@@ -90,7 +98,7 @@ export class TopicReads {
 
   /** Reads with the reader that is kept under `key`, or with a new one. */
   async #readOwn(
-    call: Call,
+    call: ReadCall,
     start: ReadStart,
     key: string,
     limit: number,

@@ -67,7 +67,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       this.#fail(Errors.INVALID_REQUEST, broken);
       return;
     }
-    this.#session ??= this.#open(request.plainRecords === true);
+    this.#session ??= this.#open(request);
     const isCommitted = request.isolationLevel === IsolationLevel.readCommitted;
     this.#isolation ??= isCommitted ? 'read_committed' : 'read_uncommitted';
     const session = this.#session;
@@ -97,6 +97,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       );
       return;
     }
+    if (request.sendAnnounced) session.sendAnnounced();
     if (request.creditBytes > 0) session.grant(request.creditBytes);
   }
 
@@ -131,12 +132,13 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     this.#session?.drained();
   }
 
-  #open(plain: boolean): OpenFetch {
+  #open({ plainRecords: plain = false, announceAboveBytes = 0 }: FetchRequest): OpenFetch {
     this.#plain = plain;
     const limits = {
       creditBytes: this.#config.fetchCreditBytes,
       // Each batch leaves before the next is decoded.
       messageBytes: plain ? 1 : MESSAGE_BYTES,
+      announceAboveBytes: announceAboveBytes > 0 ? announceAboveBytes : undefined,
     };
     return this.#useCases.openFetch(limits, {
       send: (fetched) => this.#send(fetched),
@@ -151,7 +153,10 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
   #send(fetched: readonly FetchedRecords[]): boolean {
     if (!this.#plain) this.#keepsUp = this.#sendBatches(fetched);
     else for (const each of fetched) this.#keepsUp = this.#sendPlain(each);
-    this.#throttle.charge(fetched.reduce((sum, { bytes }) => sum + bytes, 0));
+    const sentBytes = fetched.reduce((sum, { bytes }) => sum + bytes, 0);
+    // Announced records have waited for the quota, and must not do so a second time.
+    if (sentBytes > 0 || fetched.at(-1)?.announcedBytes === undefined)
+      this.#throttle.charge(sentBytes);
     this.#session!.sliceBytes = this.#throttle.sliceBytes;
     if (this.#keepsUp && !this.#throttle.isWaiting) return true;
     // Error answers take memory, too, so the stream reads no request until the client has caught
@@ -233,6 +238,7 @@ function inBatches(fetched: FetchedRecords): FetchedPartition {
     records: batches,
     nextOffset: error === Errors.NONE ? fetched.nextOffset! : -1,
     chargedBytes: fetched.bytes,
+    announcedBytes: fetched.announcedBytes ?? 0,
     ...(fetched.resumeOffset === undefined ? {} : { resumeOffset: fetched.resumeOffset }),
     ...(fetched.nearbyId === undefined ? {} : { preferredReplicaId: fetched.nearbyId }),
   };

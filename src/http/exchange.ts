@@ -111,6 +111,11 @@ export class Exchange {
     return this.#heldBytes;
   }
 
+  /** As in `CallContext`. In a stream of events, each event is an answer. */
+  whenLeft(left: () => void): void {
+    this.#sendQueue.whenLeft(left);
+  }
+
   noteRefusal(limit: string, detail?: string): void {
     this.#limits.onRefused(limit, this.#sendQueue.call.peer, detail);
   }

@@ -154,7 +154,8 @@ export class HttpApi {
     if (query !== undefined && isOpen) checkHost(request.headers, this.#parts.allowedHosts);
     exchange.belongsTo(() => onBehalfOf(admission));
     const lowerReserve = (bytes: number): number => exchange.lowerReserve(bytes);
-    return { peer: credentials.peer, signal, admission, lowerReserve };
+    const whenLeft = (left: () => void): void => exchange.whenLeft(left);
+    return { peer: credentials.peer, signal, admission, lowerReserve, whenLeft };
   }
 
   async #answer(exchange: Exchange, head: RequestHead, context: CallContext): Promise<void> {

@@ -286,6 +286,8 @@ export interface CallContext {
    * to what the decoded request needs, and returns all the bytes that the call is then charged.
    */
   readonly lowerReserve?: ((bytes: number) => number) | undefined;
+  /** Calls `left` once, when the answer of a unary call has left the process, or never will. */
+  readonly whenLeft?: ((left: () => void) => void) | undefined;
 }
 
 /**

@@ -1,3 +1,4 @@
+import type { Lanes } from '../../env/serial-lane.ts';
 import {
   type Hash,
   offsetOf,
@@ -9,14 +10,17 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
-import type { RecordCache } from './record-cache.ts';
+import { type RecordCache, sizeOf } from './record-cache.ts';
 import { readAppend, readRecords, versionsOf } from './stored-records.ts';
 
 const MAX_EVENTS = 1_000;
 const TIMEOUT_MS = 30_000;
+/** Each copies its records to learn their size, and one write may wake thousands of them. */
+export const ANNOUNCING_READS = 32;
 
 export interface ReadParts extends KeyParts {
   readonly recordCache: RecordCache;
+  readonly announcingReads: Lanes;
 }
 
 export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
@@ -36,11 +40,20 @@ export async function readKey(parts: ReadParts, read: KeyRead): Promise<ReadResu
   }
   const keyed = new KeyedPartition(parts, read, [read.key], TIMEOUT_MS);
   if (!read.stale) await keyed.confirm();
-  if (keyed.isLookup) return await lookUp(keyed, read);
+  if (keyed.isLookup) return announced(await lookUp(keyed, read), read);
   for (;;) {
-    const result = await readOnce(keyed, await keyed.tables(), parts.recordCache, read);
-    if (result !== undefined) return result;
+    const result = await readOnce(keyed, await keyed.tables(), parts, read);
+    if (result !== undefined) return announced(result, read);
   }
+}
+
+/** Leaves out the records if they are more than the client wants without an announcement. */
+function announced(result: ReadResult, { announceAboveBytes }: KeyRead): ReadResult {
+  if (announceAboveBytes === undefined || result.records.length === 0) return result;
+  const bytes = result.records.reduce((sum, record) => sum + sizeOf(record), 0);
+  return bytes > announceAboveBytes
+    ? { ...result, records: [], more: true, announcedBytes: bytes }
+    : result;
 }
 
 /**
@@ -71,7 +84,7 @@ async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult>
 async function readOnce(
   keyed: KeyedPartition,
   tables: KeyTables,
-  cache: RecordCache,
+  { recordCache, announcingReads }: ReadParts,
   read: KeyRead,
 ): Promise<ReadResult | undefined> {
   const { partition, isTable } = keyed;
@@ -99,11 +112,10 @@ async function readOnce(
   const version = keyed.versionOf(newest[0]);
   const isWanted = !isTable || (version !== undefined && version !== read.after);
   const offsets = isWanted ? pointers.map(offsetOf) : [];
-  const { records, missing } = await readRecords(
-    partition,
-    offsets.slice(0, limit),
-    cache.of(tables),
-  );
+  const load = () => readRecords(partition, offsets.slice(0, limit), recordCache.of(tables));
+  const { records, missing } = await (read.announceAboveBytes === undefined
+    ? load()
+    : announcingReads.run(load));
   if (missing !== undefined) return await missed(keyed, tables, hash, missing);
   const other = records.find(({ key }) => Buffer.compare(key, read.key) !== 0);
   if (other !== undefined) return await missed(keyed, tables, hash, other.offset as Offset);

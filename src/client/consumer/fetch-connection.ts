@@ -23,6 +23,8 @@ export interface FetchConnectionSettings {
   readonly readCommitted: boolean;
   /** Shared with the other streams of the consumer. */
   readonly budget: PrefetchBudget;
+  /** As in `FetchRequest`. */
+  readonly announceAboveBytes?: number;
 }
 
 /** The smallest grant, so that not every batch is followed by one. */
@@ -35,6 +37,9 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
   readonly nodeId: number;
   /** A silent broker has no new records, or hangs. */
   readonly silence: Silence = new Silence();
+  /** Of records that the broker holds back until `sendAnnounced`. */
+  announcedBytes = 0;
+  readonly #announceAboveBytes: number;
   readonly #isolationLevel: IsolationLevel;
   readonly #events: FetchConnectionEvents;
   readonly #stream: TypedStream<FetchRequest>;
@@ -55,6 +60,7 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
   ) {
     this.nodeId = nodeId;
     this.#budget = settings.budget;
+    this.#announceAboveBytes = settings.announceAboveBytes ?? 0;
     this.#isolationLevel = settings.readCommitted
       ? IsolationLevel.readCommitted
       : IsolationLevel.readUncommitted;
@@ -106,6 +112,12 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
     this.#send({ correlationId: ++this.#correlationId, stops: [{ topic, partition }] });
   }
 
+  sendAnnounced(): void {
+    if (this.announcedBytes === 0) return;
+    this.announcedBytes = 0;
+    this.#send({ correlationId: ++this.#correlationId, sendAnnounced: true });
+  }
+
   close(): void {
     this.#stream.fail({ code: RpcCode.CANCELLED, message: 'the reader was closed' });
     this.#end();
@@ -120,6 +132,7 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
       const bytes = fetched.records[0]?.length ?? 0;
       this.#creditBytes -= bytes;
       this.#heldBytes += bytes;
+      this.announcedBytes += fetched.announcedBytes ?? 0;
       this.#events.onFetched(this, fetched);
     }
   }
@@ -151,6 +164,7 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
       creditBytes: 0,
       isolationLevel: this.#isolationLevel,
       maxPartitionBytes: 0,
+      announceAboveBytes: this.#announceAboveBytes,
       positions: [],
       stops: [],
       ...request,

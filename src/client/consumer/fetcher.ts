@@ -27,6 +27,8 @@ export interface FetcherParts {
   readonly metadata: ClusterMetadata;
   readonly offsets: OffsetLookup;
   readonly logger: Logger;
+  /** Brokers hold back more than this until `sendAnnounced`, and the buffer wakes its reader. */
+  readonly announceAboveBytes?: number;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -85,6 +87,17 @@ export class Fetcher {
   /** True if all that was to be read has been taken. */
   get isFinished(): boolean {
     return this.#readers.all.every((reader) => reader.isFinished);
+  }
+
+  /** The size of the records that brokers hold back. */
+  get announcedBytes(): number {
+    let sum = 0;
+    for (const { announcedBytes } of this.#connections.values()) sum += announcedBytes;
+    return sum;
+  }
+
+  sendAnnounced(): void {
+    for (const connection of this.#connections.values()) connection.sendAnnounced();
   }
 
   /** Stops reading a partition, and drops what was fetched of it and not taken. */
@@ -218,9 +231,10 @@ export class Fetcher {
     const channel = this.#parts.channels.channelOf(nodeId);
     if (channel === undefined) return undefined;
     const { readCommitted } = this.#settings;
+    const { announceAboveBytes = 0 } = this.#parts;
     const connection = new FetchConnection(
       nodeId,
-      { readCommitted, budget: this.#budget },
+      { readCommitted, budget: this.#budget, announceAboveBytes },
       channel,
       {
         onFetched: (from, fetched) => this.#fetched(from, fetched),
@@ -269,6 +283,7 @@ export class Fetcher {
     const reader = this.#readers.get(topic, partition);
     const link = reader?.link;
     this.#reconnects.reached(connection.nodeId);
+    if (connection.announcedBytes > 0) this.buffer.wake();
     if (link?.connection !== connection || link.correlationId !== correlationId) {
       // These records were requested before a seek or a pause.
       connection.release(bytes.length);

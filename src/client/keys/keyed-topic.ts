@@ -23,7 +23,15 @@ export interface OpenTopic {
 export type Query = Partial<
   Pick<
     KeyRead,
-    'partition' | 'after' | 'before' | 'backwards' | 'limit' | 'stale' | 'maxWaitMs' | 'appendId'
+    | 'partition'
+    | 'after'
+    | 'before'
+    | 'backwards'
+    | 'limit'
+    | 'stale'
+    | 'maxWaitMs'
+    | 'appendId'
+    | 'announceAboveBytes'
   >
 >;
 
@@ -92,7 +100,7 @@ export class KeyedTopic {
     const { topicId, partitionCount } = this.#opened ?? (await this.open(deadline));
     const { partition = partitionForKey(key.bytes, partitionCount) } = query;
     const { after, before, backwards = false, limit = 0, stale = false } = query;
-    const { maxWaitMs = 0, appendId = '' } = query;
+    const { maxWaitMs = 0, appendId = '', announceAboveBytes } = query;
     const item = {
       correlationId: 0,
       topic: this.name,
@@ -106,6 +114,7 @@ export class KeyedTopic {
       stale,
       maxWaitMs,
       appendId,
+      announceAboveBytes,
     };
     const call = { item, bytes: this.checkSize(ITEM_BYTES + key.bytes.length), isInDoubt: false };
     const answer = await this.client.router.call(maxWaitMs > 0 ? POLLS : READS, call, deadline);

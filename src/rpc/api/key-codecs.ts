@@ -187,7 +187,8 @@ export const keyReadCodec: EntryCodec<KeyRead> = {
     integerFieldSize(read.limit) +
     boolFieldSize(read.stale) +
     integerFieldSize(read.maxWaitMs) +
-    textFieldSize(read.appendId),
+    textFieldSize(read.appendId) +
+    presentIntegerFieldSize(read.announceAboveBytes),
 
   write(writer, read) {
     writer.integerField(1, read.correlationId);
@@ -202,6 +203,7 @@ export const keyReadCodec: EntryCodec<KeyRead> = {
     writer.boolField(10, read.stale);
     writer.integerField(11, read.maxWaitMs);
     writer.textField(12, read.appendId);
+    writer.presentIntegerField(13, read.announceAboveBytes);
   },
 
   read(reader) {
@@ -218,6 +220,7 @@ export const keyReadCodec: EntryCodec<KeyRead> = {
       stale: false,
       maxWaitMs: 0,
       appendId: '',
+      announceAboveBytes: undefined,
     };
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -233,6 +236,7 @@ export const keyReadCodec: EntryCodec<KeyRead> = {
       else if (tag === integerTag(10)) read.stale = reader.bool();
       else if (tag === integerTag(11)) read.maxWaitMs = reader.int32();
       else if (tag === bytesTag(12)) read.appendId = reader.text();
+      else if (tag === integerTag(13)) read.announceAboveBytes = reader.int32();
       else reader.skip(tag);
     }
     return read;
@@ -265,7 +269,8 @@ export const keyRecordsCodec: EntryCodec<KeyRecords> = {
     presentIntegerFieldSize(answer.version) +
     boolFieldSize(answer.more) +
     presentIntegerFieldSize(answer.appendVersion) +
-    presentIntegerFieldSize(answer.erasedVersion),
+    presentIntegerFieldSize(answer.erasedVersion) +
+    presentIntegerFieldSize(answer.announcedBytes),
 
   write(writer, answer) {
     writer.integerField(1, answer.correlationId);
@@ -275,6 +280,7 @@ export const keyRecordsCodec: EntryCodec<KeyRecords> = {
     writer.boolField(5, answer.more);
     writer.presentIntegerField(6, answer.appendVersion);
     writer.presentIntegerField(7, answer.erasedVersion);
+    writer.presentIntegerField(8, answer.announcedBytes);
   },
 
   read(reader) {
@@ -284,6 +290,7 @@ export const keyRecordsCodec: EntryCodec<KeyRecords> = {
     let more = false;
     let appendVersion: number | undefined;
     let erasedVersion: number | undefined;
+    let announcedBytes: number | undefined;
     const records: KeyRecord[] = [];
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -294,8 +301,18 @@ export const keyRecordsCodec: EntryCodec<KeyRecords> = {
       else if (tag === integerTag(5)) more = reader.bool();
       else if (tag === integerTag(6)) appendVersion = reader.int64();
       else if (tag === integerTag(7)) erasedVersion = reader.int64();
+      else if (tag === integerTag(8)) announcedBytes = reader.int32();
       else reader.skip(tag);
     }
-    return { correlationId, error, records, version, more, appendVersion, erasedVersion };
+    return {
+      correlationId,
+      error,
+      records,
+      version,
+      more,
+      appendVersion,
+      erasedVersion,
+      announcedBytes,
+    };
   },
 };

@@ -258,6 +258,8 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
     }
     for (const stop of message.stops) size += entrySize(stopSizes, fetchStopSize(stop));
     size += boolFieldSize(message.plainRecords === true);
+    size += integerFieldSize(message.announceAboveBytes ?? 0);
+    size += boolFieldSize(message.sendAnnounced === true);
     const writer = new ProtobufWriter(size);
     writer.integerField(1, message.correlationId);
     writer.integerField(2, message.creditBytes);
@@ -281,6 +283,8 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
       writer.integerField(2, stop.partition);
     }
     writer.boolField(7, message.plainRecords === true);
+    writer.integerField(8, message.announceAboveBytes ?? 0);
+    writer.boolField(9, message.sendAnnounced === true);
     return writer.finish();
   },
 
@@ -293,6 +297,8 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
     const positions: FetchPosition[] = [];
     const stops: FetchStop[] = [];
     let plainRecords = false;
+    let announceAboveBytes = 0;
+    let sendAnnounced = false;
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === integerTag(1)) correlationId = reader.int64();
@@ -302,6 +308,8 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
       else if (tag === bytesTag(5)) add(positions, readFetchPosition(reader));
       else if (tag === bytesTag(6)) add(stops, readFetchStop(reader));
       else if (tag === integerTag(7)) plainRecords = reader.bool();
+      else if (tag === integerTag(8)) announceAboveBytes = reader.int32();
+      else if (tag === integerTag(9)) sendAnnounced = reader.bool();
       else reader.skip(tag);
     }
     return {
@@ -312,6 +320,8 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
       positions,
       stops,
       plainRecords,
+      announceAboveBytes,
+      sendAnnounced,
     };
   },
 };
@@ -419,6 +429,7 @@ function writeFetchResponse(
     writer.optionalIntegerField(11, partition.preferredReplicaId ?? -1);
     writer.optionalIntegerField(12, partition.nextOffset ?? -1);
     writer.integerField(13, partition.chargedBytes ?? 0);
+    writer.integerField(14, partition.announcedBytes ?? 0);
   }
   return writer;
 }
@@ -436,7 +447,8 @@ const fetchedPartitionSize = (partition: FetchedPartition): number =>
   optionalIntegerFieldSize(partition.resumeOffset ?? -1) +
   optionalIntegerFieldSize(partition.preferredReplicaId ?? -1) +
   optionalIntegerFieldSize(partition.nextOffset ?? -1) +
-  integerFieldSize(partition.chargedBytes ?? 0);
+  integerFieldSize(partition.chargedBytes ?? 0) +
+  integerFieldSize(partition.announcedBytes ?? 0);
 
 function readFetchedPartition(reader: ProtobufReader): FetchedPartition {
   let topic = '';
@@ -451,6 +463,7 @@ function readFetchedPartition(reader: ProtobufReader): FetchedPartition {
   let preferredReplicaId = -1;
   let nextOffset = -1;
   let chargedBytes = 0;
+  let announcedBytes = 0;
   const plain: PlainRecord[] = [];
   const outer = reader.enter();
   while (reader.hasMore) {
@@ -468,6 +481,7 @@ function readFetchedPartition(reader: ProtobufReader): FetchedPartition {
     else if (tag === integerTag(11)) preferredReplicaId = reader.int32();
     else if (tag === integerTag(12)) nextOffset = reader.int64();
     else if (tag === integerTag(13)) chargedBytes = reader.int64();
+    else if (tag === integerTag(14)) announcedBytes = reader.int32();
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -485,6 +499,7 @@ function readFetchedPartition(reader: ProtobufReader): FetchedPartition {
     preferredReplicaId,
     nextOffset,
     chargedBytes,
+    announcedBytes,
   };
 }
 

@@ -73,6 +73,8 @@ export interface FetchRequest {
   readonly positions: readonly FetchPosition[];
   readonly stops: readonly FetchStop[];
   readonly plainRecords?: boolean;
+  readonly announceAboveBytes?: number;
+  readonly sendAnnounced?: boolean;
 }
 
 export interface FetchPosition {
@@ -117,4 +119,5 @@ export interface FetchedPartition {
   /** -1 or missing for none. */
   readonly nextOffset?: number;
   readonly chargedBytes?: number;
+  readonly announcedBytes?: number;
 }

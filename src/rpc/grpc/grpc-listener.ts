@@ -315,7 +315,8 @@ class GrpcListener implements Listener {
             intake.open();
             const begin = (admission: Admitted): void => {
               const lowerReserve = (bytes: number): number => intake.lowerReserve(bytes);
-              this.#admissions.set(metadata, { admission, lowerReserve });
+              const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);
+              this.#admissions.set(metadata, { admission, lowerReserve, whenLeft });
               sendQueue.ownerOf = () =>
                 admission === undefined ? hostOf(sendQueue.call.peer) : onBehalfOf(admission);
               if (!isOver) pass(metadata);

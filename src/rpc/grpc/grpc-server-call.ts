@@ -6,7 +6,7 @@ import { toGrpcStatus } from './grpc-status.ts';
 
 export type UnaryHandler = (request: Uint8Array, context: CallContext) => Promise<Uint8Array>;
 
-export type AdmittedCall = Pick<CallContext, 'admission' | 'lowerReserve'>;
+export type AdmittedCall = Pick<CallContext, 'admission' | 'lowerReserve' | 'whenLeft'>;
 
 /** Callbacks from calls and streams to their listener. */
 export interface ServerCallbacks {

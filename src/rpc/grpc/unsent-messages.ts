@@ -113,6 +113,7 @@ export class SendQueue {
   readonly #all: UnsentMessages;
   readonly #messages: UnsentMessage[] = [];
   #isClosed = false;
+  #onLeft: (() => void) | undefined;
   /** The client was told that it reads too slowly. */
   isStalled = false;
   /** Set for a unary call: names the program that has made it. */
@@ -139,15 +140,29 @@ export class SendQueue {
     if (!fits) this.#all.shed();
   }
 
+  /** Calls `left` once, when the next message has left, or the call has ended. */
+  whenLeft(left: () => void): void {
+    this.#onLeft = left;
+    if (this.#isClosed) this.#tellLeft();
+  }
+
   /** Gives back the memory of all messages that have not left. */
   close(): void {
     this.#isClosed = true;
     for (const message of this.#messages.splice(0)) this.#all.remove(message);
+    this.#tellLeft();
+  }
+
+  #tellLeft(): void {
+    const left = this.#onLeft;
+    this.#onLeft = undefined;
+    left?.();
   }
 
   readonly #left = (): void => {
     // The queue is empty if `close` came first.
     const message = this.#messages.shift();
     if (message !== undefined) this.#all.remove(message);
+    this.#tellLeft();
   };
 }

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { RunningWrites } from '../../../src/gateway/running-writes.ts';
+import { Sessions } from '../../../src/gateway/sessions.ts';
 import { RpcCode } from '../../../src/rpc/transport.ts';
 import { bytes, gatewayWorld, keyed, numbers, valuesOf } from './gateway-world.ts';
 
@@ -255,4 +256,13 @@ test('reads whose callers have hung up take none of the memory for writes', asyn
   gone.abort();
   await pass(100);
   expect([await late, count.mock.calls]).toEqual(['gone', []]);
+});
+
+test('a reader is charged for its partitions', async () => {
+  const { ask } = await gatewayWorld(20, { nodes: 1 });
+  using add = vi.spyOn(Sessions.prototype, 'add');
+  await ask('read');
+  await ask('read', { partition: 0 });
+  const [all, one] = add.mock.results.map(({ value }) => value.heldBytes);
+  expect(all - one).toBeGreaterThan(19 * 250);
 });

@@ -39,6 +39,7 @@ test('batches are sent with the offsets of their partition and the correlation i
       preferredReplicaId: -1,
       nextOffset: 3,
       chargedBytes: client.bytes,
+      announcedBytes: 0,
       pieces: 1,
     },
     {
@@ -54,6 +55,7 @@ test('batches are sent with the offsets of their partition and the correlation i
       preferredReplicaId: -1,
       nextOffset: 0,
       chargedBytes: 0,
+      announcedBytes: 0,
       pieces: 0,
     },
   ]);

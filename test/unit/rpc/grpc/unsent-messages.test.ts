@@ -123,6 +123,22 @@ describe('what waits to be sent', () => {
     expect(world.unexpected).toEqual([]);
   });
 
+  test('is reported once, when it has left or its call has ended', () => {
+    const limits = { memory: new MemoryBudget(MIB), stalledReaderMs: 100, onRefused() {} };
+    const sendQueue = new SendQueue({ peer: '', fail() {}, cut() {} }, new UnsentMessages(limits));
+    const told: string[] = [];
+    sendQueue.whenLeft(() => told.push('left'));
+    sendQueue.send(1, (left) => {
+      told.push('sent');
+      left();
+    });
+    sendQueue.send(1, (left) => left());
+    sendQueue.whenLeft(() => told.push('ended'));
+    sendQueue.close();
+    sendQueue.whenLeft(() => told.push('too late'));
+    expect(told).toEqual(['sent', 'left', 'ended', 'too late']);
+  });
+
   test('is not charged any more when its call has ended', () => {
     const memory = new MemoryBudget(MIB);
     const unsent = new UnsentMessages({ memory, stalledReaderMs: 100, onRefused: () => {} });

@@ -73,6 +73,7 @@ export interface KeyRead {
   readonly stale: boolean;
   readonly maxWaitMs: number;
   readonly appendId: string;
+  readonly announceAboveBytes?: number | undefined;
 }
 
 export interface ReadKeyResponse {
@@ -87,6 +88,7 @@ export interface KeyRecords {
   readonly more: boolean;
   readonly appendVersion?: number | undefined;
   readonly erasedVersion?: number | undefined;
+  readonly announcedBytes?: number | undefined;
 }
 
 export interface KeyService {

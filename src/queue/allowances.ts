@@ -107,7 +107,10 @@ export class Allowances {
     // Until this answer arrives, the leader may fill the slots of the last one.
     leader.slots = Math.max(slots, demand.slots, demand.running);
     if (facts.rateJobs > 0) this.#deal(demand.unused, facts, nowMs);
-    const tokens = leader.credit;
+    // Tokens for jobs that may come are only those that no waiting job needs.
+    const ahead = Math.max(0, Math.min(Math.floor(this.#tokens), 2 * demand.begun - leader.credit));
+    const tokens = facts.rateJobs > 0 ? leader.credit + ahead : 0;
+    if (tokens > 0) this.#tokens -= ahead;
     leader.credit = 0;
     if (tokens > 0) this.#activeMs = nowMs;
     const quietMs = Math.floor((nowMs - this.#activeMs) / 4);
@@ -164,9 +167,7 @@ export class Allowances {
     this.#filledMs = nowMs;
     // A token is of no use without a slot. One that is full becomes free soon if the jobs are quick.
     const wantedBy = ({ granted, demand: { running, begun, wanted } }: Leader): number =>
-      concurrency === 0 || granted > running || (granted > 0 && begun > running)
-        ? Math.max(wanted, 2 * begun)
-        : 0;
+      concurrency === 0 || granted > running || (granted > 0 && begun > running) ? wanted : 0;
     // Credit of a higher rate would be a debt that the lower one takes long to pay off.
     if (sum(leaders, ({ credit }) => credit) > 1 + BURST_MS * perMs)
       for (const leader of leaders) leader.credit = 0;

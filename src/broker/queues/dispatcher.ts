@@ -287,6 +287,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     return {
       jobs: levelOf((partition) => partition.backlog(nowMs) > 0),
       suspects: levelOf((partition) => partition.reader.suspectCount > 0),
+      isAtLimit: this.#limiter?.room === 0,
       isTaken: this.#workers.values().some(({ room }) => room > 0),
     };
   }

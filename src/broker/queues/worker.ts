@@ -18,6 +18,8 @@ export interface Backlog {
   readonly suspects: number;
   /** Whether a worker has room for it. */
   readonly isTaken: boolean;
+  /** Whether the rate or the concurrency of the queue allows no more jobs now. */
+  readonly isAtLimit: boolean;
 }
 
 export type WorkerIdentity = Omit<QueueWorker, 'running'>;

@@ -4,7 +4,7 @@ import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { bytesOf, type Offer } from '../queues/job-records.ts';
 import type { QueuePartition } from '../queues/queue-partition.ts';
-import type { Worker, WorkerIdentity } from '../queues/worker.ts';
+import type { Backlog, Worker, WorkerIdentity } from '../queues/worker.ts';
 import { acquiredRecords } from './acquired-records.ts';
 import { notLocked, RecordLocks } from './record-locks.ts';
 import type { AcknowledgedRange, AcquiredRecords, FetchLimits } from './share-messages.ts';
@@ -150,10 +150,10 @@ export class ShareSession implements Worker {
     fetch.hasSuspect ||= isSuspect(offer.job);
   }
 
-  flush(): void {
+  flush({ isAtLimit }: Backlog): void {
     const fetch = this.#fetch;
     if (fetch === undefined) return;
-    if (fetch.isDue || this.room === 0) this.#answer(fetch);
+    if (fetch.isDue || this.room === 0 || (isAtLimit && fetch.count > 0)) this.#answer(fetch);
     else if (fetch.count > 0 && fetch.bytes >= fetch.limits.minBytes) void this.#gather(fetch);
   }
 

@@ -1,5 +1,7 @@
+import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { Allowances } from '../../../../src/queue/allowances.ts';
+import { effort } from '../../../support/effort.ts';
 import { hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
 
 const THREE = { nodes: 3, partitions: 3 };
@@ -242,4 +244,53 @@ test('slow jobs of 40 partitions on one broker all get their turn', async () => 
   const { seen } = work(() => sleep(100), { concurrency: 1 });
   await pass(10_000);
   expect(new Set(seen).size).toBe(40);
+});
+
+test('under any limits and side traffic, a backlog uses most of them, and no more', {
+  tags: ['slow'],
+}, async () => {
+  const drawn = fc.record({
+    rate: fc.constantFrom(undefined, 2, 10, 20, 100),
+    concurrency: fc.constantFrom(undefined, 1, 2, 5, 12),
+    nodes: fc.integer({ min: 2, max: 4 }),
+    backlogs: fc.integer({ min: 1, max: 2 }),
+    jobMs: fc.constantFrom(40, 300, 2_000),
+    sideMs: fc.constantFrom(130, 1_000, 3_000),
+    workers: fc.constantFrom([30], [3, 3], [1, 1, 8]),
+  });
+  const property = fc.asyncProperty(drawn, async (plan) => {
+    const { rate, concurrency, nodes, backlogs, jobMs, sideMs, workers } = plan;
+    fc.pre(rate !== undefined || concurrency !== undefined);
+    const spec = { concurrency, rate: rate && { jobs: rate } };
+    const { work, send, pass, sleep, client } = await queueWorld(spec, {
+      nodes,
+      partitions: nodes,
+    });
+    const slots = Math.min(
+      concurrency ?? 99,
+      workers.reduce((a, b) => a + b),
+    );
+    const most = Math.min(rate ?? 999, (1_000 * slots) / jobMs) * 12;
+    for (const partition of upTo(backlogs)) await send(upTo(Math.ceil(most) + 20), { partition });
+    let [begun, running, peak] = [0, 0, 0];
+    for (const concurrency of workers)
+      work(
+        async () => {
+          [begun, peak] = [begun + 1, Math.max(peak, ++running)];
+          await sleep(jobMs);
+          running--;
+        },
+        { concurrency },
+      );
+    const producer = client.producer({ value: 'json' });
+    const steps = Math.round(12_000 / sideMs);
+    for (const step of upTo(steps)) {
+      void producer.send({ topic: 't', partition: nodes - 1 - (step % 2), value: 0 });
+      await pass(12_000 / steps);
+    }
+    expect(peak).toBeLessThanOrEqual(slots);
+    expect(begun).toBeLessThanOrEqual(most * 1.02 + slots);
+    expect(begun).toBeGreaterThan(most * (rate * 24 < (12_000 * slots) / jobMs ? 0.9 : 0.6));
+  });
+  await fc.assert(property, { seed: 1, numRuns: effort(100, 10), endOnFailure: true });
 });

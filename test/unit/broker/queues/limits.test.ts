@@ -115,6 +115,15 @@ test('brokers that keep up with quick jobs leave their slots to one with a backl
   expect(seen.filter((job) => job === '200#1').length).toBeGreaterThan(160);
 });
 
+test('a job now and then at another broker takes only its own token', async () => {
+  const { work, send, pass } = await queueWorld({ rate: { jobs: 10 } }, THREE);
+  await send(upTo(200), { partition: 0 });
+  const { seen } = work();
+  for (const step of upTo(10))
+    await send([0], { partition: 1 + (step % 2) }).then(() => pass(1_000));
+  expect(seen.length).toBeGreaterThan(95);
+});
+
 test('a much lower rate holds up no job for the tokens of the old one', async () => {
   const { work, send, pass, run, admin } = await queueWorld({ rate: { jobs: 1_000 } }, THREE);
   for (const partition of upTo(3)) await send(upTo(1_000), { partition });

@@ -75,7 +75,14 @@ test('all TypeScript compiles with `strict`', async () => {
   );
   const options = [
     ...['--noEmit', '--strict', '--skipLibCheck', '--allowImportingTsExtensions'],
-    ...['--module', 'nodenext', '--target', 'esnext', '--lib', 'es2024,esnext.disposable'],
+    ...[
+      '--module',
+      'nodenext',
+      '--target',
+      'esnext',
+      '--lib',
+      'es2024,esnext.disposable,esnext.iterator',
+    ],
     ...['--typeRoots', `${root}node_modules/@types`, '--types', 'node'],
   ];
   const tsc = [`${root}node_modules/typescript/bin/tsc`, ...options, ...files];

@@ -5,7 +5,6 @@ import {
   AcknowledgeType,
   type DeliveredJob,
   MAX_CAPACITY,
-  MAX_CLAIMS,
   MAX_DELAY_MS,
   type PartitionClaims,
   type Reclaim,
@@ -108,7 +107,7 @@ export class WorkerSession implements Worker {
     if (capacity < 0 || capacity > MAX_CAPACITY)
       throw invalid(`the capacity of a worker must be from 0 to ${MAX_CAPACITY}, not ${capacity}`);
     this.#introduce(request);
-    if (claims !== undefined) this.#claim(claims.partitions);
+    if (claims !== undefined) this.#claims = claims.partitions;
     if (lockMs === this.#host.queue.lockMs) this.#lockMs = lockMs;
     const isSame = capacity === this.#capacity && holdsSuspect === this.#refusesSuspects;
     this.#capacity = capacity;
@@ -250,12 +249,6 @@ export class WorkerSession implements Worker {
     this.#backlog = isThrottled ? 0 : Math.max(jobs, this.maySuspect ? suspects : 0);
     if (this.#backlog > this.#toldBacklog) return !isTaken;
     return this.#backlog < this.#toldBacklog && this.#capacity > this.#held.size;
-  }
-
-  #claim(claims: readonly PartitionClaims[]): void {
-    const count = claims.reduce((sum, { lockIds }) => sum + Math.max(1, lockIds.length), 0);
-    if (count > MAX_CLAIMS) throw invalid(`a worker may claim ${MAX_CLAIMS} jobs, not ${count}`);
-    this.#claims = claims;
   }
 
   #answerClaims(): void {

@@ -155,7 +155,7 @@ const partitionClaimsCodec: EntryCodec<PartitionClaims> = {
       const tag = reader.tag();
       if (tag === bytesTag(1)) claims.topic = reader.name();
       else if (tag === integerTag(2)) claims.partition = reader.int32();
-      else if (tag >>> 3 === 3) reader.int64s(tag, claims.lockIds);
+      else if (tag >>> 3 === 3) reader.int64s(tag, claims.lockIds, MAX_CLAIMS);
       else reader.skip(tag);
     }
     return claims;
@@ -169,10 +169,16 @@ const claimsCodec: EntryCodec<Claims> = {
 
   read(reader) {
     const partitions: PartitionClaims[] = [];
-    while (reader.hasMore) {
+    for (let count = 0; reader.hasMore; ) {
       const tag = reader.tag();
-      if (tag === bytesTag(1)) partitions.push(reader.entry(partitionClaimsCodec));
-      else reader.skip(tag);
+      if (tag !== bytesTag(1)) {
+        reader.skip(tag);
+        continue;
+      }
+      partitions.push(reader.entry(partitionClaimsCodec));
+      count += Math.max(1, partitions.at(-1)!.lockIds.length);
+      if (count > MAX_CLAIMS)
+        throw new CorruptError(`a worker claims more than ${MAX_CLAIMS} jobs`);
     }
     return { partitions };
   },

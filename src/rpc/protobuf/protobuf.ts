@@ -111,14 +111,15 @@ export class ProtobufReader {
   }
 
   /** Adds the numbers of a repeated field to a list: a single one, or several that are packed. */
-  int64s(tag: number, into: number[]): void {
+  int64s(tag: number, into: number[], most: number = Number.POSITIVE_INFINITY): void {
     if ((tag & 7) === WIRE_VARINT) into.push(this.int64());
     else if ((tag & 7) !== WIRE_BYTES) this.skip(tag);
     else {
       const outer = this.enter(0);
-      while (this.hasMore) into.push(this.int64());
-      this.leave(outer);
+      while (this.hasMore && into.length <= most) into.push(this.int64());
+      if (into.length <= most) this.leave(outer);
     }
+    if (into.length > most) throw new CorruptError(`a list has more than ${most} numbers`);
   }
 
   bool(): boolean {

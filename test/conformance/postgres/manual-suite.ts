@@ -103,7 +103,7 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
         `${root}node_modules/typescript/bin/tsc`,
         ...['--ignoreConfig', '--noEmit', '--strict', '--skipLibCheck'],
         ...['--allowImportingTsExtensions', '--module', 'nodenext', '--target', 'esnext'],
-        ...['--lib', 'es2024,esnext.disposable', '--types', 'node'],
+        ...['--lib', 'es2024,esnext.disposable,esnext.iterator', '--types', 'node'],
         ...['--typeRoots', `${root}node_modules/@types`, ...Object.keys(BLOCKS), 'main.ts'],
       );
     },

@@ -108,7 +108,7 @@ test.each([
   expect(balancer.open.size).toBe(0);
 });
 
-test('the stop of the forwarding node costs a job no attempt', async () => {
+test('the stop of the forwarding node takes no job from its worker', async () => {
   const { client, run, pass, balancer, cluster } = await setUp();
   await run(client.admin().createQueue('q', { topics: ['t'] }));
   await run(client.producer().send(toEach[0]!));
@@ -121,7 +121,7 @@ test('the stop of the forwarding node costs a job no attempt', async () => {
   balancer.entry = 2;
   await cluster.servers.stop(3);
   await pass(10_000);
-  expect(attempts).toEqual([1, 1]);
+  expect(attempts).toEqual([1]);
 });
 
 test('rights, quotas and the end of a login hold at the node behind', async () => {

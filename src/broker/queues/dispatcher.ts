@@ -44,6 +44,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #limiter: Limiter | undefined;
   /** The topic of the coordinators, as the limiter knows it. */
   #stateTopic: object | undefined;
+  #hasOtherLeaders = false;
   #isScanning = false;
   #isAwake = false;
   #isEnded = false;
@@ -77,6 +78,11 @@ export class Dispatcher implements LeadEvents, WorkerHost {
           new PartitionLead(partition, startOf(partition), this, this.#parts),
         );
     }
+    const { image } = this.#parts.replicas;
+    const counts = jobTopicsOf(queue).map(
+      (name) => topicByName(image, name)?.partitions.length ?? 0,
+    );
+    this.#hasOtherLeaders = led.size < counts.reduce((a, b) => a + b);
     this.#followLimits(queue !== before);
     if (queue === before) return;
     this.#rings = undefined;
@@ -281,14 +287,17 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   #backlog(nowMs: number): Backlog {
-    const rings = this.#openRings;
+    // A worker of only one broker has no choice, so it need not hear of a backlog.
+    const rings = this.#hasOtherLeaders ? this.#openRings : [];
+    const isAtLimit = this.#limiter?.room === 0;
     const levelOf = (has: (partition: QueuePartition) => boolean): number =>
       1 + (rings.find(({ partitions }) => partitions.some(has))?.priority ?? -1);
     return {
       jobs: levelOf((partition) => partition.backlog(nowMs) > 0),
       suspects: levelOf((partition) => partition.reader.suspectCount > 0),
-      isAtLimit: this.#limiter?.room === 0,
-      isTaken: this.#workers.values().some(({ room }) => room > 0),
+      isAtLimit,
+      // Under a limit, a worker's room does not mean that it gets the jobs.
+      isTaken: !isAtLimit && this.#workers.values().some(({ room }) => room > 0),
     };
   }
 

@@ -47,6 +47,7 @@ export class QueuePartition {
   readonly #reserved: ReservedJobs;
   /** Lock ids count on from a random number, so that no other leader has given them out. */
   #lastLockId: number;
+  #hasLocks = false;
   #lockTimer: Timer | undefined;
   #lastNowMs = Number.POSITIVE_INFINITY;
   #running = 0;
@@ -173,7 +174,8 @@ export class QueuePartition {
 
   /** Lets the worker of a taken job reclaim it, from the next save on. */
   lock(job: Job): void {
-    if (this.#stored === 'no details') return;
+    this.#hasLocks ||= this.#stored !== 'no details';
+    if (!this.#hasLocks) return;
     this.jobs.lock(job, ++this.#lastLockId);
     this.#saveSoon();
   }
@@ -199,16 +201,16 @@ export class QueuePartition {
   /** @param onSaved is called when the outcome is stored */
   acknowledge(job: Job, { type, error, delayMs }: Acknowledgement, onSaved: () => void): void {
     const { attempts, firstBackoffMs: firstMs, maxBackoffMs: maxMs } = this.#owner.queue;
-    const { random, meters } = this.#parts;
-    const nowMs = this.#nowMs();
+    const { clock, random, meters } = this.#parts;
     this.#count(job, -1);
     if (type === AcknowledgeType.accept) {
       this.jobs.finish(job);
       // The record of a reclaimed job was read by another leader.
-      meters.accepted(job.timestampMs === 0 ? undefined : nowMs - job.timestampMs);
+      meters.accepted(job.timestampMs === 0 ? undefined : clock.wallMs() - job.timestampMs);
     } else if (type === AcknowledgeType.reject) {
       this.jobs.reject(job, storableError(error));
     } else {
+      const nowMs = this.#nowMs();
       const waitMs = delayMs ?? backoffMs({ firstMs, maxMs }, job.failures, random);
       if (type === AcknowledgeType.postpone) this.jobs.postpone(job, nowMs, waitMs);
       else this.jobs.retry(job, storableError(error), attempts, nowMs, waitMs);

@@ -117,7 +117,8 @@ export class WorkerSession implements Worker {
     // A wake looks at all workers of the queue, which a mere heartbeat is not worth.
     if (isSame && acknowledgements.length === 0) this.flush();
     else this.#host.wake();
-    const crashed = acknowledgements.reduce((sum, each) => sum + Number(each.crashed), 0);
+    let crashed = 0;
+    for (const each of acknowledgements) if (each.crashed) crashed++;
     for (const acknowledgement of acknowledgements) this.#acknowledge(acknowledgement, crashed);
   }
 
@@ -246,8 +247,9 @@ export class WorkerSession implements Worker {
    */
   #follow({ jobs, suspects, isTaken }: Backlog): boolean {
     const isThrottled = this.#sliceBytes === 0;
-    this.#backlog = isThrottled ? 0 : Math.max(jobs, this.maySuspect ? suspects : 0);
-    if (this.#backlog > this.#toldBacklog) return !isTaken;
+    const backlog = isThrottled ? 0 : Math.max(jobs, this.maySuspect ? suspects : 0);
+    this.#backlog = isTaken ? Math.min(backlog, this.#toldBacklog) : backlog;
+    if (this.#backlog > this.#toldBacklog) return true;
     return this.#backlog < this.#toldBacklog && this.#capacity > this.#held.size;
   }
 

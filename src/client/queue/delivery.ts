@@ -1,6 +1,10 @@
 import type { AsyncScope } from '../../env/async-scopes.ts';
 import { partitionName } from '../../model/ids.ts';
-import type { Acknowledgement, DeliveredJob } from '../../rpc/api/queue-service.ts';
+import {
+  type Acknowledgement,
+  AcknowledgeType,
+  type DeliveredJob,
+} from '../../rpc/api/queue-service.ts';
 import { VarveError } from '../errors.ts';
 
 /** A broker keeps less of it. */
@@ -8,6 +12,14 @@ const MAX_ERROR_LENGTH = 400;
 const MAX_CAUSES = 3;
 
 export type Outcome = Omit<Acknowledgement, 'deliveryId'>;
+
+const ACCEPTED: Outcome = {
+  type: AcknowledgeType.accept,
+  error: '',
+  delayMs: undefined,
+  crashed: false,
+  skipped: false,
+};
 
 /** The stream that has a job. */
 export interface Holder {
@@ -33,8 +45,8 @@ export class Delivery implements AsyncScope {
   hasBegun = false;
   /** Set if the process has had an uncaught error that this job may have caused. */
   crash: { readonly error: unknown; readonly atMs: number } | undefined;
-  /** Tells the program that its handler has thrown or timed out. */
-  onError: ((error: unknown) => void) | undefined;
+  /** What its handler has got, while that runs. */
+  given: object | undefined;
   /** The worker no longer waits for the program to finish it. */
   isOver = false;
   /** The tick of the worker in which it has arrived. */
@@ -92,13 +104,16 @@ export class Delivery implements AsyncScope {
     how?: 'crashed' | 'skipped',
   ): void {
     if (!this.isHeld) return;
-    this.outcome = {
-      type,
-      error: errorText(reason),
-      delayMs,
-      crashed: how === 'crashed',
-      skipped: how === 'skipped',
-    };
+    this.outcome =
+      type === AcknowledgeType.accept && how === undefined
+        ? ACCEPTED
+        : {
+            type,
+            error: errorText(reason),
+            delayMs,
+            crashed: how === 'crashed',
+            skipped: how === 'skipped',
+          };
     this.holder?.acknowledge(this.id, this.outcome);
   }
 

@@ -74,7 +74,12 @@ export class Queue<
       throw argumentError('`onError` must be a function: `(error, job) => …`');
     milliseconds('timeoutMs', timeoutMs, 1);
     wholeNumber('concurrency', concurrency, { min: 1, max: 10_000 });
-    const worker = this.#open({ concurrency, timeoutMs });
+    const worker = this.#open({
+      concurrency,
+      timeoutMs,
+      onError: (error, delivery, job) =>
+        void this.#tell(error, delivery, job as Job<unknown, unknown>, onError),
+    });
     const plain = given as Handler<Job<unknown, unknown>>;
     const handler = (this.#parts.env.tracing?.handler(plain) ?? plain) as typeof plain;
     for (let delivery = await worker.next(); delivery; delivery = await worker.next())
@@ -162,14 +167,15 @@ export class Queue<
       const read = this.#jobOf(worker, delivery, reply);
       const job = isPromise(read) ? await read : read;
       if (job === undefined) return;
-      delivery.onError = (error) => void this.#tell(error, delivery, job, onError);
+      delivery.given = job;
       const context = new JobContext(delivery);
       const result = await runInScope(delivery, () =>
         handler(job as Job<unknown, unknown>, context),
       );
       const failure = reply && (await reply.settle(AcknowledgeType.accept, result));
       worker.finish(delivery, AcknowledgeType.accept);
-      if (failure !== undefined && onError !== undefined) delivery.onError(failure);
+      if (failure !== undefined && onError !== undefined)
+        await this.#tell(failure, delivery, job, onError);
     } catch (error) {
       const reason = error ?? `the handler has thrown ${error}`;
       if (reply) await reply.settle(AcknowledgeType.retry, reason);

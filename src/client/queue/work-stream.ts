@@ -169,7 +169,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
       this.#deliveries.get(id)?.confirmed();
       this.#deliveries.delete(id);
     }
-    if (confirmed.length > 0 && !this.hasJobs) owner.onChange();
+    // A worker that closes waits for this, and asks for no jobs.
+    if (confirmed.length > 0 && !this.hasJobs && this.#capacity === 0) owner.onChange();
     if (arrived.length > 0) owner.onJobs(arrived);
     const orphans = this.#remove(lost);
     if (orphans.length > 0)
@@ -235,23 +236,20 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   #send(capacity: number): void {
     if (this.#state !== 'open') return;
     const { workerId, claims } = this.#owner;
-    const hello = this.#capacity < 0 && {
-      queue: this.#owner.queue().name,
-      workerId,
-      version: WORK_VERSION,
-    };
+    const isFirst = this.#capacity < 0;
     this.#capacity = Math.max(0, capacity);
     do {
       const hasNewClaims = this.#claimsVersion !== claims.version;
       this.#claimsVersion = claims.version;
       this.#stream.send({
-        queue: '',
+        queue: isFirst ? this.#owner.queue().name : '',
+        workerId: isFirst ? workerId : '',
+        version: isFirst ? WORK_VERSION : 0,
         capacity: this.#capacity,
         acknowledgements: this.#unsent.splice(0, ACKNOWLEDGEMENTS_PER_REQUEST),
         holdsSuspect: this.#holdsSuspect,
         lockMs: this.#toldLockMs,
         claims: hasNewClaims ? { partitions: claims.list() } : undefined,
-        ...hello,
       });
     } while (this.#unsent.length > 0);
   }

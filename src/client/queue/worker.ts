@@ -21,6 +21,8 @@ export interface WorkLimits {
   /** It is checked at each tick, as a timer for each job would cost a tenth of a quick one. */
   readonly timeoutMs: number;
   readonly suspects: Suspects;
+  /** A handler has thrown or timed out. */
+  onError?(error: unknown, delivery: Delivery, given: object): void;
 }
 
 /** Takes jobs from the brokers of a queue, as many as its program can begin soon. */
@@ -37,6 +39,7 @@ export class Worker {
   readonly #arrived = new Fifo<Delivery>();
   readonly #running = new Set<Delivery>();
   readonly #closed = Promise.withResolvers<void>();
+  readonly #onError: WorkLimits['onError'];
   readonly #suspects: Suspects;
   /** They begin a tick late, so that the brokers have taken back the other suspects by then. */
   #waitingSuspects: Delivery[] = [];
@@ -55,6 +58,7 @@ export class Worker {
   constructor(queue: string, limits: WorkLimits, parts: WorkerParts) {
     const { concurrency, timeoutMs, suspects } = limits;
     this.#suspects = suspects;
+    this.#onError = limits.onError;
     this.#unwatch = parts.env.uncaughtErrors?.watch((error) => this.#blame(error));
     this.closed = this.#closed.promise;
     this.#concurrency = concurrency;
@@ -124,7 +128,11 @@ export class Worker {
     this.#prefetch.finished(this.#running.size + this.#arrived.size === 0);
     this.#wake?.();
     this.#flushSoon();
-    if (type === AcknowledgeType.retry && !delivery.isAborted) delivery.onError?.(reason);
+    const { given } = delivery;
+    // The delivery lives on until it is confirmed.
+    delivery.given = undefined;
+    if (given !== undefined && type === AcknowledgeType.retry && !delivery.isAborted)
+      this.#onError?.(reason, delivery, given);
   }
 
   /**

@@ -70,16 +70,21 @@ function* leadersKeepRunningJobs(history: QueueHistory): Iterable<string> {
 function* concurrencyHolds({ deliveries, rules }: QueueHistory): Iterable<string> {
   const { concurrency } = rules;
   if (concurrency === undefined) return;
-  // A worker repeats an outcome at the next leader, but its job has ended with the first one.
+  // A worker may tell two leaders, and its job has ended when the first of them hears of it.
   const answered = deliveries.filter(({ outcome }) => outcome !== undefined);
   const spans = [...Map.groupBy(answered, (each) => each.reclaims ?? each)]
     .filter(([, own]) => own.some(isStored))
-    .map(([first, own]) => ({ first, end: own[0]!.outcome!.received }))
+    .map(([first, own]) => ({
+      first,
+      endStep: Math.min(...own.map(({ outcome }) => outcome!.received.step)),
+    }))
     .sort((a, b) => a.first.sent.step - b.first.sent.step);
   let held: typeof spans = [];
   for (const span of spans) {
     const { step, atMs } = span.first.sent;
-    held = held.filter(({ first, end }) => end.step > step && first.sent.atMs + COUNTED_MS > atMs);
+    held = held.filter(
+      ({ first, endStep }) => endStep > step && first.sent.atMs + COUNTED_MS > atMs,
+    );
     if (held.push(span) > concurrency)
       yield `at ${atMs} ms workers hold ${held.map(({ first }) => nameOf(first)).join(', ')}`;
   }

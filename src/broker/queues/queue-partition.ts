@@ -48,6 +48,7 @@ export class QueuePartition {
   /** Lock ids count on from a random number, so that no other leader has given them out. */
   #lastLockId: number;
   #hasLocks = false;
+  #isSaving = false;
   #lockTimer: Timer | undefined;
   #lastNowMs = Number.POSITIVE_INFINITY;
   #running = 0;
@@ -334,7 +335,8 @@ export class QueuePartition {
   }
 
   #changed(onSaved?: () => void): void {
-    if (this.#unsaved.push(onSaved) === 1) this.#owner.run(this.#save());
+    this.#unsaved.push(onSaved);
+    if (!this.#isSaving) this.#owner.run(this.#save());
   }
 
   #saveSoon(): void {
@@ -344,6 +346,7 @@ export class QueuePartition {
 
   /** One save is under way at a time, and the next one takes all changes that came meanwhile. */
   async #save(): Promise<void> {
+    this.#isSaving = true;
     // The other acknowledgements of the same message join this save.
     await undefined;
     while (this.#unsaved.length > 0 && !this.#isEnded) {
@@ -363,5 +366,6 @@ export class QueuePartition {
       }
       this.#owner.wake();
     }
+    this.#isSaving = false;
   }
 }

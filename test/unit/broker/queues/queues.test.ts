@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { SavedJobs } from '../../../../src/broker/queues/saved-jobs.ts';
 import { workMethod } from '../../../../src/rpc/api/queue-service.ts';
 import { openStream } from '../../../../src/rpc/method.ts';
 import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
@@ -277,4 +278,23 @@ test('dead letters do not go among the jobs of another queue, but a queue may wa
   );
   await run(admin.createQueue('alerter', { topics: ['q.dead-letters'] }));
   await run(admin.createQueue('q', { topics: ['t'], attempts: 2 }));
+});
+
+test('one save is under way at a time, also when a dropped job was dying', async () => {
+  const { work, send, pass, sleep, counts } = await queueWorld();
+  const { save } = SavedJobs.prototype;
+  let [saving, most] = [0, 0];
+  using _ = vi.spyOn(SavedJobs.prototype, 'save').mockImplementation(async function (stored) {
+    most = Math.max(most, ++saving);
+    const changes = await save.call(this, stored);
+    // An operator has dropped the job meanwhile.
+    if (changes.dying.length > 0) this.jobs.addDrop({ offset: 0, leaderEpoch: 0 });
+    await sleep(1);
+    saving--;
+    return changes;
+  });
+  work((job) => job.reject());
+  await send([0]);
+  await pass(500);
+  expect([most, await counts()]).toEqual([1, IDLE]);
 });

@@ -165,11 +165,17 @@ export class InSyncReplicas {
 
   /**
    * Finds the followers that have lagged for longer than `lagMaxMs`. Call it several times within
-   * that time.
+   * that time, until `isComplete`.
    *
    * @param hasStoodStill the process was paused, so the reports of the followers are not read yet
    */
   checkLag(nowMs: number, logEndOffset: Offset, lagMaxMs: number, hasStoodStill: boolean): void {
+    if (this.isComplete(logEndOffset)) {
+      // The next call may come much later, and must not count from now.
+      this.#catchUps.clear();
+      this.#slow.clear();
+      return;
+    }
     for (const node of this.#sets.isr) {
       if (node === this.#self) continue;
       const catchUp = this.#catchUps.get(node);
@@ -181,6 +187,14 @@ export class InSyncReplicas {
         this.#slow.add(node);
       }
     }
+  }
+
+  /** Whether all replicas are in sync and have the whole log. Time alone then changes nothing. */
+  isComplete(logEndOffset: Offset): boolean {
+    const { replicas, isr } = this.#sets;
+    const hasAll = (node: NodeId): boolean =>
+      node === this.#self || (this.#reports.get(node)?.flushedOffset ?? -1) >= logEndOffset;
+    return isr.length === replicas.length && isr.every(hasAll);
   }
 
   /** The ISR change that is needed; `undefined` if the ISR is right. */

@@ -50,6 +50,10 @@ export class OffsetWaiters {
     return this.#waiters.length;
   }
 
+  get hasDeadline(): boolean {
+    return this.#waiters.some(({ deadlineMs }) => deadlineMs < Number.POSITIVE_INFINITY);
+  }
+
   add(waiter: OffsetWaiter): void {
     // Appends wait for ever higher offsets, so the place is nearly always at the end.
     let at = this.#waiters.length;

@@ -75,6 +75,8 @@ export class Partition {
   readonly follower: FollowerRole;
   /** Called when this broker begins to lead in a new epoch. */
   onLeaderEpoch: () => void = ignore;
+  /** Called when `isIdle` may have become false. */
+  onBusy: () => void = ignore;
   /** The first leader epoch under the present name of the topic. */
   namedFrom = 0;
   readonly #self: NodeId;
@@ -168,6 +170,13 @@ export class Partition {
     return { highWatermark, lastStableOffset, logStartOffset: log.logStartOffset };
   }
 
+  /** Whether no request can time out, and no follower can leave or join the ISR as time passes. */
+  get isIdle(): boolean {
+    const { flushed, highWatermark, logStart } = this.#waiters;
+    if (this.inSync?.isComplete(this.log.logEndOffset) === false) return false;
+    return !flushed.hasDeadline && !highWatermark.hasDeadline && !logStart.hasDeadline;
+  }
+
   /** Exclusive: where reads of that isolation level end. */
   readableEnd(isolation: Isolation): Offset {
     return isolation === 'read_committed' ? this.lastStableOffset : this.highWatermark;
@@ -203,6 +212,7 @@ export class Partition {
     } else {
       before!.changeReplicas(leadership);
     }
+    this.onBusy();
     this.#advance();
   }
 
@@ -225,6 +235,7 @@ export class Partition {
    * The log takes over `records` and writes the base offset and epoch into them.
    */
   append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks = 'all'): AppendOutcome {
+    this.onBusy();
     return this.#leader?.append(records, origin, acks) ?? this.refused();
   }
 
@@ -274,6 +285,7 @@ export class Partition {
       waiter.settle(this.#notLedError);
       return;
     }
+    this.onBusy();
     const reached = acks === 'all' ? this.highWatermark : this.log.flushedOffset;
     if (reached >= waiter.offset) waiter.settle(null);
     else if (acks === 'all') this.#waiters.highWatermark.add(waiter);
@@ -282,6 +294,7 @@ export class Partition {
 
   /** Settles `waiter` when `readableEnd` reaches its offset, or readers are no longer served. */
   whenReadable(waiter: OffsetWaiter, isolation: Isolation): void {
+    if (waiter.deadlineMs < Number.POSITIVE_INFINITY) this.onBusy();
     if (this.readableEpoch === null) waiter.settle(this.#notLedError);
     else if (this.readableEnd(isolation) >= waiter.offset) waiter.settle(null);
     else if (isolation === 'read_committed') this.#waiters.lastStable.add(waiter);
@@ -298,6 +311,7 @@ export class Partition {
       return;
     }
     this.#waiters.logStart.add(waiter);
+    this.onBusy();
     this.#advance();
   }
 

@@ -131,6 +131,8 @@ export class ReplicaManager implements LookupState {
   readonly #tailChecks: TailChecks;
   /** By topic name, then by partition index, so that a request builds no key. */
   readonly #partitions = new Map<string, (Partition | undefined)[]>();
+  /** The partitions that the next tick visits. All others are idle. */
+  #busy = new Set<Partition>();
   /** Why topics are out of service, by name. */
   readonly #unusable = new Map<string, string>();
   /** The topics that a restore is still filling. Clients must not take them for whole. */
@@ -198,7 +200,10 @@ export class ReplicaManager implements LookupState {
         connect: (to) => this.#parts.connect(to),
         find: (position) => this.#findForFollower(position),
         incarnationOf: (nodeId) => this.#image.brokers.get(nodeId),
-        reported: (partition) => this.#isrChanges.check(partition),
+        reported: (partition) => {
+          this.#busy.add(partition);
+          this.#isrChanges.check(partition);
+        },
       },
     );
     this.#lastTickMs = this.#parts.clock.monotonicMs();
@@ -280,9 +285,10 @@ export class ReplicaManager implements LookupState {
     const { topics, brokers } = this.#image;
     const isOther = (node: NodeId): boolean => node !== this.nodeId;
     // Every heartbeat calls this, so sound replicas must cost little.
-    const found = [...this.#partitions.values()].flatMap((ofTopic) =>
-      ofTopic.filter((replica): replica is Partition => replica?.log.isDamaged === true),
-    );
+    const found: Partition[] = [];
+    for (const ofTopic of this.#partitions.values()) {
+      for (const replica of ofTopic) if (replica?.log.isDamaged === true) found.push(replica);
+    }
     const damaged = found.filter(({ log, topicId, topicPartition, follower }) => {
       const state = topics.get(topicId)!.partitions[topicPartition.partition]!;
       const { isr, eligible, leader, leaderEpoch } = state;
@@ -386,6 +392,7 @@ export class ReplicaManager implements LookupState {
     this.#network?.close();
     for (const partition of this.partitions()) partition.resign(error);
     this.#partitions.clear();
+    this.#busy.clear();
   }
 
   /**
@@ -411,10 +418,13 @@ export class ReplicaManager implements LookupState {
       this.#network?.tick();
       this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
       const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
-      this.#visitInTurns(this.partitions()[Symbol.iterator](), (partition) => {
+      const busy = this.#busy;
+      this.#busy = new Set();
+      this.#visitInTurns(busy.values(), (partition) => {
         partition.expire(nowMs);
         if (isCutOff) partition.leader?.releaseProducers();
         const { inSync, log } = partition;
+        if (!partition.isIdle) this.#busy.add(partition);
         if (inSync === null || inSync.sets.replicas.length === 1) return;
         inSync.checkLag(nowMs, log.logEndOffset, this.#settings.lagMaxMs, hasStoodStill);
         this.#isrChanges.check(partition);
@@ -690,6 +700,7 @@ export class ReplicaManager implements LookupState {
       this.#confirmations.confirm(asked),
     );
     partition.onLeaderEpoch = this.#parts.onLeaderEpoch ?? partition.onLeaderEpoch;
+    partition.onBusy = () => this.#busy.add(partition);
     log.diskUseOf = (records) => diskUseOf(records, log, this.image);
     this.#tailChecks.add(partition);
     const { topic, partition: index } = log.topicPartition;

@@ -1,9 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { hideTopic } from '../../../src/controller/topics/hide-topic.ts';
 import { topicByName } from '../../../src/metadata/image.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { leaderEpoch, nodeId, offset, topicId } from '../../../src/model/ids.ts';
+import type { OffsetWaiter } from '../../../src/replication/offset-waiters.ts';
 import type { Partition } from '../../../src/replication/partition.ts';
 import { makeBatch, orders } from '../log/log-world.ts';
 import { ManagerWorld } from './manager-world.ts';
@@ -206,4 +207,69 @@ test('the replicas of a large topic that is deleted are renamed over many turns'
   await world.logs.settle(60_000);
   const renamed = [...manager.partitions()].filter(({ isLed, isDeleted }) => isLed && isDeleted);
   expect(renamed).toHaveLength(2_000);
+});
+
+/** Broker 1 leads a partition whose followers have all of it, and has done so for long. */
+async function idleLeader() {
+  const world = await ManagerWorld.open();
+  world.metadata.topic('t', [1, 2, 3]);
+  world.start();
+  const partition = world.manager.partition('t', 0)!;
+  const report = (node: number, flushed: number): void =>
+    partition.leader!.followerIsAt(nodeId(node), {
+      brokerEpoch: world.metadata.broker(node).brokerEpoch,
+      flushedOffset: offset(flushed),
+      logStartOffset: offset(0),
+    });
+  report(2, 0);
+  report(3, 0);
+  await world.logs.settle(60_000);
+  return { world, partition, report };
+}
+
+test('an idle replica is not visited', async () => {
+  const { world, partition } = await idleLeader();
+  const visits = vi.spyOn(partition, 'expire');
+  const reader = { offset: offset(1), deadlineMs: Infinity, settle: () => {} };
+  partition.whenReadable(reader, 'read_uncommitted');
+  await world.logs.settle(10_000);
+  expect(visits).not.toHaveBeenCalled();
+  expect(world.asked).toEqual([]);
+});
+
+test('the lag of a follower counts from the first append after an idle time', async () => {
+  const { world, partition, report } = await idleLeader();
+  partition.append(makeBatch(), 'client');
+  report(2, partition.log.logEndOffset);
+  await world.logs.settle(1_000);
+  expect(world.asked).toEqual([]);
+  await world.logs.settle(1_100);
+  expect(world.asked).toMatchObject([{ followers: [{ nodeId: 2 }] }]);
+});
+
+test('a new leader epoch of an idle replica drops the followers that do not report in it', async () => {
+  const { world } = await idleLeader();
+  const { partitions, topicId: id } = topicByName(world.metadata.image, 't')!;
+  world.manager.partition('t', 0)!.lead({
+    ...partitions[0]!,
+    leaderEpoch: leaderEpoch(1),
+    minInSync: 2,
+  });
+  await world.logs.settle(2_100);
+  expect(world.asked).toMatchObject([{ topicId: id, followers: [] }]);
+});
+
+test.each([
+  (partition: Partition, waiter: OffsetWaiter) => partition.whenSafe('all', waiter),
+  (partition: Partition, waiter: OffsetWaiter) => partition.whenSafe('leader', waiter),
+  (partition: Partition, waiter: OffsetWaiter) => partition.whenStarted(waiter),
+  (partition: Partition, waiter: OffsetWaiter) =>
+    partition.whenReadable(waiter, 'read_uncommitted'),
+])('a request that waits at an idle replica times out (%#)', async (wait) => {
+  const { world, partition } = await idleLeader();
+  const settle = vi.fn();
+  const deadlineMs = world.logs.env.clock.monotonicMs() + 2_000;
+  wait(partition, { offset: offset(1), deadlineMs, settle });
+  await world.logs.settle(2_500);
+  expect(settle).toHaveBeenCalledWith(Errors.REQUEST_TIMED_OUT);
 });

@@ -3,6 +3,11 @@ import { type RealTime, realTime } from './real-time.ts';
 
 /** The longest delay that Node supports. It turns a longer one into 1 ms. */
 const LONGEST_DELAY_MS = 2 ** 31 - 1;
+/**
+ * Node counts in whole milliseconds, so every other timer fires early and has to wake the process
+ * again. A longer delay than this gets one more millisecond instead.
+ */
+const SHORT_DELAY_MS = 25;
 
 /** Timers of Node's event loop. Fake timers of a test do not stop them. */
 export class NodeTimers implements Timers {
@@ -50,7 +55,8 @@ class NodeTimer implements Timer {
   }
 
   #wait(ms: number): NodeJS.Timeout {
-    const delayMs = Math.min(Math.ceil(ms), LONGEST_DELAY_MS);
+    const marginMs = ms > SHORT_DELAY_MS ? 1 : 0;
+    const delayMs = Math.min(Math.ceil(ms) + marginMs, LONGEST_DELAY_MS);
     const handle = this.#time.setTimeout(() => this.#fire(), delayMs);
     return this.#keepsProcess ? handle : handle.unref();
   }

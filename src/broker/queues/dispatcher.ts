@@ -23,6 +23,8 @@ import { type Backlog, CHECKS_PER_LOCK, type Worker, type WorkerHost } from './w
 const JOBS_PER_TURN = 2_000;
 /** Due times follow the wall clock, which may jump. */
 const LONGEST_SLEEP_MS = 1_000;
+/** How often all idle queues together wake the process between two checks of their workers. */
+const WAKE_UPS_PER_CHECK = 16;
 
 const isEmpty = ({ waiting, running, retrying, dying, obstacle }: Description): boolean =>
   waiting + running + retrying + dying === 0 && obstacle === '';
@@ -349,7 +351,12 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   #checkLater(): void {
     const { lockMs } = this.queue;
-    this.#checkTimer = this.#parts.timers.after(lockMs / CHECKS_PER_LOCK, () => {
+    const { clock, timers } = this.#parts;
+    const intervalMs = lockMs / CHECKS_PER_LOCK;
+    // While no job runs, a check may come a little early. So idle queues share their wake-ups.
+    const isIdle = this.#partitions.values().every(({ running }) => running === 0);
+    const earlyMs = isIdle ? clock.monotonicMs() % (intervalMs / WAKE_UPS_PER_CHECK) : 0;
+    this.#checkTimer = timers.after(intervalMs - earlyMs, () => {
       for (const worker of this.#workers) worker.check(lockMs);
       if (this.#workers.size > 0) this.#checkLater();
       else this.#checkTimer = undefined;

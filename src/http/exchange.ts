@@ -4,6 +4,7 @@ import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
 import { SendQueue, type UnsentMessages } from '../rpc/grpc/unsent-messages.ts';
+import { MemoryCharge } from '../rpc/memory-charge.ts';
 import type { CallLimits, ListenOptions } from '../rpc/transport.ts';
 import { type Headers, HttpError } from './connect-errors.ts';
 
@@ -25,9 +26,7 @@ export class Exchange {
   readonly #sendQueue: SendQueue;
   readonly #aborter = new AbortController();
   #deadline: Timer | undefined;
-  #heldBytes = 0;
-  /** The part of them that is for decoding the request. */
-  #reserveBytes = 0;
+  readonly #charge: MemoryCharge;
   #isBodyLate = false;
 
   constructor(
@@ -39,6 +38,7 @@ export class Exchange {
     this.request = response.req;
     this.#response = response;
     this.#limits = limits;
+    this.#charge = new MemoryCharge(limits.memory);
     this.#timers = timers;
     const { socket } = this.request;
     // No error would reach a client that does not read.
@@ -80,35 +80,28 @@ export class Exchange {
     this.#response.shouldKeepAlive = false;
   }
 
-  tryHold(bytes: number): boolean {
+  tryHold(bytes: number, reserveBytes = 0): boolean {
     this.signal.throwIfAborted();
-    if (!this.#limits.memory.tryHold(bytes)) return false;
-    this.#heldBytes += bytes;
-    return true;
+    return this.#charge.tryHold(bytes, reserveBytes);
   }
 
-  hold(bytes: number): void {
-    if (this.tryHold(bytes)) return;
+  hold(bytes: number, reserveBytes = 0): void {
+    if (this.tryHold(bytes, reserveBytes)) return;
     this.noteRefusal('queued.max.request.bytes');
     throw new ApiError(
       Errors.BROKER_OVERLOADED,
-      `requests and answers take all the memory that they may; ${bytes} bytes more do not fit`,
+      `requests and answers take all the memory that they may; ${bytes + reserveBytes} bytes more do not fit`,
     );
   }
 
   /** Like `hold`, for memory that `lowerReserve` may give back. */
   reserve(bytes: number): void {
-    this.hold(bytes);
-    this.#reserveBytes += bytes;
+    this.hold(0, bytes);
   }
 
   /** As in `CallContext`. */
   lowerReserve(bytes: number): number {
-    const spareBytes = Math.max(0, this.#reserveBytes - bytes);
-    this.#reserveBytes -= spareBytes;
-    this.#heldBytes -= spareBytes;
-    this.#limits.memory.give(spareBytes);
-    return this.#heldBytes;
+    return this.#charge.lowerReserve(bytes);
   }
 
   /** As in `CallContext`. In a stream of events, each event is an answer. */
@@ -206,10 +199,7 @@ export class Exchange {
   }
 
   #release(): void {
-    const bytes = this.#heldBytes;
-    this.#heldBytes = 0;
-    this.#reserveBytes = 0;
     this.#deadline?.cancel();
-    this.#limits.memory.give(bytes);
+    this.#charge.giveBack();
   }
 }

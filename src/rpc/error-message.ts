@@ -93,3 +93,14 @@ export const refusalOf = (path: string, status: RpcStatus): RpcStatus =>
   path.startsWith('/varve.records.') && OVERLOADS.includes(errorOfRpcStatus(status))
     ? { ...status, code: RpcCode.UNAVAILABLE }
     : status;
+
+/** Whether the call might have succeeded through another node. */
+export const isOfTheWay = ({ code, errorCode }: RpcStatus): boolean =>
+  errorCode === undefined
+    ? code === RpcCode.UNAVAILABLE || code === RpcCode.DEADLINE_EXCEEDED
+    : errorCode === Errors.NETWORK_EXCEPTION.code || errorCode === Errors.BROKER_STOPPING.code;
+
+export const noAnswer = (timeoutMs: number): RpcStatus => ({
+  code: RpcCode.DEADLINE_EXCEEDED,
+  message: `no answer within ${timeoutMs} ms`,
+});

@@ -8,6 +8,7 @@ import {
   type Channel,
   type MessageStream,
   type OnRefused,
+  type Routing,
   RpcCode,
   RpcError,
   type RpcStatus,
@@ -73,12 +74,13 @@ export function openStream<Request, Response>(
   channel: Channel,
   method: Method<Request, Response>,
   events: TypedStreamEvents<Response>,
+  routing?: Routing,
 ): TypedStream<Request> {
   const decoding = decodingEvents(method.response, events, (error) =>
     // No event comes before `stream` has returned.
     stream.fail(malformedAnswer(error)),
   );
-  const stream = channel.stream(method.path, decoding);
+  const stream = channel.stream(method.path, decoding, routing);
   return new EncodingStream(stream, method.request);
 }
 

@@ -155,6 +155,8 @@ export interface CallOptions extends Routing {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
+  /** The method that a call of a relay stands for. It decides whether the call shares a stream. */
+  readonly relayedMethod?: string;
 }
 
 /** Headers for calls that one node passes on to another. */

@@ -1,7 +1,7 @@
 import type { Clock } from '../../env/ports.ts';
-import { Errors } from '../../model/errors.ts';
 import { FORWARDING_LEVEL } from '../../model/features.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
+import { isOfTheWay } from '../../rpc/error-message.ts';
 import { call } from '../../rpc/method.ts';
 import { closingWith } from '../../rpc/stream-owner.ts';
 import {
@@ -153,9 +153,3 @@ export class BalancedChannel implements Channel {
     return connection;
   }
 }
-
-/** Whether the call might have succeeded through another node. */
-const isOfTheWay = ({ code, errorCode }: RpcStatus): boolean =>
-  errorCode === undefined
-    ? code === RpcCode.UNAVAILABLE || code === RpcCode.DEADLINE_EXCEEDED
-    : errorCode === Errors.NETWORK_EXCEPTION.code || errorCode === Errors.BROKER_STOPPING.code;

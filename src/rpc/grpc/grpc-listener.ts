@@ -17,10 +17,13 @@ import { formatAddress, parseAddress } from '../address.ts';
 import { admit } from '../admit.ts';
 import { hostOf, onBehalfOf } from '../callers.ts';
 import { isOutcome, refusalOf, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
+import { CallDemultiplexer } from '../multiplex/call-demultiplexer.ts';
+import { streamPathOf } from '../multiplex/frequent-calls.ts';
 import { toBuffer, toBytes } from '../plain-bytes.ts';
 import type {
   Admitted,
   CallLimits,
+  Credentials,
   Listener,
   ListenOptions,
   RpcStatus,
@@ -33,7 +36,7 @@ import { credentialsOf, takeAuthorization } from './grpc-headers.ts';
 import { replaceDecoder, resetCall, setUpSessions, streamOf } from './grpc-internals.ts';
 import { checkedGrpcLibrary, grpcLibraryInUse } from './grpc-library.ts';
 import { type AdmittedCall, GrpcServerCall, peerName } from './grpc-server-call.ts';
-import { GrpcServerStream } from './grpc-server-stream.ts';
+import { GrpcServerStream, type StreamHandler } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import { MessageIntake } from './message-intake.ts';
@@ -80,6 +83,7 @@ class GrpcListener implements Listener {
   /** Of unary calls, by their headers. */
   readonly #admissions = new WeakMap<Metadata, AdmittedCall>();
   readonly #server: Server;
+  readonly #calls: CallDemultiplexer;
   readonly #guard: ConnectionGuard;
   readonly #standard: StandardServices;
   readonly #open = new Set<{ fail(status: RpcStatus): void }>();
@@ -96,6 +100,7 @@ class GrpcListener implements Listener {
     this.#reportUnexpected = env.reportUnexpected;
     this.#options = options;
     this.#service = service;
+    this.#calls = new CallDemultiplexer(service, env.timers, options);
     const { Server, ServerCredentials } = checkedGrpcLibrary();
     this.#server = new Server({
       'grpc.max_receive_message_length': options.maxMessageBytes,
@@ -168,6 +173,7 @@ class GrpcListener implements Listener {
   async #close(graceMs: number): Promise<void> {
     this.setServing(false);
     for (const stop of this.#stops) stop();
+    this.#calls.stop();
     const stopping = rpcStatusOfError(Errors.BROKER_STOPPING);
     // Health watchers have been notified, and `close` does not wait for them.
     for (const call of this.#standardCalls) call.sendStatus(toGrpcStatus(stopping));
@@ -189,10 +195,10 @@ class GrpcListener implements Listener {
 
   /** Takes over streams before grpc-js puts a Node stream on top of them. */
   #interceptor(service: ServerHandlers): ServerInterceptor {
-    return (method, call) => {
-      const handler = service.streams.get(method.path);
-      const limits = this.#options.limitsOf?.(method.path) ?? this.#options;
-      if (handler === undefined) return this.#unaryCall(call, method.path, limits);
+    return ({ path }, call) => {
+      const limits = this.#options.limitsOf?.(path) ?? this.#options;
+      if (!service.streams.has(path) && !this.#calls.serves(path))
+        return this.#unaryCall(call, path, limits);
       const end = (error: ProtocolError, detail: string): void =>
         stream.fail(rpcStatusOfError(error, detail));
       const intake = this.#makeIntake(call, limits, end);
@@ -203,6 +209,12 @@ class GrpcListener implements Listener {
           this.#intakes.delete(intake);
         },
       });
+      const handler: StreamHandler = (wire, context, headers) =>
+        service.streams.get(path)?.(wire, context) ??
+        this.#calls.serve(path, wire, context, {
+          credentials: credentialsIn(call, headers),
+          reportUnexpected: this.#reportUnexpected,
+        });
       const listener = stream.listen(handler, (headers, open) => {
         // Not earlier: if a call is cancelled before this point, grpc-js never reports its end.
         this.#open.add(stream);
@@ -220,7 +232,7 @@ class GrpcListener implements Listener {
     onAdmitted: (admission: Admitted) => void,
     refuse: (status: RpcStatus) => void,
   ): void {
-    const credentials = () => credentialsOf(streamOf(call), headers, peerName(call.getPeer()));
+    const credentials = () => credentialsIn(call, headers);
     admit(this.#service, credentials, onAdmitted, (error) => {
       if (!isOutcome(error)) this.#reportUnexpected(error);
       refuse(rpcStatusOf(error));
@@ -360,9 +372,16 @@ class GrpcListener implements Listener {
     const server = this.#server;
     for (const path of handlers.keys()) server.register(path, serve, toBuffer, toBytes, 'unary');
     // The interceptor takes streams over, so grpc-js never calls their handler.
-    for (const path of streams.keys()) server.register(path, () => {}, toBuffer, toBytes, 'bidi');
+    const ofCalls = [...handlers.keys()]
+      .map(streamPathOf)
+      .filter((path) => this.#calls.serves(path));
+    for (const path of [...streams.keys(), ...ofCalls])
+      server.register(path, () => {}, toBuffer, toBytes, 'bidi');
   }
 }
+
+const credentialsIn = (call: ServerInterceptingCallInterface, headers: Metadata): Credentials =>
+  credentialsOf(streamOf(call), headers, peerName(call.getPeer()));
 
 function intercept(
   call: ServerInterceptingCallInterface,

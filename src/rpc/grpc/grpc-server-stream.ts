@@ -25,7 +25,11 @@ const FAIL_GRACE_MS = 5_000;
 /** How long a peer may take to read the messages before OK. */
 const END_GRACE_MS = 60_000;
 
-export type StreamHandler = (stream: MessageStream, context: CallContext) => StreamEvents;
+export type StreamHandler = (
+  stream: MessageStream,
+  context: CallContext,
+  headers: Metadata,
+) => StreamEvents;
 
 /**
  * The server's side of one stream, directly on grpc-js's interceptor interface. The Node stream
@@ -164,7 +168,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
         ...routingIn(headers),
         admission,
       };
-      this.#owner.attach(handler(this, context));
+      this.#owner.attach(handler(this, context, headers));
     } catch (error) {
       this.#threw(error);
     }

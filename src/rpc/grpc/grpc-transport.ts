@@ -1,4 +1,5 @@
 import type { Clock, Timers } from '../../env/ports.ts';
+import { CallMultiplexer } from '../multiplex/call-multiplexer.ts';
 import type {
   Channel,
   ConnectOptions,
@@ -34,11 +35,12 @@ export class GrpcTransport implements Transport {
   }
 
   connect(address: string, options: ConnectOptions): Channel {
-    return new GrpcChannel(address, options, {
+    const channel = new GrpcChannel(address, options, {
       clock: this.#clock,
       timers: this.#timers,
       reportUnexpected: this.#settings.onUnexpectedError,
     });
+    return new CallMultiplexer(channel, options, this.#timers);
   }
 
   listen(address: string, service: ServerHandlers, options: ListenOptions): Promise<Listener> {

@@ -1,4 +1,5 @@
 import { Errors, type ProtocolError } from '../../model/errors.ts';
+import { MemoryCharge } from '../memory-charge.ts';
 import { unaryHeapBytes } from '../protobuf/proto-codec.ts';
 import type { MemoryAccount } from '../transport.ts';
 import { FRAME_BYTES } from './message-assembler.ts';
@@ -38,15 +39,10 @@ export class MessageIntake {
   #pieceBytes = 0;
   #block: Buffer | undefined;
   #blockBytes = 0;
-  /**
-   * Bytes charged for the call, for the arriving message, and for each message that waits to be
-   * taken.
-   */
-  #callBytes = 0;
-  #arrivingBytes = 0;
-  readonly #waiting: number[] = [];
-  /** The part of the last message's charge that is for unpacking and decoding it. */
-  #reserveBytes = 0;
+  /** For the call, for the arriving message, and for each message that waits to be taken. */
+  readonly #call: MemoryCharge;
+  #arriving: MemoryCharge;
+  readonly #waiting: MemoryCharge[] = [];
   #isClosed = false;
   #ticks = 0;
   /** This side has stopped reading, so the rest of a message is not due. */
@@ -62,14 +58,13 @@ export class MessageIntake {
   constructor(limits: IntakeLimits, refuse: (error: ProtocolError, detail: string) => void) {
     this.#limits = limits;
     this.#refuse = refuse;
+    this.#call = new MemoryCharge(limits.memory);
+    this.#arriving = new MemoryCharge(limits.memory);
   }
 
   /** The call has begun. `close` must follow. */
   open(): void {
-    if (this.#charge(CALL_BYTES)) {
-      this.#callBytes = CALL_BYTES;
-      this.#arrivingBytes = 0;
-    }
+    this.#hold(this.#call, CALL_BYTES);
   }
 
   /** Takes in `data` and returns the messages that end in it, frames included. */
@@ -87,27 +82,19 @@ export class MessageIntake {
 
   /** The owner has received the oldest waiting message. */
   taken(): void {
-    const bytes = this.#waiting.shift();
-    if (bytes !== undefined) this.#limits.memory.give(bytes);
+    this.#waiting.shift()?.giveBack();
   }
 
   /** As in `CallContext`. */
   lowerReserve(bytes: number): number {
     if (this.#waiting.length !== 1) return bytes;
-    const spareBytes = Math.max(0, this.#reserveBytes - bytes);
-    this.#reserveBytes -= spareBytes;
-    this.#waiting[0]! -= spareBytes;
-    this.#limits.memory.give(spareBytes);
-    return this.#callBytes + this.#waiting[0]!;
+    return CALL_BYTES + this.#waiting[0]!.lowerReserve(bytes);
   }
 
   /** Takes in nothing more, and gives all memory back. */
   close(): void {
     this.#isClosed = true;
-    for (const bytes of this.#waiting.splice(0)) this.#limits.memory.give(bytes);
-    this.#limits.memory.give(this.#callBytes + this.#arrivingBytes);
-    this.#callBytes = 0;
-    this.#arrivingBytes = 0;
+    for (const each of [...this.#waiting.splice(0), this.#arriving, this.#call]) each.giveBack();
     this.#pieces = [];
     this.#block = undefined;
   }
@@ -141,15 +128,14 @@ export class MessageIntake {
       const inflatedBytes =
         this.#header[0] === 0 ? 0 : Math.min(maxMessageBytes, MAX_DEFLATE_RATIO * bytes);
       const keptBytes = this.isKept ? unaryHeapBytes(Math.max(bytes, inflatedBytes)) : 0;
-      this.#reserveBytes = inflatedBytes + keptBytes;
-      this.#charge(MESSAGE_OVERHEAD_BYTES + this.#reserveBytes);
+      this.#hold(this.#arriving, MESSAGE_OVERHEAD_BYTES, inflatedBytes + keptBytes);
     }
     return count;
   }
 
   #readPiece(data: Buffer, at: number): number {
     const count = Math.min(this.#messageBytes - this.#pieceBytes, data.length - at);
-    if (!this.#charge(count)) return count;
+    if (!this.#hold(this.#arriving, count)) return count;
     this.#pieceBytes += count;
     if (count >= SMALL_PIECE_BYTES) this.#pieces.push(data.subarray(at, at + count));
     else this.#gather(data.subarray(at, at + count));
@@ -180,8 +166,8 @@ export class MessageIntake {
   #take(): Buffer {
     const length = FRAME_BYTES + this.#messageBytes;
     const message = Buffer.concat([this.#header, ...this.#pieces], length);
-    this.#waiting.push(this.#arrivingBytes);
-    this.#arrivingBytes = 0;
+    this.#waiting.push(this.#arriving);
+    this.#arriving = new MemoryCharge(this.#limits.memory);
     this.#headerBytes = 0;
     this.#pieces = [];
     this.#pieceBytes = 0;
@@ -191,17 +177,13 @@ export class MessageIntake {
   }
 
   /** Charges memory for the call. False if that was too much, which ends the call. */
-  #charge(bytes: number): boolean {
-    const { memory } = this.#limits;
-    if (!memory.tryHold(bytes)) {
-      this.#end(
-        Errors.BROKER_OVERLOADED,
-        `requests and answers take all the memory that they may; ${bytes} bytes more do not fit`,
-      );
-      return false;
-    }
-    this.#arrivingBytes += bytes;
-    return true;
+  #hold(charge: MemoryCharge, bytes: number, reserveBytes = 0): boolean {
+    if (charge.tryHold(bytes, reserveBytes)) return true;
+    this.#end(
+      Errors.BROKER_OVERLOADED,
+      `requests and answers take all the memory that they may; ${bytes + reserveBytes} bytes more do not fit`,
+    );
+    return false;
   }
 
   #end(error: ProtocolError, detail: string): void {

@@ -1,7 +1,7 @@
 import type { Timers } from '../../env/ports.ts';
 import { admit } from '../admit.ts';
 import { IN_PROCESS as PEER } from '../callers.ts';
-import { CALLER_GONE, isOutcome, rpcStatusOf } from '../error-message.ts';
+import { CALLER_GONE, isOutcome, noAnswer, rpcStatusOf } from '../error-message.ts';
 import {
   type Admitted,
   type CallContext,
@@ -59,9 +59,7 @@ export class InProcessChannel implements Channel {
       },
     };
     const abort = (): void => call.fail(cancelled('the caller gave up'));
-    const deadline = this.#timers.after(timeoutMs, () =>
-      call.fail({ code: RpcCode.DEADLINE_EXCEEDED, message: `no answer within ${timeoutMs} ms` }),
-    );
+    const deadline = this.#timers.after(timeoutMs, () => call.fail(noAnswer(timeoutMs)));
     signal?.addEventListener('abort', abort, { once: true });
     this.#open.add(call);
     this.#timers.nextTurn(() => {
@@ -125,9 +123,10 @@ export class InProcessChannel implements Channel {
       // The stream may have ended while its login was checked.
       if (isOver) return;
       try {
-        const handler = listener.service.streams.get(path)!;
+        const context = { peer: PEER, signal: gone.signal, ...received(routing), admission };
         server.attach(
-          handler(server, { peer: PEER, signal: gone.signal, ...received(routing), admission }),
+          listener.service.streams.get(path)?.(server, context) ??
+            listener.calls.serve(path, server, context, { credentials, reportUnexpected }),
         );
       } catch (error) {
         refuse(error);
@@ -157,7 +156,7 @@ export class InProcessChannel implements Channel {
   #tryReach(path: string, client: InProcessEnd): InProcessListener | undefined {
     try {
       const listener = this.#network.reach();
-      if (listener.service.streams.has(path)) return listener;
+      if (listener.service.streams.has(path) || listener.calls.serves(path)) return listener;
       client.cut(unimplemented(path));
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;

@@ -1,6 +1,7 @@
 import type { Timers } from '../../env/ports.ts';
 import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../error-message.ts';
+import { CallDemultiplexer } from '../multiplex/call-demultiplexer.ts';
 import type { ConnectOptions, Listener, RpcStatus, ServerHandlers } from '../transport.ts';
 
 /** An open call or stream, for code that may have to end it. */
@@ -13,6 +14,7 @@ export class InProcessListener implements Listener {
   readonly address: string;
   readonly service: ServerHandlers;
   readonly maxMessageBytes: number;
+  readonly calls: CallDemultiplexer;
   readonly #timers: Timers;
   readonly #forget: () => void;
   readonly #open = new Set<OpenCall>();
@@ -27,6 +29,7 @@ export class InProcessListener implements Listener {
     this.address = settings.address;
     this.service = settings.service;
     this.maxMessageBytes = settings.options.maxMessageBytes;
+    this.calls = new CallDemultiplexer(settings.service, timers);
     this.#timers = timers;
     this.#forget = forget;
   }
@@ -48,6 +51,7 @@ export class InProcessListener implements Listener {
     if (!this.#closing) {
       this.#closing = true;
       this.#forget();
+      this.calls.stop();
       if (this.#open.size === 0) this.#allClosed.resolve();
     }
     const cut = this.#timers.after(graceMs, () => {

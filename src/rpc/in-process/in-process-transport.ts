@@ -1,5 +1,6 @@
 import type { Timers } from '../../env/ports.ts';
 import { formatAddress, parseAddress } from '../address.ts';
+import { CallMultiplexer } from '../multiplex/call-multiplexer.ts';
 import {
   type Channel,
   type ConnectOptions,
@@ -38,7 +39,7 @@ export class InProcessTransport implements Transport {
 
   connect(address: string, options: ConnectOptions): Channel {
     const name = formatAddress(parseAddress(address));
-    return new InProcessChannel(options, this.#timers, {
+    const channel = new InProcessChannel(options, this.#timers, {
       reportUnexpected: this.#settings.onUnexpectedError,
       reach: () => {
         const listener = this.#listeners.get(name);
@@ -51,6 +52,7 @@ export class InProcessTransport implements Transport {
         });
       },
     });
+    return new CallMultiplexer(channel, options, this.#timers);
   }
 
   async listen(

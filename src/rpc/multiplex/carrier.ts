@@ -1,17 +1,19 @@
 import { totalLength } from '../../codec/pieces.ts';
 import type { Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { isOutcome, rpcStatusOf, rpcStatusOfError, STATUS_CHARACTERS } from '../error-message.ts';
+import { isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
 import { tooLarge } from '../in-process/in-process-stream.ts';
 import { OK, PEER_IS_GONE, StreamOwner } from '../stream-owner.ts';
 import { type MessageStream, RpcCode, type RpcStatus, type StreamEvents } from '../transport.ts';
 import {
+  closeFrame,
   decodeFrame,
   encodeFrame,
   FRAME_HEAD_BYTES,
   type Frame,
   FrameKind,
   headOf,
+  statusIn,
 } from './frames.ts';
 
 export interface CarrierParts {
@@ -138,11 +140,7 @@ export class CarriedStream implements MessageStream {
   fail(status: RpcStatus): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    const { code, errorCode = 0 } = status;
-    // A frame that the peer refuses would end all streams.
-    const detail = status.message.slice(0, STATUS_CHARACTERS);
-    const frame = { id: this.#id, kind: FrameKind.close, code, errorCode, detail };
-    this.#carrier.wire.send(encodeFrame(frame));
+    this.#carrier.wire.send(closeFrame(this.#id, status));
     this.#carrier.parts.timers.nextTurn(() => this.#close(status));
   }
 
@@ -158,10 +156,9 @@ export class CarriedStream implements MessageStream {
 
   receive(frame: Frame): void {
     if (this.#isOver) return;
-    const { kind, code, errorCode, detail: message } = frame;
+    const { kind, code } = frame;
     if (kind === FrameKind.close && this.#carrier.side === 'server') this.cut(PEER_IS_GONE);
-    else if (kind === FrameKind.close && code !== RpcCode.OK)
-      this.cut({ code: code as RpcCode, message, ...(errorCode === 0 ? {} : { errorCode }) });
+    else if (kind === FrameKind.close && code !== RpcCode.OK) this.cut(statusIn(frame));
     else if (this.#unreadBytes > MAX_UNREAD_BYTES)
       this.fail(rpcStatusOfError(Errors.BROKER_OVERLOADED, 'a paused stream holds too much'));
     else {

@@ -1,3 +1,5 @@
+import { STATUS_CHARACTERS } from '../error-message.ts';
+import type { MessageCodec } from '../method.ts';
 import { bytes, int32, int64, MessageTable, text } from '../protobuf/message-table.ts';
 import {
   integerFieldSize,
@@ -5,19 +7,34 @@ import {
   ProtobufReader,
   ProtobufWriter,
 } from '../protobuf/protobuf.ts';
+import { RpcCode, type RpcStatus } from '../transport.ts';
 
-/** A client sends `open`, messages and `end`. Either side may send `close`, and nothing after it. */
+/**
+ * For a stream, a client sends `open`, messages and `end`. Either side may send `close`, and nothing
+ * after it.
+ *
+ * For a call, a client sends `open` with the request, and `close` if it gives up. The server sends
+ * one frame: a message with the answer, `close` with an error, or `end` if it does not begin the call.
+ */
 export const FrameKind = { message: 0, open: 1, end: 2, close: 3 } as const;
+
+/**
+ * The id of no call. With `open` a server says that it takes calls. With `end` it says that it has
+ * answered all that it has begun, and begins no more.
+ */
+export const WHOLE_STREAM = 0;
 
 /** One message of a carrier. */
 export interface Frame {
-  /** Names a stream. The client never uses it again on this carrier. */
+  /** Names a stream or a call. The client never uses it again on this carrier. */
   readonly id: number;
   readonly message: Uint8Array;
   readonly kind: number;
   /** Of `open`. */
   readonly path: string;
   readonly onBehalfOf: string;
+  /** Of the `open` of a call. */
+  readonly timeoutMs: number;
   /** Of `close`: its status. */
   readonly code: number;
   readonly errorCode: number;
@@ -37,6 +54,7 @@ const table = new MessageTable<Frame>({
   code: int32(6),
   errorCode: int32(7),
   detail: text(8, MAX_TEXT_BYTES, 'the status'),
+  timeoutMs: int64(9),
 });
 
 /** @throws CorruptError */
@@ -46,6 +64,30 @@ const EMPTY = decodeFrame(new Uint8Array(0));
 
 export const encodeFrame = (frame: Partial<Frame>): Uint8Array =>
   table.encode({ ...EMPTY, ...frame });
+
+export const frameCodec: MessageCodec<Frame> = { encode: encodeFrame, decode: decodeFrame };
+
+export const closeFrame = (id: number, { code, errorCode = 0, message }: RpcStatus): Uint8Array =>
+  // A frame that the peer refuses would end all streams.
+  encodeFrame({
+    id,
+    kind: FrameKind.close,
+    code,
+    errorCode,
+    detail: message.slice(0, STATUS_CHARACTERS),
+  });
+
+export const statusIn = ({ code, errorCode, detail: message }: Frame): RpcStatus => ({
+  code: code as RpcCode,
+  message,
+  ...(errorCode === 0 ? {} : { errorCode }),
+});
+
+/** Whatever has ended the carrier is not the fault of one stream or call, so each may try again. */
+export const asOutage = ({ errorCode: _, ...status }: RpcStatus): RpcStatus => ({
+  ...status,
+  code: RpcCode.UNAVAILABLE,
+});
 
 /** What precedes a message of this size in its frame, so that the message needs no copy. */
 export function headOf(id: number, messageBytes: number): Uint8Array {

@@ -12,7 +12,7 @@ import {
   type StreamEvents,
 } from '../transport.ts';
 import { Carrier, type CarrierParts } from './carrier.ts';
-import { encodeFrame, type Frame, FrameKind } from './frames.ts';
+import { asOutage, encodeFrame, type Frame, FrameKind } from './frames.ts';
 
 /** Of one carrier. The memory budget of its client ends them long before this. */
 const MAX_STREAMS = 1_000_000;
@@ -62,12 +62,6 @@ export class Multiplexer {
     return carrier;
   }
 }
-
-/** Whatever has ended the carrier is not the fault of one stream, so each may try again. */
-const asOutage = ({ errorCode: _, ...status }: RpcStatus): RpcStatus => ({
-  ...status,
-  code: RpcCode.UNAVAILABLE,
-});
 
 /** Serves a carrier. Its streams get its admission, and their own caller. */
 export function demultiplex(

@@ -222,7 +222,7 @@ class Route implements Channel {
     if (this.#isClosed || signal?.aborted) abort();
     signal?.addEventListener('abort', abort);
     try {
-      const limits = { timeoutMs, signal: over.signal, onBehalfOf };
+      const limits = { timeoutMs, signal: over.signal, onBehalfOf, relayedMethod: method };
       return await this.#parts.channel().unary(path, request, limits);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;

@@ -5,19 +5,20 @@ import { adminMethods, groupMethods, transactionMethods } from '../../rpc/api/se
 import { forwardedCaller } from '../../rpc/callers.ts';
 import type { HandlerTable } from '../../rpc/method.ts';
 import type { CarrierParts } from '../../rpc/multiplex/carrier.ts';
+import { RELAY_PREFIX } from '../../rpc/multiplex/frequent-calls.ts';
 import { demultiplex } from '../../rpc/multiplex/multiplexer.ts';
 import type { CallContext, ServerHandlers } from '../../rpc/transport.ts';
 
-/** Paths on the peer port differ, so that a client with the wrong port is still refused. */
-const PREFIX = '/varve.internal.relay.';
+// Paths on the peer port differ, so that a client with the wrong port is still refused.
+
 /** These carry any method. The header that names the caller names the method, too. */
-const ANY = { unary: `${PREFIX}Relay/Call`, streams: `${PREFIX}Relay/Stream` } as const;
+const ANY = { unary: `${RELAY_PREFIX}Relay/Call`, streams: `${RELAY_PREFIX}Relay/Stream` } as const;
 
 /** Carries other streams of the relay. */
-export const CARRIER: string = `${PREFIX}Relay/Carry`;
+export const CARRIER: string = `${RELAY_PREFIX}Relay/Carry`;
 
 const ownPaths = (methods: readonly { readonly path: string }[]): ReadonlyMap<string, string> =>
-  new Map(methods.map(({ path }) => [path, path.replace('/varve.', PREFIX)]));
+  new Map(methods.map(({ path }) => [path, path.replace('/varve.', RELAY_PREFIX)]));
 const { join: _, ...groupCalls } = groupMethods;
 /** Older nodes relay only these methods, each under a path of its own. */
 const OWN = {
@@ -25,7 +26,7 @@ const OWN = {
   streams: ownPaths([fetchMethod, produceMethod, ...Object.values(keyMethods)]),
 };
 
-export const isRelayed = (path: string): boolean => path.startsWith(PREFIX);
+export const isRelayed = (path: string): boolean => path.startsWith(RELAY_PREFIX);
 
 /** How a call or stream of the public API is sent to a relay. */
 export function relayed(

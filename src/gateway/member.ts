@@ -99,6 +99,10 @@ export class Member implements Session {
     return this.#source.heldBytes;
   }
 
+  get hasUnfinished(): boolean {
+    return this.#inHand.length > 0;
+  }
+
   /** Resolves when it has left: with the last serial that is stored as finished, if that is sure. */
   get closed(): Promise<number | undefined> {
     return this.#closed.promise;

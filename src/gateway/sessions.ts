@@ -6,6 +6,8 @@ export interface Session {
   readonly principal: string;
   /** The memory of its records and partitions. */
   readonly heldBytes: number;
+  /** Its caller works on records that would come again after its end. */
+  readonly hasUnfinished: boolean;
   /** Must `delete` the session at once. Its waiting calls fail with the reason. */
   end(reason: ApiError): void;
 }
@@ -18,6 +20,8 @@ interface User {
 
 /** A session without records: its streams at both ends, its timers and its waiting call. */
 const SESSION_BYTES = 64 * 1024;
+/** A member counts the whole buffer that its records have come in, so even tiny ones may take half. */
+const SPARED_BYTES = 128 * 1024;
 /** Records arrive also for a caller that has vanished. */
 const RECOUNT_MS = 1_000;
 
@@ -85,7 +89,15 @@ export class Sessions {
     return bytes;
   }
 
+  #recount(): void {
+    for (const user of this.#users.values())
+      for (const session of user.sessions.keys())
+        this.#count(user, session, SESSION_BYTES + session.heldBytes);
+  }
+
   #shrink(): void {
+    // Sessions whose next calls wait have let go of their last answers.
+    if (this.#isOver(this.#limitBytes)) this.#recount();
     while (this.#isOver(this.#limitBytes)) {
       const user = this.#largest();
       // A batch above the whole limit could never be read otherwise.
@@ -94,8 +106,12 @@ export class Sessions {
     }
   }
 
+  /** A worker in a long job is silent longest, but its end would repeat the job and free little. */
   #endOldestOf({ sessions }: User): void {
-    sessions.keys().next().value!.end(this.#full());
+    const isSpared = (each: Session): boolean =>
+      each.hasUnfinished && each.heldBytes < SPARED_BYTES;
+    const oldest = sessions.keys().find((each) => !isSpared(each)) ?? sessions.keys().next().value!;
+    oldest.end(this.#full());
   }
 
   #isOver(bytes: number): boolean {
@@ -112,9 +128,7 @@ export class Sessions {
   #recountLater(): void {
     this.#timer ??= this.#timers.after(RECOUNT_MS, () => {
       this.#timer = undefined;
-      for (const user of this.#users.values())
-        for (const session of user.sessions.keys())
-          this.#count(user, session, SESSION_BYTES + session.heldBytes);
+      this.#recount();
       this.#shrink();
       if (this.#users.size > 0) this.#recountLater();
     });

@@ -24,6 +24,11 @@ export interface ReadStart {
   readonly skipDeleted: boolean;
 }
 
+/** The call must first get a turn for records of this size. */
+export interface NeedsTurn {
+  readonly neededBytes: number;
+}
+
 /** Where readers at these offsets have no more to read. Behind an open transaction, that is there. */
 export async function endsFor(
   { client }: Call,
@@ -45,6 +50,7 @@ export async function endsFor(
 /** Fetches ahead from the offsets of a cursor. It serves one call at a time. */
 export class TopicReader implements Session {
   readonly principal: string;
+  readonly hasUnfinished = false;
   readonly warnings: string[] = [];
   readonly #partitions: readonly PartitionReader[];
   readonly #fetcher: Fetcher;
@@ -118,7 +124,7 @@ export class TopicReader implements Session {
   }
 
   /** Returns no records only if the leaders have confirmed that there are none. */
-  async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[]> {
+  async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsTurn> {
     const waited = await this.#poll(call, limit, waitMs);
     if (waited !== undefined) return waited;
     const starts = this.offsets;
@@ -174,18 +180,13 @@ export class TopicReader implements Session {
     limit: number,
     ms: number,
     isAtEnd?: () => boolean,
-  ): Promise<Record[] | undefined> {
+  ): Promise<Record[] | NeedsTurn | undefined> {
     const { clock } = node.env;
-    for (let untilMs = clock.monotonicMs() + ms; ; ) {
+    for (const untilMs = clock.monotonicMs() + ms; ; ) {
       caller.signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
       const neededBytes = this.#neededBytes;
-      if (!turn.tryTake(neededBytes)) {
-        const leftMs = untilMs - clock.monotonicMs();
-        await turn.take(neededBytes);
-        untilMs = clock.monotonicMs() + leftMs;
-        continue;
-      }
+      if (!turn.tryTake(neededBytes)) return { neededBytes };
       this.#dueBytes += this.#fetcher.announcedBytes;
       this.#fetcher.sendAnnounced();
       this.#turn = turn;

@@ -26,7 +26,7 @@ import { USUAL_LIMIT } from './records.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, type TopicCursor, topicCursor } from './tokens.ts';
-import { endsFor, type ReadStart, TopicReader } from './topic-reader.ts';
+import { endsFor, type NeedsTurn, type ReadStart, TopicReader } from './topic-reader.ts';
 import { Watch } from './watch.ts';
 
 /** A reader that its caller has not used for so long is closed. */
@@ -80,7 +80,10 @@ export class TopicReads {
     const watch = new Watch(node.env);
     if (!this.#watches.has(place)) this.#watches.set(place, watch);
     try {
-      const { reader, records } = await this.#readOwn(call, start, keyOf(first), limit, leftMs);
+      const readOwn = () => this.#readOwn(call, start, keyOf(first), limit, leftMs);
+      let read = await readOwn();
+      for (; 'neededBytes' in read; read = await readOwn()) await call.turn.take(read.neededBytes);
+      const { reader, records } = read;
       const cursor = cursorAt(reader.offsets);
       watch.hasNews = cursor !== first;
       if (watch.hasNews || this.#watches.get(place) === watch)
@@ -96,19 +99,25 @@ export class TopicReads {
     }
   }
 
-  /** Reads with the reader that is kept under `key`, or with a new one. */
+  /**
+   * Reads with the reader that is kept under `key`, or with a new one. A call that needs a turn puts
+   * its reader back, so that the node can drop what that has fetched ahead.
+   */
   async #readOwn(
     call: ReadCall,
     start: ReadStart,
     key: string,
     limit: number,
     leftMs: () => number,
-  ): Promise<{ reader: TopicReader; records: Record[] }> {
+  ): Promise<{ reader: TopicReader; records: Record[] } | NeedsTurn> {
     const [kept] = this.#idle.get(key) ?? [];
     for (let reader = kept ?? this.#open(call, start); ; reader = this.#open(call, start)) {
       this.#unpark(reader);
       try {
-        return { reader, records: await reader.read(call, limit, leftMs()) };
+        const read = await reader.read(call, limit, leftMs());
+        if (Array.isArray(read)) return { reader, records: read };
+        this.#park(call, reader, key);
+        return read;
       } catch (error) {
         reader.end();
         // It may have failed while it was idle, before an undelete or a new grant.

@@ -140,3 +140,47 @@ test('a small batch that is compressed waits for a turn, too', async () => {
   expect(answered).toBe(2);
   for (const { records } of await run(Promise.all(reads))) expect(records).toHaveLength(1);
 });
+
+/** Room for a few large records, and an idle member, which would be the first to go. */
+async function withMember() {
+  const world = await gatewayWorld(1, {
+    nodes: 1,
+    settings: { 'queued.max.request.bytes': `${16 * MIB}`, 'gateway.memory.bytes': `${6 * MIB}` },
+  });
+  await world.run(world.admin.createTopic({ name: 'quiet' }));
+  const member = { topics: ['quiet'], waitMs: 1 };
+  const { cursor } = await world.ask('consume', member);
+  const isKept = async () => (await world.ask('consume', { ...member, cursor })).cursor === cursor;
+  return { ...world, isKept };
+}
+
+test('readers that wait for a turn within a backlog take no memory from members', async () => {
+  const { ask, begin, run, isKept } = await withMember();
+  for (const _ of numbers(4)) await ask('send', { records: [{ value: Buffer.alloc(600_000) }] });
+  using _ = withSlowCallers();
+  async function readAll() {
+    const offsets = [];
+    for (let cursor = ''; offsets.length < 4; ) {
+      const answer = await begin('read', { cursor });
+      offsets.push(...answer.records.map(({ offset }) => offset));
+      ({ cursor } = answer);
+    }
+    return offsets;
+  }
+  expect(await run(Promise.all(numbers(8).map(readAll)))).toEqual(Array(8).fill([0, 1, 2, 3]));
+  expect(await isKept()).toBe(true);
+});
+
+test('a reader that waits again no longer counts for its last answer', async () => {
+  const { ask, begin, run, pass, isKept } = await withMember();
+  await ask('send', { records: [{ value: Buffer.alloc(600_000) }] });
+  const polls = [];
+  for (const _ of numbers(8)) {
+    const { cursor } = await ask('read');
+    polls.push(begin('read', { cursor, waitMs: 2_000 }));
+    await pass(10);
+  }
+  expect((await ask('consume', { group: 'other' })).records).toHaveLength(1);
+  await run(Promise.all(polls));
+  expect(await isKept()).toBe(true);
+});

@@ -43,6 +43,8 @@ export interface MetadataLog extends ShardLog {
    * NOT_CONTROLLER if this node cannot tell.
    */
   read(): Promise<number>;
+  /** Whether a majority has answered this leader's last heartbeat. It is no proof, as `read` is. */
+  readonly isFollowed?: boolean;
 }
 
 /**
@@ -162,14 +164,16 @@ export class Controller {
       hasSession: boolean,
     ) => WriteResult<MetadataRecord, Response>,
     reason: Reason,
+    isHarmless?: (response: Response) => boolean,
   ): Promise<Response> {
     const hasSession = this.#sessions?.isAlive(nodeId) ?? false;
-    const response = await this.write((image, position) => {
+    const operation = (image: MetadataImage, position: number) => {
       const decided = decide(image, position, hasSession);
       // The answer may wait long for a busy quorum, and the broker sends nothing new before it.
       this.#sessions?.heard(nodeId);
       return decided;
-    }, reason);
+    };
+    const response = await this.write(operation, reason, isHarmless);
     this.#sessions?.heard(nodeId);
     return response;
   }
@@ -184,6 +188,8 @@ export class Controller {
           beat.nodeId,
           (image) => heartbeatStep(image, beat, RESIGNED_AT_A_TIME),
           (records) => reasonOfHeartbeat(beat, records),
+          // A broker that stays in service does nothing because of the answer.
+          (response) => response?.isFenced === false && !isResigning,
         );
         if (answer !== null) return answer;
       }
@@ -269,10 +275,14 @@ export class Controller {
    * A change is answered when it is committed, which only the leader can do. An answer without a
    * change, such as a refusal, first waits for proof that this node still led after the decision.
    * Otherwise a deposed controller that does not know it yet could answer from old state.
+   *
+   * @param isHarmless whether an answer may come from old state. It then needs no proof while the
+   * followers answer.
    */
   async write<Response>(
     operation: (image: MetadataImage, position: number) => WriteResult<MetadataRecord, Response>,
     reason: Reason = 'it follows from another change',
+    isHarmless?: (response: Response) => boolean,
   ): Promise<Response> {
     const { runtime, leaderId } = this.replica;
     if (runtime === null) throw notActive(leaderId);
@@ -292,6 +302,7 @@ export class Controller {
         }
       });
       tell();
+      if (isHarmless?.(response) && this.#log.isFollowed) return response;
       if (!isChange) await this.#log.read();
       return response;
     } catch (error) {

@@ -188,6 +188,11 @@ export class MetadataQuorum implements ShardLog {
     return (await this.#running().read()) + 1;
   }
 
+  /** See `RaftNode.isFollowed`. */
+  get isFollowed(): boolean {
+    return this.#driver?.isFollowed === true;
+  }
+
   /** A message of a peer has arrived. The network guarantees its sender and its addressee. */
   received(from: Member, to: Member, message: RaftMessage): void {
     this.#driver?.received(from, to, message);

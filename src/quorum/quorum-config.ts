@@ -12,7 +12,7 @@ export interface QuorumTiming {
 }
 
 /** The settings of Raft that are not about time. */
-export type RaftLimits = Partial<Omit<RaftConfig, 'electionTicks' | 'heartbeatTicks'>>;
+export type RaftLimits = Partial<Omit<RaftConfig, `${string}Ticks`>>;
 
 export const DEFAULT_TIMING: QuorumTiming = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };
 
@@ -35,7 +35,7 @@ export const quorumSettings: SettingGroup<QuorumConfig> = {
     default: DEFAULT_TIMING.heartbeatIntervalMs,
     min: 1,
     max: 2 ** 30,
-    doc: 'How often the leader of the metadata quorum sends heartbeats. A value above half of the election timeout counts as that half.',
+    doc: 'How often the leader of the metadata quorum sends heartbeats; half as often while the metadata do not change. It never waits longer than half of the election timeout.',
   }),
 };
 
@@ -50,8 +50,14 @@ export function raftTiming({ electionTimeoutMs, heartbeatIntervalMs }: QuorumTim
   const intervalMs = Math.min(heartbeatIntervalMs, electionTimeoutMs / 2);
   const tickMs = intervalMs / HEARTBEAT_TICKS;
   const electionTicks = Math.ceil(electionTimeoutMs / tickMs);
+  const quietHeartbeatTicks = Math.min(2 * HEARTBEAT_TICKS, Math.floor(electionTicks / 2));
   return {
     tickMs,
-    raft: { ...DEFAULT_RAFT_CONFIG, electionTicks, heartbeatTicks: HEARTBEAT_TICKS },
+    raft: {
+      ...DEFAULT_RAFT_CONFIG,
+      electionTicks,
+      heartbeatTicks: HEARTBEAT_TICKS,
+      quietHeartbeatTicks,
+    },
   };
 }

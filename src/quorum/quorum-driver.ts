@@ -1,5 +1,5 @@
 import { nextTurn } from '../env/abortable.ts';
-import type { Random, Timer, Timers } from '../env/ports.ts';
+import type { Clock, Random, Timers } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { LeaderEpoch } from '../model/ids.ts';
@@ -18,6 +18,7 @@ import { takeInTurns } from './peers/take-in-turns.ts';
 import { cannotStore, notKnown, refusal } from './quorum-errors.ts';
 import type { RaftStorage, StartState } from './storage/raft-storage.ts';
 import { groupWrites, type WaitingWrite } from './storage/write-groups.ts';
+import { Ticker } from './ticker.ts';
 
 /**
  * A snapshot also replaces the new entries when they have this many bytes, as in Kafka. An entry
@@ -69,6 +70,7 @@ export interface DriverOptions {
 }
 
 export interface DriverParts {
+  readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -97,6 +99,7 @@ export class QuorumDriver {
   readonly #node: RaftNode;
   readonly #start: StartState;
   readonly #applying: ApplyQueue;
+  readonly #ticker: Ticker;
   readonly #incoming = new IncomingSnapshot();
   /** Snapshots from a leader that the state machine has not loaded yet, by their last index. */
   readonly #arrived = new Map<number, readonly Uint8Array[]>();
@@ -116,7 +119,6 @@ export class QuorumDriver {
   #snapshotIndex: number;
   /** The applied bytes when this node last began a snapshot. */
   #snapshotBytes = 0;
-  #timer: Timer | null = null;
   /** The error for every request after the driver has stopped. */
   #stoppedBy: ApiError | null = null;
   /** Copies of fields in `status`, which is rebuilt on each call. */
@@ -136,10 +138,21 @@ export class QuorumDriver {
       onApplied: (index) => this.#applied(index),
       onError: (error) => this.#fail(error),
     });
+    this.#ticker = new Ticker(options.tickMs, parts, {
+      ticksAtOnce: () => (this.#stoppedBy === null ? this.#node.ticksAtOnce : 0),
+      tick: () => {
+        if (this.#stoppedBy === null) this.#perform(this.#node.tick());
+      },
+    });
   }
 
   get status(): RaftStatus {
     return this.#node.status;
+  }
+
+  /** See `RaftNode.isFollowed`. */
+  get isFollowed(): boolean {
+    return this.#stoppedBy === null && this.#node.isFollowed;
   }
 
   get lastIndex(): number {
@@ -162,7 +175,6 @@ export class QuorumDriver {
       this.#parts.machine.restore(snapshot, records);
     }
     this.#run((node) => node.start());
-    this.#armTimer();
   }
 
   /** See `RaftNode.hurry`. */
@@ -250,7 +262,6 @@ export class QuorumDriver {
   async changeMembership(change: MembershipChange): Promise<RefusalReason | null> {
     const outcome = this.#ask((node) => node.changeMembership(change));
     if (outcome.refused !== null) return outcome.refused;
-    this.#armTimer();
     await this.committed(outcome.last.index);
     return null;
   }
@@ -270,8 +281,7 @@ export class QuorumDriver {
   /** Stores and applies what is pending, refuses new requests, and releases the data directory. */
   async close(): Promise<void> {
     this.#stoppedBy ??= new ApiError(Errors.NOT_CONTROLLER, 'the controller has stopped');
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#ticker.cancel();
     while (this.#storing !== null || this.#applying.isBusy) {
       await (this.#storing ?? nextTurn(this.#parts.timers));
     }
@@ -282,13 +292,18 @@ export class QuorumDriver {
 
   #ask(question: (node: RaftNode) => Outcome): Outcome {
     if (this.#stoppedBy !== null) throw this.#stoppedBy;
+    this.#ticker.catchUp();
     const outcome = question(this.#node);
     if (outcome.refused === null) this.#perform(outcome.effects);
+    this.#ticker.plan();
     return outcome;
   }
 
   #run(call: (node: RaftNode) => readonly RaftEffect[]): void {
-    if (!this.#isOver) this.#perform(call(this.#node));
+    if (this.#isOver) return;
+    this.#ticker.catchUp();
+    this.#perform(call(this.#node));
+    this.#ticker.plan();
   }
 
   /** Effects that arise while others are carried out are queued behind them. */
@@ -499,7 +514,6 @@ export class QuorumDriver {
       { role, epoch, leader: leader?.id ?? null },
       'the role in the metadata quorum has changed',
     );
-    this.#armTimer();
     this.#parts.machine.became(role, epoch, leader);
   }
 
@@ -508,23 +522,11 @@ export class QuorumDriver {
     this.#transfer = null;
   }
 
-  /** A leader without followers needs no timer. */
-  #armTimer(): void {
-    if (this.#timer !== null || this.#stoppedBy !== null) return;
-    const { role, followers } = this.status;
-    if (role === 'leader' && followers.length === 0) return;
-    this.#timer = this.#parts.timers.after(this.#options.tickMs, () => {
-      this.#timer = null;
-      this.#run((node) => node.tick());
-      this.#armTimer();
-    });
-  }
-
   #fail(error: unknown): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#stoppedBy = cannotStore(error);
-    this.#timer?.cancel();
+    this.#ticker.cancel();
     this.#writes = [];
     this.#dueSnapshot = null;
     this.#applying.stop();

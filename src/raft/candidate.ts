@@ -14,6 +14,7 @@ export class Candidate implements Role {
   readonly name: 'pre-candidate' | 'candidate';
   readonly leader = null;
   readonly isLeaderAlive = false;
+  readonly ticksAtOnce = 1;
   readonly #context: NodeContext;
   readonly #transitions: Transitions;
   readonly #isTransfer: boolean;

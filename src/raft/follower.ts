@@ -49,6 +49,13 @@ export class Follower implements Role {
     return this.#leader !== null && this.#ticks < this.#context.config.electionTicks;
   }
 
+  /** Several while the leader is on time. They reach no timeout, even if this node stands still. */
+  get ticksAtOnce(): number {
+    const { quietHeartbeatTicks, electionTicks } = this.#context.config;
+    if (this.#leader === null || this.#ticks > quietHeartbeatTicks) return 1;
+    return Math.max(1, Math.min(quietHeartbeatTicks, electionTicks - 1 - this.#ticks));
+  }
+
   tick(): void {
     this.#ticks++;
     if (this.#ticks < this.#timeoutTicks) return;

@@ -46,7 +46,7 @@ export class Leader implements Role {
   #uncommittedBytes: number;
   /** The commit index when the last heartbeats were sent. */
   #heartbeatCommitIndex: number;
-  #ticksToHeartbeat: number;
+  #ticksSinceHeartbeat = 0;
   #ticksToQuorumCheck: number;
   /** Ticks since a write last became durable here, while another is outstanding. */
   #ticksUnwritten = 0;
@@ -61,7 +61,6 @@ export class Leader implements Role {
     this.#firstIndex = last.index + 1;
     this.#uncommittedBytes = bytesOf(context.log.range(context.commitIndex + 1, last.index));
     this.#heartbeatCommitIndex = context.commitIndex;
-    this.#ticksToHeartbeat = context.config.heartbeatTicks;
     this.#ticksToQuorumCheck = context.config.electionTicks;
   }
 
@@ -79,6 +78,18 @@ export class Leader implements Role {
     ]);
   }
 
+  get ticksAtOnce(): number {
+    if (this.#context.isAlone) return 0;
+    if (!this.#isQuiet) return 1;
+    const toHeartbeat = this.#context.config.quietHeartbeatTicks - this.#ticksSinceHeartbeat;
+    return Math.min(toHeartbeat, this.#ticksToQuorumCheck);
+  }
+
+  get isFollowed(): boolean {
+    const answered = [...this.replication.all].filter(({ hasAnswered }) => hasAnswered);
+    return this.#areMajority(answered.map(({ member }) => member));
+  }
+
   tick(): void {
     this.replication.tick();
     this.#tickHandover();
@@ -93,7 +104,9 @@ export class Leader implements Role {
         return;
       }
     }
-    if (--this.#ticksToHeartbeat <= 0) this.#sendHeartbeats();
+    const { config } = this.#context;
+    const interval = this.#isQuiet ? config.quietHeartbeatTicks : config.heartbeatTicks;
+    if (++this.#ticksSinceHeartbeat >= interval) this.#sendHeartbeats();
   }
 
   step(from: Member, message: Exclude<RaftMessage, VoteRequest>): void {
@@ -205,6 +218,18 @@ export class Leader implements Role {
     this.#beginReads();
   }
 
+  /** All members have the whole log, and nothing waits for an answer. */
+  get #isQuiet(): boolean {
+    const { log, writes } = this.#context;
+    const { index } = log.last;
+    if (this.#handover !== null || !this.#reads.isEmpty || writes.persistedIndex < index)
+      return false;
+    for (const { matchIndex, appendsLeft } of this.replication.all) {
+      if (matchIndex < index || appendsLeft <= 0) return false;
+    }
+    return true;
+  }
+
   #next(): Position {
     return { index: this.#context.log.last.index + 1, epoch: this.#context.epoch };
   }
@@ -220,6 +245,7 @@ export class Leader implements Role {
   }
 
   #heartbeatAnswered(progress: Progress, { round }: HeartbeatAnswer): void {
+    progress.hasAnswered = true;
     this.#reads.answered(progress.member, round);
     this.#finishReads();
     // The `timeout-now` that told it to campaign may have been lost.
@@ -255,7 +281,7 @@ export class Leader implements Role {
   }
 
   #sendHeartbeats(): void {
-    this.#ticksToHeartbeat = this.#context.config.heartbeatTicks;
+    this.#ticksSinceHeartbeat = 0;
     this.#heartbeatCommitIndex = this.#context.commitIndex;
     this.replication.sendHeartbeats(this.#reads.number);
   }

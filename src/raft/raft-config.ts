@@ -11,6 +11,8 @@ export interface RaftConfig {
   readonly electionTicks: number;
   /** Ticks between two heartbeats of a leader. */
   readonly heartbeatTicks: number;
+  /** The same while all members have the whole log, and no read or transfer is under way. */
+  readonly quietHeartbeatTicks: number;
   /**
    * Most bytes of entries in one message, and of a piece of a snapshot. A larger entry is sent
    * alone.
@@ -42,6 +44,7 @@ export interface RaftConfig {
 export const DEFAULT_RAFT_CONFIG: RaftConfig = {
   electionTicks: 10,
   heartbeatTicks: 2,
+  quietHeartbeatTicks: 4,
   messageBytesMax: 1024 * 1024,
   inFlightMessagesMax: 64,
   inFlightBytesMax: 8 * 1024 * 1024,
@@ -56,8 +59,12 @@ export function validateRaftConfig(config: RaftConfig): void {
   const isWhole = (value: number, least: number) => Number.isSafeInteger(value) && value >= least;
   assert(isWhole(config.heartbeatTicks, 1), 'heartbeatTicks is a whole number from 1');
   assert(
-    isWhole(config.electionTicks, 2 * config.heartbeatTicks),
-    'electionTicks is a whole number, at least twice heartbeatTicks',
+    isWhole(config.quietHeartbeatTicks, config.heartbeatTicks),
+    'quietHeartbeatTicks is a whole number, at least heartbeatTicks',
+  );
+  assert(
+    isWhole(config.electionTicks, 2 * config.quietHeartbeatTicks),
+    'electionTicks is a whole number, at least twice quietHeartbeatTicks',
   );
   assert(isWhole(config.messageBytesMax, 1), 'messageBytesMax is a whole number from 1');
   assert(isWhole(config.inFlightMessagesMax, 1), 'inFlightMessagesMax is a whole number from 1');

@@ -116,6 +116,22 @@ export class RaftNode {
     return this.#context.log.last.index;
   }
 
+  /**
+   * Until the next call, only the last of this many ticks can have an effect, so the driver may
+   * sleep through the others. 0 for a leader that is alone, and needs no ticks.
+   */
+  get ticksAtOnce(): number {
+    return this.#role.ticksAtOnce;
+  }
+
+  /**
+   * Whether this node leads, and a majority has answered its last heartbeat. Unlike a read it
+   * proves nothing, as another node may have been elected since.
+   */
+  get isFollowed(): boolean {
+    return this.#role instanceof Leader && this.#role.isFollowed;
+  }
+
   /** `undefined` if the entry is not in memory. */
   entryAt(index: number): Entry | undefined {
     return this.#context.log.entryAt(index);

@@ -30,6 +30,10 @@ export class ReadRounds {
     return this.#number;
   }
 
+  get isEmpty(): boolean {
+    return this.#current === null && this.#waiting.length === 0;
+  }
+
   add(requestId: number): void {
     this.#waiting.push(requestId);
   }

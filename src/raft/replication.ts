@@ -71,6 +71,7 @@ export class Replication {
   sendHeartbeats(round: number, to: Iterable<Progress> = this.all): void {
     const { epoch, commitIndex } = this.#context;
     for (const progress of to) {
+      progress.hasAnswered = false;
       this.#context.send(progress.member, {
         kind: 'heartbeat',
         epoch,

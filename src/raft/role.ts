@@ -10,6 +10,8 @@ export interface Role {
   readonly leader: Member | null;
   /** True if this node leads, or has heard from the leader within the shortest election timeout. */
   readonly isLeaderAlive: boolean;
+  /** See `RaftNode.ticksAtOnce`. */
+  readonly ticksAtOnce: number;
   tick(): void;
   /** A message of this node's epoch, other than a request for a vote. */
   step(from: Member, message: Exclude<RaftMessage, VoteRequest>): void;

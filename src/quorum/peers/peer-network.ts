@@ -20,7 +20,7 @@ import { PeerIntake } from './peer-intake.ts';
 import { PeerLink } from './peer-link.ts';
 import { SendInTurns } from './send-in-turns.ts';
 
-/** Heartbeat intervals between two checks that a peer is there. */
+/** Heartbeat intervals between two checks for the answer to a ping. */
 const HEARTBEATS_PER_CHECK = 3;
 /**
  * After this many checks without a message, a member's process counts as gone if another process

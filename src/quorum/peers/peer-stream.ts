@@ -12,6 +12,11 @@ const WINDOW_BYTES = 2 * 1024 * 1024;
 const SLOWEST_BYTES = 1024 * 1024;
 /** After this many checks in a row without an answer, the peer counts as gone. */
 const MISSES_MAX = 3;
+/**
+ * Check intervals from an answer to the next ping. The peer must hear something within four, or it
+ * lets another process take the place of this one.
+ */
+const CHECKS_PER_PING = 3;
 /** Covers connecting, the TLS handshake, and the answer to the hello. */
 const HELLO_TIMEOUT_MS = 3_000;
 
@@ -48,13 +53,12 @@ export class PeerStream {
   #receivedBytes = 0;
   #isAccepted = false;
   #isOver = false;
-  /** A ping is not answered yet. */
-  #isWaiting = false;
+  /** Checks since the ping that is not answered yet. */
   #misses = 0;
   #wasFull = false;
   #timer: Timer;
 
-  /** @param checkIntervalMs time between two liveness checks */
+  /** @param checkIntervalMs time between two checks for the answer to a ping */
   constructor(
     channel: Channel,
     hello: Hello,
@@ -112,16 +116,15 @@ export class PeerStream {
   }
 
   #heard(receivedBytes: number): void {
-    this.#isWaiting = false;
     this.#misses = 0;
+    this.#timer.cancel();
+    this.#timer = this.#timers.after(CHECKS_PER_PING * this.#checkIntervalMs, () => this.#ping());
     // A count above what was sent would widen the window.
     if (receivedBytes > this.#receivedBytes && receivedBytes <= this.#sentBytes) {
       this.#receivedBytes = receivedBytes;
     }
     if (!this.#isAccepted) {
       this.#isAccepted = true;
-      this.#timer.cancel();
-      this.#checkLater();
       this.#events.accepted();
       return;
     }
@@ -131,25 +134,22 @@ export class PeerStream {
     this.#events.drained();
   }
 
+  #ping(): void {
+    this.#checkLater();
+    this.send(PING);
+  }
+
   #checkLater(): void {
     this.#timer = this.#timers.after(this.#checkIntervalMs, () => this.#checkAlive());
   }
 
   #checkAlive(): void {
-    if (this.#isWaiting) {
-      this.#misses++;
-      // The peer gets extra time for the bytes that are under way.
-      const underWay = this.#sentBytes - this.#receivedBytes;
-      const allowedMs = MISSES_MAX * this.#checkIntervalMs + (underWay * 1_000) / SLOWEST_BYTES;
-      if (this.#misses * this.#checkIntervalMs >= allowedMs) {
-        this.#end(SILENT);
-        return;
-      }
-    } else {
-      this.#isWaiting = true;
-      this.send(PING);
-    }
-    this.#checkLater();
+    this.#misses++;
+    // The peer gets extra time for the bytes that are under way.
+    const underWay = this.#sentBytes - this.#receivedBytes;
+    const allowedMs = MISSES_MAX * this.#checkIntervalMs + (underWay * 1_000) / SLOWEST_BYTES;
+    if (this.#misses * this.#checkIntervalMs >= allowedMs) this.#end(SILENT);
+    else this.#checkLater();
   }
 
   #end(status: RpcStatus): void {

@@ -58,9 +58,11 @@ export function runCluster(
 
 function drawConfig(random: SimulatedRandom): RaftConfig {
   const electionTicks = random.pick([6, 10]);
+  const heartbeatTicks = random.pick([1, 2, 3]);
   return {
     electionTicks,
-    heartbeatTicks: random.pick([1, 2, 3]),
+    heartbeatTicks,
+    quietHeartbeatTicks: Math.min(2 * heartbeatTicks, electionTicks / 2),
     messageBytesMax: random.pick([30, 120, 1000]),
     inFlightMessagesMax: random.pick([1, 3, 8]),
     inFlightBytesMax: random.pick([60, 400, 10_000]),

@@ -99,7 +99,15 @@ export class RandomFaults {
 
   #tick(machine: RaftMachine): void {
     if (this.#stalled.has(machine.member.id)) return;
-    this.#cluster.call(machine, (node) => node.tick());
+    this.#cluster.call(machine, (node) => {
+      const maySleep = node.ticksAtOnce !== 1;
+      const effects = node.tick();
+      if (maySleep && effects.length > 0) {
+        const problem = `node ${machine.member.id} may sleep through a tick that has effects`;
+        this.#cluster.violations.push({ checker: 'ticksAtOnce', problem });
+      }
+      return effects;
+    });
   }
 
   /** A deposed one, too. */

@@ -14,13 +14,16 @@ import {
 import { type Envelope, memberOf, RaftCluster } from '../../simulation/raft/raft-cluster.ts';
 import type { RaftMachine } from '../../simulation/raft/raft-machine.ts';
 
+/** A heartbeat takes the same ticks in every transcript. */
+const CONFIG: RaftConfig = { ...DEFAULT_RAFT_CONFIG, quietHeartbeatTicks: 2 };
+
 /** More turns than any story takes. */
 const TURNS_MAX = 1_000;
 
 /** Plays the commands of one transcript; see `README.md`. */
 export class Stage {
   #lines: string[] = [];
-  #cluster: RaftCluster = this.#newCluster(DEFAULT_RAFT_CONFIG);
+  #cluster: RaftCluster = this.#newCluster(CONFIG);
   readonly #slow = new Set<number>();
   readonly #cuts = new Set<string>();
   #remembered: Envelope[] = [];
@@ -126,7 +129,7 @@ export class Stage {
     const given = Object.fromEntries(
       settings.map((word) => [word.split('=')[0], Number(word.split('=')[1])]),
     );
-    this.#cluster = this.#newCluster({ ...DEFAULT_RAFT_CONFIG, ...given });
+    this.#cluster = this.#newCluster({ ...CONFIG, ...given });
     const voters = Array.from({ length: Number(count) }, (_, at) => memberOf(at + 1));
     for (const voter of voters) {
       const machine = this.#cluster.add(voter, { voters, learners: [] });

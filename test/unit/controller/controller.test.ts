@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { changedTopics } from '../../../src/metadata/image-delta.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
@@ -182,4 +182,26 @@ test('a broker that is heard from between two steps, and ends right after, is fe
   // The last step of the first attempt still waits for the quorum.
   const second = controller.fenceBrokers([2]);
   expect([await first, await second]).toEqual([[], [2]]);
+});
+
+test('the heartbeat of a broker in service needs a read only when the followers do not answer', async () => {
+  const cluster = await ControllerCluster.started();
+  const { controller, quorum, id } = cluster.active!;
+  await cluster.run(register(controller, 1, 'first'));
+  const { nodeId, brokerEpoch } = controller.image.brokers.get(1);
+  const wishes = { wantsShutdown: false, wantsFence: false };
+  const beat = { nodeId, brokerEpoch, currentPosition: 1_000, damaged: [], ...wishes };
+  await cluster.run(controller.heartbeat(beat));
+  await cluster.until(() => quorum.isFollowed);
+  const read = vi.spyOn(quorum, 'read');
+  expect(await controller.heartbeat(beat)).toMatchObject({ isFenced: false });
+  expect(read).not.toHaveBeenCalled();
+  cluster.cutOff.add(id);
+  // Another controller may know of a newer broker epoch.
+  const early = controller.heartbeat({ ...beat, brokerEpoch: brokerEpoch + 1 });
+  const outcomes = Promise.allSettled([early]);
+  await cluster.pass(220);
+  const all = Promise.all([outcomes, Promise.allSettled([controller.heartbeat(beat)])]);
+  const refused = { reason: { error: Errors.NOT_CONTROLLER } };
+  expect((await cluster.run(all)).flat()).toMatchObject([refused, refused]);
 });

@@ -310,3 +310,19 @@ test('the only voter waits for its disk, however long that hangs', async () => {
   await cluster.appended('a');
   expect(driver.status).toMatchObject({ role: 'leader', epoch });
 });
+
+test('a follower that stands still beyond its timeout reads its messages before it campaigns', async () => {
+  const cluster = await DriverCluster.started({ seed: 3 });
+  await cluster.appended('a');
+  const leader = await cluster.settled();
+  const follower = cluster.up.find((node) => node !== leader)!;
+  const votes = cluster.count('vote');
+  for (let round = 0; round < 50; round++) {
+    await cluster.pass(200 + round);
+    for (const { machine } of [leader, follower]) machine.pause();
+    cluster.cutOff.add(6 - leader.member.id - follower.member.id);
+    await cluster.pass(1_000);
+    for (const { machine } of [follower, leader]) machine.resume();
+  }
+  expect(cluster.count('vote')).toBe(votes);
+});

@@ -190,3 +190,30 @@ test('an answer beyond its log, and another leader of its epoch, are impossible'
   one.append(2, 1, [0, 0]);
   expect(one.of('ignored').map(({ reason }) => reason)).toEqual(['impossible', 'impossible']);
 });
+
+test('a leader sends half as many heartbeats while all members have its whole log', () => {
+  const one = leading();
+  const heartbeatsIn8Ticks = (): number => {
+    one.take();
+    for (let tick = 0; tick < 8; tick++) {
+      one.tick();
+      one.matched(2, one.node.status.last.index);
+    }
+    return one.sent('heartbeat').filter(({ to }) => to === 2).length;
+  };
+  expect(heartbeatsIn8Ticks(), 'node 3 is behind').toBe(4);
+  one.matched(3, 1);
+  expect(heartbeatsIn8Ticks()).toBe(2);
+  one.ask(one.node.read(1));
+  expect(heartbeatsIn8Ticks(), 'a read waits').toBe(4);
+});
+
+test('a leader is followed while a majority has answered its last heartbeat', () => {
+  const one = leading();
+  one.tick(2);
+  expect(one.node.isFollowed).toBe(false);
+  one.receive(2, heartbeatAnswer(1, 0));
+  expect(one.node.isFollowed).toBe(true);
+  one.tick(2);
+  expect(one.node.isFollowed).toBe(false);
+});

@@ -7,7 +7,8 @@ test('the settings of their own accord are in order', () => {
 
 test.each([
   ['heartbeatTicks', 0],
-  ['electionTicks', 3],
+  ['quietHeartbeatTicks', 1],
+  ['electionTicks', 7],
   ['messageBytesMax', 0],
   ['inFlightMessagesMax', 0.5],
   ['inFlightBytesMax', Number.NaN],

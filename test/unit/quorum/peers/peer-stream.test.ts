@@ -77,7 +77,7 @@ test('a peer that does not answer the hello is given up', async () => {
   expect(closed()).toBe(true);
 });
 
-test('a quiet stream costs one ping a look, and stays', async () => {
+test('a quiet stream costs one ping in three checks, and stays', async () => {
   const { scheduler, told, answer, sent } = openStream();
   answer();
   for (let look = 0; look < 20; look++) {
@@ -85,7 +85,9 @@ test('a quiet stream costs one ping a look, and stays', async () => {
     await scheduler.run(() => sent.length > before);
     answer();
   }
-  expect(scheduler.nowMs).toBeGreaterThan(2_000);
+  expect(scheduler.nowMs).toBeGreaterThanOrEqual(20 * 300);
+  // The peer lets another process take the place of one that is silent for four checks.
+  expect(scheduler.nowMs).toBeLessThan(20 * 350);
   expect(sent).toHaveLength(21);
   expect(told).toEqual(['accepted', ...Array.from({ length: 20 }, () => 'proved')]);
 });

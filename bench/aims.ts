@@ -97,6 +97,28 @@ const replicated: readonly Aim[] = [
   ),
 ];
 
+const toTheLimit = (work: string, factor: number, scenario: string): Aim =>
+  times(
+    `${work}, 3 replicas, p50`,
+    factor,
+    'the limit',
+    limit(scenario, 'end_to_end_p50'),
+    scenario,
+  );
+
+const smallCommits: readonly Aim[] = [
+  toTheLimit('one record', 1.3, 'commit-1'),
+  toTheLimit('12 records to 12 partitions', 1.8, 'commit-12'),
+  toTheLimit('10,000 events a second', 2, 'commit-10000ps'),
+  {
+    work: 'durable writes for 12 records every 300 ms, 3 replicas',
+    aim: '≤ 9',
+    of: durable('commit-quiet', 'durable_writes_per_call'),
+    isAtLeast: false,
+    bounds: [{ factor: 9 }],
+  },
+];
+
 /** A figure of Varve as a multiple of another. A time is to be below it, and a rate above. */
 function times(work: string, factor: number, name: string, other: Figure, scenario: string): Aim {
   const isAtLeast = other.metric === 'throughput';
@@ -270,6 +292,7 @@ export const aims: readonly Aim[] = [
     bounds: [{ factor: 3_000 }],
   },
   ...replicated,
+  ...smallCommits,
   ...pairs,
   {
     work: 'a new consumer group, from connecting to its first record',

@@ -1,4 +1,5 @@
 import { freePort } from '../test/support/ports.ts';
+import { type CommitResult, commitMeasurement } from './commit-scenarios.ts';
 import { eventMeasurement } from './event-scenarios.ts';
 import { type GroupResult, groupMeasurement } from './group-scenarios.ts';
 import type { ActiveResult, ConnectionsJob } from './load/connections.ts';
@@ -7,6 +8,8 @@ import { type LatencySummary, latencyMetrics } from './load/latency-summary.ts';
 import type { SteadyRun } from './load/saturation.ts';
 import { queueMeasurement } from './queue-scenarios.ts';
 import type { Child } from './run/child.ts';
+import { countsBetween } from './run/counts.ts';
+import type { Counts } from './run/counts-probe.ts';
 import { CpuWatch } from './run/cpu-watch.ts';
 import { requireOpenFiles } from './run/open-files.ts';
 import { churnDisk, evictFromPageCache } from './run/page-cache.ts';
@@ -57,6 +60,8 @@ export interface Driver {
   /** Whether a line that it prints says that it serves. */
   isReady(line: string): boolean;
   startLoad(job: LoadJob, deadlineMs: number): Child;
+  /** Of a server that `isCounted`. */
+  countsOf?(server: Child): Promise<Counts>;
 }
 
 /** A server's own, also when it is started again. */
@@ -79,6 +84,8 @@ export interface ServerStart extends Place {
   readonly mode: Mode;
   /** Of Varve's broker, `key=value`. */
   readonly settings: readonly string[];
+  /** The bench will ask for its counts. */
+  readonly isCounted?: boolean;
   readonly deadlineMs: number;
 }
 
@@ -97,6 +104,7 @@ export function brokerMeasures(workspace: Workspace, driver: () => Driver): Meas
     events: (scenario, run) => bench(scenario, run).events(scenario),
     queue: (scenario, run) => bench(scenario, run).queue(),
     service: (scenario, run) => bench(scenario, run).service(),
+    commits: (scenario, run) => bench(scenario, run).commits(),
     transactions: (scenario, run) => bench(scenario, run).transactions(scenario),
     memory: (scenario, run) => bench(scenario, run).memory(scenario),
     connections: (scenario, run) => bench(scenario, run).connections(scenario),
@@ -125,6 +133,7 @@ class BrokerBench {
   readonly #run: Run;
   readonly #settings: readonly string[];
   readonly #nodes: number;
+  readonly #isCounted: boolean;
   /** What jobs are told if they are not told otherwise. */
   readonly #job: Omit<LoadJob, 'work' | 'server'>;
 
@@ -134,6 +143,7 @@ class BrokerBench {
     this.#run = run;
     this.#settings = ('settings' in scenario && scenario.settings) || [];
     this.#nodes = scenario.nodes ?? 1;
+    this.#isCounted = scenario.kind === 'commits';
     this.#job = {
       mode: run.mode,
       recordBytes: 100,
@@ -181,6 +191,20 @@ class BrokerBench {
     return await this.#withServer(async ({ server, pids }) => {
       const load = this.#startLoad('service', server, how);
       return withCpuPerEvent(await this.#withCores(load, pids, serviceMeasurement));
+    });
+  }
+
+  async commits(): Promise<Measurement> {
+    return await this.#withServer(async ({ server, children }) => {
+      const counts = () => Promise.all(children.map((child) => this.#driver.countsOf!(child)));
+      // A server's first answer takes long, and would fall into the timed part.
+      await counts();
+      const load = this.#startLoad('commits', server);
+      await load.seek(announced('timed'));
+      const before = await counts();
+      await load.seek(announced('result'));
+      const ofServers = (await counts()).map((after, at) => countsBetween(before[at]!, after));
+      return commitMeasurement(await this.#workspace.resultOf<CommitResult>(load), ofServers);
     });
   }
 
@@ -423,8 +447,14 @@ class BrokerBench {
 
   #spawn(place: Place): Child {
     const { mode } = this.#run;
-    const settings = this.#settings;
-    return this.#driver.startServer({ ...place, mode, settings, deadlineMs: this.#deadlineMs });
+    const [settings, isCounted] = [this.#settings, this.#isCounted];
+    return this.#driver.startServer({
+      ...place,
+      mode,
+      settings,
+      isCounted,
+      deadlineMs: this.#deadlineMs,
+    });
   }
 
   /** Far more than a run needs, filling a topic included: reached only by one that hangs. */

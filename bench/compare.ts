@@ -36,14 +36,14 @@ export function checkOut(revision: string, tree: string): void {
   symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'));
 }
 
-/** The scenario in its first mode, on both versions in turn. */
+/** The scenario in its first mode, on both versions in turn. Small commits keep their limit. */
 export function compared(scenario: Scenario): Scenario {
   const { kind, columns, modes } = scenario;
   const hasCpu = kind === 'produce' || kind === 'fetch';
   return {
     ...scenario,
     modes: modes.slice(0, 1),
-    systems: ['varve-before', 'varve'],
+    systems: [...(kind === 'commits' ? (['limit'] as const) : []), 'varve-before', 'varve'],
     against: { varve: 'varve-before' },
     columns: hasCpu ? [columns[0]!, 'client_cpu', 'server_cpu'] : columns,
   };

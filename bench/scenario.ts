@@ -17,6 +17,7 @@ export type SystemName =
   | 'kafkajs'
   | 'platformatic'
   | 'nats'
+  | 'nats-fsync'
   | 'postgres'
   | 'rabbitmq'
   | 'bullmq';
@@ -176,6 +177,16 @@ export interface ServiceScenario extends ScenarioBase, Records {
   readonly batchRecords: number;
 }
 
+/** Small calls of one sender, and `clients` readers. `bench/load/job.ts` says what they do. */
+export interface CommitScenario extends ScenarioBase, Records {
+  readonly kind: 'commits';
+  /** Of each call. */
+  readonly batchRecords: number;
+  /** Of calls; 0 for a closed loop. */
+  readonly ratePerSecond: number;
+  readonly isTransactional?: boolean;
+}
+
 /** Producers with transactions. `bench/load/job.ts` says what each work does. */
 export interface TransactionScenario extends ScenarioBase, Records {
   readonly kind: 'transactions';
@@ -202,6 +213,7 @@ export type Scenario =
   | EventScenario
   | QueueScenario
   | ServiceScenario
+  | CommitScenario
   | TransactionScenario
   | EmbeddedScenario;
 

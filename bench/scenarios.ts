@@ -1,3 +1,4 @@
+import { COMMIT_SCENARIOS } from './commit-scenarios.ts';
 import { EVENT_SCENARIOS } from './event-scenarios.ts';
 import { GROUP_SCENARIOS } from './group-scenarios.ts';
 import { QUEUE_SCENARIOS } from './queue-scenarios.ts';
@@ -207,8 +208,14 @@ const REPLICATED: readonly Scenario[] = [
   systems:
     scenario.kind === 'produce'
       ? ['varve', 'nats', 'kafka', 'kafka-defaults']
-      : ['varve', 'nats', 'kafka'],
-  modeOf: { varve: 'fsync', nats: 'fsync', kafka: 'no-fsync', 'kafka-defaults': 'no-fsync' },
+      : ['limit', 'varve', 'nats', 'kafka'],
+  modeOf: {
+    limit: 'fsync',
+    varve: 'fsync',
+    nats: 'fsync',
+    kafka: 'no-fsync',
+    'kafka-defaults': 'no-fsync',
+  },
 }));
 
 const REPLICATED_PARTITIONS: readonly Scenario[] = PRODUCED.filter(
@@ -289,6 +296,7 @@ export const scenarios: readonly Scenario[] = [
   LATENCY_AFTER_WRITING,
   ...REPLICATED,
   ...REPLICATED_PARTITIONS,
+  ...COMMIT_SCENARIOS,
   CATCH_UP,
   ...GROUP_SCENARIOS,
   ...EVENT_SCENARIOS,

@@ -6,11 +6,11 @@ import type { Measurement, Metric } from './system.ts';
 export const SERVICE: ServiceScenario = {
   name: 'service',
   group: 'service',
-  title: 'JSON events of 300 B to a group of three, 3 replicas; only Varve calls fsync',
+  title: 'JSON events of 300 B to a group of three, 3 replicas; Varve and nats-fsync call fsync',
   kind: 'service',
   modes: ['default'],
   // The slowest first, which saves `atOneRate` a second round.
-  systems: ['nats', 'kafkajs', 'platformatic', 'varve'],
+  systems: ['nats-fsync', 'nats', 'kafkajs', 'platformatic', 'varve'],
   nodes: 3,
   columns: [
     ...['throughput', 'cpu_per_event', 'end_to_end_p50', 'end_to_end_p99'],

@@ -72,6 +72,7 @@ export type Unit =
   | 'MB'
   | 'KB'
   | 'records'
+  | 'count'
   | 's'
   | 'cores';
 
@@ -82,6 +83,7 @@ export const lowerIsBetter: ReadonlySet<Unit> = new Set([
   's/GiB',
   'MB',
   'KB',
+  'count',
   's',
   'cores',
 ]);

@@ -43,7 +43,7 @@ export function systemsFor(
       new Kafka(workspace, 'kafkajs', new NodeLoad(workspace, 'kafkajs')),
       new Kafka(workspace, 'platformatic', new NodeLoad(workspace, 'platformatic')),
     ],
-    nats: [new Nats(workspace)],
+    nats: [new Nats(workspace), new Nats(workspace, 'nats-fsync')],
     postgres: [new Postgres(workspace)],
     rabbitmq: [new RabbitMq(workspace)],
     bullmq: [new BullMq(workspace)],

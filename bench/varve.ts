@@ -6,7 +6,9 @@ import { brokerMeasures, type Driver, type Member, type ServerStart } from './br
 import type { EmbeddedJob, EmbeddedResult } from './load/embedded.ts';
 import type { LoadJob } from './load/job.ts';
 import type { Child } from './run/child.ts';
-import { parseEvent, type Workspace } from './run/workspace.ts';
+import { askCounts, COUNTING } from './run/counts.ts';
+import type { Counts } from './run/counts-probe.ts';
+import { announced, parseEvent, type Workspace } from './run/workspace.ts';
 import type { EmbeddedScenario, SystemName } from './scenario.ts';
 import { type Measurement, type Measures, median, type System } from './system.ts';
 
@@ -66,7 +68,7 @@ export class Varve implements System, Driver {
   }
 
   /** `api`: which one the load expects at the address. */
-  #start({ folder, port, member, settings, deadlineMs }: ServerStart, api: Api): Child {
+  #start({ folder, port, member, settings, isCounted, deadlineMs }: ServerStart, api: Api): Child {
     const command = ['start', '--data-dir', join(folder, 'data'), '--json'];
     const address = `127.0.0.1:${port}`;
     const [grpc, kafka] = api === 'grpc' ? [address, ''] : ['127.0.0.1:0', address];
@@ -76,13 +78,30 @@ export class Varve implements System, Driver {
     return this.#workspace.startNode({
       name: 'varve start',
       role: 'broker',
-      args: [this.#module('cli/main'), ...command, ...listeners, ...cluster, ...set],
+      args: [
+        ...(isCounted ? COUNTING : []),
+        this.#module('cli/main'),
+        ...command,
+        ...listeners,
+        ...cluster,
+        ...set,
+      ],
       deadlineMs,
     });
   }
 
   isReady(line: string): boolean {
     return parseEvent(line)?.event === 'ready';
+  }
+
+  async countsOf(server: Child): Promise<Counts> {
+    const counts = await askCounts(server);
+    const { http } = await server.seek(announced<{ http: string }>('ready'));
+    const metrics = await (await fetch(`http://${http}/metrics`)).text();
+    // It also counts the writes that go through to the disk.
+    const fsyncs = /^varve_log_fsync_seconds_count (\d+)/m.exec(metrics)?.[1];
+    if (fsyncs === undefined) throw new Error('the metrics lack varve_log_fsync_seconds');
+    return { ...counts, durableWrites: Number(fsyncs) };
   }
 
   startLoad(job: LoadJob, deadlineMs: number): Child {

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { brokerMeasures } from '../broker-measures.ts';
 import { sleep } from '../load/clock.ts';
 import { latencyMetrics } from '../load/latency-summary.ts';
 import { residentBytes } from '../run/resident.ts';
@@ -24,10 +25,11 @@ import type { FetchLimitJob, FetchLimitResult } from './fetch-load.ts';
 import type { FileServerJob } from './file-server.ts';
 import type { LatencyLimitJob, LatencyLimitResult } from './latency-load.ts';
 import type { ProduceLimitJob, ProduceLimitResult } from './produce-load.ts';
+import { Replicas } from './replicas.ts';
 import type { SinkJob } from './sink.ts';
 
 /**
- * What Node on this machine can do at most: the same bytes over the same path, between two
+ * What Node on this machine can do at most: the same bytes over the same path, between
  * processes on loopback, with nothing of a broker in between.
  */
 export class MachineLimit implements System {
@@ -35,14 +37,20 @@ export class MachineLimit implements System {
   readonly measures: Measures = {
     produce: (scenario, run) => this.#produce(scenario, run),
     fetch: (scenario, run) => this.#fetch(scenario, run),
-    latency: (scenario, run) => this.#latency(scenario, run),
+    latency: (scenario, run) =>
+      scenario.nodes === undefined
+        ? this.#latency(scenario, run)
+        : this.#replicated.latency!(scenario, run),
+    commits: (scenario, run) => this.#replicated.commits!(scenario, run),
     startup: (scenario) => this.#startup(scenario),
     memory: () => this.#memory(),
   };
   readonly #workspace: Workspace;
+  readonly #replicated: Measures;
 
   constructor(workspace: Workspace) {
     this.#workspace = workspace;
+    this.#replicated = brokerMeasures(workspace, () => new Replicas(workspace));
   }
 
   async prepare(): Promise<void> {}

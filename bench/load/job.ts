@@ -9,6 +9,7 @@ export type Work =
   | 'first'
   | 'queue'
   | 'service'
+  | 'commits'
   | GroupScenario['work']
   | EventScenario['work']
   | TransactionScenario['work'];
@@ -36,6 +37,8 @@ export type Work =
  *   ahead of the workers, and then single ones at `ratePerSecond`. It answers a `QueueResult`.
  * - `service` starts a group of `clients` members, and sends like `queue`. Its second part runs at
  *   half the rate of the first, and at `ratePerSecond` at most. It answers a `ServiceResult`.
+ * - `commits` sends `batchRecords` with each call, `ratePerSecond` calls or one after the other, to
+ *   `clients` readers. It says `timed` when the timed part begins, and answers a `CommitResult`.
  * - In `single-transactions` each of the `clients` commits one record to each partition, again and
  *   again. `transaction-failover` also names the `coordinator` when the timed part begins.
  *   `timed-transactions` produces in transactions of 100 ms and without, in turns. They answer a
@@ -57,6 +60,7 @@ export interface LoadJob {
   readonly keys?: number;
   readonly batchBytes?: number;
   readonly batchRecords?: number;
+  readonly isTransactional?: boolean;
   readonly keyIndex?: 'events';
   readonly by: 'record' | 'batch';
   readonly compression?: 'zstd';

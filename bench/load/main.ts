@@ -24,6 +24,8 @@ const works: Record<Work, (job: LoadJob) => Promise<object>> = {
   send,
   load: loadEvents,
   queue,
+  // Its import makes the process count messages, which the other works need not pay for.
+  commits: async (job) => (await import('./varve-commits.ts')).commits(job),
   service: (job) => runService(new URL('./varve-service.ts', import.meta.url), job),
 };
 

@@ -22,6 +22,8 @@ const STREAM = 'EVENTS';
  * server.
  */
 const WINDOW = 2_000;
+/** The server's limit for an atomic batch, whose messages share an fsync. */
+const MAX_ATOMIC = 1_000;
 
 interface Message {
   json(): OrderEvent;
@@ -35,7 +37,7 @@ const open = (servers: string) => connect({ servers, noAsyncTraces: true });
  * A partition is a subject of one stream. Each member has a durable consumer for its share of them.
  */
 export const client: ServiceClient = {
-  async openSender({ server, replicas, partitions, clients }) {
+  async openSender({ server, replicas, partitions, clients, mode }) {
     const connection = await open(server);
     const manager = await jetstreamManager(connection, { checkAPI: false });
     await whenElected(() =>
@@ -44,7 +46,7 @@ export const client: ServiceClient = {
         subjects: ['events.>'],
         storage: 'file',
         num_replicas: replicas,
-        allow_batched: true,
+        ...(mode === 'fsync' ? { allow_atomic: true } : { allow_batched: true }),
       }),
     );
     const names = Array.from({ length: clients }, (_, index) => `${GROUP}-${index}`);
@@ -72,17 +74,31 @@ export const client: ServiceClient = {
     let batch:
       | { add(...message: unknown[]): Promise<unknown>; end(): Promise<unknown> }
       | undefined;
-    return {
-      send: gathering(async (events) => {
-        for (const event of events) {
-          const [subject, payload, options] = messageOf(event);
-          if (batch !== undefined) await batch.add(subject, payload, options);
-          else {
-            const flow = { allowGaps: false, ackInterval: WINDOW };
-            batch = await startFastIngest(connection, subject, payload, { ...options, ...flow });
-          }
+    const ingest = async (events: readonly OrderEvent[]): Promise<void> => {
+      for (const event of events) {
+        const [subject, payload, options] = messageOf(event);
+        if (batch !== undefined) await batch.add(subject, payload, options);
+        else {
+          const flow = { allowGaps: false, ackInterval: WINDOW };
+          batch = await startFastIngest(connection, subject, payload, { ...options, ...flow });
         }
-      }),
+      }
+    };
+    const stream = jetstream(connection, { timeout: 30_000 });
+    const publishAtomically = async (events: readonly OrderEvent[]): Promise<void> => {
+      for (let at = 0; at < events.length; at += MAX_ATOMIC) {
+        const [first, ...others] = events.slice(at, at + MAX_ATOMIC).map(messageOf);
+        const last = others.pop();
+        if (last === undefined) await stream.publish(...first!);
+        else {
+          const atomic = await stream.startBatch(...first!);
+          for (const message of others) atomic.add(...message);
+          await atomic.commit(...last);
+        }
+      }
+    };
+    return {
+      send: gathering(mode === 'fsync' ? publishAtomically : ingest),
       async uncommitted() {
         await batch?.end();
         batch = undefined;

@@ -4,6 +4,7 @@ import { brokerMeasures, type Driver, type Member, type ServerStart } from '../b
 import type { LoadJob, Work } from '../load/job.ts';
 import type { Child } from '../run/child.ts';
 import type { Workspace } from '../run/workspace.ts';
+import type { Mode } from '../scenario.ts';
 import type { Measures, System } from '../system.ts';
 import { installNats, type NatsPrograms } from './nats-install.ts';
 import { nodeClients } from './node-clients.ts';
@@ -15,13 +16,15 @@ import { nodeClients } from './node-clients.ts';
  * As an event store, as a queue and in the service it is loaded through its client for Node.
  */
 export class Nats implements System, Driver {
-  readonly name = 'nats';
+  readonly name: 'nats' | 'nats-fsync';
   readonly warmupSeconds: number = 3;
   readonly measures: Measures;
   readonly #workspace: Workspace;
   #programs: NatsPrograms | undefined;
 
-  constructor(workspace: Workspace) {
+  /** @param name `nats-fsync` has the mode `fsync` in a scenario where others run as they come */
+  constructor(workspace: Workspace, name: Nats['name'] = 'nats') {
+    this.name = name;
     this.#workspace = workspace;
     this.measures = brokerMeasures(workspace, () => this);
   }
@@ -35,7 +38,7 @@ export class Nats implements System, Driver {
 
   startServer({ folder, port, member, mode, deadlineMs }: ServerStart): Child {
     const config = join(folder, 'nats.conf');
-    const sync = mode === 'fsync' ? 'always' : '"2m"';
+    const sync = this.#modeIn(mode) === 'fsync' ? 'always' : '"2m"';
     writeFileSync(
       config,
       [
@@ -60,7 +63,8 @@ export class Nats implements System, Driver {
     const script = NODE_LOADS[job.work];
     if (script !== undefined) {
       const url = new URL(script, import.meta.url);
-      return this.#workspace.startScript(url, { ...job, client: 'nats' }, deadlineMs);
+      const mode = this.#modeIn(job.mode);
+      return this.#workspace.startScript(url, { ...job, mode, client: 'nats' }, deadlineMs);
     }
     return this.#workspace.start({
       name: `NATS load (${job.work})`,
@@ -68,6 +72,10 @@ export class Nats implements System, Driver {
       args: [JSON.stringify(job)],
       deadlineMs,
     });
+  }
+
+  #modeIn(mode: Mode): Mode {
+    return this.name === 'nats-fsync' ? 'fsync' : mode;
   }
 
   get #installed(): NatsPrograms {

@@ -76,6 +76,7 @@ const COLOURS: Readonly<Record<SystemName, string>> = {
   kafkajs: '#9dbbe4',
   platformatic: '#5b8bd0',
   nats: '#3f9f78',
+  'nats-fsync': '#3f9f78',
   postgres: '#8a6fc0',
   rabbitmq: '#c2a033',
   bullmq: '#c0587e',

@@ -93,6 +93,7 @@ const titles: Readonly<Record<SystemName, string>> = {
   kafkajs: 'Kafka by kafkajs',
   platformatic: 'Kafka by Platformatic',
   nats: 'NATS',
+  'nats-fsync': 'NATS with fsync',
   postgres: 'PostgreSQL',
   rabbitmq: 'RabbitMQ',
   bullmq: 'BullMQ',

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { aims } from '../../../bench/aims.ts';
+import { commitMeasurement } from '../../../bench/commit-scenarios.ts';
 import { eventMeasurement } from '../../../bench/event-scenarios.ts';
 import { groupMeasurement } from '../../../bench/group-scenarios.ts';
 import { latencyMetrics } from '../../../bench/load/latency-summary.ts';
@@ -64,6 +65,12 @@ function metricsOf(scenario: Scenario): string[] {
       );
       return namesOf(withCpuPerEvent({ ...rest, metrics: [...metrics, ...cores] }).metrics);
     }
+    case 'commits': {
+      const counts = { messages: 1, durableWrites: 1, cpuUs: 1 };
+      const run = { records: 1, seconds: 1, fromUs: 0, ack: summary, counts };
+      const read = scenario.clients > 0 ? { endToEnd: summary } : {};
+      return namesOf(commitMeasurement({ ...run, ...read }, []).metrics);
+    }
     case 'transactions':
       return [
         ...namesOf(
@@ -104,8 +111,8 @@ describe('the table of scenarios', () => {
       // Where systems are set against each other, each runs as it comes.
       const isDurable =
         ['produce', 'latency', 'catch-up', 'transactions'].includes(kind) && against === undefined;
-      // Event stores and queues are always durable.
-      const only = kind === 'events' || kind === 'queue' ? 'fsync' : 'default';
+      // Event stores and queues are always durable, and small commits are about their fsyncs.
+      const only = ['events', 'queue', 'commits'].includes(kind) ? 'fsync' : 'default';
       expect(modes).toEqual(isDurable ? ['fsync', 'no-fsync'] : [only]);
     }
   });

@@ -31,8 +31,18 @@ describe('the systems of a run', () => {
   });
 
   test('the service brings its peers, unless others are named', () => {
-    expect(namesFor('--scenario', 'service')).toEqual(['varve', 'kafkajs', 'platformatic', 'nats']);
-    expect(namesFor('--scenario', 'service', '--peers', 'nats')).toEqual(['varve', 'nats']);
+    expect(namesFor('--scenario', 'service')).toEqual([
+      'varve',
+      'kafkajs',
+      'platformatic',
+      'nats',
+      'nats-fsync',
+    ]);
+    expect(namesFor('--scenario', 'service', '--peers', 'nats')).toEqual([
+      'varve',
+      'nats',
+      'nats-fsync',
+    ]);
     expect(namesFor('--scenario', 'service', '--peers', '')).toEqual(['varve']);
   });
 

@@ -1,6 +1,7 @@
 import { assert, unreachable } from '../model/assert.ts';
 import {
   DYNAMIC_SETTINGS_LEVEL,
+  JOB_DETAILS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
   LIFE_CYCLE_LEVEL,
   METADATA_VERSION,
@@ -175,6 +176,9 @@ export const canUndelete = ({ features }: MetadataImage): boolean =>
 
 export const hasLifeCycle = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= LIFE_CYCLE_LEVEL;
+
+export const hasJobDetails = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= JOB_DETAILS_LEVEL;
 
 /** Whether a broker can lead partitions and get new ones. */
 export const isActive = (broker: BrokerImage | undefined): boolean => broker?.state === 'unfenced';

@@ -13,7 +13,7 @@ import type { ApiError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
-import { Limiter } from './limiter.ts';
+import { Limiter, type Wanted } from './limiter.ts';
 import { type LeadEvents, PartitionLead } from './partition-lead.ts';
 import { PartitionRing } from './partition-ring.ts';
 import type { QueuePartition } from './queue-partition.ts';
@@ -151,12 +151,8 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.isMeasured = true;
     const described = await this.describe();
     if (described.length < this.#leads.size || !described.every(isEmpty)) this.isMeasured = false;
-    if (!this.#isEnded)
-      this.#parts.meters.show(
-        described,
-        this.#parts.clock.wallMs(),
-        this.queue.controls?.isPaused === true,
-      );
+    const { meters, clock } = this.#parts;
+    if (!this.#isEnded) meters.show(described, clock.wallMs(), controlsOf(this.queue).isPaused);
   }
 
   opened(partition: QueuePartition): void {
@@ -303,7 +299,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     };
   }
 
-  #wanted(): { count: number; jobs: number; priority: number } {
+  #wanted(): Wanted {
     const nowMs = this.#parts.nowMs();
     const takers = [...this.#workers].filter(({ room }) => room > 0);
     let [jobs, priority] = [0, 0];

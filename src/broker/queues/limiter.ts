@@ -4,13 +4,19 @@ import { ALLOWANCE_MS, type QueueLimits } from '../../queue/allowances.ts';
 import type { QueueParts } from './queue-parts.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 
+/** How many `jobs` wait, the `count` of them that workers would take now, and their top priority. */
+export interface Wanted {
+  readonly count: number;
+  readonly jobs: number;
+  readonly priority: number;
+}
+
 /** The queue on this broker, as its limiter sees it. */
 export interface Limited {
   queue(): QueueImage;
   /** Those that are loaded. */
   partitions(): readonly { readonly running: number }[];
-  /** How many `jobs` wait, the `count` of them that workers would take now, and their top priority. */
-  wanted(): { readonly count: number; readonly jobs: number; readonly priority: number };
+  wanted(): Wanted;
   wake(): void;
 }
 
@@ -87,13 +93,14 @@ export class Limiter {
   /** Asks the coordinator if that is of use now. */
   update(): void {
     if (this.#isAsking || this.#ending.signal.aborted) return;
-    const { count } = this.#limited.wanted();
+    const wanted = this.#limited.wanted();
+    const { count } = wanted;
     const hasFreed = this.#held < (this.#toldSlots ?? Number.POSITIVE_INFINITY);
     const isHungry = count > 0 && this.room === 0 && (this.#wasServed || this.#toldWanted === 0);
     const isInUse =
       count > 0 || this.#tokens + this.#refunds + this.#slots > 0 || this.#toldWanted > 0;
     if (hasFreed || isHungry || (isInUse && this.#pause === undefined))
-      this.#parts.background('ask for the limits of a queue', this.#ask());
+      this.#parts.background('ask for the limits of a queue', this.#ask(wanted));
   }
 
   end(): void {
@@ -113,10 +120,9 @@ export class Limiter {
     return this.#limits.concurrency > 0 ? Math.max(this.#running, this.#slots) : 0;
   }
 
-  async #ask(): Promise<void> {
+  async #ask({ count, jobs, priority }: Wanted): Promise<void> {
     const { clock, timers, nodeId } = this.#parts;
     const { queueId, name } = this.#limited.queue();
-    const { count, jobs, priority } = this.#limited.wanted();
     const [begun, hasHandedOver] = [this.#begun, this.#hasHandedOver];
     // Workers have room for few quick jobs at a time, and a call for each few would slow them down.
     const wanted = Math.min(jobs, Math.max(count, 2 * begun));

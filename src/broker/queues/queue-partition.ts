@@ -1,8 +1,8 @@
 import { orAbort } from '../../env/abortable.ts';
 import { backoffMs } from '../../env/backoff.ts';
 import type { Timer } from '../../env/ports.ts';
+import { hasJobDetails } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { JOB_DETAILS_LEVEL, METADATA_VERSION } from '../../model/features.ts';
 import { storableError } from '../../queue/dead-letters.ts';
 import type { Job } from '../../queue/job-chunks.ts';
 import type { PartitionJobs, Stored } from '../../queue/partition-jobs.ts';
@@ -10,6 +10,7 @@ import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import { onceEvery } from '../../telemetry/once-every.ts';
 import { countHeldBack, countRecords } from '../count-records.ts';
 import { DyingJobs } from './dying-jobs.ts';
 import { ErasureGate } from './erasure-gate.ts';
@@ -45,6 +46,7 @@ export class QueuePartition {
   readonly #dying: DyingJobs;
   readonly #oldest: OldestJob;
   readonly #reserved: ReservedJobs;
+  readonly #mayWarn: () => boolean;
   /** Lock ids count on from a random number, so that no other leader has given them out. */
   #lastLockId: number;
   #hasLocks = false;
@@ -54,7 +56,6 @@ export class QueuePartition {
   #running = 0;
   /** Those of the running jobs that have failed before. */
   #runningAgain = 0;
-  #quietUntilMs = 0;
   /** For each change that is not stored yet, whom to tell when it is. */
   readonly #unsaved: ((() => void) | undefined)[] = [];
 
@@ -65,6 +66,7 @@ export class QueuePartition {
     this.records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
     this.#parts = parts;
+    this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, parts.clock);
     this.#retrier = new QueueRetrier('its state cannot be saved', parts, owner.signal);
     this.#oldest = new OldestJob(owner.queue.name, partition, saved.jobs, parts);
     const events = {
@@ -253,8 +255,7 @@ export class QueuePartition {
 
   /** An error may quote an event, and a job may wait for longer than an erasure may take. */
   get #stored(): Stored {
-    const { features } = this.#parts.replicas.image;
-    if ((features.get(METADATA_VERSION) ?? 0) < JOB_DETAILS_LEVEL) return 'no details';
+    if (!hasJobDetails(this.#parts.replicas.image)) return 'no details';
     return this.gate.applies ? 'details' : 'details and errors';
   }
 
@@ -324,10 +325,9 @@ export class QueuePartition {
       this.#changed();
     }
     if (count === 0) return;
-    const { meters, logger, clock } = this.#parts;
+    const { meters, logger } = this.#parts;
     meters.outcomes.deleted.add(count);
-    if (clock.monotonicMs() < this.#quietUntilMs) return;
-    this.#quietUntilMs = clock.monotonicMs() + BETWEEN_WARNINGS_MS;
+    if (!this.#mayWarn()) return;
     logger.warn(
       { ...this.#partition.topicPartition, count },
       'records were deleted before their jobs were finished',

@@ -28,7 +28,7 @@ export function createAdmin(calls: AdminCalls, queues: QueueAdmin): Admin {
     ...clusterMethods(calls, admin),
     ...configMethods(calls),
     ...groupMethods(calls, groups),
-    ...jobMethods(calls, admin),
+    ...jobMethods(calls, admin, queues),
     ...queueMethods(calls, queues),
     ...quorumMethods(calls),
     ...recordMethods(calls),

@@ -1,17 +1,18 @@
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { adminMethods, jobMethods as methods } from '../../rpc/api/services.ts';
-import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import { jobMethods as methods } from '../../rpc/api/services.ts';
 import type * as wire from '../../rpc/generated/varve/v1/job.ts';
 import type { Method } from '../../rpc/method.ts';
 import type { Admin } from '../api/admin.ts';
 import type { JobMethods, JobState, SteeredJobs, UnfinishedJob } from '../api/admin-jobs.ts';
-import type { CallOptions } from '../api/calls.ts';
+import type { QueueDescription } from '../api/admin-queues.ts';
+import type { TopicDescription } from '../api/admin-topics.ts';
+import type { CallOptions, Outcome } from '../api/calls.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
-import { unknownQueue } from '../queue/queue-directory.ts';
 import { Retry } from '../retry.ts';
 import type { AdminCalls } from './admin-calls.ts';
+import type { QueueAdmin } from './queue-admin.ts';
 
 const STATES = {
   waiting: 'JOB_STATE_WAITING',
@@ -25,24 +26,7 @@ interface Place extends TopicPartition {
   readonly offset: number;
 }
 
-export function jobMethods(calls: AdminCalls, admin: Admin): JobMethods {
-  async function find(name: string, options: CallOptions): Promise<Queue> {
-    const request = { names: [text('the name of a queue', name)], knownPosition: 0 };
-    const { queues, brokers } = await calls.call(adminMethods.listQueues, request, options);
-    calls.channels.learn(brokers);
-    if (queues[0] === undefined) throw unknownQueue(name);
-    return queues[0];
-  }
-
-  /** In the order of the pages. A topic that was deleted has no jobs. */
-  async function partitionsOf(queue: Queue, options: CallOptions): Promise<TopicPartition[]> {
-    const names = [...queue.topics, queue.redriveTopic].sort();
-    return (await admin.describeTopics(names, options)).flatMap(({ name, partitions, error }) => {
-      if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error;
-      return partitions.map(({ partition }) => ({ topic: name, partition }));
-    });
-  }
-
+export function jobMethods(calls: AdminCalls, admin: Admin, queues: QueueAdmin): JobMethods {
   async function atLeader<Request extends { readonly place?: wire.JobPartition | undefined }, Out>(
     method: Method<Request, Out>,
     request: Request,
@@ -72,7 +56,8 @@ export function jobMethods(calls: AdminCalls, admin: Admin): JobMethods {
     options: CallOptions,
   ): Promise<SteeredJobs> {
     const places = [...new Set(ids)].map((id) => placeOf(id, 'the id of a job'));
-    const partitions = await partitionsOf(await find(name, options), options);
+    const { topics, redriveTopic } = await queues.find(name, options);
+    const partitions = partitionsOf(await admin.describeTopics([...topics, redriveTopic], options));
     const chosen = Map.groupBy(places, partitionName);
     const known = new Set(partitions.map(partitionName));
     const foreign = places.find((place) => !known.has(partitionName(place)));
@@ -103,11 +88,11 @@ export function jobMethods(calls: AdminCalls, admin: Admin): JobMethods {
           `\`state\` must be waiting, running or retrying, not ${state}; \`listDeadLetters\` has the dead ones`,
         );
       const from = cursor === undefined ? undefined : placeOf(cursor, '`cursor`');
-      const partitions = await partitionsOf(await find(name, call), call);
-      const empty = await emptyPartitions(admin, name, state, call);
+      const { description, jobTopics } = await queues.survey(name, call);
+      const empty = emptyPartitions(description, state);
       const jobs: UnfinishedJob[] = [];
       let bytes = 0;
-      for (const each of partitions) {
+      for (const each of partitionsOf(jobTopics)) {
         const order = from === undefined ? 1 : compare(each, from);
         if (order < 0 || empty.has(partitionName(each))) continue;
         if (jobs.length === limit || bytes >= PAGE_BYTES)
@@ -151,7 +136,7 @@ export function jobMethods(calls: AdminCalls, admin: Admin): JobMethods {
 
     async listWorkers(name, options = {}) {
       calls.check('listWorkers', options);
-      const { leaderIds } = await find(name, options);
+      const { leaderIds } = await queues.find(name, options);
       const limits = { timeoutMs: options.timeoutMs ?? ATTEMPT_MS, signal: options.signal };
       const outcomes = await Promise.allSettled(
         leaderIds.map((id) =>
@@ -176,14 +161,17 @@ export function jobMethods(calls: AdminCalls, admin: Admin): JobMethods {
   };
 }
 
+/** In the order of the pages. A topic that was deleted has no jobs. */
+function partitionsOf(topics: readonly Outcome<TopicDescription>[]): TopicPartition[] {
+  const all = topics.flatMap(({ name, partitions, error }) => {
+    if (error !== undefined && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error;
+    return partitions.map(({ partition }) => ({ topic: name, partition }));
+  });
+  return all.sort(compare);
+}
+
 /** Their names. So a page costs no call for each of many partitions. */
-async function emptyPartitions(
-  admin: Admin,
-  name: string,
-  state: JobState | undefined,
-  options: CallOptions,
-): Promise<Set<string>> {
-  const { partitions } = await admin.describeQueue(name, options);
+function emptyPartitions({ partitions }: QueueDescription, state?: JobState): Set<string> {
   const empty = partitions.filter(({ waiting, running, retrying, dying, startOffset }) => {
     const counts = { waiting, running, retrying: retrying + dying };
     return startOffset >= 0 && (state ? counts[state] : waiting + running + retrying + dying) === 0;

@@ -17,7 +17,8 @@ import type {
   QueueSpec,
 } from '../api/admin-queues.ts';
 import type { OffsetQuery } from '../api/admin-records.ts';
-import type { CallOptions, ValidateOption } from '../api/calls.ts';
+import type { TopicDescription } from '../api/admin-topics.ts';
+import type { CallOptions, Outcome, ValidateOption } from '../api/calls.ts';
 import type { TopicChoice } from '../api/consumer.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
@@ -33,6 +34,14 @@ import { requireQueueControls } from './queue-level.ts';
 import { alterRequestOf, requestOf, settingsOf } from './queue-spec.ts';
 
 type QueueClient = { admin(): TopicQueries } & RedriveClient;
+
+interface QueueSurvey {
+  readonly description: QueueDescription;
+  /** The topics of the queue, and that of its redriven jobs. */
+  readonly jobTopics: readonly Outcome<TopicDescription>[];
+  /** Whether the leaders of all partitions have told their counts. */
+  readonly isWhole: boolean;
+}
 
 const READ_ATTEMPT_MS = 2_000;
 /**
@@ -114,7 +123,7 @@ export class QueueAdmin {
     onlyKnown('a reset', reset, { to: true, topics: true });
     const { validateOnly = false, ...call } = options;
     const to = startPosition(reset.to, 'to');
-    const { topics = (await this.#find(name, call)).topics } = reset;
+    const { topics = (await this.find(name, call)).topics } = reset;
     if (!Array.isArray(topics)) throw argumentError('`topics` of a reset must be a list');
     const positions = topics.flatMap((choice: TopicChoice): Position[] => {
       const [topic, chosen] = chosenOf(choice, undefined);
@@ -139,19 +148,25 @@ export class QueueAdmin {
     return (await this.#list([], options)).map(settingsOf);
   }
 
-  async describe(name: string, options: CallOptions): Promise<QueueDescription> {
+  async survey(name: string, options: CallOptions): Promise<QueueSurvey> {
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
-      const { description, isWhole } = await this.#describeOnce(name, options);
-      if (isWhole || retry.waitedMs > DESCRIBE_MAX_WAIT_MS) return description;
+      const survey = await this.#surveyOnce(name, options);
+      if (survey.isWhole || retry.waitedMs > DESCRIBE_MAX_WAIT_MS) return survey;
       retry.pauseMs /= 4;
     }
+  }
+
+  async find(name: string, options: CallOptions): Promise<Queue> {
+    const [queue] = await this.#list([text('the name of a queue', name)], options);
+    if (queue === undefined) throw unknownQueue(name);
+    return queue;
   }
 
   async redriveItself(name: string, limit: number, call: CallOptions): Promise<number> {
     const { timeoutMs } = this.#limits(call);
     return await redrive(
       this.#client,
-      () => this.#find(name, call),
+      () => this.find(name, call),
       limit,
       { ...call, timeoutMs },
       this.#logger,
@@ -185,11 +200,8 @@ export class QueueAdmin {
     });
   }
 
-  async #describeOnce(
-    name: string,
-    options: CallOptions,
-  ): Promise<{ description: QueueDescription; isWhole: boolean }> {
-    const queue = await this.#find(name, options);
+  async #surveyOnce(name: string, options: CallOptions): Promise<QueueSurvey> {
+    const queue = await this.find(name, options);
     const admin = this.#client.admin();
     const topics = await admin.describeTopics(
       [queue.deadLetters, queue.redriveTopic, ...queue.topics],
@@ -253,6 +265,7 @@ export class QueueAdmin {
         deniedTopics: denied.map(({ name: topic, error }) => ({ topic, message: error!.message })),
         partitions,
       },
+      jobTopics: topics.slice(1),
       isWhole,
     };
   }
@@ -303,12 +316,6 @@ export class QueueAdmin {
       if (VarveError.is(error) && (error.retriable || error.code === 'UNKNOWN_QUEUE')) return [];
       throw error;
     }
-  }
-
-  async #find(name: string, options: CallOptions): Promise<Queue> {
-    const [queue] = await this.#list([text('the name of a queue', name)], options);
-    if (queue === undefined) throw unknownQueue(name);
-    return queue;
   }
 
   async #list(names: readonly string[], options: CallOptions): Promise<readonly Queue[]> {

@@ -13,6 +13,7 @@ import type {
 } from '../api/admin-queues.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { BrokerCallOptions } from '../cluster/broker-channels.ts';
+import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError } from '../errors.ts';
 import { onlyKnown, text, wholeNumber } from '../options.ts';
 import { LATE_MARKERS } from '../queue/redrive.ts';
@@ -134,9 +135,8 @@ async function settleChosen(
 ): Promise<number> {
   let count = 0;
   // Without ids one call still checks the queue and the rights.
-  for (let at = 0; at < Math.max(1, ids.length); at += MAX_LETTERS) {
-    const request = { name, ids: ids.slice(at, at + MAX_LETTERS) };
-    const answer = await calls.channels.callAny(method, request, limits);
+  for (const some of ids.length === 0 ? [[]] : partsOf(ids)) {
+    const answer = await calls.channels.callAny(method, { name, ids: some }, limits);
     count += answer.count;
     if (answer.eraseMarkers) calls.logger.warn({ queue: name }, LATE_MARKERS);
   }

@@ -32,7 +32,7 @@ export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethod
 
     async describeQueue(name, options = {}) {
       calls.check('describeQueue', options);
-      return await queues.describe(name, options);
+      return (await queues.survey(name, options)).description;
     },
 
     async listDeadLetters(name, options = {}) {

@@ -1,5 +1,6 @@
 import type { Clock } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import { onceEvery } from '../../telemetry/once-every.ts';
 import type { Delivery } from './delivery.ts';
 
 const BETWEEN_WARNINGS_MS = 10_000;
@@ -9,12 +10,11 @@ export function failureWarnings(
   logger: Logger,
   clock: Clock,
 ): (message: string, error: unknown, delivery: Delivery) => void {
-  let quietUntilMs = Number.NEGATIVE_INFINITY;
+  const mayWarn = onceEvery(BETWEEN_WARNINGS_MS, clock);
   let failures = 0;
   return (message, err, { job: { topic, partition, record, attempt } }) => {
     failures++;
-    if (clock.monotonicMs() < quietUntilMs) return;
-    quietUntilMs = clock.monotonicMs() + BETWEEN_WARNINGS_MS;
+    if (!mayWarn()) return;
     logger.warn({ err, topic, partition, offset: record.offset, attempt, failures }, message);
     failures = 0;
   };

@@ -1,6 +1,7 @@
 import type { Clock } from '../../env/ports.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import { onceEvery } from '../../telemetry/once-every.ts';
 import type { Producer } from '../api/producer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
@@ -32,13 +33,13 @@ export class Responder {
   readonly #topic: string;
   readonly #encode: Encoder;
   readonly #parts: ResponderParts;
-  /** By message, when it may be logged again. */
-  readonly #quietUntilMs = new Map<string, number>();
+  readonly #mayWarn: (message: string) => boolean;
 
   constructor(queue: string, result: Serialization, parts: ResponderParts) {
     this.#queue = queue;
     this.#topic = replyTopicOf(queue);
     this.#parts = parts;
+    this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, parts.env.clock);
     const readBack = { isStrict: false, warn: readBackWarnings(parts.logger) };
     this.#encode = encoderOf(result, 'result', readBack);
   }
@@ -80,10 +81,7 @@ export class Responder {
   }
 
   warn(fields: { readonly [name: string]: unknown }, message: string): void {
-    const nowMs = this.#parts.env.clock.monotonicMs();
-    if (nowMs < (this.#quietUntilMs.get(message) ?? nowMs)) return;
-    this.#quietUntilMs.set(message, nowMs + BETWEEN_WARNINGS_MS);
-    this.#parts.logger.warn(fields, message);
+    if (this.#mayWarn(message)) this.#parts.logger.warn(fields, message);
   }
 
   /** The caller still waits if this clock is ahead of its own, and must learn why nothing runs. */

@@ -1,4 +1,4 @@
-import { type SettingGroup, setting } from '../config/setting.ts';
+import { type Setting, type SettingGroup, setting } from '../config/setting.ts';
 
 /** Settings of a broker for all logs of its data directory. */
 export interface LogConfig {
@@ -9,6 +9,7 @@ export interface LogConfig {
   readonly diskFreeMinBytes: number;
   readonly flushStallMs: number;
   readonly journalBytes: number;
+  readonly journalCommitMaxBytes: number;
   readonly journalPartitionsMin: number;
   readonly journalCommitsMin: number;
   readonly recoveryThreads: number;
@@ -26,6 +27,7 @@ export interface LogConfig {
 }
 
 const MIB = 1024 ** 2;
+const BY_SIZE = 'No effect: log.journal.commit.max.bytes says which commits go to the journal.';
 
 export const logSettings: SettingGroup<LogConfig> = {
   retentionCheckIntervalMs: setting.ms({
@@ -43,7 +45,7 @@ export const logSettings: SettingGroup<LogConfig> = {
   tailCacheBytes: setting.bytes({
     key: 'log.tail.cache.bytes',
     default: 64 * MIB,
-    doc: 'Newest batches of all partitions together that are kept in memory for readers. One partition keeps at most 1,024 appends.',
+    doc: 'Newest batches of all partitions together that are kept in memory for readers that lag. Otherwise the broker keeps about 8 MiB. One partition keeps at most 1,024 appends.',
   }),
   unwrittenMaxBytes: setting.bytes({
     key: 'log.unwritten.max.bytes',
@@ -67,19 +69,24 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.journal.bytes',
     default: 64 * MIB,
     min: 1,
-    doc: 'Largest size of the commit journal, which takes the commits of partitions that are written at the same time, or often. This much may be held in memory, and replayed at the start after an unclean stop.',
+    doc: 'Largest size of the commit journal, which makes the small commits of all partitions durable with one write. This much may be held in memory, and replayed at the start after an unclean stop.',
+  }),
+  journalCommitMaxBytes: setting.bytes({
+    key: 'log.journal.commit.max.bytes',
+    default: 128 * 1024,
+    doc: 'A partition with at most this much to make durable uses the commit journal, and its own file gets the bytes about 5 s later. With more it fsyncs its own file. 0 switches the journal off.',
   }),
   journalPartitionsMin: setting.int({
     key: 'log.journal.partitions.min',
     default: 16,
     min: 1,
-    doc: 'When at least this many partitions wait for an fsync, one fsync of the commit journal covers them all. With fewer, each fsyncs its own file, unless it is busy (see log.journal.commits.min).',
+    doc: BY_SIZE,
   }),
   journalCommitsMin: setting.int({
     key: 'log.journal.commits.min',
     default: 32,
     min: 0,
-    doc: 'From this many commits in a row, at most 250 ms apart, a partition makes those of up to 16 KiB in the commit journal, which is faster. Its own file gets them within log.marks.interval.ms. 0 switches that off.',
+    doc: BY_SIZE,
   }),
   recoveryThreads: setting.int({
     key: 'num.recovery.threads.per.data.dir',
@@ -155,3 +162,9 @@ export const logSettings: SettingGroup<LogConfig> = {
     doc: 'How long the broker waits before it looks again for logs to compact, after it found none.',
   }),
 };
+
+/** The settings of earlier versions that were given a value, and have no effect. */
+export const ignoredSettings = (config: LogConfig): Setting<number>[] =>
+  (['journalPartitionsMin', 'journalCommitsMin'] as const)
+    .filter((name) => config[name] !== logSettings[name].default)
+    .map((name) => logSettings[name]);

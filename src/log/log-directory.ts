@@ -21,7 +21,7 @@ import { retryingFiles } from './disk/retrying-files.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
 import { retiredFolder } from './format/file-names.ts';
 import { Log } from './log.ts';
-import type { LogConfig } from './log-config.ts';
+import { ignoredSettings, type LogConfig } from './log-config.ts';
 import { type LogIdentity, logIdentity } from './log-identity.ts';
 import type { LogReporter } from './log-reporter.ts';
 import { LogReports } from './log-reports.ts';
@@ -41,6 +41,7 @@ import { CommitJournal } from './write/commit-journal.ts';
 import { Flusher } from './write/flusher.ts';
 import { RetentionChecks } from './write/retention-checks.ts';
 import { UnsyncedTopics } from './write/unsynced-topics.ts';
+import { WriteBehind } from './write/write-behind.ts';
 import { WriteHandles } from './write/write-handles.ts';
 
 export interface LogDirectorySettings {
@@ -144,9 +145,8 @@ export class LogDirectory {
       owner.onFailure(error);
     });
     const { flushStallMs: stallMs, unwrittenMaxBytes: maxQueuedBytes } = config;
-    const { journalPartitionsMin: journalFrom, journalBytes: maxBytes } = config;
-    const flushing = { concurrency, stallMs, maxQueuedBytes, journalFrom };
-    const journaling = { directory: path, maxBytes, stallMs };
+    const flushing = { concurrency, stallMs, maxQueuedBytes };
+    const journaling = { directory: path, maxBytes: config.journalBytes, stallMs };
     const checkpointing = { directory: path, intervalMs: config.checkpointIntervalMs };
     this.#checkpointFile = new CheckpointFile(checkpointing, { files, timers }, health, {
       prepare: () => this.#prepareCheckpoints(),
@@ -178,11 +178,12 @@ export class LogDirectory {
       health,
       reporter,
       flusher: new Flusher(flushing, timers, health, (ms) => owner.onFlushStall(ms)),
-      journal: new CommitJournal(journaling, { files, timers, clock }, health, {
+      journal: new CommitJournal(journaling, { files, timers }, health, {
         onCommit: () => this.#checkpointFile.changed(),
         savePoint: () => this.#checkpointFile.save(),
         onStall: (ms) => owner.onFlushStall(ms),
       }),
+      writeBehind: new WriteBehind(timers),
       readers: new SegmentReaders({ limit: config.openSegmentsMax }, files, reporter),
       readBuffers: new ReadBuffers(),
       readAhead: new ReadAhead(clock, timers),
@@ -481,6 +482,7 @@ export class LogDirectory {
     const { path, config } = this.#settings;
     const { clock } = this.#ports;
     const beganMs = clock.monotonicMs();
+    for (const { key, doc } of ignoredSettings(config)) this.#reporter.warn({ setting: key }, doc);
     const loaded = await new LogLoader(path, this.#shared, this.#owner, {
       retired: this.#retired,
       add: (...log) => this.#add(...log),

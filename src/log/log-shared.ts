@@ -11,6 +11,7 @@ import type { SegmentReaders } from './segment/segment-readers.ts';
 import type { CommitJournal } from './write/commit-journal.ts';
 import type { Flusher } from './write/flusher.ts';
 import type { UnsyncedTopics } from './write/unsynced-topics.ts';
+import type { WriteBehind } from './write/write-behind.ts';
 import type { WriteHandles } from './write/write-handles.ts';
 
 /** A log with an entry in the checkpoint file. */
@@ -34,6 +35,7 @@ export interface LogShared {
   makeRoom(topicId: TopicId, partition: number): void;
   readonly flusher: Flusher;
   readonly journal: CommitJournal;
+  readonly writeBehind: WriteBehind;
   readonly readers: SegmentReaders;
   readonly readBuffers: ReadBuffers;
   readonly readAhead: ReadAhead;

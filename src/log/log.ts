@@ -345,7 +345,7 @@ export class Log {
     if (refusal !== null) throw new StorageError(refusal.detail);
     if (this.#state.hasOpenClaims) {
       this.roll();
-      await this.writer.settleJournal();
+      await this.writer.run(() => this.writer.flushDurably());
     }
     return await this.#reader.offsetForTime(time, end, this.#state.config.indexIntervalBytes);
   }
@@ -425,8 +425,7 @@ export class Log {
     const result = await this.#newPass(context)
       .run(dirty)
       .finally(() => this.#rewrites++);
-    // What must leave within a known time must be in no file, and the journal of an idle broker may
-    // stay for ever.
+    // What must leave within a known time must be in no file, and the journal keeps it for minutes.
     if (hasVersions(this.config) || this.config.maxCompactionLagMs < Number.MAX_SAFE_INTEGER)
       await this.#shared.journal.release(this.writer);
     return result;

@@ -545,8 +545,7 @@ export class ReplicaManager implements LookupState {
       this.#end(ofTopic[index]);
       this.#tailChecks.remove({ topicId, topicPartition });
       const deleted = logs.delete(topicPartition, topicId);
-      // A topic is also deleted to erase its records, and the journal of an idle broker may stay
-      // for ever.
+      // A topic is also deleted to erase its records, and the journal keeps them for minutes.
       const isLast = index === partitions.length - 1;
       background(
         'delete the log of a removed topic',

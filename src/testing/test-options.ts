@@ -54,7 +54,7 @@ export const testSettings: Readonly<Record<string, string>> = {
   'grpc.reflection.enable': 'false',
   'log.scrub.bytes.per.second': '0',
   // In memory the journal saves no time, and would hold a second copy of the records.
-  'log.journal.commits.min': '0',
+  'log.journal.commit.max.bytes': '0',
   // As `varve local` and Kafka do.
   'auto.create.topics.enable': 'true',
 };

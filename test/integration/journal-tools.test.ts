@@ -10,7 +10,7 @@ import { BrokerProcess, TemporaryFolder } from '../support/processes.ts';
 test('the log tools warn of the journal of a killed node, and verify finds damage in it', async () => {
   using folder = new TemporaryFolder();
   const data = `${folder.path}/data`;
-  await using node = new BrokerProcess(data, '--set', 'log.journal.commits.min=1');
+  await using node = new BrokerProcess(data);
   await node.start();
   await using client = await connect({ brokers: [node.address] });
   await client.admin().createTopic({ name: 't', partitionCount: 1 });

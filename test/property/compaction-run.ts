@@ -47,8 +47,7 @@ export class CompactionRun {
       cleanerBackoffMs: 500,
       // Room for a few keys or for all.
       cleanerDedupeBufferBytes: random.pick([100, 10_000]),
-      journalPartitionsMin: random.pick([1, 16]),
-      journalCommitsMin: random.fork('busy').pick([1, 32]),
+      journalCommitMaxBytes: random.pick([131_072, 131_072, 300, 0]),
     };
   }
 

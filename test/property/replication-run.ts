@@ -23,7 +23,7 @@ import { SimulatedNetwork } from '../simulation/simulated-network.ts';
 import { Wires } from '../simulation/wires.ts';
 import { ClusterMetadata } from '../support/cluster-metadata.ts';
 import { roomyListener } from '../support/listen-options.ts';
-import { keyedBatch, LogWorld, makeBatch } from '../unit/log/log-world.ts';
+import { JOURNAL, keyedBatch, LogWorld, makeBatch } from '../unit/log/log-world.ts';
 
 const IDS = [1, 2, 3, 4];
 /** How many of them have a replica. */
@@ -99,6 +99,7 @@ export class ReplicationRun {
     for (const id of IDS) {
       const machine = new SimulatedMachine({ seed, name: `${id}`, scheduler: this.#scheduler });
       const logs = new LogWorld(seed, machine);
+      if (seed % 2 === 0) logs.config = { ...logs.config, ...JOURNAL };
       if (isCompacted) compactSoon(logs);
       this.#nodes.set(id, { id, logs, manager: undefined as never, backAtMs: 0, deafUntilMs: 0 });
     }
@@ -358,7 +359,12 @@ export class ReplicationRun {
     if (!machine.incarnation.isAlive) logs.env = machine.restart();
     const { delayMs } = this.#slowDisk;
     if (id === this.#slowDisk.id && delayMs > 0)
-      machine.disk.plan({ operation: 'sync', path: /\.log$/, delayMs, times: Infinity });
+      machine.disk.plan({
+        operation: 'sync',
+        path: /\.log$|commit-journal/,
+        delayMs,
+        times: Infinity,
+      });
     await logs.start();
     await this.#perhapsLoseLogs(node);
     const { env } = logs;

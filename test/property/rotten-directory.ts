@@ -52,6 +52,7 @@ const STORE = 'metadata/';
 
 const settings: ReadonlyMap<string, string> = new Map([
   ['log.tail.cache.bytes', '0'],
+  ['log.journal.commit.max.bytes', '0'],
   ['log.marks.interval.ms', '20'],
   ['metadata.snapshot.interval.entries', '3'],
   ['log.retention.check.interval.ms', '1d'],
@@ -74,8 +75,10 @@ interface Line {
   readonly message: string;
 }
 
-/** Everything that may be is committed by the journal. */
-const journaling: ReadonlyMap<string, string> = new Map([['log.journal.partitions.min', '1']]);
+/** The journal takes small commits, as it does by default. */
+const journaling: ReadonlyMap<string, string> = new Map([
+  ['log.journal.commit.max.bytes', '131072'],
+]);
 
 /** A node without listeners. */
 export class Node {

@@ -17,7 +17,7 @@ export function drawLifeFault(random: SimulatedRandom): LifeFault {
   const delayMs = random.between(50, 3000);
   return random.pick<LifeFault>([
     { operation, path: ANY, code: 'EIO', times },
-    { operation: 'sync', path: SEGMENTS, code: 'EIO', times },
+    { operation: 'sync', path: /\.log$|commit-journal/, code: 'EIO', times },
     { operation: random.pick(['syncStore', 'writeStore']), path: ANY, code: 'EIO', times },
     { operation: 'read', path: SEGMENTS, code: 'EIO', times },
     { path: ANY, code: random.pick(['EIO', 'ENOSPC', 'EROFS']), times },

@@ -97,6 +97,7 @@ export interface Checkpoints {
  *     | optional, unsynced topics i32, their ids (22 characters)
  *     | optional, for each log: first dirty offset i64, tombstones from i64
  *     | optional, 1 i8: the journal's part stays while this file names it
+ *     | optional, parts of the journal that must exist i32, their numbers i64
  *     a log: topic length i16, topic, partition i32, topic id (22 characters),
  *     log start i64, end offset i64, segment base i64, position i32, finished before i64,
  *     offset entries i32, their CRC-32C u32, time entries i32, their CRC-32C u32,
@@ -131,7 +132,9 @@ export function encodeCheckpoints(
     out.int64(firstDirtyOffset);
     out.int64(tombstonesFrom);
   }
-  if (!journal.isOfEarlierVersion) out.int8(1);
+  out.int8(1);
+  out.int32(journal.parts.length);
+  for (const number of journal.parts) out.int64(number);
   return encodeChecked(MAGIC, VERSION, out.toBytes());
 }
 
@@ -186,9 +189,15 @@ export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
       ...compaction,
     });
   }
-  const journal: JournalPoint =
-    reader.remaining === 0 ? { ...point, isOfEarlierVersion: true } : point;
-  return { logs, journal, unsyncedTopics };
+  return { logs, journal: { ...point, parts: decodeParts(reader, point) }, unsyncedTopics };
+}
+
+function decodeParts(reader: ByteReader, point: Omit<JournalPoint, 'parts'>): number[] {
+  // The first versions removed a part while the checkpoints still named it.
+  if (reader.remaining === 0) return [];
+  reader.int8();
+  if (reader.remaining === 0) return point.position > 0 ? [point.part] : [];
+  return Array.from({ length: reader.count(reader.int32(), 8) }, () => reader.int64());
 }
 
 /** Fields that the first released version does not write. */

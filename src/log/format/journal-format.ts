@@ -6,14 +6,14 @@ import { type Offset, offset, type TopicId, topicId } from '../../model/ids.ts';
 /** Everything of the journal before this point is durable. */
 export interface JournalPoint {
   readonly part: number;
-  /** 0 if no log needs the journal. Otherwise the part must exist. */
+  /** 0 if no log needs a frame of the journal. */
   readonly position: number;
-  /** Earlier versions removed a part while the checkpoints still named it. */
-  readonly isOfEarlierVersion?: true;
+  /** The numbers of the parts that must exist, in order. Any of them may have frames by now. */
+  readonly parts: readonly number[];
 }
 
 /** No point. Parts are numbered from 1. */
-export const NO_JOURNAL: JournalPoint = { part: 0, position: 0 };
+export const NO_JOURNAL: JournalPoint = { part: 0, position: 0, parts: [] };
 
 /** The log that an entry belongs to. */
 export interface JournalKey {

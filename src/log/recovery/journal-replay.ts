@@ -44,8 +44,7 @@ export interface FoundJournal {
 /**
  * Reads the commit journal of a data directory. After the last sound frame, anything but an end
  * mark and zeros counts as torn. Throws `StorageError` if durable frames are missing: below the
- * checkpoint, in a part that another part follows, or with the whole part that the checkpoint
- * names.
+ * checkpoint, in a part that another part follows, or with a whole part that the checkpoint names.
  */
 export async function readJournal(
   files: FileSystem,
@@ -58,19 +57,18 @@ export async function readJournal(
     const number = parseJournalFile(name);
     if (number !== undefined) numbered.push({ name, number });
   }
-  const named = journalFile(checkpointed.part);
-  const isMissing = !names.includes(named);
+  const newest = Math.max(checkpointed.part, ...checkpointed.parts);
+  const named = journalFile(newest);
   const isGivenUp =
-    isMissing && (await TruncatedTails.open(files, directory, names)).givesUp(named);
+    !names.includes(named) && (await TruncatedTails.open(files, directory, names)).givesUp(named);
   const unusable = (problem: string): StorageError =>
     new StorageError(
       `${problem}; it holds acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, write ${named} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files: the node then leads only after it has asked the other replicas for more`,
     );
   const damaged = (path: string, problem: string): StorageError =>
     unusable(`${path} is damaged: ${problem}`);
-  if (isMissing && !isGivenUp && checkpointed.position > 0 && !checkpointed.isOfEarlierVersion) {
-    throw unusable(`${directory}/${named} is missing`);
-  }
+  const missing = checkpointed.parts.map(journalFile).find((name) => !names.includes(name));
+  if (missing !== undefined && !isGivenUp) throw unusable(`${directory}/${missing} is missing`);
   const writes = new Map<string, JournalWrite[]>();
   let before: SoundPart | undefined;
   let torn: FoundJournal['torn'] = null;
@@ -104,7 +102,7 @@ export async function readJournal(
   return {
     torn: isGivenUp ? { where: `${directory}/${named}`, bytes: checkpointed.position } : torn,
     parts: numbered.map(({ name }) => name),
-    nextNumber: Math.max(checkpointed.part, numbered.at(-1)?.number ?? 0) + 1,
+    nextNumber: Math.max(newest, numbered.at(-1)?.number ?? 0) + 1,
     writesOf: (key) => writes.get(nameOf(key)) ?? [],
   };
 }

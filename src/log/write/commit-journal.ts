@@ -1,24 +1,13 @@
 import { ByteWriter } from '../../codec/writer.ts';
-import { nextTurn } from '../../env/abortable.ts';
-import type { Clock, File, FileSystem, Timer, Timers } from '../../env/ports.ts';
+import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
 import { forEachLimited } from '../../env/serial-lane.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
 import { StallWatch } from '../disk/stall-watch.ts';
-import { journalFile } from '../format/file-names.ts';
-import {
-  chainOfHeader,
-  encodeEnd,
-  encodeFrame,
-  encodeJournalHeader,
-  entryBytes,
-  type JournalEntry,
-  type JournalPoint,
-} from '../format/journal-format.ts';
+import { entryBytes, type JournalEntry, type JournalPoint } from '../format/journal-format.ts';
+import { JournalPart } from './journal-part.ts';
 
 /** A log that can commit its bytes to the journal before they are in its own files. */
 export interface JournalUser {
-  /** Whether none of its bytes are only in the journal. */
-  readonly isSettled: boolean;
   /** Writes and fsyncs to the log's own files the bytes that only the journal has. */
   settleJournal(): Promise<void>;
 }
@@ -34,7 +23,7 @@ export interface CommitJournalSettings {
 export interface JournalEvents {
   /** Called after each commit, when `point` has moved. */
   onCommit(): void;
-  /** Resolves when `point` is durable. A start then knows whether there must be a journal. */
+  /** Resolves when `point` is durable. A start then knows which parts there must be. */
   savePoint(): Promise<void>;
   onStall(stalledMs: number): void;
 }
@@ -42,90 +31,75 @@ export interface JournalEvents {
 /** The entries of the next frame. `done` resolves when they are durable. */
 interface Round {
   readonly entries: JournalEntry[];
-  readonly owners: Set<JournalUser>;
+  readonly owners: JournalUser[];
+  readonly callbacks: (() => void)[];
   bytes: number;
   readonly done: Promise<void>;
 }
 
-interface Part {
-  readonly number: number;
-  readonly path: string;
-  readonly file: File;
-  /** It is written with the first frame. */
-  readonly header: Uint8Array;
+/** A part, with the logs that have entries in it. */
+interface UsedPart {
+  readonly part: JournalPart;
   readonly owners: Set<JournalUser>;
-  /** The end of the last frame. */
-  position: number;
-  /** The size of the file, with its zeros. */
-  size: number;
-  chain: number;
-  /** From its first frame until its logs have its bytes in their own files. */
+  /** The checkpoints name it. False once its logs have its bytes in their own files. */
   isNeeded: boolean;
   /** It counts as full. */
-  isOld?: boolean;
+  isOld: boolean;
 }
 
-/** A larger commit takes its time for its bytes, so it gains little by zeros or by the journal. */
-export const SMALL_COMMIT_BYTES: number = 16 * 1024;
-/** The most zeros that are written ahead at a time. The commit that writes them waits for them. */
-const ZEROS_BYTES = 256 * 1024;
 /**
  * A part is full with this much for each of its logs. Few logs settle quickly, and a start replays
  * less.
  */
 const PART_BYTES_PER_LOG = 2 * 1024 * 1024;
-/** A part that has had no commit for this long is removed, if no log needs it. */
-const IDLE_MS = 5_000;
-/** An older part is removed in any case: it may have records that their logs have deleted since. */
+/** A part with an older frame is replaced: it may have records that their logs have deleted. */
 const OLDEST_MS = 5 * 60_000;
 /** A frame of this size takes no more entries. They are small, so few frames exceed it by much. */
 const FRAME_BYTES = 4 * 1024 * 1024;
-/** How many logs write their files at a time. Their fsyncs compete with the journal's. */
+/** How many logs fsync their files at a time. Their fsyncs compete with the journal's. */
 const SETTLED_AT_A_TIME = 2;
 
 /**
- * Commits small writes of many logs with one write and one fsync. An fsync for each of a thousand
- * files would take the disk many times as long. The bytes are written to the files of the logs
- * later, in larger pieces.
+ * Commits the small writes of all logs with one durable write. An fsync for each of their files
+ * would take the disk many times as long. The files of the logs get the bytes later.
  *
- * A small commit overwrites zeros that an earlier one has written ahead. The file then keeps its
- * size and its blocks, so the file system has nothing of its own to make durable.
- *
- * The journal has at most two parts. When one is full, the next begins. The logs with entries in
- * the full part then write and fsync their own files, and the part is removed. If the second part
- * fills up before that is done, the journal has no room, and logs write to their files directly.
+ * The journal has at most two parts. When one is full, the journal makes the next one and names it
+ * in the checkpoints, while commits go on. The logs with entries in the full part then write and
+ * fsync their own files, and the part is removed. If both parts together reach the size limit
+ * before that is done, the journal has no room, and logs write to their files directly.
  */
 export class CommitJournal {
   readonly #settings: CommitJournalSettings;
   readonly #files: FileSystem;
   readonly #timers: Timers;
-  readonly #clock: Clock;
   readonly #health: DiskHealth;
   readonly #events: JournalEvents;
   readonly #stalls: StallWatch;
   #nextNumber = 1;
+  /** The parts that have a file, oldest first. */
+  #parts: readonly UsedPart[] = [];
   /** The part that takes new frames. */
-  #part: Part | null = null;
-  /** The full part whose logs are writing their files. */
-  #settling: Part | null = null;
-  #drained: Promise<void> = Promise.resolve();
+  #current: UsedPart | null = null;
+  /** Runs while a part is being replaced. */
+  #rotation: Promise<void> | null = null;
   /** The frames that wait to be written, in order. New entries go into the last one. */
   readonly #rounds: Round[] = [];
   #waitingBytes = 0;
+  /** Resolves after the last of `#rounds`, also if that fails. */
   #running: Promise<void> = Promise.resolve();
   readonly #frame = new ByteWriter();
-  #idleTimer: Timer | null = null;
+  #ageTimer: Timer | null = null;
+  #isStopped = false;
 
   constructor(
     settings: CommitJournalSettings,
-    ports: { readonly files: FileSystem; readonly timers: Timers; readonly clock: Clock },
+    ports: { readonly files: FileSystem; readonly timers: Timers },
     health: DiskHealth,
     events: JournalEvents,
   ) {
     this.#settings = settings;
     this.#files = ports.files;
     this.#timers = ports.timers;
-    this.#clock = ports.clock;
     this.#health = health;
     this.#events = events;
     this.#stalls = new StallWatch(ports.timers, settings.stallMs, (ms) => events.onStall(ms));
@@ -133,8 +107,7 @@ export class CommitJournal {
 
   /** False if logs should write to their files instead. */
   get hasRoom(): boolean {
-    const position = this.#part?.position ?? 0;
-    return this.#settling === null || position + this.#waitingBytes < this.#partBytes;
+    return this.heldBytes + this.#waitingBytes < this.#settings.maxBytes;
   }
 
   /** Whether a commit has taken longer than `stallMs`. */
@@ -144,14 +117,20 @@ export class CommitJournal {
 
   /** The most bytes that the logs may still have to write to their files. */
   get heldBytes(): number {
-    return (this.#part?.position ?? 0) + (this.#settling?.position ?? 0);
+    let bytes = 0;
+    for (const { part } of this.#parts) bytes += part.position;
+    return bytes;
   }
 
   /** Everything before this point is durable. */
   get point(): JournalPoint {
-    const newest = [this.#part, this.#settling].find((part) => part?.isNeeded);
-    if (newest == null) return { part: this.#nextNumber - 1, position: 0 };
-    return { part: newest.number, position: newest.position };
+    const needed = this.#parts.filter(({ isNeeded }) => isNeeded).map(({ part }) => part);
+    const newest = needed.findLast(({ position }) => position > 0);
+    return {
+      part: newest?.number ?? this.#nextNumber - 1,
+      position: newest?.position ?? 0,
+      parts: needed.map(({ number }) => number),
+    };
   }
 
   /** Sets the number of the first part. It must be higher than that of any earlier part. */
@@ -159,22 +138,26 @@ export class CommitJournal {
     this.#nextNumber = number;
   }
 
-  /** Resolves when the entry is durable. Its bytes must not change before that. */
-  // Hot path: called once for each log and commit.
-  append(owner: JournalUser, entry: JournalEntry): Promise<void> {
+  /**
+   * Calls `onDurable` and resolves when the entry is durable. Its bytes must not change before
+   * that. A failure takes the directory out of service, so the caller need not wait for it.
+   */
+  // Hot path: called once for each log and commit. The entries of a frame share one promise.
+  append(owner: JournalUser, entry: JournalEntry, onDurable?: () => void): Promise<void> {
     const open = this.#rounds.at(-1);
     const round = open === undefined || open.bytes >= FRAME_BYTES ? this.#newRound() : open;
     const bytes = entryBytes(entry);
     round.entries.push(entry);
-    round.owners.add(owner);
+    round.owners.push(owner);
+    if (onDurable !== undefined) round.callbacks.push(onDurable);
     round.bytes += bytes;
     this.#waitingBytes += bytes;
     return round.done;
   }
 
-  /** Whether the journal has entries of this log. */
+  /** Whether the journal has durable entries of this log. */
   holds(owner: JournalUser): boolean {
-    return [this.#part, this.#settling].some((part) => part?.owners.has(owner) === true);
+    return this.#parts.some(({ owners }) => owners.has(owner));
   }
 
   /**
@@ -182,142 +165,115 @@ export class CommitJournal {
    * whether they are full or not.
    */
   async release(owner?: JournalUser): Promise<void> {
-    const part = this.#part;
-    await this.#drained;
-    if (part === null || (owner !== undefined && !part.owners.has(owner))) return;
-    this.#running = this.#running.then(() => this.#settleIfFull(part));
-    await this.#running;
-    await this.#drained;
+    const used = this.#parts.findLast(({ owners }) =>
+      owner === undefined ? owners.size > 0 : owners.has(owner),
+    );
+    if (used === undefined) return;
+    used.isOld = true;
+    this.#rotateIfFull();
+    // The end of a rotation begins the next one.
+    while (this.#rotation !== null && this.#parts.includes(used)) await this.#rotation;
   }
 
   /** Removes the journal at a clean stop, when the files of the logs hold everything. */
   async clear(): Promise<void> {
-    this.#idleTimer?.cancel();
-    await this.#drained;
-    if (this.#part === null) return;
-    const part = this.#part;
-    this.#part = null;
-    await this.#health.guard(() => this.#remove(part));
+    await this.#stop();
+    for (const used of this.#parts) await this.#health.guard(() => this.#remove(used));
   }
 
-  /** Closes the files without writing, after the running commit has ended. */
+  /** Closes the files without writing, after the running work has ended. */
   async abandon(): Promise<void> {
-    await this.#running.catch(() => {});
-    this.#idleTimer?.cancel();
-    await this.#drained;
-    await this.#part?.file.close();
-    await this.#settling?.file.close();
+    await this.#stop();
+    for (const { part } of this.#parts) await part.file.close();
   }
 
-  get #partBytes(): number {
-    return this.#settings.maxBytes / 2;
+  async #stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#running;
+    await this.#rotation;
+    this.#ageTimer?.cancel();
   }
 
   #newRound(): Round {
-    // Waits until the frame before is written and the turn ends, so that more commits share this
-    // frame.
-    const done = this.#running
-      .then(() => nextTurn(this.#timers))
-      .then(() => this.#health.guard(() => this.#watched()));
-    this.#running = done;
-    const round = { entries: [], owners: new Set<JournalUser>(), bytes: 0, done };
+    // All that is appended until the frame before is durable shares this frame.
+    const done = this.#betweenFrames(() => this.#commit());
+    const round = { entries: [], owners: [], callbacks: [], bytes: 0, done };
     this.#rounds.push(round);
     return round;
   }
 
-  async #watched(): Promise<void> {
-    const end = this.#stalls.begin();
-    try {
-      await this.#commit();
-    } finally {
-      end();
-    }
+  #betweenFrames(work: () => Promise<void>): Promise<void> {
+    const done = this.#running.then(() => this.#health.guard(work));
+    // The data directory is out of service, which was reported.
+    this.#running = done.catch(() => {});
+    return done;
   }
 
   async #commit(): Promise<void> {
-    const { entries, owners, bytes } = this.#rounds.shift()!;
-    // The other part may be settled by now.
-    this.#settleIfFull();
-    const part = this.#part ?? (await this.#newPart());
-    await this.#write(part, entries);
-    for (const owner of owners) part.owners.add(owner);
-    const isFirst = this.point.position === 0;
-    part.isNeeded = true;
-    // The commit does not wait: the checkpoints of many logs take long. A failure was reported.
-    if (isFirst) this.#events.savePoint().catch(() => {});
-    this.#waitingBytes -= bytes;
-    this.#settleIfFull();
-    this.#events.onCommit();
-  }
-
-  /** Makes a frame durable with one write. */
-  async #write(part: Part, entries: readonly JournalEntry[]): Promise<void> {
-    const frame = this.#frame;
-    frame.clear();
-    if (part.position === 0) frame.bytes(part.header);
-    const chain = encodeFrame(frame, entries, part.chain);
-    const position = part.position + frame.length;
-    encodeEnd(frame, chain);
-    if (part.position + frame.length > part.size && frame.length <= SMALL_COMMIT_BYTES) {
-      // At most doubles the file, so that a part that gets few commits stays small.
-      const zeros = Math.min(position, ZEROS_BYTES, this.#partBytes - position);
-      if (zeros > 0) frame.bytes(new Uint8Array(zeros));
+    const endWatch = this.#stalls.begin();
+    try {
+      // Only the first commit of a process waits for its part.
+      const used = this.#current ?? this.#use(await this.#newPart());
+      const { entries, owners, callbacks, bytes } = this.#rounds.shift()!;
+      if (used.part.position === 0) this.#rotateWhenOld(used);
+      await used.part.write(entries, this.#frame);
+      for (const owner of owners) used.owners.add(owner);
+      this.#waitingBytes -= bytes;
+      this.#rotateIfFull();
+      this.#events.onCommit();
+      for (const onDurable of callbacks) onDurable();
+    } finally {
+      endWatch();
     }
-    await part.file.write(part.position, [frame.toBytes()]);
-    part.size = Math.max(part.size, part.position + frame.length);
-    part.position = position;
-    part.chain = chain;
   }
 
-  async #newPart(): Promise<Part> {
-    const number = this.#nextNumber++;
-    const { directory } = this.#settings;
-    const path = `${directory}/${journalFile(number)}`;
-    const file = await this.#files.open(path, 'write-through');
-    const chainBefore = this.#settling?.chain ?? 0;
-    const header = encodeJournalHeader({ number, chainBefore });
-    // The name must be durable before anything in the part counts.
-    await this.#files.syncDirectory(directory);
-    const chain = chainOfHeader(header);
-    const empty = { owners: new Set<JournalUser>(), position: 0, size: 0, isNeeded: false };
-    this.#part = { number, path, file, header, chain, ...empty };
-    this.#removeWhenIdleOrOld(this.#part, this.#clock.monotonicMs());
-    return this.#part;
+  /** The checkpoints name a part before it gets a frame, so that a start notices its loss. */
+  async #newPart(): Promise<UsedPart> {
+    const { directory, maxBytes } = this.#settings;
+    const part = await JournalPart.make(this.#files, directory, this.#nextNumber++, maxBytes / 2);
+    const used = { part, owners: new Set<JournalUser>(), isNeeded: true, isOld: false };
+    this.#parts = [...this.#parts, used];
+    await this.#events.savePoint();
+    return used;
   }
 
-  #removeWhenIdleOrOld(part: Part, bornMs: number): void {
-    const { position } = part;
-    this.#idleTimer = this.#timers.after(IDLE_MS, () => {
-      const isIdle = part.position === position && this.#waitingBytes === 0;
-      if (isIdle && [...part.owners].every((owner) => owner.isSettled)) this.#settleIfFull(part);
-      part.isOld = this.#clock.monotonicMs() - bornMs >= OLDEST_MS;
-      // A frame that is under way does this at its end.
-      if (part.isOld && this.#waitingBytes === 0) this.#settleIfFull();
-      if (part === this.#part) this.#removeWhenIdleOrOld(part, bornMs);
+  /** Runs only between two frames, as the new part continues the checksums of the one before. */
+  #use(next: UsedPart): UsedPart {
+    next.part.chain = this.#current?.part.chain ?? 0;
+    this.#current = next;
+    return next;
+  }
+
+  #rotateWhenOld(used: UsedPart): void {
+    this.#ageTimer?.cancel();
+    this.#ageTimer = this.#timers.after(OLDEST_MS, () => {
+      used.isOld = true;
+      this.#rotateIfFull();
     });
   }
 
-  /**
-   * Runs only between two frames, so that no log is added to a part that is being settled. `due`
-   * counts as full.
-   */
-  #settleIfFull(due?: Part): void {
-    const part = this.#part;
-    if (part === null || this.#settling !== null) return;
-    const fullBytes = Math.min(this.#partBytes, part.owners.size * PART_BYTES_PER_LOG);
-    if (part !== due && !part.isOld && part.position < fullBytes) return;
-    this.#idleTimer?.cancel();
-    this.#part = null;
-    this.#settling = part;
-    this.#drained = this.#settle(part).catch(() => {
-      // The data directory is out of service, which was reported. The part stays.
-    });
+  #rotateIfFull(): void {
+    const used = this.#current;
+    if (used === null || this.#rotation !== null) return;
+    if (this.#isStopped || this.#health.failure !== null) return;
+    const fullBytes = Math.min(this.#settings.maxBytes / 2, used.owners.size * PART_BYTES_PER_LOG);
+    if (used.owners.size === 0 || (!used.isOld && used.part.position < fullBytes)) return;
+    this.#rotation = this.#health
+      .guard(() => this.#replace(used))
+      .catch(() => {
+        // The data directory is out of service, which was reported. The parts stay.
+      })
+      .then(() => {
+        this.#rotation = null;
+        this.#rotateIfFull();
+      });
   }
 
-  async #settle(part: Part): Promise<void> {
-    await forEachLimited(part.owners, SETTLED_AT_A_TIME, (owner) => owner.settleJournal());
-    await this.#health.guard(() => this.#remove(part));
-    this.#settling = null;
+  async #replace(full: UsedPart): Promise<void> {
+    const next = await this.#newPart();
+    await this.#betweenFrames(async () => void this.#use(next));
+    await forEachLimited(full.owners, SETTLED_AT_A_TIME, (owner) => owner.settleJournal());
+    await this.#remove(full);
   }
 
   /**
@@ -325,11 +281,13 @@ export class CommitJournal {
    * there would be missing, and its stale writes would count again. After an orderly stop, it would
    * also meet an earlier version that cannot read it, or bring back records that were purged.
    */
-  async #remove(part: Part): Promise<void> {
-    part.isNeeded = false;
+  async #remove(used: UsedPart): Promise<void> {
+    const { file } = used.part;
+    used.isNeeded = false;
     await this.#events.savePoint();
-    await part.file.close();
-    await this.#files.removeFile(part.path);
+    await file.close();
+    await this.#files.removeFile(file.path);
     await this.#files.syncDirectory(this.#settings.directory);
+    this.#parts = this.#parts.filter((each) => each !== used);
   }
 }

@@ -2,27 +2,20 @@ import type { Timers } from '../../env/ports.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
 import { StallWatch } from '../disk/stall-watch.ts';
 
-/** Where a cycle commits. `both` is the journal now, and the files before the next checkpoint. */
-export type FlushTarget = 'files' | 'journal' | 'both';
-
 /** A log that has something to write. */
 export interface Flushable {
-  /** Whether the journal may commit what is queued now. */
-  readonly isForJournal: boolean;
-  /** Whether the journal should commit it even if no other log waits. Implies `isForJournal`. */
-  readonly prefersJournal: boolean;
+  /** Commits what is queued to the journal. Returns false if the journal may not take it now. */
+  commitToJournal(): boolean;
   /**
-   * Writes what is queued now, to the files or to the journal, and makes it as durable as the topic
-   * asks. Each log runs one cycle at a time.
+   * Writes what is queued now to the files, and makes it as durable as the topic asks. Each log
+   * runs one cycle at a time.
    */
-  flushCycle(to: FlushTarget): Promise<void>;
+  flushCycle(): Promise<void>;
 }
 
 export interface FlusherSettings {
   /** How many logs write their files at a time. */
   readonly concurrency: number;
-  /** Logs use the journal when at least this many have something to write. */
-  readonly journalFrom: number;
   /** Cycles that take longer, in ms, are reported as stalls. */
   readonly stallMs: number;
   /** The most bytes of all logs together that may wait to be written. */
@@ -36,10 +29,10 @@ export interface FlusherSettings {
 const LOOKS_PER_TURN = 64;
 
 /**
- * Decides when the logs of a data directory reach the disk. Each log runs one cycle at a time, and
- * what is appended meanwhile shares the next one (group commit). Several logs write at the same
- * time, but some threads of the pool always stay free. When many logs have something to write, the
- * journal commits for all of them at once. It also takes the small commits of a busy log.
+ * Decides when the logs of a data directory reach the disk. The journal takes all small commits at
+ * once. For a larger one the log runs a cycle, and what is appended meanwhile shares the next one
+ * (group commit). Several logs write at the same time, but some threads of the pool always stay
+ * free.
  */
 export class Flusher {
   readonly #settings: FlusherSettings;
@@ -54,8 +47,6 @@ export class Flusher {
   readonly #running = new Set<Flushable>();
   /** Logs in a cycle that have asked for another one. */
   readonly #again = new Set<Flushable>();
-  /** The number of running cycles that write files. */
-  #writing = 0;
   #startIsDue = false;
   #queuedBytes = 0;
 
@@ -112,60 +103,43 @@ export class Flusher {
     this.#startIsDue = true;
     this.#timers.nextTurn(() => {
       this.#startIsDue = false;
-      if (this.#isCrowded) this.#startJournal();
+      this.#offerToJournal();
       this.#startEach();
     });
   }
 
-  get #isCrowded(): boolean {
-    return this.#waiting.size + this.#running.size >= this.#settings.journalFrom;
-  }
-
-  #startJournal(): void {
+  #offerToJournal(): void {
     const looksAtAll = ++this.#turnsSinceLook * LOOKS_PER_TURN >= this.#waiting.size;
     if (looksAtAll) this.#turnsSinceLook = 0;
     for (const log of looksAtAll ? this.#waiting : this.#arrived) {
-      if (log.isForJournal) this.#run(log, 'journal');
+      if (log.commitToJournal()) this.#waiting.delete(log);
     }
     this.#arrived.clear();
   }
 
   #startEach(): void {
     for (const log of this.#waiting) {
-      if (this.#writing >= this.#settings.concurrency) return;
-      if (log.prefersJournal) this.#run(log, this.#isCrowded ? 'journal' : 'both');
-      else this.#run(log, 'files');
+      if (this.#running.size >= this.#settings.concurrency) return;
+      this.#waiting.delete(log);
+      this.#arrived.delete(log);
+      if (!log.commitToJournal()) this.#run(log);
     }
   }
 
-  #run(log: Flushable, to: FlushTarget): void {
-    this.#waiting.delete(log);
-    this.#arrived.delete(log);
+  #run(log: Flushable): void {
     this.#running.add(log);
-    const done = to === 'files' ? this.#watchFiles(log) : () => this.#done(log);
-    log.flushCycle(to).then(done, (error: unknown) => {
+    const endWatch = this.#stalls.begin();
+    const done = (): void => {
+      endWatch();
+      this.#running.delete(log);
+      if (this.#again.delete(log)) this.schedule(log);
+      // A thread is free, so the next log starts at once.
+      this.#startEach();
+      if (this.#waiting.size > 0) this.#startLater();
+    };
+    log.flushCycle().then(done, (error: unknown) => {
       this.#health.fail(error);
       done();
     });
-  }
-
-  /** Returns a function to call when the cycle is over. */
-  #watchFiles(log: Flushable): () => void {
-    this.#writing++;
-    const end = this.#stalls.begin();
-    return () => {
-      end();
-      this.#writing--;
-      this.#done(log);
-      // A thread is free, so the next log starts at once. Commits in the journal end together and
-      // need not hurry.
-      this.#startEach();
-    };
-  }
-
-  #done(log: Flushable): void {
-    this.#running.delete(log);
-    if (this.#again.delete(log)) this.schedule(log);
-    if (this.#waiting.size > 0) this.#startLater();
   }
 }

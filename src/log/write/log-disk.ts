@@ -91,6 +91,20 @@ export class LogDisk {
     return { point, bytes };
   }
 
+  /**
+   * Writes the queued batches that the journal has, and returns their size. With `durable` it then
+   * fsyncs all that is written.
+   */
+  async writeJournaled(segment: Segment, durable: boolean): Promise<number> {
+    const chunks = segment.queue.splice(0, segment.journaledChunks);
+    const bytes = segment.journaledBytes;
+    segment.journaledChunks = 0;
+    segment.journaledBytes = 0;
+    await this.#write({ segment, chunks, bytes });
+    if (durable) await this.#sync(segment);
+    return bytes;
+  }
+
   /** Makes the indexes and the snapshot of a closed segment durable. */
   async finish(segment: Segment, epochs: string): Promise<void> {
     const { indexes, snapshotAtEnd } = segment;
@@ -193,7 +207,7 @@ export class LogDisk {
     await file?.close();
   }
 
-  async #write(write: SegmentWrite): Promise<void> {
+  async #write(write: Pick<SegmentWrite, 'segment' | 'chunks' | 'bytes'>): Promise<void> {
     const { segment, chunks, bytes } = write;
     if (!segment.isNamed) await this.#makeFile(segment);
     if (bytes === 0) return;

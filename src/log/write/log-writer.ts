@@ -5,18 +5,23 @@ import type { LogIdentity } from '../log-identity.ts';
 import type { Checkpointable, LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import type { JournalUser } from './commit-journal.ts';
-import type { Flushable, FlushTarget } from './flusher.ts';
+import type { Flushable } from './flusher.ts';
 import { LogDisk } from './log-disk.ts';
 import { LogJournal } from './log-journal.ts';
+import type { BehindLog } from './write-behind.ts';
 import type { HandleHolder } from './write-handles.ts';
 
+/** With this much only in the journal, a log writes its file at once to free the memory. */
+const BEHIND_BYTES_MAX = 256 * 1024;
+
 /**
- * Makes the appended batches of one log durable. The flusher calls it for a cycle, which takes all
- * that is queued to the segment files or to the commit journal, and then raises the flushed offset.
+ * Makes the appended batches of one log durable. The flusher has it take all that is queued to the
+ * commit journal or to the segment files. The writer then raises the flushed offset.
  *
- * All work on the files of the log runs in the writer's lane, one piece at a time.
+ * All work on the files of the log runs in the writer's lane, one piece at a time. Commits to the
+ * journal run outside it, and only beside writes of what the journal already has.
  */
-export class LogWriter implements Flushable, Checkpointable, HandleHolder, JournalUser {
+export class LogWriter implements Flushable, Checkpointable, HandleHolder, JournalUser, BehindLog {
   readonly topicId: TopicId;
   /** Only work in the lane may use it. */
   readonly disk: LogDisk;
@@ -30,8 +35,8 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   #putOff: { isDue: boolean } | null = { isDue: false };
   /** Some acknowledged records may not be fsynced. */
   #isUnsynced = false;
-  /** The files must get what only the journal has before the next checkpoint. */
-  #owesFiles = false;
+  /** The pieces of work in the lane that no commit to the journal may run beside. */
+  #exclusive = 0;
 
   constructor(
     identity: LogIdentity,
@@ -53,39 +58,43 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     this.disk = new LogDisk(identity, shared, this, state.segments.length > 0);
     const key = { topicId, partition: topicPartition.partition };
     this.#journal = new LogJournal(this, key, shared, state);
-    state.tail.onHeldUp = () => this.#journal.settle();
+    state.tail.onHeldUp = () => shared.writeBehind.soon(this);
   }
 
-  flushCycle(to: FlushTarget): Promise<void> {
+  flushCycle(): Promise<void> {
     // To wait here would take one of the flusher's few places from all other logs.
     if (this.#putOff !== null) {
       this.#putOff.isDue = true;
       return Promise.resolve();
     }
-    this.#journal.countCycle();
-    if (to === 'both') {
-      this.#owesFiles = true;
-      this.#shared.checkpoints.changed(this);
-    }
-    return this.run(() => (to === 'files' ? this.#writeCycle() : this.#journalCycle()));
+    return this.run(() => this.#writeCycle());
   }
 
-  get isForJournal(): boolean {
-    return (
-      this.#state.config.durability === 'durable' && !this.#lane.isBusy && this.#journal.mayCommit
-    );
+  // Hot path: called for each log that has something to write.
+  commitToJournal(): boolean {
+    const state = this.#state;
+    if (state.config.durability !== 'durable' || this.#isUnsynced) return false;
+    if (this.#exclusive > 0 || state.isIdle) return false;
+    const { generation, logEndOffset } = state;
+    const isTaken = this.#journal.commit(() => {
+      // As with files, a commit that a truncation has overtaken does not count.
+      if (generation !== state.generation) return;
+      state.journaledOffset = logEndOffset;
+      this.#raiseFlushed(logEndOffset);
+    });
+    if (!isTaken) return false;
+    const { writeBehind } = this.#shared;
+    if (state.active!.journaledBytes >= BEHIND_BYTES_MAX) writeBehind.soon(this);
+    else writeBehind.later(this);
+    return true;
   }
 
-  get prefersJournal(): boolean {
-    return this.#journal.isWorthwhile && this.isForJournal;
+  writeBehind(): Promise<void> {
+    return this.#inLane(() => this.#writeJournaled({ isDurable: false }));
   }
 
-  get isSettled(): boolean {
-    return this.#state.isIdle || (this.#state.active?.journaledBytes ?? 0) === 0;
-  }
-
-  async settleJournal(): Promise<void> {
-    await this.run(() => this.flushDurably());
+  settleJournal(): Promise<void> {
+    return this.#inLane(() => this.#writeJournaled({ isDurable: true }));
   }
 
   get isBusy(): boolean {
@@ -101,20 +110,14 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     }
   }
 
-  /** Saves records, derived state and indexes before the checkpoints are written. */
+  /** Saves derived state and indexes before the checkpoints are written. */
   async prepareCheckpoint(): Promise<void> {
+    // Indexes are saved only together with a snapshot, as an unclean start reads everything after
+    // it.
+    if (!this.#isSnapshotDue) return;
     await this.run(async () => {
-      if (this.#owesFiles) {
-        this.#owesFiles = false;
-        // A truncation writes them itself.
-        if (!this.#state.isTruncating) await this.flushDurably();
-      }
       const { active, derived, logEndOffset } = this.#state;
-      if (active === undefined || !active.isNamed || this.#state.isIdle) return;
-      const { producerSnapshotBytes } = this.#shared.config;
-      // Indexes are saved only together with a snapshot, as an unclean start reads everything
-      // after it.
-      if (this.#state.bytesSinceSnapshot < producerSnapshotBytes) return;
+      if (!this.#isSnapshotDue || !active?.isNamed || this.#state.isIdle) return;
       // During a truncation the derived state still includes batches beyond the end.
       if (this.#state.isTruncating) return;
       this.#state.bytesSinceSnapshot = 0;
@@ -123,9 +126,21 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     });
   }
 
-  /** Runs work in the lane. An error takes the data directory out of service. */
+  /**
+   * Runs work in the lane, after the commits that are on their way to the journal. No other commit
+   * begins meanwhile. An error takes the data directory out of service.
+   */
   run(work: () => Promise<void>): Promise<void> {
-    return this.#lane.run(() => this.#shared.health.guard(work));
+    const { pending } = this.#journal;
+    this.#exclusive++;
+    return this.#inLane(async () => {
+      try {
+        if (pending !== null) await pending;
+        await work();
+      } finally {
+        this.#exclusive--;
+      }
+    });
   }
 
   /** In the lane: writes and fsyncs all that is queued, whatever the topic asks. */
@@ -152,7 +167,10 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
 
   /** Waits for running work and closes the files without writing. */
   abandon(): Promise<void> {
-    return this.#lane.run(() => this.release());
+    this.#exclusive++;
+    const { pending } = this.#journal;
+    // It also runs when the directory is out of service.
+    return this.#lane.run(() => Promise.allSettled([pending]).then(() => this.release()));
   }
 
   /** In the lane: gives up what is queued and closes the files. */
@@ -161,6 +179,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     this.#forgetUnsynced();
     const { segments, tail } = this.#state;
     tail.clear();
+    this.#shared.writeBehind.forget(this);
     this.#shared.readAhead.forget(this.#state);
     for (const segment of segments) {
       for (const chunk of segment.queue.slice(segment.journaledChunks)) {
@@ -172,18 +191,25 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     await this.disk.close();
   }
 
-  async #journalCycle(): Promise<void> {
+  get #isSnapshotDue(): boolean {
+    return this.#state.bytesSinceSnapshot >= this.#shared.config.producerSnapshotBytes;
+  }
+
+  #inLane(work: () => Promise<void>): Promise<void> {
+    return this.#lane.run(() => this.#shared.health.guard(work));
+  }
+
+  /** Writes to the file only what the journal has, so that the journal can take more meanwhile. */
+  async #writeJournaled({ isDurable }: { readonly isDurable: boolean }): Promise<void> {
     const state = this.#state;
-    const { generation, logEndOffset } = state;
-    if (this.#state.isIdle) return;
-    const bytes = await this.#journal.commit();
-    // The segment was closed after the flusher chose the journal.
-    if (bytes === null) return await this.#writeCycle();
-    this.#shared.flusher.settled(bytes);
-    // As with files, a commit that a truncation has overtaken does not count.
-    if (generation !== state.generation) return;
-    state.journaledOffset = logEndOffset;
-    this.#raiseFlushed(logEndOffset);
+    const { tail } = this.#journal;
+    if (tail === null || state.isIdle) return;
+    const { segment, point } = tail;
+    const bytes = await this.disk.writeJournaled(segment, isDurable);
+    // A truncation waits in the lane, and may remove these batches.
+    if (state.isTruncating) return;
+    if (bytes > 0) state.tail.written(point.endOffset);
+    if (isDurable) this.#raiseDurable(point);
   }
 
   async #writeCycle(
@@ -226,12 +252,16 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
       state.durable = { endOffset: baseOffset, segmentBase: baseOffset, position: 0 };
       this.#shared.checkpoints.changed(this);
     }
-    if (point !== null && isBeyond(point, state.durable)) {
-      state.durable = point;
-      this.#shared.checkpoints.changed(this);
-    }
+    if (point !== null) this.#raiseDurable(point);
     state.tail.written(endOffset);
     this.#raiseFlushed(endOffset);
+  }
+
+  #raiseDurable(point: DurablePoint): void {
+    const { durable } = this.#state;
+    if (durable !== null && !isBeyond(point, durable)) return;
+    this.#state.durable = point;
+    this.#shared.checkpoints.changed(this);
   }
 
   #raiseFlushed(endOffset: Offset): void {

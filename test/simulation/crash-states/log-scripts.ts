@@ -1,3 +1,4 @@
+import { JOURNAL } from '../../unit/log/log-world.ts';
 import { DiskInspection } from '../disk-inspection.ts';
 import type { SimulatedMachine } from '../env/simulated-env.ts';
 import {
@@ -51,7 +52,7 @@ const eager = { checkpointIntervalMs: 1 };
 const lazy = { checkpointIntervalMs: 3_600_000 };
 
 /** All use the journal; its parts hold a batch or two. */
-const journaling = { ...lazy, journalPartitionsMin: 1, journalBytes: 500 };
+const journaling = { ...lazy, ...JOURNAL, journalBytes: 500 };
 
 /** The same with one part that is never full. */
 const oneJournal = { ...journaling, journalBytes: 100_000 };
@@ -256,13 +257,33 @@ export const logScripts: readonly CrashScript<Expected>[] = [
     },
   ),
   script(
-    'a busy log that comes to rest',
-    { broker: { checkpointIntervalMs: 20, journalCommitsMin: 1 } },
+    'a log that comes to rest',
+    { broker: { ...JOURNAL, checkpointIntervalMs: 20 } },
     (session) => session.appendDurably('a', { producer: 0 }),
     async (session) => {
       await session.appendDurably('a', { producer: 0 });
-      // Its file gets the batch, and then the journal is removed.
-      await session.sleep(11_000);
+      // Its file gets the batch, and then an empty part replaces that of the journal.
+      await session.sleep(301_000);
+    },
+  ),
+  script(
+    'commits to the journal after a write behind it',
+    { broker: { ...oneJournal, tailCacheBytes: 0 } },
+    oneInJournal,
+    async (session) => {
+      // The cache has no room, so each commit has the file written beside the next one.
+      await session.appendDurably('a', { producer: 0 });
+      await session.appendDurably('a', { producer: 1 });
+    },
+  ),
+  script(
+    'a large commit between two small ones',
+    { broker: { ...oneJournal, journalCommitMaxBytes: 200 } },
+    (session) => session.appendDurably('a', { producer: 0 }),
+    async (session) => {
+      await session.appendDurably('a', { producer: 0, valueBytes: 10 });
+      await session.appendDurably('a', { producer: 0, valueBytes: 300 });
+      await session.appendDurably('a', { producer: 0, valueBytes: 10 });
     },
   ),
   script(

@@ -48,8 +48,7 @@ const drawSettings = (random: SimulatedRandom): SessionSettings => ({
     checkpointIntervalMs: random.pick([1, 20, 1000]),
     producerSnapshotBytes: random.pick([300, 3000, 100_000]),
     openSegmentsMax: random.pick([1, 3]),
-    journalPartitionsMin: random.pick([1, 2, 16]),
-    journalCommitsMin: random.fork('busy').pick([1, 3, 32]),
+    journalCommitMaxBytes: random.pick([131_072, 300, 0]),
     journalBytes: random.pick([500, 5000, 100_000]),
   },
 });

@@ -13,6 +13,7 @@ import {
 import {
   epoch0,
   FOLDER,
+  JOURNAL,
   keyedBatch,
   LogWorld,
   makeBatch,
@@ -178,7 +179,7 @@ async function voidInSecondPart(
 ): Promise<() => Promise<void>> {
   const { world } = stage;
   const { disk } = world.machine;
-  world.config = { ...world.config, journalPartitionsMin: 1, journalBytes: 2000 };
+  world.config = { ...world.config, ...JOURNAL, journalBytes: 2000 };
   await world.start();
   const other = world.directory.openLog(
     { topic: 'other', partition: 0 },
@@ -247,7 +248,7 @@ export const syncScenarios: readonly SyncScenario[] = [
   {
     name: 'a journal that an orderly stop has removed',
     async play({ world }) {
-      world.config = { ...world.config, journalPartitionsMin: 1 };
+      world.config = { ...world.config, ...JOURNAL };
       await world.start();
       for (let tag = 0; tag < 3; tag++) await world.appendDurably(makeBatch({ tag }));
       await world.run(world.directory.close());
@@ -261,7 +262,7 @@ export const syncScenarios: readonly SyncScenario[] = [
     name: 'a folder that is set aside with what the journal holds of it',
     async play(stage) {
       const { world } = stage;
-      world.config = { ...world.config, journalPartitionsMin: 1 };
+      world.config = { ...world.config, ...JOURNAL };
       await world.start();
       for (let tag = 0; tag < 3; tag++) await world.appendDurably(makeBatch({ tag }));
       world.crash('power');

@@ -45,7 +45,7 @@ test('a crash while retention and a cut wait for each other leaves a log that is
 });
 
 /** The seeds below need flushes that go to the files. */
-const ownFiles = { journalCommitsMin: 0 };
+const ownFiles = { journalCommitMaxBytes: 0 };
 
 // A flush that a truncation overtook had finished two segments, and other checkpoints told of them;
 // the cut took files of theirs away, and left the checkpoints, as the durable end was below it.

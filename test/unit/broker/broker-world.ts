@@ -157,7 +157,7 @@ export class BrokerWorld {
 
   /** Fsyncs of segments hang for a while. */
   stallDisk(delayMs = 1000, times = 1): void {
-    this.machine.disk.plan({ operation: 'sync', path: /\.log$/, delayMs, times });
+    this.machine.disk.plan({ operation: 'sync', path: /\.log$|commit-journal/, delayMs, times });
   }
 
   async createTopic(

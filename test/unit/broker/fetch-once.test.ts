@@ -11,7 +11,8 @@ import { makeBatch } from '../log/log-world.ts';
 import { anyTopicId, BrokerWorld, item } from './broker-world.ts';
 
 const MIB = 1024 * 1024;
-const NO_CACHE = { 'log.tail.cache.bytes': '0' };
+/** The cache also keeps what only the journal has. */
+const NO_CACHE = { 'log.tail.cache.bytes': '0', 'log.journal.commit.max.bytes': '0' };
 /** A batch with one record of 1,000 bytes. */
 const BATCH = makeBatch({ valueBytes: 1000 }).length;
 

@@ -249,7 +249,7 @@ describe('a deleted topic is purged', () => {
   });
 
   test('from every file, also from the journal of an idle broker', async () => {
-    const w = await undoWorld({ settings: { 'log.journal.partitions.min': '1' } });
+    const w = await undoWorld();
     await w.send('t', 'personal data');
     const holders = async () => {
       const { files } = w.disk().env;

@@ -66,8 +66,7 @@ export class LogRun {
       checkpointIntervalMs: this.#random.pick([1, 20, 1000]),
       producerSnapshotBytes: this.#random.pick([300, 3000, 100_000]),
       openSegmentsMax: this.#random.pick([1, 3]),
-      journalPartitionsMin: this.#random.pick([1, 16]),
-      journalCommitsMin: this.#random.fork('busy').pick([1, 3, 32]),
+      journalCommitMaxBytes: this.#random.pick([131_072, 131_072, 300, 0]),
       journalBytes: this.#random.pick([500, 5000, 100_000]),
     };
   }

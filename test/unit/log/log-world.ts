@@ -35,8 +35,13 @@ export const smallTopic: TopicLogConfig = {
   messageTimestampAfterMaxMs: Number.MAX_SAFE_INTEGER,
 };
 
+/** Small commits go to the journal, as they do by default. */
+export const JOURNAL = { journalCommitMaxBytes: logSettings.journalCommitMaxBytes.default };
+
+/** Most tests look at the segments after a commit, so the journal is off. */
 export const brokerConfig: LogConfig = {
   ...defaultsOf<LogConfig>(logSettings),
+  journalCommitMaxBytes: 0,
   tailCacheBytes: 2000,
 };
 

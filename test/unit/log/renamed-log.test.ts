@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Log } from '../../../src/log/log.ts';
 import { hiddenName } from '../../../src/model/hidden-name.ts';
 import { offset, topicId } from '../../../src/model/ids.ts';
-import { epoch0, LogWorld, makeBatch, orders, ROOT, topicPartition } from './log-world.ts';
+import { epoch0, JOURNAL, LogWorld, makeBatch, orders, ROOT, topicPartition } from './log-world.ts';
 
 const newer = topicId('AAAAAAAAAAAAAAAAAAAAAg');
 const HIDDEN = hiddenName('orders', orders);
@@ -14,7 +14,7 @@ const at = (topic: string) => ({ topic, partition: 0 });
  */
 async function filled(seed: number, valueBytes = 500): Promise<LogWorld> {
   const world = new LogWorld(seed);
-  world.config = { ...world.config, journalPartitionsMin: 1 };
+  world.config = { ...world.config, ...JOURNAL };
   await world.start();
   for (let tag = 0; tag < 20; tag++) {
     await world.appendDurably(makeBatch({ tag, valueBytes: tag < 18 ? valueBytes : 5 }));

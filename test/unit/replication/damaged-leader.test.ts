@@ -4,7 +4,12 @@ import { rotFile } from '../../simulation/env/bit-rot.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 const SEGMENT = `${DATA_DIR}/t-0/00000000000000000000.log`;
-const settings = { 'replica.lag.time.max.ms': '1000', 'log.tail.cache.bytes': '0' };
+/** The journal is off, as its replay would repair the damage. */
+const settings = {
+  'log.journal.commit.max.bytes': '0',
+  'replica.lag.time.max.ms': '1000',
+  'log.tail.cache.bytes': '0',
+};
 
 const keptFolders = (cluster, id) =>
   [...cluster.node(id).machine.disk.tree.find(DATA_DIR, 'look').entries.keys()].filter((name) =>

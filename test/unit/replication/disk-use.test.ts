@@ -12,7 +12,7 @@ const SETTINGS = {
   'log.disk.free.min.bytes': `${RESERVE}`,
   'log.retention.check.interval.ms': '1s',
   'log.cleaner.backoff.ms': '1s',
-  'log.journal.partitions.min': '1000',
+  'log.journal.commit.max.bytes': '0',
   'offsets.topic.num.partitions': '3',
 };
 const LARGE = 'x'.repeat(50_000);

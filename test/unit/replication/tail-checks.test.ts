@@ -7,13 +7,14 @@ import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
 
 const IDS = [1, 2, 3];
 const SEGMENT = '/data/t-0/00000000000000000000.log';
-/** No marks are written, so all records are among the newest bytes. */
-const SETTINGS = { 'log.marks.interval.ms': '600000' };
+/** No marks are written, so all records are among the newest bytes of the segment. */
+const SETTINGS = { 'log.journal.commit.max.bytes': '0', 'log.marks.interval.ms': '600000' };
 
 /** Three records are acknowledged. */
-async function written(minimum) {
+async function written(minimum, more = {}) {
+  const settings = { ...SETTINGS, ...more };
   const cluster = new ServerCluster(1, IDS);
-  const start = (ids) => cluster.run(Promise.all(ids.map((id) => cluster.start(id, SETTINGS))));
+  const start = (ids) => cluster.run(Promise.all(ids.map((id) => cluster.start(id, settings))));
   await start(IDS);
   const parts = { env: cluster.clients.env, transport: cluster.transport };
   const client = await cluster.run(
@@ -135,7 +136,9 @@ test('a new leader epoch has its own 30 s to wait for reports', async () => {
 });
 
 test('a node whose journal is given up as the manual says lets another replica lead', async () => {
-  const { cluster, start, send, leader, others } = await written('1');
+  const { cluster, start, send, leader, others } = await written('1', {
+    'log.journal.commit.max.bytes': '128KiB',
+  });
   for (let count = 3; count < 50; count++) await send();
   for (const id of others) await cluster.stop(id);
   cluster.crash(leader);

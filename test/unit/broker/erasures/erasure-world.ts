@@ -3,7 +3,7 @@ import { queueWorld } from '../../../support/queue-world.ts';
 
 /** The queue `q` reads the event store `s` and the topic `t`. A job dies at its first failure. */
 export async function erasureWorld(spec = {}, nodes = 1) {
-  const settings = { 'log.cleaner.backoff.ms': '500ms', 'log.journal.partitions.min': '1' };
+  const settings = { 'log.cleaner.backoff.ms': '500ms' };
   const world = await queueWorld({}, { nodes, settings });
   const { run, pass, admin, client, cluster } = world;
   await run(admin.createEventStore('s'));

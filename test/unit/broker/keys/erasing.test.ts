@@ -9,9 +9,8 @@ import { KeysWorld } from './keys-world.ts';
 
 const HOUR_MS = 3_600_000;
 
-/** Every log commits through the journal, and a day passes with few timers. */
+/** A day passes with few timers. */
 const SETTINGS = {
-  'log.journal.partitions.min': '1',
   'log.key.index.memtable.entries': '4',
   'log.segment.bytes': '1MiB',
   'log.cleaner.backoff.ms': '10m',
@@ -80,7 +79,7 @@ test('after the stated time no file has the erased events, and all other events 
   await keys.append(['a=SECRET']);
   await keys.erase('a');
   await keys.append(['a=new']);
-  // The second batch of this topic is only in the journal, so an idle broker does not remove that.
+  // The second batch of this topic is in the journal.
   await world.createTopic('other');
   for (const value of ['1', '2'])
     await world.produce([item('other', 0, keyedBatch([['x', value]]))]);

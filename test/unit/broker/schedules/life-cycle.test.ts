@@ -24,7 +24,7 @@ test('the ids of a new topic replace none of a deleted one, whose ids count unde
 test.each([false, true])(
   'a purge takes scheduled records from the files; after a crash: %s',
   async (crashes) => {
-    const world = await scheduleWorld({ settings: { 'log.journal.partitions.min': '1' } });
+    const world = await scheduleWorld();
     const { cluster, run, pass } = world;
     await world.schedule(named('r', 5), { value: 'SECRET', delayMs: 300 * DAY_MS });
     await cluster.removeTopic('t');

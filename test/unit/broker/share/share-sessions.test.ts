@@ -96,7 +96,7 @@ test('one that is not stored in time, or whose partition is reset meanwhile, is 
   await m.fetch();
   world.machine.disk.plan({
     operation: 'sync',
-    path: /__queue_state.*\.log$/,
+    path: /__queue_state.*\.log$|commit-journal/,
     delayMs: 20_000,
     times: 1,
   });

@@ -98,7 +98,7 @@ test('every version reads whole batches, by name or by id', async () => {
 });
 
 test('what an answer may carry is bounded by its client and by the broker, but for the first batch', async () => {
-  const world = await open({ 'fetch.max.bytes': '1024' });
+  const world = await open({ 'fetch.max.bytes': '1024', 'log.journal.commit.max.bytes': '0' });
   const read = async (partitionMaxBytes: number, maxBytes: number) => {
     const answer = await fetch(world, 12, requestOf([{ partitionMaxBytes }], { maxBytes }));
     return offsetsIn(first(answer)).length;

@@ -10,7 +10,7 @@ test('a compaction that cannot fit makes no disk refuse records, and costs no de
     settings: {
       'log.disk.free.min.bytes': `${4 * MIB}`,
       'log.cleaner.backoff.ms': '1s',
-      'log.journal.partitions.min': '1000',
+      'log.journal.commit.max.bytes': '0',
       'log.cleaner.io.max.bytes.per.second': `${MIB}`,
     },
   });

@@ -34,7 +34,7 @@ const checkpoint = (topic: string, partition: number): LogCheckpoint => ({
 describe('durable marks', () => {
   it('are read as they were written', () => {
     const checkpoints = [checkpoint('a', 0), checkpoint('orders.eu', 1)];
-    const point = { part: 3, position: 2 ** 33 };
+    const point = { part: 3, position: 2 ** 33, parts: [3, 4] };
     const { logs, journal } = decodeCheckpoints(encodeCheckpoints(checkpoints, point));
     expect([...logs.keys()]).toEqual(['a-0', 'orders.eu-1']);
     expect([...logs.values()]).toEqual(checkpoints);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { decodeCheckpoints, encodeCheckpoints } from '../../../../src/log/format/checkpoints.ts';
+import { decodeChecked, encodeChecked } from '../../../../src/log/format/checked-file.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
 import { readJournal } from '../../../../src/log/recovery/journal-replay.ts';
 import { offset, topicId } from '../../../../src/model/ids.ts';
-import { epoch0, LogWorld, makeBatch, ROOT, topicPartition } from '../log-world.ts';
+import { epoch0, JOURNAL, LogWorld, makeBatch, ROOT, topicPartition } from '../log-world.ts';
 
 const PART = 'commit-journal.00000000000000000001';
 const SEGMENT = '00000000000000000000.log';
@@ -14,7 +14,7 @@ const SEGMENT = '00000000000000000000.log';
  */
 async function journaled(journalBytes = 1_000_000): Promise<LogWorld> {
   const world = new LogWorld(1);
-  world.config = { ...world.config, journalPartitionsMin: 1, journalBytes };
+  world.config = { ...world.config, ...JOURNAL, journalBytes };
   await world.start();
   await world.appendDurably(makeBatch({ tag: 0 }));
   await world.appendDurably(makeBatch({ tag: 1 }));
@@ -93,7 +93,7 @@ describe('a directory with a journal', () => {
 
   it('takes appends although more is in the journal than may wait to be written', async () => {
     const world = new LogWorld(1);
-    world.config = { ...world.config, journalPartitionsMin: 1, unwrittenMaxBytes: 500 };
+    world.config = { ...world.config, ...JOURNAL, unwrittenMaxBytes: 500 };
     await world.start();
     for (let tag = 0; tag < 20; tag++) await world.appendDurably(makeBatch({ tag }));
     expect(await world.readAll()).toHaveLength(20);
@@ -229,6 +229,7 @@ describe('a damaged journal', () => {
     // The first part is full then, and the log is not settled before the crash.
     world.machine.disk.plan({ operation: 'write', path: /orders-0.*\.log/, isStuck: true });
     await world.appendDurably(makeBatch({ tag: 4, valueBytes: 800 }));
+    await world.settle(100);
     await append(1);
     world.crash('process');
     await world.run(world.env.files.removeFile(`${ROOT}/durable-marks`));
@@ -244,7 +245,7 @@ describe('a damaged journal', () => {
     const { files } = world.env;
     const none = await world.run(readJournal(files, ROOT, NO_JOURNAL));
     expect([none.parts, none.nextNumber]).toEqual([[], 1]);
-    const later = await world.run(readJournal(files, ROOT, { part: 8, position: 0 }));
+    const later = await world.run(readJournal(files, ROOT, { ...NO_JOURNAL, part: 8 }));
     expect(later.nextNumber).toBe(9);
     const key = { topicId: topicId('AAAAAAAAAAAAAAAAAAAAAQ'), partition: 0 };
     expect(later.writesOf(key)).toEqual([]);
@@ -255,10 +256,9 @@ describe('a missing journal', () => {
   /** The timer has not written the checkpoints since the journal began. */
   async function withoutJournal(): Promise<LogWorld> {
     const world = new LogWorld(1);
-    world.config = { ...world.config, journalPartitionsMin: 1, checkpointIntervalMs: 3_600_000 };
+    world.config = { ...world.config, ...JOURNAL, checkpointIntervalMs: 3_600_000 };
     await world.start();
     for (const tag of [0, 1]) await world.appendDurably(makeBatch({ tag }));
-    await world.settle(100);
     world.crash('power');
     await world.run(world.env.files.removeFile(`${ROOT}/${PART}`));
     return world;
@@ -280,14 +280,43 @@ describe('a missing journal', () => {
     expect(world.directory.hasTruncatedTail(topicPartition)).toBe(true);
   });
 
-  it('is no damage if an earlier version wrote the checkpoints', async () => {
-    const world = await withoutJournal();
-    await change(world, 'durable-marks', (bytes) => {
-      const { logs, journal } = decodeCheckpoints(bytes);
-      return encodeCheckpoints([...logs.values()], { ...journal, isOfEarlierVersion: true });
+  /** The checkpoints as a version writes them that does not know their last bytes. */
+  const shorten = (world: LogWorld, byBytes: number): Promise<void> =>
+    change(world, 'durable-marks', (bytes) => {
+      const view = new DataView(bytes.buffer, bytes.byteOffset);
+      const [magic, version] = [view.getUint32(0), view.getInt16(4)];
+      const reader = decodeChecked(magic, version, bytes);
+      return encodeChecked(magic, version, reader.view(reader.remaining - byBytes));
     });
-    await world.open();
-    expect(world.log.logEndOffset).toBe(1);
+
+  it.each([
+    ['is no damage if the checkpoints are of a version that removed it early', 13, true],
+    ['is refused if the checkpoints are of a version that named one part', 12, false],
+  ])('%s', async (_, byBytes, opens) => {
+    const world = await journaled();
+    world.crash('power');
+    await world.run(world.env.files.removeFile(`${ROOT}/${PART}`));
+    await shorten(world, byBytes);
+    if (opens) await world.open();
+    else await expect(world.open()).rejects.toThrow(`${PART} is missing`);
+  });
+
+  it.each([0, 1])('is refused if it is part %i of two', async (lost) => {
+    const world = new LogWorld(1);
+    const lazy = { journalBytes: 1500, checkpointIntervalMs: 3_600_000 };
+    world.config = { ...world.config, ...JOURNAL, ...lazy };
+    await world.start();
+    await world.appendDurably(makeBatch());
+    // The first part is full, and stays.
+    world.machine.disk.plan({ operation: 'write', path: /orders-0.*\.log/, isStuck: true });
+    await world.appendDurably(makeBatch({ valueBytes: 800 }));
+    await world.settle(100);
+    await world.appendDurably(makeBatch());
+    world.crash('power');
+    const parts = (await rootOf(world)).filter((name) => name.startsWith('commit-j'));
+    expect(parts).toHaveLength(2);
+    await world.run(world.env.files.removeFile(`${ROOT}/${parts[lost]}`));
+    await expect(world.open()).rejects.toThrow(`${parts[lost]} is missing`);
   });
 
   it('is no damage right after the node has removed it', async () => {

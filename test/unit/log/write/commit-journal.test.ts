@@ -20,7 +20,6 @@ const entry = (partition: number, bytes: number, position = 0): JournalEntry => 
 /** A log that is settled when it is told so. */
 class User implements JournalUser {
   isAsked = false;
-  isSettled = false;
   readonly #settled = Promise.withResolvers<void>();
 
   settleJournal(): Promise<void> {
@@ -39,15 +38,18 @@ function world(maxBytes = 1_000_000) {
   const failures: Error[] = [];
   const health = new DiskHealth((error) => failures.push(error));
   let commits = 0;
+  const hooks = { savePoint: async (): Promise<void> => {} };
   const stalls: number[] = [];
   const journal = new CommitJournal({ directory: '.', maxBytes, stallMs: 100 }, env, health, {
     onCommit: () => commits++,
-    savePoint: async () => {},
+    savePoint: () => hooks.savePoint(),
     onStall: (ms) => stalls.push(ms),
   });
   return {
     machine,
     journal,
+    hooks,
+    wait: (ms = 100) => scheduler.run(scheduler.nowMs + ms),
     failures,
     stalls,
     commits: () => commits,
@@ -80,9 +82,10 @@ describe('the commit journal', () => {
   });
 
   it('begins a new part when one is full, settles its logs, and removes it', async () => {
-    const { journal, run, parts, machine } = world(1000);
+    const { journal, run, parts, machine, wait } = world(1000);
     const [a, b] = [new User(), new User()];
     await run(journal.append(a, entry(1, 600)));
+    await wait();
     await run(journal.append(b, entry(2, 50)));
     expect([a.isAsked, b.isAsked]).toEqual([true, false]);
     expect(await parts()).toHaveLength(2);
@@ -94,9 +97,10 @@ describe('the commit journal', () => {
   });
 
   it('has no room while one part is being settled and the other is full', async () => {
-    const { journal, run, machine } = world(1000);
+    const { journal, run, machine, wait } = world(1000);
     const [a, b] = [new User(), new User()];
     await run(journal.append(a, entry(1, 600)));
+    await wait();
     expect(journal.hasRoom).toBe(true);
     await run(journal.append(b, entry(2, 600)));
     expect(journal.hasRoom).toBe(false);
@@ -146,31 +150,61 @@ describe('the commit journal', () => {
   });
 
   it('ends the part of a single log long before its size limit', async () => {
-    const { journal, run } = world(100_000_000);
+    const { journal, run, wait } = world(100_000_000);
     const [a, b] = [new User(), new User()];
     await run(journal.append(a, entry(1, 1_500_000)));
     await run(journal.append(b, entry(2, 1_500_000)));
+    await wait();
     expect(a.isAsked).toBe(false);
     await run(journal.append(a, entry(1, 1_500_000)));
+    await wait();
     expect(a.isAsked).toBe(true);
   });
 
-  it('goes when it has no commits and no log needs it', async () => {
-    const { journal, run, parts, machine } = world();
-    const wait = (ms: number) => machine.scheduler.run(machine.scheduler.nowMs + ms);
+  it('writes to a part only when the checkpoints name it, and to the full one meanwhile', async () => {
+    const { journal, run, hooks, wait, commits } = world(1000);
+    let saved = Promise.withResolvers<void>();
+    hooks.savePoint = () => saved.promise;
+    const first = journal.append(new User(), entry(1, 500));
+    await wait();
+    expect([commits(), journal.point]).toEqual([0, { part: 1, position: 0, parts: [1] }]);
+    saved.resolve();
+    saved = Promise.withResolvers<void>();
+    await run(first);
+    await wait();
+    await run(journal.append(new User(), entry(1, 10)));
+    expect(journal.point).toMatchObject({ part: 1, parts: [1, 2] });
+    saved.resolve();
+    await wait();
+    await run(journal.append(new User(), entry(1, 10)));
+    expect(journal.point).toMatchObject({ part: 2, parts: [1, 2] });
+  });
+
+  it('keeps one empty part when it has had no commit for long', async () => {
+    const { journal, run, parts, wait } = world();
     const user = new User();
     user.settle();
     await run(journal.append(user, entry(1, 10)));
-    await wait(60_000);
-    expect(user.isAsked).toBe(false);
-    user.isSettled = true;
-    for (let n = 0; n < 20; n++) {
-      await run(journal.append(user, entry(1, 10)));
-      await wait(2000);
-    }
-    expect(await parts()).toEqual(['commit-journal.00000000000000000001']);
-    await wait(11_000);
-    expect(await parts()).toEqual([]);
+    await wait(3_600_000);
+    await run(journal.release());
+    expect([await parts(), journal.heldBytes]).toEqual([
+      ['commit-journal.00000000000000000002'],
+      0,
+    ]);
+  });
+
+  it('releases the newer part of a log while the older one is being settled', async () => {
+    const { journal, run, wait } = world(1000);
+    const [slow, user] = [new User(), new User()];
+    user.settle();
+    await run(journal.append(slow, entry(1, 600)));
+    await wait();
+    await run(journal.append(user, entry(2, 10)));
+    const released = journal.release(user);
+    await wait();
+    slow.settle();
+    await run(released);
+    expect(journal.holds(user)).toBe(false);
   });
 
   it('is gone after a clean stop', async () => {

@@ -8,18 +8,16 @@ function world(concurrency: number) {
   const failures: Error[] = [];
   const stalls: number[] = [];
   const health = new DiskHealth((error) => failures.push(error));
-  const settings = { concurrency, stallMs: 100, maxQueuedBytes: 10, journalFrom: 3 };
+  const settings = { concurrency, stallMs: 100, maxQueuedBytes: 10 };
   const flusher = new Flusher(settings, env.timers, health, (ms) => stalls.push(ms));
   const running = new Set<string>();
   const seen = { most: 0, cycles: [] as string[], journaled: [] as string[] };
   const log = (name: string, ms = 10, isForJournal = false): Flushable => ({
-    isForJournal,
-    prefersJournal: false,
-    flushCycle: (to) =>
+    commitToJournal: () => isForJournal && seen.journaled.push(name) > 0,
+    flushCycle: () =>
       new Promise((resolve) => {
         expect(running.has(name)).toBe(false);
-        if (to === 'journal') seen.journaled.push(name);
-        else running.add(name);
+        running.add(name);
         seen.most = Math.max(seen.most, running.size);
         seen.cycles.push(name);
         env.timers.after(ms, () => {
@@ -61,31 +59,11 @@ describe('the flusher', () => {
     expect(seen.cycles).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  it('keeps a busy log to the journal, and to its files as well unless many wait', async () => {
-    const { scheduler, flusher, log } = world(2);
-    const targets: string[] = [];
-    const busy: Flushable = {
-      isForJournal: true,
-      prefersJournal: true,
-      flushCycle: async (to) => void targets.push(to),
-    };
-    flusher.schedule(busy);
-    await scheduler.run(100);
-    for (const each of [busy, log('a'), log('b')]) flusher.schedule(each);
-    await scheduler.run(200);
-    expect(targets).toEqual(['both', 'journal']);
-  });
-
-  it('has those that may use the journal when many wait, all at a time', async () => {
+  it('gives the journal all logs that it takes, without a place among the cycles', async () => {
     const { scheduler, flusher, log, seen } = world(1);
     for (const name of ['a', 'b', 'c']) flusher.schedule(log(name, 10, name !== 'b'));
-    await scheduler.run(100);
-    expect(seen.journaled).toEqual(['a', 'c']);
-    expect(seen.cycles).toEqual(['a', 'c', 'b']);
-    expect(seen.most).toBe(1);
-    for (const name of ['a', 'b']) flusher.schedule(log(name, 10, true));
-    await scheduler.run(200);
-    expect(seen.journaled).toEqual(['a', 'c']);
+    await scheduler.run(5);
+    expect(seen).toMatchObject({ journaled: ['a', 'c'], cycles: ['b'] });
   });
 
   it('reports a cycle that hangs', async () => {
@@ -99,7 +77,7 @@ describe('the flusher', () => {
   it('takes the directory out of service when a cycle fails', async () => {
     const { scheduler, flusher, failures } = world(1);
     const flushCycle = () => Promise.reject(new Error('EIO'));
-    flusher.schedule({ isForJournal: false, flushCycle });
+    flusher.schedule({ commitToJournal: () => false, flushCycle });
     await scheduler.run(10);
     expect(failures.map((error) => error.message)).toEqual([
       'the data directory is out of service: EIO',
@@ -120,14 +98,14 @@ describe('the flusher', () => {
 it('a long queue costs linear time, and a log for the journal passes it', async () => {
   const { scheduler, flusher, log, seen } = world(1);
   let looks = 0;
-  const get = () => looks++ < 0;
+  const commitToJournal = () => looks++ < 0;
   for (let n = 0; n < 1000; n++) {
-    flusher.schedule(Object.defineProperty(log(`${n}`), 'isForJournal', { get }));
+    flusher.schedule({ ...log(`${n}`), commitToJournal });
   }
   await scheduler.run(15);
   flusher.schedule(log('small', 1, true));
   await scheduler.run(19);
   expect(seen.journaled).toEqual(['small']);
-  await scheduler.run(() => seen.cycles.length === 1001);
+  await scheduler.run(() => seen.cycles.length === 1000);
   expect(looks).toBeLessThan(100 * 1000);
 });

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { readCheckpoints } from '../../../../src/log/write/checkpoint-file.ts';
-import { offset, topicId } from '../../../../src/model/ids.ts';
-import { epoch0, LogWorld, makeBatch, ROOT } from '../log-world.ts';
+import { offset } from '../../../../src/model/ids.ts';
+import { JOURNAL, LogWorld, makeBatch, ROOT } from '../log-world.ts';
 
-async function journaling(): Promise<LogWorld> {
+async function journaling(config = {}): Promise<LogWorld> {
   const world = new LogWorld(1);
-  world.config = { ...world.config, journalPartitionsMin: 1 };
+  world.config = { ...world.config, ...JOURNAL, ...config };
   await world.start();
   return world;
 }
@@ -57,64 +57,101 @@ it('what is cut is in the file before, and void in the journal', async () => {
   expect(world.log.logEndOffset).toBe(1);
 });
 
-describe('a log that commits alone', () => {
-  /** Two batches are in the file, and the third is in the journal unless that is switched off. */
-  async function busy(journalCommitsMin = 3): Promise<LogWorld> {
-    const world = new LogWorld(1);
-    world.config = { ...world.config, journalCommitsMin, tailCacheBytes: 1_000_000 };
-    world.topicConfig = { ...world.topicConfig, segmentBytes: 1_000_000 };
-    await world.start();
-    for (let tag = 0; tag < 3; tag++) await world.appendDurably(makeBatch({ tag }));
+describe('a log with a batch that only the journal has', () => {
+  async function behind(config = {}): Promise<LogWorld> {
+    const world = await journaling({ tailCacheBytes: 10_000_000, ...config });
+    world.topicConfig = { ...world.topicConfig, segmentBytes: 10_000_000 };
+    for (let tag = 0; tag < 2; tag++) await world.appendDurably(makeBatch({ tag }));
+    expect(await sizeOf(world)).toBe(length);
     return world;
   }
 
-  it('uses the journal once it is busy, and loses nothing in a power cut', async () => {
-    const world = await busy();
+  const checkpointed = async (world: LogWorld) =>
+    (await world.run(readCheckpoints(world.env.files, ROOT))).logs.get('orders-0')?.position;
+
+  it('uses the journal again after any pause, and loses nothing in a power cut', async () => {
+    const world = await behind();
+    await world.settle(3_600_000);
+    await world.appendDurably(makeBatch());
     expect(await sizeOf(world)).toBe(2 * length);
     await world.crashAndOpen('power');
     expect(await world.readAll()).toHaveLength(3);
   });
 
-  it('never uses it if the setting is 0', async () => {
-    expect(await sizeOf(await busy(0))).toBe(3 * length);
-  });
-
-  it('writes to its file again after a pause', async () => {
-    const world = await busy();
-    await world.settle(300);
-    await world.appendDurably(makeBatch());
-    expect(await sizeOf(world)).toBe(4 * length);
-  });
-
   it('writes a large commit to its file', async () => {
-    const world = await busy();
-    const large = makeBatch({ valueBytes: 20_000 });
+    const world = await behind();
+    const large = makeBatch({ valueBytes: 140_000 });
     await world.appendDurably(large);
-    expect(await sizeOf(world)).toBe(3 * length + large.length);
+    expect(await sizeOf(world)).toBe(2 * length + large.length);
   });
 
-  it('has all in its file by the next checkpoint, and then leaves no journal', async () => {
-    const world = await busy();
-    await world.settle(1100);
-    const { logs } = await world.run(readCheckpoints(world.env.files, ROOT));
-    expect(logs.get('orders-0')?.position).toBe(3 * length);
-    await world.settle(11_000);
-    expect((await world.run(world.env.files.list(ROOT))).join()).not.toContain('journal');
-  });
-
-  it('gets another checkpoint for a commit that comes while one is prepared', async () => {
-    const world = await busy(1);
-    const id = topicId('BBBBBBBBBBBBBBBBBBBBBQ');
-    const slow = world.directory.openLog({ topic: 'slow', partition: 0 }, id, world.topicConfig);
-    for (let tag = 0; tag < 2; tag++) {
-      slow.append(makeBatch({ tag }), epoch0, 'client');
-      await world.settle(100);
+  it('writes a stream of small appends to its file when they outrun the journal', async () => {
+    const world = await behind({ journalCommitMaxBytes: 3 * length });
+    world.machine.disk.plan({ operation: 'sync', path: /commit-journal/, delayMs: 500 });
+    for (let n = 0; n < 4; n++) {
+      world.append(makeBatch());
+      await world.settle();
     }
-    world.machine.disk.plan({ operation: 'sync', path: /slow-0.*\.log/, delayMs: 1000 });
-    await world.settle(1200);
-    await world.appendDurably(makeBatch());
-    expect(await sizeOf(world)).toBe(3 * length);
-    await world.settle(3000);
-    expect(await sizeOf(world)).toBe(4 * length);
+    await world.settle(1000);
+    expect(await sizeOf(world)).toBe(6 * length);
   });
+
+  it('writes its file within seconds, and fsyncs it when the part is old', async () => {
+    const world = await behind();
+    await world.settle(7000);
+    expect([await sizeOf(world), await checkpointed(world)]).toEqual([2 * length, length]);
+    await world.settle(300_000);
+    expect(await checkpointed(world)).toBe(2 * length);
+  });
+
+  it('writes its file at once when much is only in the journal', async () => {
+    const world = await behind();
+    for (let n = 0; n < 3; n++) await world.appendDurably(makeBatch({ valueBytes: 100_000 }));
+    await world.settle(100);
+    expect(await sizeOf(world)).toBe(world.log.sizeInBytes);
+  });
+
+  it.each(['write', 'sync'] as const)('commits while a %s of its file hangs', async (operation) => {
+    const world = await behind();
+    world.machine.disk.plan({ operation, path: /orders-0.*\.log/, isStuck: true });
+    void world.directory.emptyJournal();
+    await world.settle(100);
+    world.append(makeBatch());
+    await world.settle(100);
+    expect(world.log.flushedOffset).toBe(3);
+    world.machine.disk.clearFaults();
+    await world.crashAndOpen('power');
+    expect(await world.readAll()).toHaveLength(3);
+  });
+
+  it('is truncated while its file is written and a commit is under way', async () => {
+    const world = await behind();
+    world.machine.disk.plan({ operation: 'sync', path: /orders-0.*\.log/, delayMs: 200 });
+    void world.directory.emptyJournal();
+    await world.settle(100);
+    world.machine.disk.plan({ operation: 'sync', path: /commit-journal/, delayMs: 500 });
+    world.append(makeBatch({ tag: 2 }));
+    await world.settle();
+    await world.run(world.log.truncateTo(offset(1)));
+    await world.settle(1000);
+    expect([world.log.flushedOffset, world.log.durableOffset]).toEqual([1, 1]);
+    await world.crashAndOpen('power');
+    expect(await world.readAll()).toHaveLength(1);
+  });
+});
+
+it('the journal can be switched off', async () => {
+  const world = await journaling({ journalCommitMaxBytes: 0 });
+  for (let tag = 0; tag < 3; tag++) await world.appendDurably(makeBatch({ tag }));
+  expect(await sizeOf(world)).toBe(3 * length);
+});
+
+it('a setting of the earlier rules is accepted with a warning', async () => {
+  const { reports } = await journaling({ journalCommitsMin: 0 });
+  expect(reports.filter(({ level }) => level === 'warn')).toMatchObject([
+    {
+      fields: { setting: 'log.journal.commits.min' },
+      message: expect.stringContaining('log.journal.commit.max.bytes'),
+    },
+  ]);
 });

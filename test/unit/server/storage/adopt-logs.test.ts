@@ -159,7 +159,7 @@ test.each([
   {
     await using broker = await startBroker({
       dataDir: live,
-      settings: { 'log.journal.partitions.min': '1' },
+      settings: { 'log.journal.commit.max.bytes': '128KiB' },
     });
     for (let i = 0; i < 5; i++) await send(broker, 'own');
     // As a crash would leave it.

@@ -8,6 +8,8 @@ import { firstBeyond } from '../format/entry-table.ts';
  * several times its bytes, and one read of the file brings thousands of such batches.
  */
 const LOG_CHUNKS_MAX = 1024;
+/** The cache looks for batches that all readers have passed each time it has got this much. */
+const SWEEP_BYTES = 4 * 1024 * 1024;
 
 /** The batches of one append. */
 interface Chunk {
@@ -31,6 +33,9 @@ export interface TailRead {
  * The memory budget for the newest batches of all logs of a directory. The oldest batches go first,
  * whatever log they belong to. Batches that are not written yet stay even beyond the budget, as
  * they exist nowhere else.
+ *
+ * The cache grows to its budget only for readers that lag. Otherwise a batch stays for a sweep or
+ * two.
  */
 export class TailCache {
   readonly #limitBytes: number;
@@ -40,6 +45,9 @@ export class TailCache {
   #head = 0;
   /** The chunks that are not dropped. */
   #count = 0;
+  /** The logs that may have chunks. */
+  readonly #tails = new Set<LogTail>();
+  #bytesSinceSweep = 0;
 
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
@@ -53,6 +61,16 @@ export class TailCache {
     this.#order.push(chunk);
     this.#count++;
     this.#bytes += chunk.costBytes;
+    this.#tails.add(chunk.tail);
+    this.#bytesSinceSweep += chunk.costBytes;
+    if (this.#bytesSinceSweep < SWEEP_BYTES) return;
+    this.#bytesSinceSweep = 0;
+    for (const tail of this.#tails) if (!tail.sweep()) this.#tails.delete(tail);
+  }
+
+  /** Call it when a log has dropped all its chunks, as it may be closed. */
+  forget(tail: LogTail): void {
+    this.#tails.delete(tail);
   }
 
   drop(chunk: Chunk): void {
@@ -104,6 +122,8 @@ export class LogTail {
   onHeldUp: () => void = () => {};
   /** Whether `onHeldUp` was called since the last write. */
   #isHeldUp = false;
+  /** The lowest offset that was read or appended since the last sweep. */
+  #lowestUsed = Number.POSITIVE_INFINITY;
 
   constructor(cache: TailCache, writtenOffset: Offset) {
     this.#cache = cache;
@@ -124,6 +144,7 @@ export class LogTail {
       isDropped: false,
     };
     this.#chunks.push(chunk);
+    this.#lowestUsed = Math.min(this.#lowestUsed, baseOffset);
     this.#cache.add(chunk);
     this.#cache.trim();
   }
@@ -147,6 +168,8 @@ export class LogTail {
    * `maxBytes`, but none that reaches `endOffset`. `null` if the cache does not go back that far.
    */
   read(from: Offset, maxBytes: number, endOffset: Offset): TailRead | null {
+    // A miss counts, too: the cache then grows until that reader has caught up with it.
+    this.#lowestUsed = Math.min(this.#lowestUsed, from);
     if (!this.holds(from)) return null;
     const count = this.#chunks.length - this.#head;
     let at = this.#head + firstBeyond(count, (i) => this.#chunks[this.#head + i]!.endOffset > from);
@@ -207,7 +230,21 @@ export class LogTail {
     }
   }
 
+  /**
+   * Drops the written appends before all that was read or appended since the last sweep. Returns
+   * whether any are left.
+   */
+  sweep(): boolean {
+    const keptFrom = Math.min(this.#lowestUsed, this.#writtenOffset);
+    this.#lowestUsed = Number.POSITIVE_INFINITY;
+    while (this.#head < this.#chunks.length && this.#chunks[this.#head]!.endOffset <= keptFrom) {
+      this.dropOldest(this.#chunks[this.#head]!);
+    }
+    return this.#head < this.#chunks.length;
+  }
+
   clear(): void {
+    this.#cache.forget(this);
     for (let at = this.#head; at < this.#chunks.length; at++) this.#cache.drop(this.#chunks[at]!);
     this.#chunks = [];
     this.#head = 0;

@@ -101,3 +101,40 @@ it('a log keeps only its newest 1,024 appends once they are written', () => {
   expect(cache.bytes).toBe(size + 1024 * 100);
   expect(idle.holds(offset(0))).toBe(true);
 });
+
+describe('a cache with a large budget', () => {
+  const MIB = 1024 * 1024;
+
+  /** Appends and writes 40 batches of a MiB. Returns the most that the cache held. */
+  function stream(afterEach: (tail: LogTail, end: number) => void, isWritten = true): number {
+    const cache = new TailCache(64 * MIB);
+    const tail = new LogTail(cache, offset(0));
+    let most = 0;
+    for (let at = 0; at < 40; at++) {
+      tail.append(new Uint8Array(MIB), offset(at), offset(at + 1));
+      if (isWritten) tail.written(offset(at + 1));
+      afterEach(tail, at + 1);
+      most = Math.max(most, cache.bytes);
+    }
+    return most / MIB;
+  }
+
+  const readOne = (tail: LogTail, at: number) => tail.read(offset(at), MIB, offset(at + 1));
+
+  it('keeps little without readers, and for those that keep up', () => {
+    expect(stream(() => {})).toBeLessThanOrEqual(8);
+    const most = stream((tail, end) => expect(readOne(tail, end - 1)).not.toBeNull());
+    expect(most).toBeLessThanOrEqual(8);
+  });
+
+  it('grows for a reader that lags, until that reader hits it again', () => {
+    const hits: boolean[] = [];
+    stream((tail, end) => end > 15 && hits.push(readOne(tail, end - 15) !== null));
+    expect(hits[0]).toBe(false);
+    expect(hits.slice(12)).not.toContain(false);
+  });
+
+  it('keeps all that is not written', () => {
+    expect(stream(() => {}, false)).toBe(40);
+  });
+});

@@ -1,3 +1,4 @@
+import { assert } from '../../model/assert.ts';
 import type { DurablePoint } from '../format/checkpoints.ts';
 import type { JournalKey } from '../format/journal-format.ts';
 import type { LogShared } from '../log-shared.ts';
@@ -41,7 +42,7 @@ export class LogJournal {
 
   /**
    * Commits what is queued, if that is little and the journal may take it. Nothing else may be
-   * writing those batches to the files.
+   * writing those batches to the files, or have written any without an fsync.
    */
   // Hot path: called for each log that has something to write.
   commit(onDurable: () => void): boolean {
@@ -51,8 +52,7 @@ export class LogJournal {
     if (segments.at(-2)?.isFinished === false) return false;
     const journaledTo = this.#tail?.segment === segment ? this.#tail.point.position : 0;
     const position = Math.max(segment.syncedBytes, journaledTo);
-    // A replay must leave no gap, so all bytes before the entry are fsynced or in the journal.
-    if (segment.writtenBytes > position) return false;
+    assert(segment.writtenBytes <= position, 'the bytes before an entry are fsynced or journaled');
     const bytes = segment.sizeInBytes - position;
     // Pending commits count. Otherwise a fast stream of small appends would all be written twice.
     if (bytes === 0 || this.#pendingBytes + bytes > config.journalCommitMaxBytes) return false;

@@ -84,27 +84,44 @@ export class Gateway {
         this.#handler(recordMethods.append, append),
         ({ values, headers }) => values.length + headers.length,
       ),
-      read: this.#inTurn((turn) =>
-        this.#handler(
-          recordMethods.read,
-          (call, request, cursor) => this.#read({ ...call, turn }, request, cursor),
-          cursorOfReader,
-        ),
+      read: this.#inTurn(
+        ({ topic }) => topic,
+        (turn) =>
+          this.#handler(
+            recordMethods.read,
+            (call, request, cursor) => this.#read({ ...call, turn }, request, cursor),
+            cursorOfReader,
+          ),
       ),
-      consume: this.#handler(
-        recordMethods.consume,
-        (call, request, cursor) =>
-          this.#members.serve(call, groupOf(call, request), { ...request, failed: [] }, cursor),
-        cursorOfMember,
+      consume: this.#inTurn(
+        ({ topics }) => topics[0] ?? '',
+        (turn) =>
+          this.#handler(
+            recordMethods.consume,
+            (call, request, cursor) => {
+              const group = groupOf(call, request);
+              return this.#members.serve(
+                { ...call, turn },
+                group,
+                { ...request, failed: [] },
+                cursor,
+              );
+            },
+            cursorOfMember,
+          ),
       ),
-      take: this.#handler(
-        recordMethods.take,
-        async (call, request, cursor) => {
-          const queue = queueOf(call, request.queue);
-          const answer = await this.#members.serve(call, queue, request, cursor);
-          return { ...answer, jobs: answer.records };
-        },
-        cursorOfMember,
+      take: this.#inTurn(
+        ({ queue }) => queue,
+        (turn) =>
+          this.#handler(
+            recordMethods.take,
+            async (call, request, cursor) => {
+              const queue = queueOf(call, request.queue);
+              const answer = await this.#members.serve({ ...call, turn }, queue, request, cursor);
+              return { ...answer, jobs: answer.records };
+            },
+            cursorOfMember,
+          ),
       ),
     };
   }
@@ -140,9 +157,12 @@ export class Gateway {
   }
 
   /** A turn that the read takes lasts until its answer has left. */
-  #inTurn(readWith: (turn: Turn) => Handler<ReadRequest>): Handler<ReadRequest> {
+  #inTurn<Request>(
+    topicOf: (request: Request) => string,
+    readWith: (turn: Turn) => Handler<Request>,
+  ): Handler<Request> {
     return async (request, caller, bytes, context) => {
-      const turn = this.#answers.turnOf(caller, request.topic);
+      const turn = this.#answers.turnOf(caller, topicOf(request));
       try {
         const encode = await readWith(turn)(request, caller, bytes, context);
         return () => {

@@ -7,6 +7,7 @@ import { MAX_RECORDS } from '../rpc/api/record-service.ts';
 import type { ConsumeRequest, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
+import { type NeedsTurn, SMALL_ANSWER_BYTES, type Turn } from './large-answers.ts';
 import type { Ending, Source } from './member.ts';
 import type { Subject } from './members.ts';
 import { FetchedRecords, PREFETCH_BYTES, USUAL_LIMIT } from './records.ts';
@@ -53,18 +54,19 @@ class GroupSource implements Source {
       clientId: caller.clientId || 'varve-consume',
     } as const;
     const settings = groupSettings(options, client.parts);
-    this.#driver = new GroupDriver(settings, options, node.env, { ...client.parts, logger });
+    const parts = { ...client.parts, logger, announceAboveBytes: SMALL_ANSWER_BYTES };
+    this.#driver = new GroupDriver(settings, options, node.env, parts);
     this.#batches = this.#driver.open({
       kind: 'in order',
       onChange() {},
       onClosedBy() {},
       onAbort() {},
     });
-    this.#records = new FetchedRecords(this.#batches);
+    this.#records = new FetchedRecords(this.#driver.fetcher, this.#batches);
   }
 
   get heldBytes(): number {
-    return this.#driver.fetchedBytes + this.#records.heldBytes;
+    return this.#records.heldBytes;
   }
 
   get isPlaced(): boolean {
@@ -75,10 +77,11 @@ class GroupSource implements Source {
     return this.#inHand.some(({ held }) => held.isLost);
   }
 
-  take(limit: number): Record[] {
+  take(limit: number, turn: Turn): Record[] | NeedsTurn {
     this.#driver.throwIfFailed();
     const { state } = this.#driver;
-    const records = this.#records.take(limit);
+    const records = limit === 0 ? [] : this.#records.take(limit, turn);
+    if ('neededBytes' in records) return records;
     const heldOf = ({ topic, partition }: Record): HeldPartition =>
       state.held.get(topic, partition)!;
     const works = Array.from(Map.groupBy(records, heldOf), ([held, own]) => ({
@@ -103,8 +106,17 @@ class GroupSource implements Source {
     this.#putDown(true);
   }
 
-  async close(why: Ending): Promise<void> {
+  giveBack(): void {
     this.#putDown(false);
+    this.#driver.update();
+  }
+
+  drop(): void {
+    this.#records.drop();
+  }
+
+  async close(why: Ending): Promise<void> {
+    this.giveBack();
     this.#batches.end();
     // A caller that leaves waits for the commit, also through a failover. The node itself does not.
     await this.#driver.close(why === 'dismissed' ? AbortSignal.abort() : undefined);

@@ -17,12 +17,18 @@ const MAX_QUEUED_MS = 20_000;
 export interface Turn {
   /** True if the call may take records of this size now. */
   tryTake(bytes: number): boolean;
-  /** Resolves when it may. */
-  take(bytes: number): Promise<void>;
+  /** Resolves when it may. Rejects when the caller hangs up, or `signal` aborts. */
+  take(bytes: number, signal?: AbortSignal): Promise<void>;
+  isTaken(): boolean;
   /** The answer is made, and has this size. */
   leave(bytes: number): void;
   /** The answer has left, or the call has failed. */
   end(): void;
+}
+
+/** The call must first get a turn for records of this size. */
+export interface NeedsTurn {
+  readonly neededBytes: number;
 }
 
 interface Holder {
@@ -38,7 +44,7 @@ interface Holder {
 type Waiter = (failure?: { readonly reason: unknown }) => void;
 
 /**
- * Limits the large answers of `Read` that are being fetched, made or sent. Otherwise one write that
+ * Limits the large answers that are being fetched, made or sent. Otherwise one write that
  * wakes many calls would take their number times its size. Topics take turns, and so do the programs
  * that read one topic.
  */
@@ -60,10 +66,12 @@ export class LargeAnswers {
     const holder: Holder = { topic, program: onBehalfOf(caller), bytes: 0, hasTurn: false };
     return {
       tryTake: (bytes) => this.#tryTake(holder, bytes),
-      take: async (bytes) => {
-        caller.signal.throwIfAborted();
-        if (!this.#tryTake(holder, bytes)) await this.#wait(holder, bytes, caller.signal);
+      take: async (bytes, other) => {
+        const signal = other ? AbortSignal.any([caller.signal, other]) : caller.signal;
+        signal.throwIfAborted();
+        if (!this.#tryTake(holder, bytes)) await this.#wait(holder, bytes, signal);
       },
+      isTaken: () => holder.hasTurn,
       leave: (bytes) => {
         if (!holder.hasTurn) return;
         const isLone = (this.#programBytes.get(holder.program) ?? 0) === holder.bytes;

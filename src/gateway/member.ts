@@ -1,26 +1,32 @@
 import type { Timer } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
-import { type Call, type GatewayNode, TIMEOUT_MS } from './call.ts';
+import { type Call, type GatewayNode, type ReadCall, TIMEOUT_MS } from './call.ts';
+import { type NeedsTurn, SMALL_ANSWER_BYTES, type Turn } from './large-answers.ts';
 import { LongPolls } from './long-polls.ts';
 import type { Session } from './sessions.ts';
 import { invalid } from './statuses.ts';
 
 /** A member of a group or a worker of a queue. It has one answer in hand at a time. */
 export interface Source {
+  /** The memory of its last answer, and of what it has fetched ahead. */
   readonly heldBytes: number;
   /** False until it is fixed where the source begins. No answer leaves before. */
   readonly isPlaced: boolean;
   /** Some of the unfinished records may have gone to others. */
   readonly hasLost: boolean;
   /** The records that are at hand. Without any, the source tries to get `limit` until `rest`. */
-  take(limit: number): Record[];
+  take(limit: number, turn: Turn): Record[] | NeedsTurn;
   /** Resolves when `take` may have records. */
   changed(): Promise<unknown>;
   /** No call waits any more. */
   rest(): void;
   /** Finishes the last records of `take`. If it throws, it has changed nothing. */
   finish(failed: readonly FailedJob[]): void;
+  /** The last records of `take` come again, and that counts as no attempt. */
+  giveBack(): void;
+  /** Frees `heldBytes`. The unfinished records stay those of the caller. */
+  drop(): void;
   /**
    * Leaves. Rejects if it is not sure that the finished records are stored as finished.
    *
@@ -50,11 +56,21 @@ export interface MemberOptions {
   readonly name: string;
   /** The caller's last member is gone, perhaps because it took more than it could finish in time. */
   readonly startsSlowly: boolean;
+  /** A call begins to wait for a turn, perhaps with records that have just arrived. */
+  readonly onQueued: () => void;
   readonly onEnd: () => void;
+}
+
+export interface Answer {
+  readonly records: readonly Record[];
+  /** For its cursor. */
+  readonly serial: number;
 }
 
 /** For a caller that has hung up while it waited, or may lack the cursor. It has no records to lose. */
 const DOUBTFUL_LEASE_MS = 2_000;
+/** A call that has got a turn waits so long for its records, whatever its `wait_ms`. */
+const DUE_MS = 2_000;
 
 const LOST =
   'records of the last answer may have gone to others, as a leader or a right has changed';
@@ -64,20 +80,28 @@ export const DRAINED: ApiError = new ApiError(Errors.BROKER_STOPPING);
 /** Turns the calls of one caller into the loop of a source. A lease stands for its heartbeats. */
 export class Member implements Session {
   readonly principal: string;
+  readonly partitionBytes = 0;
   readonly #node: GatewayNode;
   readonly #source: Source;
   readonly #options: MemberOptions;
   readonly #polls: LongPolls;
   readonly #closed = Promise.withResolvers<number | undefined>();
+  readonly #over = new AbortController();
   #serial = 0;
-  /** The records of answer `#serial`, until they are finished. */
-  #inHand: readonly Record[] = [];
+  /** The serial of the last answer that the caller has finished. */
+  #finished = 0;
+  /** The number of records of answer `#serial`, until they are finished. */
+  #unfinished = 0;
+  /** Those records, for a repeat. Empty if the node has dropped them. */
+  #kept: readonly Record[] = [];
   #answeredMs = 0;
   /** The most records of an answer. It doubles while the caller finishes them well within its lease. */
   #window: number;
   #leaseMs = 0;
   #lease: Timer | undefined;
   #calls = 0;
+  /** Those of the calls that wait for a turn. */
+  #queuedCalls = 0;
   #isDraining = false;
   #ended: { readonly reason: unknown } | undefined;
 
@@ -95,12 +119,12 @@ export class Member implements Session {
     return this.#leaseMs;
   }
 
-  get heldBytes(): number {
+  get recordBytes(): number {
     return this.#source.heldBytes;
   }
 
   get hasUnfinished(): boolean {
-    return this.#inHand.length > 0;
+    return this.#unfinished > 0;
   }
 
   /** Resolves when it has left: with the last serial that is stored as finished, if that is sure. */
@@ -108,9 +132,11 @@ export class Member implements Session {
     return this.#closed.promise;
   }
 
-  /** Returns the records of the answer after `request.serial`, or none. */
-  async serve(request: MemberRequest, signal: AbortSignal): Promise<readonly Record[]> {
-    const isRepeat = this.#isRepeat(request.serial);
+  /** Returns the answer after `request.serial`, or one without records. */
+  async serve(request: MemberRequest, call: ReadCall): Promise<Answer> {
+    const { serial } = request;
+    const isRepeat = this.#isRepeat(serial);
+    const isGivenBack = isRepeat && serial > this.#finished;
     if (!isRepeat && !request.extend) this.#finish(request.failed);
     this.#leaseMs = request.leaseMs;
     this.#lease?.cancel();
@@ -118,21 +144,29 @@ export class Member implements Session {
     try {
       if (request.leave) this.end(invalid('the member has left; begin without a cursor'), 'left');
       else if (this.#isDraining) this.drain();
-      if (request.extend && this.#source.hasLost)
+      if (request.extend && (isGivenBack || this.#source.hasLost))
         throw new ApiError(Errors.UNKNOWN_MEMBER_ID, LOST);
       // Later records of their keys may be finished by now. The next repeat gets a new member.
       if (isRepeat && this.#source.hasLost) this.end(new ApiError(Errors.STALE_METADATA, LOST));
-      return request.leave || request.extend ? [] : await this.#poll(request, signal);
+      if (request.leave || request.extend) return { records: [], serial };
+      return await this.#poll(request, call);
     } finally {
       if (--this.#calls === 0 && this.#ended === undefined)
-        this.#rest(signal.aborted || request.onlyJoins);
+        this.#rest(call.caller.signal.aborted || request.onlyJoins);
     }
+  }
+
+  /** A call that runs needs its records. A few stay, or a caller with short waits might get none. */
+  dropRecords(): void {
+    if (this.#calls > this.#queuedCalls || this.recordBytes <= SMALL_ANSWER_BYTES) return;
+    this.#kept = [];
+    this.#source.drop();
   }
 
   /** Leaves as soon as the caller has finished its records. */
   drain(): void {
     this.#isDraining = true;
-    if (this.#inHand.length === 0) this.end(DRAINED);
+    if (this.#unfinished === 0) this.end(DRAINED);
   }
 
   /** The node can wait no longer. */
@@ -148,7 +182,8 @@ export class Member implements Session {
     this.#lease?.cancel();
     this.#options.onEnd();
     this.#polls.wake();
-    const finished = this.#serial - (this.#inHand.length > 0 ? 1 : 0);
+    this.#over.abort(reason);
+    const finished = this.#finished;
     this.#closed.resolve(
       this.#source.close(why).then(
         () => finished,
@@ -158,8 +193,7 @@ export class Member implements Session {
   }
 
   #isRepeat(serial: number): boolean {
-    if (serial === this.#serial) return false;
-    if (serial === this.#serial - 1 && this.#inHand.length > 0) return true;
+    if (serial >= this.#finished && serial <= this.#serial) return serial < this.#serial;
     throw new ApiError(
       Errors.STALE_MEMBER_EPOCH,
       'a later cursor has been used since; give that of the last answer, and let each thread begin without a cursor',
@@ -167,45 +201,79 @@ export class Member implements Session {
   }
 
   #finish(failed: readonly FailedJob[]): void {
-    if (this.#inHand.length === 0) return;
+    if (this.#unfinished === 0) return;
     this.#source.finish(failed);
     const isQuick = this.#node.env.clock.monotonicMs() - this.#answeredMs < this.#leaseMs / 4;
-    if (isQuick && this.#inHand.length === this.#window) this.#window *= 2;
-    this.#inHand = [];
+    if (isQuick && this.#unfinished === this.#window) this.#window *= 2;
+    this.#finished = this.#serial;
+    this.#unfinished = 0;
+    this.#kept = [];
+  }
+
+  /** A repeat asks for an answer that was dropped. The next may differ, so its cursor must, too. */
+  #giveBack(): void {
+    this.#source.giveBack();
+    this.#unfinished = 0;
+    this.#serial++;
+    if (this.#isDraining) this.drain();
   }
 
   async #poll(
     { serial, limit, waitMs, onlyJoins }: MemberRequest,
-    signal: AbortSignal,
-  ): Promise<readonly Record[]> {
+    { caller: { signal }, turn }: ReadCall,
+  ): Promise<Answer> {
     const { clock } = this.#node.env;
+    let dueMs: number | undefined;
     for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : waitMs); ; ) {
       signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
       // A repeat may wait beside its first attempt. Both must get the same records.
-      if (!this.#isRepeat(serial)) this.#take(onlyJoins ? 0 : limit);
-      const leftMs = this.#source.isPlaced ? untilMs - clock.monotonicMs() : TIMEOUT_MS;
-      if (this.#inHand.length > 0 || leftMs <= 0) return this.#inHand;
+      if (this.#isRepeat(serial) && this.#kept.length < this.#unfinished) {
+        this.#giveBack();
+        continue;
+      }
+      const needs = this.#unfinished > 0 ? undefined : this.#take(onlyJoins ? 0 : limit, turn);
+      if (needs !== undefined) {
+        await this.#queue(needs, turn);
+        continue;
+      }
+      if (this.#unfinished > 0) return { records: this.#kept, serial: this.#serial };
+      const nowMs = clock.monotonicMs();
+      if (turn.isTaken()) dueMs ??= nowMs + DUE_MS;
+      const endMs = Math.max(untilMs, dueMs ?? untilMs);
+      const leftMs = this.#source.isPlaced ? endMs - nowMs : TIMEOUT_MS;
+      if (leftMs <= 0) return { records: [], serial };
       await this.#polls.wait(Math.ceil(leftMs), signal);
     }
   }
 
-  #take(limit: number): void {
+  async #queue({ neededBytes }: NeedsTurn, turn: Turn): Promise<void> {
+    this.#queuedCalls++;
+    this.#options.onQueued();
+    await turn.take(neededBytes, this.#over.signal).finally(() => this.#queuedCalls--);
+  }
+
+  #take(limit: number, turn: Turn): NeedsTurn | undefined {
+    let taken: Record[] | NeedsTurn;
     try {
-      this.#inHand = this.#source.take(Math.min(limit, this.#window));
+      taken = this.#source.take(Math.min(limit, this.#window), turn);
     } catch (error) {
       this.end(error);
       throw error;
     }
-    if (this.#inHand.length === 0) return;
+    if ('neededBytes' in taken) return taken;
+    if (taken.length === 0) return undefined;
+    this.#kept = taken;
+    this.#unfinished = taken.length;
     this.#serial++;
     this.#answeredMs = this.#node.env.clock.monotonicMs();
     this.#polls.wake();
+    return undefined;
   }
 
   #rest(mayBeGone: boolean): void {
     const { env } = this.#node;
-    const records = this.#inHand.length;
+    const records = this.#unfinished;
     const leaseMs =
       mayBeGone && records === 0 ? Math.min(DOUBTFUL_LEASE_MS, this.#leaseMs) : this.#leaseMs;
     this.#source.rest();
@@ -217,7 +285,7 @@ export class Member implements Session {
 
   #warnOfUnfinished(message: string): void {
     const { principal, leaseMs } = this;
-    const records = this.#inHand.length;
+    const records = this.#unfinished;
     if (records > 0)
       this.#node.logger.warn({ of: this.#options.name, principal, records, leaseMs }, message);
   }

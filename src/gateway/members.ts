@@ -1,14 +1,10 @@
 import { ApiError, Errors } from '../model/errors.ts';
 import { nameList } from '../model/name-list.ts';
 import { RecentMap } from '../model/recent-map.ts';
-import type {
-  ConsumeResponse,
-  Record,
-  TakeRequest,
-} from '../rpc/generated/varve/records/v1/records.ts';
+import type { ConsumeResponse, TakeRequest } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { bound, type Call, MAX_WAIT_MS } from './call.ts';
-import { DRAINED, Member, type MemberRequest, type Source } from './member.ts';
+import { bound, type Call, MAX_WAIT_MS, type ReadCall } from './call.ts';
+import { type Answer, DRAINED, Member, type MemberRequest, type Source } from './member.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid } from './statuses.ts';
 import { hashOf, LEASE_MS, type MemberCursor, memberCursor, randomNumber } from './tokens.ts';
@@ -66,7 +62,7 @@ export class Members {
   }
 
   async serve(
-    call: Call,
+    call: ReadCall,
     subject: Subject,
     given: Request,
     cursor: MemberCursor | undefined,
@@ -88,7 +84,7 @@ export class Members {
     const leaseMs = given.leaseMs || known?.member.leaseMs || cursor?.leaseMs || LEASE_MS.usual;
     const request = checked({ ...given, leaseMs }, subject, known ? cursor.serial : 0);
     if (given.leave || given.extend) {
-      await known?.member.serve(request, caller.signal);
+      await known?.member.serve(request, call);
       const isKept = given.extend && known !== undefined;
       if (!isKept && (await this.#isLost(cursor)))
         throw new ApiError(Errors.UNKNOWN_MEMBER_ID, GONE);
@@ -109,7 +105,7 @@ export class Members {
       entry,
       isUnnamed,
       { ...request, onlyJoins: isUnnamed && subject.isExclusive },
-      caller.signal,
+      call,
     );
     const next = memberCursor.write({ ...fields, member: entry.id, serial, leaseMs });
     const missing = records.length > 0 ? [] : subject.topics.filter((name) => !node.topic(name));
@@ -122,12 +118,12 @@ export class Members {
     { member }: Entry,
     isUnnamed: boolean,
     request: MemberRequest,
-    signal: AbortSignal,
-  ): Promise<{ records: readonly Record[]; serial: number }> {
+    call: ReadCall,
+  ): Promise<Answer> {
     try {
-      const records = await member.serve(request, signal);
+      const answer = await member.serve(request, call);
       this.#sessions.touch(member);
-      return { records, serial: request.serial + (records.length > 0 ? 1 : 0) };
+      return answer;
     } catch (error) {
       // No cursor leads to this member.
       if (isUnnamed) member.end(error);
@@ -163,10 +159,12 @@ export class Members {
       this.#former.set(id, member.closed);
       this.#sessions.delete(member);
     };
+    const onQueued = (): void => this.#sessions.touch(member);
+    const options = { name, startsSlowly: isLost, onQueued, onEnd };
     if (this.#isDraining) throw new ApiError(Errors.BROKER_STOPPING);
     const member = this.#sessions.add(
       call.caller.principal,
-      () => new Member(call, open(loggerInto(warnings)), { name, startsSlowly: isLost, onEnd }),
+      () => new Member(call, open(loggerInto(warnings)), options),
     );
     const entry = { id, member, owner, warnings };
     for (const key of keys) this.#entries.set(key, entry);

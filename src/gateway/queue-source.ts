@@ -6,12 +6,14 @@ import { AcknowledgeType, MAX_DELAY_MS } from '../rpc/api/queue-service.ts';
 import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
+import type { NeedsTurn, Turn } from './large-answers.ts';
 import type { Ending, Source } from './member.ts';
 import type { Subject } from './members.ts';
 import { ANSWER_BYTES, sizeOf } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_JOBS = 1_000;
+const NO_CONTENT = { key: undefined, value: undefined, headers: [] };
 
 export function queueOf(call: Call, queue: string): Subject {
   demandOn(call, 'queue', queue, 'Read');
@@ -57,16 +59,21 @@ class QueueSource implements Source {
     return [...this.#inHand.values()].some(({ isHeld }) => !isHeld);
   }
 
-  take(limit: number): Record[] {
+  take(limit: number, turn: Turn): Record[] | NeedsTurn {
     const worker = this.#worker;
     if (worker.failure !== undefined) throw this.#explained(worker.failure.error);
     worker.setConcurrency(Math.min(limit, this.#fitting));
+    this.#bytesInHand = 0;
+    const neededBytes = Math.min(worker.waitingBytes, ANSWER_BYTES);
+    if (!turn.tryTake(neededBytes)) return { neededBytes };
     const jobs: Record[] = [];
-    for (this.#bytesInHand = 0; this.#bytesInHand < ANSWER_BYTES; ) {
+    while (this.#bytesInHand < ANSWER_BYTES) {
       const delivery = worker.begin();
       if (delivery === undefined) break;
       const { record, topic, partition, attempt } = delivery.job;
       const job = { ...record, topic, partition, attempt, jobId: ++this.#lastId };
+      // Only the answer keeps the content, so that the node can drop it during the job.
+      Object.assign(delivery.job, { record: { ...record, ...NO_CONTENT } });
       this.#inHand.set(job.jobId, delivery);
       jobs.push(job);
       this.#bytesInHand += sizeOf(job);
@@ -113,6 +120,18 @@ class QueueSource implements Source {
       );
     });
     this.#inHand = new Map();
+  }
+
+  giveBack(): void {
+    for (const delivery of this.#inHand.values())
+      this.#worker.finish(delivery, AcknowledgeType.release);
+    this.#inHand = new Map();
+  }
+
+  /** A worker without room soon gives back the jobs that have not begun. */
+  drop(): void {
+    this.#bytesInHand = 0;
+    this.rest();
   }
 
   async close(why: Ending): Promise<void> {

@@ -1,9 +1,12 @@
 import type { ConsumerRecord } from '../client/api/records.ts';
 import { type BatchSource, RecordPuller } from '../client/consumer/consumer-pullers.ts';
+import type { FetchedBatch } from '../client/consumer/fetch-buffer.ts';
+import type { Fetcher } from '../client/consumer/fetcher.ts';
 import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
+import type { NeedsTurn, Turn } from './large-answers.ts';
 
 export const USUAL_LIMIT = 500;
 /** An answer ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
@@ -18,19 +21,78 @@ export function sizeOf({ topic, key, value, headers }: Record): number {
   return bytes;
 }
 
-/** Cuts the batches that a client has fetched into answers. */
+/** Cuts the batches that a client has fetched into answers. Large ones need the turn of a call. */
 export class FetchedRecords {
-  /** The memory that the last answer and the rest of its batch keep. */
-  heldBytes = 0;
-  readonly #puller: RecordPuller<Uint8Array, Uint8Array>;
+  readonly #fetcher: Fetcher;
+  readonly #source: BatchSource;
+  #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
   #failure: Failure | undefined;
+  /** Of the call that takes records. */
+  #turn: Turn | undefined;
+  /** The next batch, while it waits for a turn. */
+  #next: (FetchedBatch & { readonly generation: number }) | undefined;
+  /** Of announced records that are on their way or in the buffer. */
+  #dueBytes = 0;
+  /** The memory that the last answer and the rest of its batch keep. */
+  #answerBytes = 0;
 
-  constructor(source: BatchSource) {
-    this.#puller = new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
+  /** @param source gives the batches of `fetcher` */
+  constructor(fetcher: Fetcher, source: BatchSource) {
+    this.#fetcher = fetcher;
+    this.#source = source;
+  }
+
+  get heldBytes(): number {
+    const fetchedBytes = this.#fetcher.buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0);
+    return Math.max(fetchedBytes, this.#dueBytes) + this.#answerBytes;
   }
 
   /** The records that are at hand. An error is thrown only after the records before it. */
-  take(limit: number): Record[] {
+  take(limit: number, turn: Turn): Record[] | NeedsTurn {
+    const { announcedBytes } = this.#fetcher;
+    // A leader sends as much as its credit allows.
+    const neededBytes = announcedBytes > 0 ? Math.max(announcedBytes, PREFETCH_BYTES) : 0;
+    if (!turn.tryTake(neededBytes)) return { neededBytes };
+    this.#dueBytes += announcedBytes;
+    this.#fetcher.sendAnnounced();
+    this.#turn = turn;
+    const records = this.#pull(limit);
+    this.#turn = undefined;
+    if (records.length > 0 || this.#next === undefined) return records;
+    return { neededBytes: answerBytesOf(this.#next) };
+  }
+
+  /** Lets go of all records. The next `take` fetches those again that it has not given out. */
+  drop(): void {
+    this.#fetcher.dropAll();
+    this.#puller = undefined;
+    this.#next = undefined;
+    this.#dueBytes = 0;
+    this.#answerBytes = 0;
+  }
+
+  #begin(): RecordPuller<Uint8Array, Uint8Array> {
+    this.#fetcher.wake();
+    const source = { ...this.#source, take: () => this.#takeBatch() };
+    return new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
+  }
+
+  #takeBatch(): FetchedBatch | undefined {
+    const kept = this.#next;
+    this.#next = undefined;
+    // A member may have lost the partition while the batch waited.
+    const next = kept && kept.generation === kept.reader.generation ? kept : this.#source.take();
+    if (next === undefined) return undefined;
+    if (!this.#turn!.tryTake(answerBytesOf(next))) {
+      this.#next = { ...next, generation: next.reader.generation };
+      return undefined;
+    }
+    this.#dueBytes = Math.max(0, this.#dueBytes - next.batch.sizeInBytes);
+    return next;
+  }
+
+  #pull(limit: number): Record[] {
+    this.#puller ??= this.#begin();
     const records: Record[] = [];
     let bytes = 0;
     try {
@@ -47,10 +109,14 @@ export class FetchedRecords {
     }
     const last = records.at(-1);
     if (last === undefined && this.#failure !== undefined) throw this.#failure.error;
-    this.heldBytes = bytes + ((last?.value ?? last?.key)?.buffer.byteLength ?? 0);
+    this.#answerBytes = bytes + ((last?.value ?? last?.key)?.buffer.byteLength ?? 0);
     return records;
   }
 }
+
+/** Nothing tells how large a compressed batch will be. */
+const answerBytesOf = ({ batch }: FetchedBatch): number =>
+  batch.compression === 0 ? batch.sizeInBytes : ANSWER_BYTES;
 
 const recordOf = ({
   key,

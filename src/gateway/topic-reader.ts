@@ -1,15 +1,14 @@
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { consumerSettings } from '../client/consumer/consumer-options.ts';
-import type { FetchedBatch } from '../client/consumer/fetch-buffer.ts';
 import { Fetcher } from '../client/consumer/fetcher.ts';
 import { PartitionReader, ReaderTable } from '../client/consumer/partition-reader.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
-import { SMALL_ANSWER_BYTES, type Turn } from './large-answers.ts';
+import { type NeedsTurn, SMALL_ANSWER_BYTES } from './large-answers.ts';
 import { LongPolls } from './long-polls.ts';
-import { ANSWER_BYTES, FetchedRecords, PREFETCH_BYTES } from './records.ts';
+import { FetchedRecords, PREFETCH_BYTES } from './records.ts';
 import type { Session } from './sessions.ts';
 import { loggerInto } from './warnings.ts';
 
@@ -22,11 +21,6 @@ export interface ReadStart {
   readonly first: number;
   readonly offsets: readonly number[];
   readonly skipDeleted: boolean;
-}
-
-/** The call must first get a turn for records of this size. */
-export interface NeedsTurn {
-  readonly neededBytes: number;
 }
 
 /** Where readers at these offsets have no more to read. Behind an open transaction, that is there. */
@@ -51,18 +45,13 @@ export async function endsFor(
 export class TopicReader implements Session {
   readonly principal: string;
   readonly hasUnfinished = false;
+  readonly partitionBytes: number;
   readonly warnings: string[] = [];
   readonly #partitions: readonly PartitionReader[];
   readonly #fetcher: Fetcher;
   readonly #records: FetchedRecords;
   readonly #polls: LongPolls;
   readonly #cleanups: readonly (() => void)[];
-  /** Of the call that takes records. */
-  #turn: Turn | undefined;
-  /** The next batch, while it waits for a turn. */
-  #next: FetchedBatch | undefined;
-  /** Of announced records that are on their way or in the buffer. */
-  #dueBytes = 0;
   #ended: { readonly reason: unknown } | undefined;
 
   constructor(
@@ -72,6 +61,7 @@ export class TopicReader implements Session {
   ) {
     const { env } = node;
     this.principal = caller.principal;
+    this.partitionBytes = PARTITION_BYTES * offsets.length;
     this.#partitions = offsets.map(
       (position, at) =>
         new PartitionReader({ topic: topic.name, partition: first + at }, topic.topicId, {
@@ -103,8 +93,8 @@ export class TopicReader implements Session {
     );
     const { buffer } = this.#fetcher;
     const wait = () => buffer.whenArrived().then(() => true);
-    this.#records = new FetchedRecords({
-      take: () => this.#takeBatch(),
+    this.#records = new FetchedRecords(this.#fetcher, {
+      take: () => buffer.take(),
       advance: (reader, offset) => buffer.advance(reader, offset),
       wait,
       end() {},
@@ -113,10 +103,8 @@ export class TopicReader implements Session {
     this.#cleanups = [onEnd, () => this.#fetcher.close(), client.retain()];
   }
 
-  get heldBytes(): number {
-    const fetchedBytes = this.#fetcher.buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0);
-    const partitionBytes = PARTITION_BYTES * this.#partitions.length;
-    return Math.max(fetchedBytes, this.#dueBytes) + this.#records.heldBytes + partitionBytes;
+  get recordBytes(): number {
+    return this.#records.heldBytes;
   }
 
   get offsets(): number[] {
@@ -158,22 +146,6 @@ export class TopicReader implements Session {
     for (const cleanup of this.#cleanups) cleanup();
   }
 
-  /** For the records that wait for a turn. A leader sends as much as its credit allows. */
-  get #neededBytes(): number {
-    const { announcedBytes } = this.#fetcher;
-    if (announcedBytes > 0) return Math.max(announcedBytes, PREFETCH_BYTES);
-    return this.#next === undefined ? 0 : answerBytesOf(this.#next);
-  }
-
-  #takeBatch(): FetchedBatch | undefined {
-    const next = this.#next ?? this.#fetcher.buffer.take();
-    this.#next = next;
-    if (next === undefined || !this.#turn!.tryTake(answerBytesOf(next))) return undefined;
-    this.#next = undefined;
-    this.#dueBytes = Math.max(0, this.#dueBytes - next.batch.sizeInBytes);
-    return next;
-  }
-
   /** Undefined when the time is up. */
   async #poll(
     { node, caller, turn }: ReadCall,
@@ -185,22 +157,11 @@ export class TopicReader implements Session {
     for (const untilMs = clock.monotonicMs() + ms; ; ) {
       caller.signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
-      const neededBytes = this.#neededBytes;
-      if (!turn.tryTake(neededBytes)) return { neededBytes };
-      this.#dueBytes += this.#fetcher.announcedBytes;
-      this.#fetcher.sendAnnounced();
-      this.#turn = turn;
-      const records = this.#records.take(limit);
-      this.#turn = undefined;
-      if (records.length > 0 || isAtEnd?.()) return records;
-      if (this.#next !== undefined) continue;
+      const taken = this.#records.take(limit, turn);
+      if ('neededBytes' in taken || taken.length > 0 || isAtEnd?.()) return taken;
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) return undefined;
       await this.#polls.wait(Math.ceil(leftMs), caller.signal);
     }
   }
 }
-
-/** Nothing tells how large a compressed batch will be. */
-const answerBytesOf = ({ batch }: FetchedBatch): number =>
-  batch.compression === 0 ? batch.sizeInBytes : ANSWER_BYTES;

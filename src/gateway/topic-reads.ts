@@ -22,11 +22,12 @@ import {
   TIMEOUT_MS,
   topicOf,
 } from './call.ts';
+import type { NeedsTurn } from './large-answers.ts';
 import { USUAL_LIMIT } from './records.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, type TopicCursor, topicCursor } from './tokens.ts';
-import { endsFor, type NeedsTurn, type ReadStart, TopicReader } from './topic-reader.ts';
+import { endsFor, type ReadStart, TopicReader } from './topic-reader.ts';
 import { Watch } from './watch.ts';
 
 /** A reader that its caller has not used for so long is closed. */

@@ -106,6 +106,14 @@ export class Fetcher {
     this.buffer.drop(reader);
   }
 
+  /** Drops all that was fetched and not taken. It ends the streams, as only new ones announce again. */
+  dropAll(): void {
+    const connections = [...this.#connections.values()];
+    this.#connections.clear();
+    for (const connection of connections) connection.close();
+    for (const reader of this.#readers.all) this.buffer.drop(reader);
+  }
+
   /** Starts fetching idle partitions, at the end of this turn of the event loop. */
   wake(): void {
     if (this.#turnIsDue || this.#closed) return;

@@ -6,7 +6,7 @@ import type { GroupConsumerOptions } from '../api/group.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
-import { Fetcher } from '../consumer/fetcher.ts';
+import { Fetcher, type FetcherParts } from '../consumer/fetcher.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
@@ -41,11 +41,11 @@ export class GroupDriver {
   readonly start: GroupStart;
   readonly commits: GroupCommits;
   readonly lateCommits: LateCommits;
+  readonly fetcher: Fetcher;
   readonly #settings: GroupSettings;
   readonly #options: Options;
   readonly #env: ClientEnv;
   readonly #parts: GroupParts;
-  readonly #fetcher: Fetcher;
   readonly #committer: Committer | undefined;
   readonly #done = quietResolvers<void>();
   readonly #closed = Promise.withResolvers<void>();
@@ -67,7 +67,7 @@ export class GroupDriver {
     settings: GroupSettings,
     options: Options,
     env: ClientEnv,
-    parts: GroupParts,
+    parts: GroupParts & FetcherParts,
     committer?: Committer,
   ) {
     this.#committer = committer;
@@ -76,9 +76,9 @@ export class GroupDriver {
     this.#env = env;
     this.#parts = parts;
     const { isManual, fetching } = this.#settings;
-    this.state = new MemberState({ isManual, dropFetched: (held) => this.#fetcher.stop(held) });
+    this.state = new MemberState({ isManual, dropFetched: (held) => this.fetcher.stop(held) });
     const { held } = this.state;
-    this.#fetcher = new Fetcher(fetching, env, parts, held);
+    this.fetcher = new Fetcher(fetching, env, parts, held);
     this.start = new GroupStart(this.#settings, options.topics, env, parts);
     this.commits = new GroupCommits(
       () => held.all,
@@ -88,7 +88,7 @@ export class GroupDriver {
     this.lateCommits = new LateCommits(settings.session.group, this.commits, parts);
     this.#cleanups = [
       parts.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),
-      () => this.#fetcher.close(),
+      () => this.fetcher.close(),
       parts.onClosed,
     ];
     this.#whenAborted(options.signal, (reason) => this.#view?.onAbort(reason, 'all'));
@@ -105,7 +105,7 @@ export class GroupDriver {
     this.#view = view;
     this.state.loopBegan(view.kind);
     this.update();
-    const { buffer } = this.#fetcher;
+    const { buffer } = this.fetcher;
     return {
       take: () => {
         this.checkSession();
@@ -137,10 +137,6 @@ export class GroupDriver {
     );
   }
 
-  get fetchedBytes(): number {
-    return this.#fetcher.buffer.bytes;
-  }
-
   throwIfFailed(): void {
     this.state.throwFailure();
     if (!this.state.isStopped) this.#options.signal?.throwIfAborted();
@@ -166,8 +162,8 @@ export class GroupDriver {
   /** Must be called after every change of the state. */
   update(): void {
     if (this.#isEnded) return;
-    this.#fetcher.wake();
-    this.#fetcher.buffer.wake();
+    this.fetcher.wake();
+    this.fetcher.buffer.wake();
     this.#view?.onChange();
     this.#watchUse();
     const step = this.state.nextStep();

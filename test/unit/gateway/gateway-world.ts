@@ -1,4 +1,5 @@
-import { expect, onTestFinished } from 'vitest';
+import { expect, onTestFinished, vi } from 'vitest';
+import { LargeAnswers } from '../../../src/gateway/large-answers.ts';
 import { memberCursor } from '../../../src/gateway/tokens.ts';
 import { RpcCode } from '../../../src/rpc/transport.ts';
 import type { ClusterOptions } from '../../support/client-world.ts';
@@ -12,6 +13,14 @@ export const keyed = (texts: string[]) =>
   texts.map((text) => ({ key: bytes(text), value: bytes(text) }));
 export const valuesOf = ({ jobs, records = jobs }): string[] =>
   records.map(({ value }) => value && Buffer.from(value).toString());
+
+/** The turns of the next calls last until their time is up. */
+export function withSlowCallers() {
+  const { turnOf } = LargeAnswers.prototype;
+  return vi.spyOn(LargeAnswers.prototype, 'turnOf').mockImplementation(function (...call) {
+    return { ...turnOf.apply(this, call), end() {} };
+  });
+}
 
 /** Three nodes with the topic `t`. Each call goes to the next node, unless it names one. */
 export async function gatewayWorld(partitionCount = 1, options: ClusterOptions = {}) {

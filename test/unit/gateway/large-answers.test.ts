@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { FetchBuffer } from '../../../src/client/consumer/fetch-buffer.ts';
 import { KeyStream } from '../../../src/client/keys/key-stream.ts';
 import { LargeAnswers } from '../../../src/gateway/large-answers.ts';
-import { bytes, gatewayWorld, keyed, numbers, valuesOf } from './gateway-world.ts';
+import { bytes, gatewayWorld, keyed, numbers, valuesOf, withSlowCallers } from './gateway-world.ts';
 
 const MIB = 2 ** 20;
 
@@ -63,14 +63,6 @@ test('a call stops waiting when its caller goes, its time is up, or the node sto
   answers.close();
   expect(await news(1_000)).toBe('g fails');
 });
-
-/** The turns of the next calls last until their time is up. */
-function withSlowCallers() {
-  const { turnOf } = LargeAnswers.prototype;
-  return vi.spyOn(LargeAnswers.prototype, 'turnOf').mockImplementation(function (...call) {
-    return { ...turnOf.apply(this, call), end() {} };
-  });
-}
 
 test.for([
   ['a topic', 1],

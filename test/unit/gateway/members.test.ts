@@ -149,22 +149,6 @@ describe.each(['consume', 'take'])('%s', (name) => {
     for (const _ of numbers(16)) await ask(name, request);
   });
 
-  test('a caller keeps its small records when the large ones of others fill the memory', async () => {
-    const { ask, run, admin, pass } = await filled(1, 1, {
-      nodes: 1,
-      settings: { 'gateway.memory.bytes': `${2 ** 22}` },
-    });
-    const { cursor } = await ask(name);
-    await run(admin.createTopic({ name: 'large' }));
-    await ask('send', { topic: 'large', records: [{ value: Buffer.alloc(600_000) }] });
-    const others = [];
-    for (const group of numbers(6)) others.push(await ask('consume', { group, topics: ['large'] }));
-    await pass(1_000);
-    await ask(name, { cursor, leave: true });
-    const first = { group: '0', topics: ['large'], cursor: others[0].cursor, leave: true };
-    await expect(ask('consume', first)).rejects.toThrow(/short of memory/);
-  });
-
   test('a name that does not exist is an error', async () => {
     const { refusal } = await filled(0);
     expect(await refusal(name, { topics: ['none'], queue: 'none' })).toMatch(

@@ -263,6 +263,6 @@ test('a reader is charged for its partitions', async () => {
   using add = vi.spyOn(Sessions.prototype, 'add');
   await ask('read');
   await ask('read', { partition: 0 });
-  const [all, one] = add.mock.results.map(({ value }) => value.heldBytes);
+  const [all, one] = add.mock.results.map(({ value }) => value.partitionBytes);
   expect(all - one).toBeGreaterThan(19 * 250);
 });

@@ -1,0 +1,185 @@
+import { describe, expect, test, vi } from 'vitest';
+import { FetchBuffer } from '../../../src/client/consumer/fetch-buffer.ts';
+import { Worker } from '../../../src/client/queue/worker.ts';
+import { Sessions } from '../../../src/gateway/sessions.ts';
+import { memberCursor } from '../../../src/gateway/tokens.ts';
+import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
+import { gatewayWorld, numbers, withSlowCallers } from './gateway-world.ts';
+
+const MIB = 2 ** 20;
+const LARGE = 600_000;
+
+/** One program has turns for two large answers. */
+async function smallNode({ memoryBytes = 2 * MIB, nodes = 1, partitions = 1 } = {}) {
+  const world = await gatewayWorld(partitions, {
+    nodes,
+    settings: {
+      'queued.max.request.bytes': `${16 * MIB}`,
+      'gateway.memory.bytes': `${memoryBytes}`,
+    },
+  });
+  await world.run(world.admin.createQueue('q', { topics: ['t'] }));
+  /** Sends batches of `count` records to the partitions in turn. */
+  async function fill(batches: number, count = 1) {
+    const value = Buffer.alloc(LARGE / count);
+    for (const at of numbers(batches)) {
+      const partition = Number(at) % partitions;
+      await world.ask('send', { records: Array(count).fill({ value, partition }) });
+    }
+  }
+  return { ...world, fill };
+}
+
+const placesOf = ({ jobs, records = jobs }): string[] =>
+  records.map(({ partition, offset }) => `${partition}.${offset}`);
+const memberOf = ({ cursor }): number => memberCursor.read(cursor).member;
+
+function withOldLeaders() {
+  const { decode } = fetchMethod.request;
+  return vi
+    .spyOn(fetchMethod.request, 'decode')
+    .mockImplementation((bytes) => ({ ...decode(bytes), announceAboveBytes: 0 }));
+}
+
+test.for([
+  { name: 'consume', nodes: 1, waitMs: 1_000 },
+  { name: 'consume', nodes: 3, waitMs: 1 },
+  { name: 'consume', nodes: 1, waitMs: 1_000, hasOldLeaders: true },
+  { name: 'take', nodes: 1, waitMs: 1_000 },
+])('a backlog above the memory comes once: %o', async ({ name, nodes, waitMs, hasOldLeaders }) => {
+  using _ = hasOldLeaders ? withOldLeaders() : undefined;
+  const { ask, begin, run, pass, fill } = await smallNode({ nodes, partitions: 6 });
+  const request = { node: 1, limit: 4, waitMs };
+  const first = [];
+  for (const _ of numbers(6)) first.push(await ask(name, request));
+  await fill(12, 6);
+  using touch = vi.spyOn(Sessions.prototype, 'touch');
+  const places = [];
+  let answers = first;
+  for (let round = 0; places.length < 72; round++) {
+    expect(round).toBeLessThan(40);
+    answers = await run(
+      Promise.all(answers.map(({ cursor }) => begin(name, { ...request, cursor }))),
+    );
+    expect(answers.map(memberOf)).toEqual(first.map(memberOf));
+    places.push(...answers.flatMap(placesOf));
+    await pass(1_500);
+    const members = [...new Set(touch.mock.calls.flat())];
+    expect(members.reduce((sum, each) => sum + each.recordBytes, 0)).toBeLessThan(2 * MIB);
+  }
+  expect([places.length, new Set(places).size]).toEqual([72, 72]);
+});
+
+describe.each(['consume', 'take'])('%s', (name) => {
+  /** Six callers work on a large record each. The node has room for few of them. */
+  async function busyCallers() {
+    const world = await smallNode();
+    await world.fill(7);
+    const requests = numbers(6).map((group) => ({ group, limit: 1 }));
+    const answers = [];
+    for (const request of requests) answers.push(await world.ask(name, request));
+    await world.pass(10_000);
+    return { ...world, requests, answers };
+  }
+
+  test('callers in long work keep their large records, and hold up nobody', async () => {
+    const { ask, requests, answers } = await busyCallers();
+    expect(placesOf(await ask(name, { limit: 1 }))).toHaveLength(1);
+    for (const [at, { cursor }] of answers.entries())
+      await ask(name, { ...requests[at], cursor, leave: true });
+  });
+
+  test('a repeat of a dropped answer gets its records, and the first cursor finishes none', async () => {
+    const { ask, refusal, fill, pass } = await smallNode({ memoryBytes: MIB });
+    const before = await ask(name, { waitMs: 1 });
+    await fill(1);
+    const lost = await ask(name, { cursor: before.cursor });
+    for (const group of numbers(2)) await ask('consume', { group });
+    await pass(1_000);
+    const again = await ask(name, { cursor: before.cursor });
+    expect(again.cursor).not.toBe(lost.cursor);
+    expect(memberOf(again)).toBe(memberOf(before));
+    expect(
+      (again.jobs ?? again.records).map(({ value, attempt }) => [value.length, attempt]),
+    ).toEqual([[LARGE, name === 'take' ? 1 : 0]]);
+    expect(await refusal(name, { cursor: lost.cursor, extend: true })).toMatch(/^FAILED_PRE/);
+    const last = await ask(name, { cursor: lost.cursor });
+    expect(placesOf(last)).toEqual(['0.0']);
+    expect(placesOf(await ask(name, { cursor: last.cursor }))).toEqual([]);
+  });
+
+  test('large answers take turns, also beyond wait_ms', async () => {
+    const { begin, ask, run, pass, fill } = await smallNode({ memoryBytes: 64 * MIB });
+    const requests = [];
+    for (const group of numbers(6))
+      requests.push({ group, cursor: (await ask(name, { group, waitMs: 1 })).cursor });
+    await fill(name === 'take' ? 6 : 1);
+    using _ = withSlowCallers();
+    using pushes = vi.spyOn(FetchBuffer.prototype, 'push');
+    let answered = 0;
+    const polls = requests.map((request) =>
+      begin(name, { ...request, waitMs: 200 }).finally(() => answered++),
+    );
+    await pass(500);
+    expect([answered, pushes.mock.calls.length]).toEqual([2, name === 'take' ? 0 : 2]);
+    for (const answer of await run(Promise.all(polls))) expect(placesOf(answer)).toHaveLength(1);
+  });
+});
+
+test('the worker keeps no copy of a job that its caller has', async () => {
+  const { ask, fill } = await smallNode();
+  await fill(1);
+  using finish = vi.spyOn(Worker.prototype, 'finish');
+  await ask('take', { cursor: (await ask('take')).cursor, leave: true });
+  expect(finish.mock.calls[0][0].job.record).toMatchObject({ offset: 0, value: undefined });
+});
+
+test('while there is room, a member fetches ahead, and each batch once', async () => {
+  const { ask, pass, fill } = await smallNode({ memoryBytes: 64 * MIB });
+  await fill(4);
+  using pushes = vi.spyOn(FetchBuffer.prototype, 'push');
+  let cursor = '';
+  for (const fetched of [2, 3, 4, 4]) {
+    ({ cursor } = await ask('consume', { cursor, limit: 1 }));
+    await pass(1_500);
+    expect(pushes).toHaveBeenCalledTimes(fetched);
+  }
+});
+
+/** Its call waits behind others, with a batch that is compressed. */
+async function queuedMember(world, partition = 0) {
+  const { ask, begin, root, run, pass } = world;
+  const { cursor } = await ask('consume', { node: 1, waitMs: 1 });
+  const producer = root.producer({ compression: 'lz4' });
+  await run(producer.send({ topic: 't', partition, value: 'a'.repeat(LARGE) }));
+  using _ = withSlowCallers();
+  const reads = numbers(16).map(() => begin('read', { node: 1 }).catch(() => {}));
+  await pass(200);
+  const poll = begin('consume', { node: 1, cursor });
+  await pass(200);
+  return { poll, reads };
+}
+
+test('a member that waits for a turn leaves at once when its node stops', async () => {
+  const world = await smallNode({ nodes: 3, partitions: 2, memoryBytes: 64 * MIB });
+  const { poll } = await queuedMember(world);
+  const stopped = world.cluster.servers.node(1).server.close();
+  const { cursor, records } = await world.run(poll);
+  expect([records, memberCursor.read(cursor).serial]).toEqual([[], 0]);
+  await world.run(stopped);
+});
+
+test.for([0, 1])(
+  'a batch of partition %i that waits for a turn goes only to its owner',
+  async (at) => {
+    const world = await smallNode({ partitions: 2, memoryBytes: 64 * MIB });
+    const { poll, reads } = await queuedMember(world, at);
+    const others = [];
+    void world.root
+      .consumer({ group: 'g', topics: ['t'] })
+      .run(({ partition, offset }) => others.push(`${partition}.${offset}`));
+    const own = placesOf(await world.run(poll));
+    await world.run(Promise.all(reads));
+    expect([...own, ...others]).toEqual([`${at}.0`]);
+  },
+);

@@ -69,7 +69,7 @@ export const logSettings: SettingGroup<LogConfig> = {
     key: 'log.journal.bytes',
     default: 64 * MIB,
     min: 1,
-    doc: 'Largest size of the commit journal, which makes the small commits of all partitions durable with one write. This much may be held in memory, and replayed at the start after an unclean stop.',
+    doc: 'Largest size of the commit journal, which makes the small commits of all partitions durable with one write. This much may be held in memory, and replayed at the start after an unclean stop. A disk with less than twice this beyond its reserve is used without the journal.',
   }),
   journalCommitMaxBytes: setting.bytes({
     key: 'log.journal.commit.max.bytes',

@@ -161,6 +161,7 @@ export class LogDirectory {
         clock,
         reporter,
         owedBytes: () => this.#shared.flusher.queuedBytes + this.#shared.journal.heldBytes,
+        onChecked: (spareBytes) => this.#shared.journal.fitInto(spareBytes),
       },
     );
     this.#shared = {

@@ -14,6 +14,8 @@ export interface DiskSpaceParts {
   readonly reporter: LogReporter;
   /** Bytes that were appended but are not in the files yet. */
   owedBytes(): number;
+  /** Called after each check with the free space beyond the reserve. */
+  onChecked?(spareBytes: number): void;
 }
 
 const GIB = 1024 ** 3;
@@ -172,6 +174,7 @@ export class DiskSpace {
     this.#totalBytes = totalBytes;
     this.#reserveBytes = Math.floor(reserve);
     this.#allowedBytes = isShort ? 0 : room * SHARE_PER_LOOK;
+    this.#parts.onChecked?.(freeBytes - reserve);
     if (isShort === this.#isShort) return;
     this.#isShort = isShort;
     const fields = { path, freeBytes, reserveBytes: this.#reserveBytes };

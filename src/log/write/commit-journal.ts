@@ -89,6 +89,7 @@ export class CommitJournal {
   #running: Promise<void> = Promise.resolve();
   readonly #frame = new ByteWriter();
   #ageTimer: Timer | null = null;
+  #fitsDisk = true;
   #isStopped = false;
 
   constructor(
@@ -107,7 +108,7 @@ export class CommitJournal {
 
   /** False if logs should write to their files instead. */
   get hasRoom(): boolean {
-    return this.heldBytes + this.#waitingBytes < this.#settings.maxBytes;
+    return this.#fitsDisk && this.heldBytes + this.#waitingBytes < this.#settings.maxBytes;
   }
 
   /** Whether a commit has taken longer than `stallMs`. */
@@ -153,6 +154,16 @@ export class CommitJournal {
     round.bytes += bytes;
     this.#waitingBytes += bytes;
     return round.done;
+  }
+
+  /**
+   * Tells how much space the disk has for records. The journal needs its size twice, as the files of
+   * the logs get the same bytes. With less it takes no commits and frees its space, so that it never
+   * is the reason for a full disk.
+   */
+  fitInto(spareBytes: number): void {
+    this.#fitsDisk = spareBytes >= 2 * this.#settings.maxBytes;
+    if (!this.#fitsDisk) void this.release();
   }
 
   /** Whether the journal has durable entries of this log. */

@@ -10,7 +10,6 @@ test('a compaction that cannot fit makes no disk refuse records, and costs no de
     settings: {
       'log.disk.free.min.bytes': `${4 * MIB}`,
       'log.cleaner.backoff.ms': '1s',
-      'log.journal.commit.max.bytes': '0',
       'log.cleaner.io.max.bytes.per.second': `${MIB}`,
     },
   });

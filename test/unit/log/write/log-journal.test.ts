@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { journalFile } from '../../../../src/log/format/file-names.ts';
 import { readCheckpoints } from '../../../../src/log/write/checkpoint-file.ts';
 import { offset } from '../../../../src/model/ids.ts';
 import { JOURNAL, LogWorld, makeBatch, ROOT } from '../log-world.ts';
@@ -122,6 +123,22 @@ describe('a log with a batch that only the journal has', () => {
     world.machine.disk.clearFaults();
     await world.crashAndOpen('power');
     expect(await world.readAll()).toHaveLength(3);
+  });
+
+  it('leaves the journal, which frees its space, while the disk is nearly full', async () => {
+    const world = await behind({ diskFreeMinBytes: 0 });
+    const { faults } = world.machine.disk;
+    faults.spaceLeft = world.config.journalBytes;
+    await world.run(world.directory.space());
+    await world.settle(100);
+    const part = await world.run(world.env.files.stat(`${ROOT}/${journalFile(1)}`));
+    expect(part).toBeUndefined();
+    await world.appendDurably(makeBatch());
+    expect(await sizeOf(world)).toBe(3 * length);
+    faults.spaceLeft = 3 * world.config.journalBytes;
+    await world.run(world.directory.space());
+    await world.appendDurably(makeBatch());
+    expect(await sizeOf(world)).toBe(3 * length);
   });
 
   it('is truncated while its file is written and a commit is under way', async () => {

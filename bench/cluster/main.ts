@@ -6,6 +6,7 @@ import { runAccess } from './access.ts';
 import { runBackup } from './backup.ts';
 import { runCuts } from './cuts.ts';
 import { failover } from './failover.ts';
+import { runIdle } from './idle.ts';
 import { runJobs } from './jobs.ts';
 import { runKeyIndex } from './key-index.ts';
 import { runManyGroups } from './many-groups.ts';
@@ -21,7 +22,7 @@ import { runStoreCopies } from './store-copies.ts';
 import { runUnary } from './unary.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000] | access [PART… --rounds 9] | unary [PART… --rounds 5] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000] | access [PART… --rounds 9] | unary [PART… --rounds 5] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -39,6 +40,7 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
             parts: polls, rates
   refill    gives a node an empty disk; how fast it is filled again, and what a steady producer notices
   backup    backs up one node and restores it; speed beside a plain copy, and memory; then how long a cut holds producers, which --gib 0 measures alone
+  idle      the CPU of three empty nodes; --compare runs those of that commit beside them
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;
 
@@ -55,6 +57,7 @@ const MEASURES = [
   'jobs',
   'schedules',
   'access',
+  'idle',
   'pauses',
   'unary',
 ];
@@ -87,6 +90,7 @@ async function main(): Promise<number> {
   const wires = canCut ? new NamespaceWires(ids, 'varve-bench', '10.77.77') : loopback;
   const nodes = new ClusterNodes(folder, ids, wires, { servesHttp: what === 'backup' });
   try {
+    if (what === 'idle') return await runIdle(folder, values.compare);
     if (what === 'pauses') return await runPauses(folder, loads, values.compare);
     if (what === 'backup' && values.gib !== '0') await runBackup(folder, Number(values.gib));
     if (what === 'schedules') return await runSchedules(folder, Number(values.records));

@@ -60,7 +60,7 @@ export async function runPauses(
   return 0;
 }
 
-function buildRevision(folder: string, revision: string): string {
+export function buildRevision(folder: string, revision: string): string {
   const [tree, built] = [join(folder, 'tree'), join(folder, 'package')];
   mkdirSync(tree);
   checkOut(revision, tree);

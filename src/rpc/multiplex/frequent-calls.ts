@@ -7,6 +7,7 @@ const FREQUENT: ReadonlySet<string> = new Set([
   '/varve.v1.TransactionService/CommitTransactionOffsets',
   '/varve.v1.TransactionService/EndTransaction',
   '/varve.v1.ScheduleService/Schedule',
+  '/varve.internal.v1.ControllerService/Heartbeat',
   '/varve.internal.v1.TransactionPeerService/Enlist',
   '/varve.internal.v1.TransactionPeerService/WriteMarkers',
   '/varve.internal.v1.SchedulerService/StoreScheduled',

@@ -86,7 +86,8 @@ export class Member implements Session {
   readonly #options: MemberOptions;
   readonly #polls: LongPolls;
   readonly #closed = Promise.withResolvers<number | undefined>();
-  readonly #over = new AbortController();
+  /** Aborts when the calls that wait for a turn no longer need one. */
+  #queueing = new AbortController();
   #serial = 0;
   /** The serial of the last answer that the caller has finished. */
   #finished = 0;
@@ -158,7 +159,8 @@ export class Member implements Session {
 
   /** A call that runs needs its records. A few stay, or a caller with short waits might get none. */
   dropRecords(): void {
-    if (this.#calls > this.#queuedCalls || this.recordBytes <= SMALL_ANSWER_BYTES) return;
+    const isUsed = this.#calls > (this.hasUnfinished ? 0 : this.#queuedCalls);
+    if (isUsed || this.recordBytes <= SMALL_ANSWER_BYTES) return;
     this.#kept = [];
     this.#source.drop();
   }
@@ -181,8 +183,7 @@ export class Member implements Session {
     this.#ended = { reason };
     this.#lease?.cancel();
     this.#options.onEnd();
-    this.#polls.wake();
-    this.#over.abort(reason);
+    this.#wakeCalls();
     const finished = this.#finished;
     this.#closed.resolve(
       this.#source.close(why).then(
@@ -248,9 +249,23 @@ export class Member implements Session {
   }
 
   async #queue({ neededBytes }: NeedsTurn, turn: Turn): Promise<void> {
+    const { signal } = this.#queueing;
     this.#queuedCalls++;
     this.#options.onQueued();
-    await turn.take(neededBytes, this.#over.signal).finally(() => this.#queuedCalls--);
+    try {
+      await turn.take(neededBytes, signal);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      this.#queuedCalls--;
+    }
+  }
+
+  #wakeCalls(): void {
+    this.#polls.wake();
+    if (this.#queuedCalls === 0) return;
+    this.#queueing.abort();
+    this.#queueing = new AbortController();
   }
 
   #take(limit: number, turn: Turn): NeedsTurn | undefined {
@@ -267,7 +282,7 @@ export class Member implements Session {
     this.#unfinished = taken.length;
     this.#serial++;
     this.#answeredMs = this.#node.env.clock.monotonicMs();
-    this.#polls.wake();
+    this.#wakeCalls();
     return undefined;
   }
 

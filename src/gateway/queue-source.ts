@@ -13,7 +13,6 @@ import { ANSWER_BYTES, sizeOf } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_JOBS = 1_000;
-const NO_CONTENT = { key: undefined, value: undefined, headers: [] };
 
 export function queueOf(call: Call, queue: string): Subject {
   demandOn(call, 'queue', queue, 'Read');
@@ -73,7 +72,7 @@ class QueueSource implements Source {
       const { record, topic, partition, attempt } = delivery.job;
       const job = { ...record, topic, partition, attempt, jobId: ++this.#lastId };
       // Only the answer keeps the content, so that the node can drop it during the job.
-      Object.assign(delivery.job, { record: { ...record, ...NO_CONTENT } });
+      delivery.dropContent();
       this.#inHand.set(job.jobId, delivery);
       jobs.push(job);
       this.#bytesInHand += sizeOf(job);

@@ -2,6 +2,7 @@ import type { ConsumerRecord } from '../client/api/records.ts';
 import { type BatchSource, RecordPuller } from '../client/consumer/consumer-pullers.ts';
 import type { FetchedBatch } from '../client/consumer/fetch-buffer.ts';
 import type { Fetcher } from '../client/consumer/fetcher.ts';
+import type { PartitionReader } from '../client/consumer/partition-reader.ts';
 import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
@@ -35,6 +36,10 @@ export class FetchedRecords {
   #dueBytes = 0;
   /** The memory that the last answer and the rest of its batch keep. */
   #answerBytes = 0;
+  /** Partitions that have given records in this round. After a drop, the others come first. */
+  #served = new WeakSet<PartitionReader>();
+  /** No batch was taken since the last drop. */
+  #isDropped = false;
 
   /** @param source gives the batches of `fetcher` */
   constructor(fetcher: Fetcher, source: BatchSource) {
@@ -64,7 +69,8 @@ export class FetchedRecords {
 
   /** Lets go of all records. The next `take` fetches those again that it has not given out. */
   drop(): void {
-    this.#fetcher.dropAll();
+    this.#fetcher.suspend();
+    this.#isDropped = true;
     this.#puller = undefined;
     this.#next = undefined;
     this.#dueBytes = 0;
@@ -72,7 +78,7 @@ export class FetchedRecords {
   }
 
   #begin(): RecordPuller<Uint8Array, Uint8Array> {
-    this.#fetcher.wake();
+    this.#fetcher.resume((reader) => this.#served.has(reader));
     const source = { ...this.#source, take: () => this.#takeBatch() };
     return new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
   }
@@ -88,6 +94,10 @@ export class FetchedRecords {
       return undefined;
     }
     this.#dueBytes = Math.max(0, this.#dueBytes - next.batch.sizeInBytes);
+    // The others had nothing, so the next round begins.
+    if (this.#isDropped && this.#served.has(next.reader)) this.#served = new WeakSet();
+    this.#isDropped = false;
+    this.#served.add(next.reader);
     return next;
   }
 

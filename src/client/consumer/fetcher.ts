@@ -37,6 +37,8 @@ const NO_BYTES = new Uint8Array(0);
 const REPLICA_FAILURES_MAX = 3;
 /** Kafka's clients keep their choice of a replica equally long. */
 const REPLICA_CHECK_MS = 5 * 60_000;
+/** A distant leader needs about so much longer than a near one to begin a fetch. */
+const HEAD_START_MS = 50;
 
 /**
  * Prefetches partitions over one stream per broker. It reopens a lost stream and sends the
@@ -57,6 +59,7 @@ export class Fetcher {
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
+  #isSuspended = false;
   #closed = false;
 
   /** @param readers may grow; call `wake` after adding or moving one */
@@ -106,12 +109,25 @@ export class Fetcher {
     this.buffer.drop(reader);
   }
 
-  /** Drops all that was fetched and not taken. It ends the streams, as only new ones announce again. */
-  dropAll(): void {
+  /**
+   * Drops all that was fetched and not taken, and fetches nothing until `resume`. It ends the
+   * streams, as only new ones announce again.
+   */
+  suspend(): void {
+    this.#isSuspended = true;
     const connections = [...this.#connections.values()];
     this.#connections.clear();
     for (const connection of connections) connection.close();
     for (const reader of this.#readers.all) this.buffer.drop(reader);
+  }
+
+  /** The other partitions get a head start on the late ones. */
+  resume(isLate: (reader: PartitionReader) => boolean): void {
+    this.#isSuspended = false;
+    const { all } = this.#readers;
+    const lateMs = this.#env.clock.monotonicMs() + HEAD_START_MS;
+    if (!all.every(isLate)) for (const reader of all.filter(isLate)) reader.retryAtMs = lateMs;
+    this.wake();
   }
 
   /** Starts fetching idle partitions, at the end of this turn of the event loop. */
@@ -120,7 +136,7 @@ export class Fetcher {
     this.#turnIsDue = true;
     this.#env.timers.nextTurn(() => {
       this.#turnIsDue = false;
-      if (!this.#closed) this.#position();
+      if (!this.#closed && !this.#isSuspended) this.#position();
     });
   }
 

@@ -34,7 +34,7 @@ export interface Holder {
 
 /** One job from its arrival to the confirmation of its outcome. */
 export class Delivery implements AsyncScope {
-  readonly job: DeliveredJob;
+  job: DeliveredJob;
   /** Whether a failure makes it a dead letter. */
   readonly isLastAttempt: boolean;
   /** Undefined while the worker claims it from a new leader. */
@@ -94,6 +94,20 @@ export class Delivery implements AsyncScope {
     this.#controller ??= new AbortController();
     if (this.#abort !== undefined) this.#controller.abort(this.#abort.reason);
     return this.#controller.signal;
+  }
+
+  /** The size of its key, value and headers. */
+  get contentBytes(): number {
+    const { key, value, headers } = this.job.record;
+    let bytes = (key?.length ?? 0) + (value?.length ?? 0);
+    for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0);
+    return bytes;
+  }
+
+  /** Frees its key, value and headers. No outcome or claim needs them. */
+  dropContent(): void {
+    const record = { ...this.job.record, key: undefined, value: undefined, headers: [] };
+    this.job = { ...this.job, record };
   }
 
   /** Only the first outcome counts. */

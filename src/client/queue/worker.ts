@@ -108,10 +108,10 @@ export class Worker {
     return this.#arrived.size > 0 && this.#running.size < this.#concurrency;
   }
 
-  /** The size of the values of the jobs that have not begun. */
+  /** The size of the jobs that have not begun. */
   get waitingBytes(): number {
     let sum = 0;
-    for (const { job } of this.#arrived) sum += job.record.value?.length ?? 0;
+    for (const { contentBytes } of this.#arrived) sum += contentBytes;
     return sum;
   }
 

@@ -70,6 +70,20 @@ test.for([
   expect([places.length, new Set(places).size]).toEqual([72, 72]);
 });
 
+test.for([1, 3])('partitions on %i nodes take turns, also between drops', async (nodes) => {
+  const { ask, pass, fill } = await smallNode({ nodes, partitions: 3, memoryBytes: MIB });
+  await fill(9, 6);
+  const partitions = [];
+  let cursor = '';
+  for (const _ of numbers(6)) {
+    const answer = await ask('consume', { node: 1, cursor, limit: 1 });
+    ({ cursor } = answer);
+    partitions.push(answer.records[0].partition);
+    await pass(1_500);
+  }
+  expect(partitions.sort()).toEqual([0, 0, 1, 1, 2, 2]);
+});
+
 describe.each(['consume', 'take'])('%s', (name) => {
   /** Six callers work on a large record each. The node has room for few of them. */
   async function busyCallers() {
@@ -108,6 +122,19 @@ describe.each(['consume', 'take'])('%s', (name) => {
     expect(placesOf(await ask(name, { cursor: last.cursor }))).toEqual([]);
   });
 
+  test('a repeat that waits for a turn gets the answer of its first attempt', async () => {
+    const { ask, begin, run, pass } = await smallNode({ memoryBytes: MIB });
+    const { cursor } = await ask(name, { waitMs: 1 });
+    await ask('send', { records: [{ value: Buffer.alloc(1_000_000) }] });
+    using _ = withSlowCallers();
+    const reads = numbers(2).map(() => begin('read', {}));
+    await pass(100);
+    const attempts = numbers(2).map(() => begin(name, { cursor }));
+    const [first, repeat] = await run(Promise.all([...attempts, ...reads]));
+    expect(repeat.cursor).toBe(first.cursor);
+    expect(placesOf(await ask(name, { cursor: first.cursor }))).toEqual([]);
+  });
+
   test('large answers take turns, also beyond wait_ms', async () => {
     const { begin, ask, run, pass, fill } = await smallNode({ memoryBytes: 64 * MIB });
     const requests = [];
@@ -124,6 +151,21 @@ describe.each(['consume', 'take'])('%s', (name) => {
     expect([answered, pushes.mock.calls.length]).toEqual([2, name === 'take' ? 0 : 2]);
     for (const answer of await run(Promise.all(polls))) expect(placesOf(answer)).toHaveLength(1);
   });
+});
+
+test.for(['key', 'header'])('jobs with a large %s take turns', async (part) => {
+  const { ask, begin, run, pass } = await smallNode({ memoryBytes: 64 * MIB });
+  for (const at of numbers(3)) {
+    const value = Buffer.alloc(LARGE, at);
+    const record = part === 'key' ? { key: value } : { headers: [{ key: 'h', value }] };
+    await ask('send', { records: [record] });
+  }
+  using _ = withSlowCallers();
+  let answered = 0;
+  const polls = numbers(3).map(() => begin('take', {}).finally(() => answered++));
+  await pass(500);
+  expect(answered).toBe(2);
+  await run(Promise.all(polls));
 });
 
 test('the worker keeps no copy of a job that its caller has', async () => {

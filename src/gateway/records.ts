@@ -32,24 +32,26 @@ export class FetchedRecords {
   #turn: Turn | undefined;
   /** The next batch, while it waits for a turn. */
   #next: (FetchedBatch & { readonly generation: number }) | undefined;
-  /** Of announced records that are on their way or in the buffer. */
-  #dueBytes = 0;
   /** The memory that the last answer and the rest of its batch keep. */
   #answerBytes = 0;
   /** Partitions that have given records in this round. After a drop, the others come first. */
-  #served = new WeakSet<PartitionReader>();
+  #served: WeakSet<PartitionReader>;
   /** No batch was taken since the last drop. */
   #isDropped = false;
 
-  /** @param source gives the batches of `fetcher` */
-  constructor(fetcher: Fetcher, source: BatchSource) {
+  /**
+   * @param source gives the batches of `fetcher`
+   * @param late partitions that let the others come first
+   */
+  constructor(fetcher: Fetcher, source: BatchSource, late: readonly PartitionReader[] = []) {
+    this.#served = new WeakSet(late);
     this.#fetcher = fetcher;
     this.#source = source;
   }
 
   get heldBytes(): number {
-    const fetchedBytes = this.#fetcher.buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0);
-    return Math.max(fetchedBytes, this.#dueBytes) + this.#answerBytes;
+    const { buffer, dueBytes } = this.#fetcher;
+    return dueBytes + buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0) + this.#answerBytes;
   }
 
   /** The records that are at hand. An error is thrown only after the records before it. */
@@ -58,7 +60,6 @@ export class FetchedRecords {
     // A leader sends as much as its credit allows.
     const neededBytes = announcedBytes > 0 ? Math.max(announcedBytes, PREFETCH_BYTES) : 0;
     if (!turn.tryTake(neededBytes)) return { neededBytes };
-    this.#dueBytes += announcedBytes;
     this.#fetcher.sendAnnounced();
     this.#turn = turn;
     const records = this.#pull(limit);
@@ -73,7 +74,6 @@ export class FetchedRecords {
     this.#isDropped = true;
     this.#puller = undefined;
     this.#next = undefined;
-    this.#dueBytes = 0;
     this.#answerBytes = 0;
   }
 
@@ -93,9 +93,9 @@ export class FetchedRecords {
       this.#next = { ...next, generation: next.reader.generation };
       return undefined;
     }
-    this.#dueBytes = Math.max(0, this.#dueBytes - next.batch.sizeInBytes);
-    // The others had nothing, so the next round begins.
-    if (this.#isDropped && this.#served.has(next.reader)) this.#served = new WeakSet();
+    // The others had nothing, so the next round begins. One that waits for its quota keeps its turn.
+    const isRoundOver = this.#served.has(next.reader) && !this.#fetcher.isHeadStartMissed;
+    if (this.#isDropped && isRoundOver) this.#served = new WeakSet();
     this.#isDropped = false;
     this.#served.add(next.reader);
     return next;

@@ -1,5 +1,6 @@
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { consumerSettings } from '../client/consumer/consumer-options.ts';
+import type { BatchSource } from '../client/consumer/consumer-pullers.ts';
 import { Fetcher } from '../client/consumer/fetcher.ts';
 import { PartitionReader, ReaderTable } from '../client/consumer/partition-reader.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -73,6 +74,9 @@ export class TopicReader implements Session {
     // A caller that gets a new reader each time must not always be served the same partition first.
     const turn = env.random.uint32();
     for (const at of offsets.keys()) table.add(this.#partitions[(at + turn) % offsets.length]!);
+    // Nor must the nearest leader always answer first.
+    const leaderOf = ({ partition }: PartitionReader) => topic.partitions[partition]!.leaderId;
+    const late = table.all.filter((each) => leaderOf(each) !== leaderOf(table.all[0]!));
     const settings = consumerSettings(
       {
         topics: [topic.name],
@@ -93,12 +97,13 @@ export class TopicReader implements Session {
     );
     const { buffer } = this.#fetcher;
     const wait = () => buffer.whenArrived().then(() => true);
-    this.#records = new FetchedRecords(this.#fetcher, {
+    const source: BatchSource = {
       take: () => buffer.take(),
       advance: (reader, offset) => buffer.advance(reader, offset),
       wait,
       end() {},
-    });
+    };
+    this.#records = new FetchedRecords(this.#fetcher, source, late);
     this.#polls = new LongPolls(env.timers, wait);
     this.#cleanups = [onEnd, () => this.#fetcher.close(), client.retain()];
   }

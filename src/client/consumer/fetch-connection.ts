@@ -39,6 +39,8 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
   readonly silence: Silence = new Silence();
   /** Of records that the broker holds back until `sendAnnounced`. */
   announcedBytes = 0;
+  /** Of those records, from `sendAnnounced` until they arrive or may no longer come. */
+  dueBytes = 0;
   readonly #announceAboveBytes: number;
   readonly #isolationLevel: IsolationLevel;
   readonly #events: FetchConnectionEvents;
@@ -109,11 +111,13 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
   }
 
   stop({ topic, partition }: TopicPartition): void {
+    this.dueBytes = 0;
     this.#send({ correlationId: ++this.#correlationId, stops: [{ topic, partition }] });
   }
 
   sendAnnounced(): void {
     if (this.announcedBytes === 0) return;
+    this.dueBytes = this.announcedBytes;
     this.announcedBytes = 0;
     this.#send({ correlationId: ++this.#correlationId, sendAnnounced: true });
   }
@@ -132,6 +136,7 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
       const bytes = fetched.records[0]?.length ?? 0;
       this.#creditBytes -= bytes;
       this.#heldBytes += bytes;
+      if (bytes > 0 || fetched.error !== undefined) this.dueBytes = 0;
       this.announcedBytes += fetched.announcedBytes ?? 0;
       this.#events.onFetched(this, fetched);
     }

@@ -37,8 +37,8 @@ const NO_BYTES = new Uint8Array(0);
 const REPLICA_FAILURES_MAX = 3;
 /** Kafka's clients keep their choice of a replica equally long. */
 const REPLICA_CHECK_MS = 5 * 60_000;
-/** A distant leader needs about so much longer than a near one to begin a fetch. */
-const HEAD_START_MS = 50;
+/** A leader that hangs or throttles keeps its head start for so long. */
+const HEAD_START_MS = 250;
 
 /**
  * Prefetches partitions over one stream per broker. It reopens a lost stream and sends the
@@ -51,6 +51,8 @@ export class Fetcher {
   readonly #readers: ReaderTable;
   /** Records that have arrived and wait for the caller. */
   readonly buffer: FetchBuffer;
+  /** The last head start has run out before its leaders had answered. */
+  isHeadStartMissed = false;
   readonly #leaders: LeaderFinder;
   readonly #budget: PrefetchBudget;
   readonly #connections = new Map<number, FetchConnection>();
@@ -60,6 +62,9 @@ export class Fetcher {
   #turnIsDue = false;
   #timer: Timer | undefined;
   #isSuspended = false;
+  /** While some readers have a head start that may bring records, no other begins. */
+  readonly #ahead = new Set<PartitionReader>();
+  #aheadUntilMs = 0;
   #closed = false;
 
   /** @param readers may grow; call `wake` after adding or moving one */
@@ -99,7 +104,15 @@ export class Fetcher {
     return sum;
   }
 
+  /** The size of announced records that are on their way. */
+  get dueBytes(): number {
+    let sum = 0;
+    for (const { dueBytes } of this.#connections.values()) sum += dueBytes;
+    return sum;
+  }
+
   sendAnnounced(): void {
+    if (this.#ahead.size > 0 && this.announcedBytes > 0) this.#renewHeadStart();
     for (const connection of this.#connections.values()) connection.sendAnnounced();
   }
 
@@ -107,6 +120,7 @@ export class Fetcher {
   stop(reader: PartitionReader): void {
     reader.link?.connection.stop(reader);
     this.buffer.drop(reader);
+    this.#endHeadStartOf(reader);
   }
 
   /**
@@ -121,13 +135,23 @@ export class Fetcher {
     for (const reader of this.#readers.all) this.buffer.drop(reader);
   }
 
-  /** The other partitions get a head start on the late ones. */
+  /** The late partitions begin when one of the others has records, or when none of those has any. */
   resume(isLate: (reader: PartitionReader) => boolean): void {
     this.#isSuspended = false;
+    this.isHeadStartMissed = false;
+    this.#ahead.clear();
     const { all } = this.#readers;
-    const lateMs = this.#env.clock.monotonicMs() + HEAD_START_MS;
-    if (!all.every(isLate)) for (const reader of all.filter(isLate)) reader.retryAtMs = lateMs;
+    if (all.some(isLate)) for (const reader of all) if (!isLate(reader)) this.#ahead.add(reader);
+    this.#renewHeadStart();
+  }
+
+  #renewHeadStart(): void {
+    this.#aheadUntilMs = this.#env.clock.monotonicMs() + HEAD_START_MS;
     this.wake();
+  }
+
+  #endHeadStartOf(reader: PartitionReader): void {
+    if (this.#ahead.delete(reader) && this.#ahead.size === 0) this.wake();
   }
 
   /** Starts fetching idle partitions, at the end of this turn of the event loop. */
@@ -158,7 +182,13 @@ export class Fetcher {
     if (this.isFinished) this.buffer.wake();
     const nowMs = this.#env.clock.monotonicMs();
     const groups = new Map<FetchConnection, PartitionReader[]>();
-    let wakeMs = Number.POSITIVE_INFINITY;
+    // A leader that has announced records waits for the caller, so its time does not run.
+    if (this.#ahead.size > 0 && nowMs >= this.#aheadUntilMs && this.announcedBytes === 0) {
+      this.isHeadStartMissed = true;
+      this.#ahead.clear();
+    }
+    const isTimed = this.#ahead.size > 0 && nowMs < this.#aheadUntilMs;
+    let wakeMs = isTimed ? this.#aheadUntilMs : Number.POSITIVE_INFINITY;
     for (const reader of this.#readers.all) {
       if (nowMs >= reader.replicaCheckAtMs || this.#hasNewLeader(reader)) this.#beginAgain(reader);
       const { isPlaced, isPaused, isHalted, isFinished } = reader;
@@ -168,6 +198,8 @@ export class Fetcher {
         wakeMs = Math.min(wakeMs, found);
         continue;
       }
+      // Its stream is open already, and so gets its share of the budget.
+      if (this.#ahead.size > 0 && !this.#ahead.has(reader)) continue;
       const group = groups.get(found);
       if (group === undefined) groups.set(found, [reader]);
       else group.push(reader);
@@ -184,6 +216,7 @@ export class Fetcher {
           : Number.POSITIVE_INFINITY;
       }
     }
+    for (const reader of this.#ahead) if (reader.link === undefined) this.#endHeadStartOf(reader);
     this.#closeUnneeded();
     // Granted last, when the number of streams that share the budget is known.
     this.#budget.grantAll();
@@ -316,6 +349,9 @@ export class Fetcher {
       this.#refused(reader!, error, fetched);
     } else if (bytes.length > 0) {
       this.#arrived(reader!, bytes, connection);
+      for (const each of this.#ahead) this.#endHeadStartOf(each);
+    } else if (fetched.lastStableOffset <= reader!.fetchOffset) {
+      this.#endHeadStartOf(reader!);
     }
   }
 

@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { FetchBuffer } from '../../../src/client/consumer/fetch-buffer.ts';
+import { FetchConnection } from '../../../src/client/consumer/fetch-connection.ts';
 import { Worker } from '../../../src/client/queue/worker.ts';
 import { Sessions } from '../../../src/gateway/sessions.ts';
 import { memberCursor } from '../../../src/gateway/tokens.ts';
@@ -82,6 +83,45 @@ test.for([1, 3])('partitions on %i nodes take turns, also between drops', async 
     await pass(1_500);
   }
   expect(partitions.sort()).toEqual([0, 0, 1, 1, 2, 2]);
+});
+
+test.for(['distant leaders', 'a quota'])('no partition starves with %s', async (cause) => {
+  const world = await smallNode({ nodes: 3, partitions: 3, memoryBytes: MIB });
+  const { ask, pass, fill, env, run, admin } = world;
+  await fill(6, 6);
+  const delayMs = cause === 'a quota' ? 0 : 200;
+  if (delayMs === 0) await run(admin.setQuota({ user: 'root' }, { consumerByteRate: 100_000 }));
+  const { onMessage } = FetchConnection.prototype;
+  using _ = vi.spyOn(FetchConnection.prototype, 'onMessage').mockImplementation(function (message) {
+    env.timers.after(this.nodeId === 1 ? 0 : delayMs, () => onMessage.call(this, message));
+  });
+  const partitions = new Set();
+  let cursor = '';
+  for (const _ of numbers(9)) {
+    const answer = await ask('consume', { node: 1, cursor, limit: 1, waitMs: 1_000 });
+    ({ cursor } = answer);
+    for (const { partition } of answer.records) partitions.add(partition);
+    await pass(1_100);
+  }
+  expect([...partitions].sort()).toEqual([0, 1, 2]);
+});
+
+test('announced records of a partition that a member has lost count no longer', async () => {
+  const { ask, begin, run, pass, fill, admin } = await smallNode({ memoryBytes: 64 * MIB });
+  const { cursor } = await ask('consume', { waitMs: 1 });
+  await fill(1);
+  using touch = vi.spyOn(Sessions.prototype, 'touch');
+  const { sendAnnounced } = FetchConnection.prototype;
+  using _ = vi.spyOn(FetchConnection.prototype, 'sendAnnounced').mockImplementation(function () {
+    using _ = vi.spyOn(fetchMethod.request, 'encode').mockReturnValue(new Uint8Array(0));
+    sendAnnounced.call(this);
+  });
+  await run(begin('consume', { cursor, waitMs: 1 }));
+  const [[member]] = touch.mock.calls;
+  expect(member.recordBytes).toBeGreaterThan(LARGE);
+  await run(admin.deleteTopic('t'));
+  await pass(5_000);
+  expect(member.recordBytes).toBe(0);
 });
 
 describe.each(['consume', 'take'])('%s', (name) => {

@@ -18,6 +18,26 @@ test('a cursor outlasts its node, can be used again, and covers new partitions',
   }
 });
 
+test('all partitions advance for a caller that gets a new reader each time', async () => {
+  const { ask, pass, elapsedMs } = await gatewayWorld(3);
+  const send = (partition: number) =>
+    ask('send', { records: Array(20).fill({ partition, value: bytes('a') }) });
+  await send(2);
+  // Leaders without records hold up nobody.
+  const startMs = elapsedMs();
+  const answers = [];
+  for (const _ of numbers(8)) answers.push(await ask('read', { node: 1, limit: 1 }));
+  expect(elapsedMs() - startMs).toBeLessThan(250);
+  for (const partition of [0, 1]) await send(partition);
+  await pass(100);
+  // The first calls move the kept readers away from this cursor.
+  const { cursor } = answers[0];
+  const partitions = new Set();
+  for (const _ of numbers(24))
+    partitions.add((await ask('read', { node: 1, limit: 1, cursor })).records[0].partition);
+  expect([...partitions].sort()).toEqual([0, 1, 2]);
+});
+
 test('it leaves out aborted records and markers, and waits for new records', async () => {
   const { ask, begin, drain, root, run, failure, pass } = await gatewayWorld();
   const producer = root.producer({ transactionalId: 'x' });

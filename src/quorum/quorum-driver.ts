@@ -140,8 +140,8 @@ export class QuorumDriver {
     });
     this.#ticker = new Ticker(options.tickMs, parts, {
       ticksAtOnce: () => (this.#stoppedBy === null ? this.#node.ticksAtOnce : 0),
-      tick: () => {
-        if (this.#stoppedBy === null) this.#perform(this.#node.tick());
+      tick: (isLate) => {
+        if (this.#stoppedBy === null) this.#perform(this.#node.tick(isLate));
       },
     });
   }

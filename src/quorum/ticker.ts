@@ -3,7 +3,8 @@ import type { Clock, Timer, Timers } from '../env/ports.ts';
 export interface Ticked {
   /** How many ticks may come together, at the time of the last one; 0 if it needs none. */
   ticksAtOnce(): number;
-  tick(): void;
+  /** @param isLate the process has woken more than a tick after its time */
+  tick(isLate: boolean): void;
 }
 
 /**
@@ -32,7 +33,7 @@ export class Ticker {
     while (this.#left > 1 && this.#clock.monotonicMs() >= this.#lastTickMs + this.#tickMs) {
       this.#left--;
       this.#lastTickMs += this.#tickMs;
-      this.#ticked.tick();
+      this.#ticked.tick(false);
     }
   }
 
@@ -56,9 +57,10 @@ export class Ticker {
 
   #wake(): void {
     const ticks = this.#left;
+    const isLate = this.#clock.monotonicMs() - this.#lastTickMs > (ticks + 1) * this.#tickMs;
     // What the ticks cause must not begin the next sleep before all of them have passed.
     this.#left = 1;
-    for (let tick = 0; tick < ticks; tick++) this.#ticked.tick();
+    for (let tick = 0; tick < ticks; tick++) this.#ticked.tick(isLate && tick === ticks - 1);
     this.#left = 0;
     this.plan();
   }

@@ -52,7 +52,8 @@ export class Follower implements Role {
   /** Several while the leader is on time. They reach no timeout, even if this node stands still. */
   get ticksAtOnce(): number {
     const { quietHeartbeatTicks, electionTicks } = this.#context.config;
-    if (this.#leader === null || this.#ticks > quietHeartbeatTicks) return 1;
+    const isOnTime = this.#leader !== null && this.#ticks <= quietHeartbeatTicks;
+    if (!isOnTime || this.#context.overloadedTicks > 0) return 1;
     return Math.max(1, Math.min(quietHeartbeatTicks, electionTicks - 1 - this.#ticks));
   }
 

@@ -86,6 +86,8 @@ export class Leader implements Role {
   }
 
   get isFollowed(): boolean {
+    // The heartbeats of reads then help to keep the followers from campaigning.
+    if (this.#context.overloadedTicks > 0) return false;
     const answered = [...this.replication.all].filter(({ hasAnswered }) => hasAnswered);
     return this.#areMajority(answered.map(({ member }) => member));
   }
@@ -218,9 +220,10 @@ export class Leader implements Role {
     this.#beginReads();
   }
 
-  /** All members have the whole log, and nothing waits for an answer. */
+  /** All members have the whole log, nothing waits for an answer, and this node keeps its times. */
   get #isQuiet(): boolean {
-    const { log, writes } = this.#context;
+    const { log, writes, overloadedTicks } = this.#context;
+    if (overloadedTicks > 0) return false;
     const { index } = log.last;
     if (this.#handover !== null || !this.#reads.isEmpty || writes.persistedIndex < index)
       return false;

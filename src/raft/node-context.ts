@@ -23,6 +23,8 @@ export class NodeContext {
   #effects: RaftEffect[] = [];
   /** How many of the next rounds of votes or pre-votes get a short timeout. */
   hurriedRounds = 0;
+  /** For how many more ticks this node counts as overloaded. See `RaftNode.tick`. */
+  overloadedTicks = 0;
 
   constructor(self: Member, config: RaftConfig, stored: StoredState, random: () => number) {
     this.self = self;

@@ -26,6 +26,9 @@ import { type RaftConfig, validateRaftConfig } from './raft-config.ts';
 import type { LoadedChunk } from './replication.ts';
 import type { Role, Transitions } from './role.ts';
 
+/** A node counts as overloaded for this many election timeouts after a late tick. */
+const OVERLOADED_TIMEOUTS = 20;
+
 export interface RaftStatus {
   readonly role: RoleName;
   readonly epoch: LeaderEpoch;
@@ -125,8 +128,8 @@ export class RaftNode {
   }
 
   /**
-   * Whether this node leads, and a majority has answered its last heartbeat. Unlike a read it
-   * proves nothing, as another node may have been elected since.
+   * Whether this node leads, is not overloaded, and a majority has answered its last heartbeat.
+   * Unlike a read it proves nothing, as another node may have been elected since.
    */
   get isFollowed(): boolean {
     return this.#role instanceof Leader && this.#role.isFollowed;
@@ -144,8 +147,16 @@ export class RaftNode {
     return this.#context.takeEffects();
   }
 
-  /** A tick of the driver's clock has passed. `RaftConfig` counts timeouts in ticks. */
-  tick(): readonly RaftEffect[] {
+  /**
+   * A tick of the driver's clock has passed. `RaftConfig` counts timeouts in ticks.
+   *
+   * @param isLate the process is overloaded. For a while it then saves neither heartbeats nor
+   * wake-ups: the delays of single ticks add up, and so lengthen its timeouts.
+   */
+  tick(isLate = false): readonly RaftEffect[] {
+    const context = this.#context;
+    if (isLate) context.overloadedTicks = OVERLOADED_TIMEOUTS * context.config.electionTicks;
+    else if (context.overloadedTicks > 0) context.overloadedTicks--;
     this.#role.tick();
     return this.#context.takeEffects();
   }

@@ -4,7 +4,7 @@ import { Scheduler } from '../../simulation/env/scheduler.ts';
 import { SimulatedMachine } from '../../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
 
-/** Ticks of 100 ms. `times` has the time of each, in whole ticks. */
+/** Ticks of 100 ms. `times` has the time of each in whole ticks, negative if it was late. */
 function ticking(ticksAtOnce: number) {
   const scheduler = new Scheduler(new SimulatedRandom(1));
   const machine = new SimulatedMachine({ seed: 1, name: 'here', scheduler });
@@ -12,7 +12,7 @@ function ticking(ticksAtOnce: number) {
   const times: number[] = [];
   const ticker = new Ticker(100, machine.env, {
     ticksAtOnce: () => node.ticksAtOnce,
-    tick: () => times.push(Math.round(scheduler.nowMs / 100)),
+    tick: (isLate) => times.push(Math.round(scheduler.nowMs / 100) * (isLate ? -1 : 1)),
   });
   ticker.plan();
   return { scheduler, machine, node, times, ticker };
@@ -42,7 +42,7 @@ test('a process that stood still counts only the ticks of one sleep', async () =
   ticker.catchUp();
   machine.resume();
   await scheduler.run(5_100);
-  expect(times).toEqual([50, 50, 50]);
+  expect(times).toEqual([50, 50, -50]);
 });
 
 test('no tick comes while none is needed, or after the end', async () => {

@@ -204,6 +204,10 @@ test('a leader sends half as many heartbeats while all members have its whole lo
   expect(heartbeatsIn8Ticks(), 'node 3 is behind').toBe(4);
   one.matched(3, 1);
   expect(heartbeatsIn8Ticks()).toBe(2);
+  one.run(one.node.tick(true));
+  expect(heartbeatsIn8Ticks(), 'it is overloaded').toBe(4);
+  for (let rounds = 0; rounds < 25; rounds++) heartbeatsIn8Ticks();
+  expect(heartbeatsIn8Ticks()).toBe(2);
   one.ask(one.node.read(1));
   expect(heartbeatsIn8Ticks(), 'a read waits').toBe(4);
 });

@@ -35,10 +35,11 @@ const LOOKS_PER_TURN = 64;
  * free.
  */
 export class Flusher {
+  /** Watches the writes and fsyncs of segments. */
+  readonly stalls: StallWatch;
   readonly #settings: FlusherSettings;
   readonly #timers: Timers;
   readonly #health: DiskHealth;
-  readonly #stalls: StallWatch;
   /** Logs that wait for a cycle, first come first served. */
   readonly #waiting = new Set<Flushable>();
   /** The waiting logs that were not offered to the journal yet. */
@@ -59,12 +60,12 @@ export class Flusher {
     this.#settings = settings;
     this.#timers = timers;
     this.#health = health;
-    this.#stalls = new StallWatch(timers, settings.stallMs, onStall);
+    this.stalls = new StallWatch(timers, settings.stallMs, onStall);
   }
 
-  /** Whether a cycle has taken longer than `stallMs`. */
+  /** Whether a write to segments has taken longer than `stallMs`. */
   get isStalled(): boolean {
-    return this.#stalls.isStalled;
+    return this.stalls.isStalled;
   }
 
   /** The bytes of all logs that wait to be written. */
@@ -128,7 +129,7 @@ export class Flusher {
 
   #run(log: Flushable): void {
     this.#running.add(log);
-    const endWatch = this.#stalls.begin();
+    const endWatch = this.stalls.begin();
     const done = (): void => {
       endWatch();
       this.#running.delete(log);

@@ -265,8 +265,9 @@ export class LogTrimmer {
       (await readers.use(segment, intervalBytes, (open) => maxTimestampOf(open, segment)));
     if (known >= 0) return known;
     const stat = await files.stat(segment.path('.log'));
-    // The file is not written yet, so the segment counts as new.
-    return stat?.modifiedMs ?? Number.MAX_SAFE_INTEGER;
+    // While the file lacks the newest records, its time is not theirs. The segment counts as new.
+    const isWritten = stat !== undefined && segment.writtenBytes === segment.sizeInBytes;
+    return isWritten ? stat.modifiedMs : Number.MAX_SAFE_INTEGER;
   }
 
   async #replay(

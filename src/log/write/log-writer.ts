@@ -104,7 +104,8 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   /** Closes the file that is open for writing. The next write opens it again. */
   async letGo(): Promise<void> {
     try {
-      await this.run(() => this.disk.letGo());
+      // It must not wait for a commit, as the journal may be waiting for this very handle.
+      await this.#inLane(() => this.disk.letGo());
     } catch {
       // The data directory is out of service, which was reported.
     }
@@ -205,7 +206,9 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     const { tail } = this.#journal;
     if (tail === null || state.isIdle) return;
     const { segment, point } = tail;
-    const bytes = await this.disk.writeJournaled(segment, isDurable);
+    // No commit waits for this, so nothing else would notice that the file hangs.
+    const endWatch = this.#shared.flusher.stalls.begin();
+    const bytes = await this.disk.writeJournaled(segment, isDurable).finally(endWatch);
     // A truncation waits in the lane, and may remove these batches.
     if (state.isTruncating) return;
     if (bytes > 0) state.tail.written(point.endOffset);

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { FileError } from '../../../../src/env/ports.ts';
 import { journalFile } from '../../../../src/log/format/file-names.ts';
 import { readCheckpoints } from '../../../../src/log/write/checkpoint-file.ts';
 import { offset } from '../../../../src/model/ids.ts';
+import { countOpen } from '../count-open.ts';
 import { JOURNAL, LogWorld, makeBatch, ROOT } from '../log-world.ts';
 
 async function journaling(config = {}): Promise<LogWorld> {
@@ -56,6 +58,36 @@ it('what is cut is in the file before, and void in the journal', async () => {
   expect(await sizeOf(world)).toBe(length);
   await world.crashAndOpen('power');
   expect(world.log.logEndOffset).toBe(1);
+});
+
+it('a log gives up its file handle while its commit waits for one', async () => {
+  const world = new LogWorld(1);
+  world.config = { ...world.config, ...JOURNAL };
+  const { files } = world.env;
+  const count = countOpen(files);
+  await world.start();
+  await world.appendDurably(makeBatch());
+  await world.settle(2000);
+  const open = files.open.bind(files);
+  files.open = (path, mode) =>
+    path.includes('commit-journal') && count.open > 0
+      ? Promise.reject(new FileError('EMFILE', path, 'open'))
+      : open(path, mode);
+  world.append(makeBatch());
+  await world.settle(2000);
+  expect(world.log.flushedOffset).toBe(2);
+});
+
+it('retention takes a record without a timestamp for new while its file lacks it', async () => {
+  const world = await journaling();
+  world.topicConfig = { ...world.topicConfig, retentionMs: 60_000 };
+  await world.appendDurably(makeBatch({ timestampMs: -1 }));
+  // Keeps the periodic checks from deleting the first record.
+  world.highWatermark = () => 0;
+  await world.settle(61_000);
+  await world.appendDurably(makeBatch({ timestampMs: -1 }));
+  await world.run(world.log.applyRetention(world.env.clock.wallMs(), offset(2)));
+  expect(world.log.logStartOffset).toBe(0);
 });
 
 describe('a log with a batch that only the journal has', () => {
@@ -123,6 +155,15 @@ describe('a log with a batch that only the journal has', () => {
     world.machine.disk.clearFaults();
     await world.crashAndOpen('power');
     expect(await world.readAll()).toHaveLength(3);
+  });
+
+  it.each(['write', 'sync'] as const)('reports a %s of its file that hangs', async (operation) => {
+    const world = await behind();
+    world.machine.disk.plan({ operation, path: /orders-0.*\.log/, isStuck: true });
+    if (operation === 'sync') void world.directory.emptyJournal();
+    await world.settle(30_000);
+    expect(world.directory.isStalled).toBe(true);
+    expect(world.stalls).not.toEqual([]);
   });
 
   it('leaves the journal, which frees its space, while the disk is nearly full', async () => {

@@ -197,6 +197,8 @@ async function voidInSecondPart(
   const path = /other-0.*\.log/;
   disk.plan({ operation: 'write', path, ...hindrance });
   await append(900);
+  // The second part takes the commits when the checkpoints name it.
+  await world.settle(25);
   await world.run(world.log.truncateTo(offset(1)));
   await world.appendDurably(makeBatch({ tag: 2 }), leaderEpoch(1));
   return () => append(900);

@@ -18,6 +18,7 @@ import { DiskHealth } from './disk/disk-health.ts';
 import { DiskSpace } from './disk/disk-space.ts';
 import { RetiredFolders } from './disk/retired-folders.ts';
 import { retryingFiles } from './disk/retrying-files.ts';
+import { StallWatch } from './disk/stall-watch.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
 import { retiredFolder } from './format/file-names.ts';
 import { Log } from './log.ts';
@@ -111,7 +112,6 @@ export class LogDirectory {
   readonly #renamed = new Map<string, RenamedLog>();
   readonly #renameLanes = Array.from({ length: RENAMED_AT_A_TIME }, () => new SerialLane());
   #renameSteps = 0;
-  readonly #journalReleases = new SerialLane();
   readonly #retired: RetiredFolders;
   readonly #scrubber: Scrubber;
   readonly cleaner: LogCleaner<Log>;
@@ -144,9 +144,9 @@ export class LogDirectory {
       reporter.error({ err: error }, 'the data directory is out of service');
       owner.onFailure(error);
     });
-    const { flushStallMs: stallMs, unwrittenMaxBytes: maxQueuedBytes } = config;
-    const flushing = { concurrency, stallMs, maxQueuedBytes };
-    const journaling = { directory: path, maxBytes: config.journalBytes, stallMs };
+    const stalls = new StallWatch(timers, config.flushStallMs, (ms) => owner.onFlushStall(ms));
+    const flushing = { concurrency, maxQueuedBytes: config.unwrittenMaxBytes };
+    const journaling = { directory: path, maxBytes: config.journalBytes };
     const checkpointing = { directory: path, intervalMs: config.checkpointIntervalMs };
     this.#checkpointFile = new CheckpointFile(checkpointing, { files, timers }, health, {
       prepare: () => this.#prepareCheckpoints(),
@@ -177,13 +177,17 @@ export class LogDirectory {
       random: ports.random,
       files,
       health,
+      stalls,
       reporter,
-      flusher: new Flusher(flushing, timers, health, (ms) => owner.onFlushStall(ms)),
-      journal: new CommitJournal(journaling, { files, timers }, health, {
-        onCommit: () => this.#checkpointFile.changed(),
-        savePoint: () => this.#checkpointFile.save(),
-        onStall: (ms) => owner.onFlushStall(ms),
-      }),
+      flusher: new Flusher(flushing, timers, health, stalls),
+      journal: new CommitJournal(
+        journaling,
+        { files, timers, health, stalls },
+        {
+          onCommit: () => this.#checkpointFile.changed(),
+          savePoint: () => this.#checkpointFile.save(),
+        },
+      ),
       writeBehind: new WriteBehind(timers),
       readers: new SegmentReaders({ limit: config.openSegmentsMax }, files, reporter),
       readBuffers: new ReadBuffers(),
@@ -303,8 +307,7 @@ export class LogDirectory {
 
   /** Whether a write or fsync has taken longer than `log.flush.stall.ms`. */
   get isStalled(): boolean {
-    const { flusher, journal } = this.#shared;
-    return flusher.isStalled || journal.isStalled;
+    return this.#shared.stalls.isStalled;
   }
 
   get path(): string {
@@ -436,7 +439,7 @@ export class LogDirectory {
    * deleted logs.
    */
   async emptyJournal(): Promise<void> {
-    if (!this.#isClosed) await this.#journalReleases.run(() => this.#shared.journal.release());
+    if (!this.#isClosed) await this.#shared.journal.release();
   }
 
   /** Removes the kept files of damaged logs, except those that are still needed. */
@@ -457,7 +460,6 @@ export class LogDirectory {
     // Running deletions would otherwise change the folder after another process has taken it over.
     await Promise.allSettled([...this.#renamed.values()].map((each) => each.settled()));
     await Promise.allSettled([...this.#leaving.values(), this.#truncatedTails.settled()]);
-    await this.#journalReleases.run(async () => {});
     // The largest first, as the next start would take longest to read those.
     const logs = [...this.#logs.values()].sort((a, b) => b.sizeInBytes - a.sizeInBytes);
     const { clock } = this.#ports;

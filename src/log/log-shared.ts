@@ -2,6 +2,7 @@ import type { Clock, FileSystem, Random, Timers } from '../env/ports.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { DiskHealth } from './disk/disk-health.ts';
 import type { DiskSpace } from './disk/disk-space.ts';
+import type { StallWatch } from './disk/stall-watch.ts';
 import type { LogConfig } from './log-config.ts';
 import type { LogReports } from './log-reports.ts';
 import type { ReadAhead } from './read/read-ahead.ts';
@@ -28,6 +29,7 @@ export interface LogShared {
   readonly random: Random;
   readonly files: FileSystem;
   readonly health: DiskHealth;
+  readonly stalls: StallWatch;
   readonly space: DiskSpace;
   /**
    * Removes the files that are kept of a partition's damaged log, as its new log needs the space.

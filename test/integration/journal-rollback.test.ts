@@ -1,4 +1,4 @@
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { BrokerProcess, TemporaryFolder } from '../support/processes.ts';
@@ -12,7 +12,7 @@ test('the last release and this one read the journal that a crash of the other h
   const data = `${folder.path}/data`;
   const settings = ['log.journal.partitions.min=1', 'log.marks.interval.ms=1h'];
   await using node = new BrokerProcess(data, ...settings.flatMap((set) => ['--set', set]));
-  const segmentBytes = () => statSync(`${data}/t-0/${'0'.repeat(20)}.log`).size;
+  const segment = `${data}/t-0/${'0'.repeat(20)}.log`;
   const sent: string[] = [];
   for (const program of [released, undefined, released, undefined]) {
     node.program = program;
@@ -31,10 +31,11 @@ test('the last release and this one read the journal that a crash of the other h
       sent.push(value);
     };
     await send();
-    const before = segmentBytes();
+    const before = statSync(segment).size;
     for (let n = 1; n < RECORDS; n++) await send();
     await node.kill();
-    expect(segmentBytes(), 'only the journal has the records').toBe(before);
+    // Only the journal has the other records durably. The segment may have got them unsynced.
+    truncateSync(segment, before);
     expect(readdirSync(data).join()).toContain('commit-journal');
   }
 });

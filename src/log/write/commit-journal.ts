@@ -2,7 +2,7 @@ import { ByteWriter } from '../../codec/writer.ts';
 import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
 import { forEachLimited } from '../../env/serial-lane.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
-import { StallWatch } from '../disk/stall-watch.ts';
+import type { StallWatch } from '../disk/stall-watch.ts';
 import { entryBytes, type JournalEntry, type JournalPoint } from '../format/journal-format.ts';
 import { JournalPart } from './journal-part.ts';
 
@@ -16,8 +16,13 @@ export interface CommitJournalSettings {
   readonly directory: string;
   /** The size limit of both parts together. */
   readonly maxBytes: number;
-  /** Commits that take longer, in ms, are reported as stalls. */
-  readonly stallMs: number;
+}
+
+export interface CommitJournalParts {
+  readonly files: FileSystem;
+  readonly timers: Timers;
+  readonly health: DiskHealth;
+  readonly stalls: StallWatch;
 }
 
 export interface JournalEvents {
@@ -25,7 +30,6 @@ export interface JournalEvents {
   onCommit(): void;
   /** Resolves when `point` is durable. A start then knows which parts there must be. */
   savePoint(): Promise<void>;
-  onStall(stalledMs: number): void;
 }
 
 /** The entries of the next frame. `done` resolves when they are durable. */
@@ -92,28 +96,18 @@ export class CommitJournal {
   #fitsDisk = true;
   #isStopped = false;
 
-  constructor(
-    settings: CommitJournalSettings,
-    ports: { readonly files: FileSystem; readonly timers: Timers },
-    health: DiskHealth,
-    events: JournalEvents,
-  ) {
+  constructor(settings: CommitJournalSettings, parts: CommitJournalParts, events: JournalEvents) {
     this.#settings = settings;
-    this.#files = ports.files;
-    this.#timers = ports.timers;
-    this.#health = health;
+    this.#files = parts.files;
+    this.#timers = parts.timers;
+    this.#health = parts.health;
     this.#events = events;
-    this.#stalls = new StallWatch(ports.timers, settings.stallMs, (ms) => events.onStall(ms));
+    this.#stalls = parts.stalls;
   }
 
   /** False if logs should write to their files instead. */
   get hasRoom(): boolean {
     return this.#fitsDisk && this.heldBytes + this.#waitingBytes < this.#settings.maxBytes;
-  }
-
-  /** Whether a commit has taken longer than `stallMs`. */
-  get isStalled(): boolean {
-    return this.#stalls.isStalled;
   }
 
   /** The most bytes that the logs may still have to write to their files. */

@@ -1,6 +1,6 @@
 import type { Timers } from '../../env/ports.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
-import { StallWatch } from '../disk/stall-watch.ts';
+import type { StallWatch } from '../disk/stall-watch.ts';
 
 /** A log that has something to write. */
 export interface Flushable {
@@ -16,8 +16,6 @@ export interface Flushable {
 export interface FlusherSettings {
   /** How many logs write their files at a time. */
   readonly concurrency: number;
-  /** Cycles that take longer, in ms, are reported as stalls. */
-  readonly stallMs: number;
   /** The most bytes of all logs together that may wait to be written. */
   readonly maxQueuedBytes: number;
 }
@@ -35,11 +33,10 @@ const LOOKS_PER_TURN = 64;
  * free.
  */
 export class Flusher {
-  /** Watches the writes and fsyncs of segments. */
-  readonly stalls: StallWatch;
   readonly #settings: FlusherSettings;
   readonly #timers: Timers;
   readonly #health: DiskHealth;
+  readonly #stalls: StallWatch;
   /** Logs that wait for a cycle, first come first served. */
   readonly #waiting = new Set<Flushable>();
   /** The waiting logs that were not offered to the journal yet. */
@@ -51,21 +48,11 @@ export class Flusher {
   #startIsDue = false;
   #queuedBytes = 0;
 
-  constructor(
-    settings: FlusherSettings,
-    timers: Timers,
-    health: DiskHealth,
-    onStall: (stalledMs: number) => void,
-  ) {
+  constructor(settings: FlusherSettings, timers: Timers, health: DiskHealth, stalls: StallWatch) {
     this.#settings = settings;
     this.#timers = timers;
     this.#health = health;
-    this.stalls = new StallWatch(timers, settings.stallMs, onStall);
-  }
-
-  /** Whether a write to segments has taken longer than `stallMs`. */
-  get isStalled(): boolean {
-    return this.stalls.isStalled;
+    this.#stalls = stalls;
   }
 
   /** The bytes of all logs that wait to be written. */
@@ -129,7 +116,7 @@ export class Flusher {
 
   #run(log: Flushable): void {
     this.#running.add(log);
-    const endWatch = this.stalls.begin();
+    const endWatch = this.#stalls.begin();
     const done = (): void => {
       endWatch();
       this.#running.delete(log);

@@ -207,7 +207,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     if (tail === null || state.isIdle) return;
     const { segment, point } = tail;
     // No commit waits for this, so nothing else would notice that the file hangs.
-    const endWatch = this.#shared.flusher.stalls.begin();
+    const endWatch = this.#shared.stalls.begin();
     const bytes = await this.disk.writeJournaled(segment, isDurable).finally(endWatch);
     // A truncation waits in the lane, and may remove these batches.
     if (state.isTruncating) return;

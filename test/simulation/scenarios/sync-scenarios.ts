@@ -248,6 +248,22 @@ export const syncScenarios: readonly SyncScenario[] = [
     },
   },
   {
+    name: 'a part of the journal that the checkpoints are about to name',
+    async play(stage) {
+      const { world } = stage;
+      world.config = { ...world.config, ...JOURNAL };
+      await world.start();
+      await world.appendDurably(makeBatch({}));
+      // The first sync of the folder is for the part, and the second for the checkpoints.
+      await stage.crashAt('power', { path: new RegExp(`^${ROOT}$`), count: 2 }, () => {
+        world.append(makeBatch({}));
+        return new Promise(() => {});
+      });
+      await world.open();
+      return await stage.check({ least: 1, most: 1 });
+    },
+  },
+  {
     name: 'a journal that an orderly stop has removed',
     async play({ world }) {
       world.config = { ...world.config, ...JOURNAL };

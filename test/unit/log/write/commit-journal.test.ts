@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DiskHealth } from '../../../../src/log/disk/disk-health.ts';
+import { StallWatch } from '../../../../src/log/disk/stall-watch.ts';
 import type { JournalEntry } from '../../../../src/log/format/journal-format.ts';
 import { readJournal } from '../../../../src/log/recovery/journal-replay.ts';
 import { CommitJournal, type JournalUser } from '../../../../src/log/write/commit-journal.ts';
@@ -40,10 +41,11 @@ function world(maxBytes = 1_000_000) {
   let commits = 0;
   const hooks = { savePoint: async (): Promise<void> => {} };
   const stalls: number[] = [];
-  const journal = new CommitJournal({ directory: '.', maxBytes, stallMs: 100 }, env, health, {
+  const watch = new StallWatch(env.timers, 100, (ms) => stalls.push(ms));
+  const parts = { ...env, health, stalls: watch };
+  const journal = new CommitJournal({ directory: '.', maxBytes }, parts, {
     onCommit: () => commits++,
     savePoint: () => hooks.savePoint(),
-    onStall: (ms) => stalls.push(ms),
   });
   return {
     machine,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DiskHealth } from '../../../../src/log/disk/disk-health.ts';
+import { StallWatch } from '../../../../src/log/disk/stall-watch.ts';
 import { type Flushable, Flusher } from '../../../../src/log/write/flusher.ts';
 import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 
@@ -8,8 +9,13 @@ function world(concurrency: number) {
   const failures: Error[] = [];
   const stalls: number[] = [];
   const health = new DiskHealth((error) => failures.push(error));
-  const settings = { concurrency, stallMs: 100, maxQueuedBytes: 10 };
-  const flusher = new Flusher(settings, env.timers, health, (ms) => stalls.push(ms));
+  const settings = { concurrency, maxQueuedBytes: 10 };
+  const flusher = new Flusher(
+    settings,
+    env.timers,
+    health,
+    new StallWatch(env.timers, 100, (ms) => stalls.push(ms)),
+  );
   const running = new Set<string>();
   const seen = { most: 0, cycles: [] as string[], journaled: [] as string[] };
   const log = (name: string, ms = 10, isForJournal = false): Flushable => ({

@@ -13,6 +13,8 @@ export const USUAL_LIMIT = 500;
 /** An answer ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const ANSWER_BYTES: number = 1024 * 1024;
 export const PREFETCH_BYTES: number = 512 * 1024;
+/** A leader that waits for its quota keeps its turn so often. One that is always late must lose it. */
+const MAX_MISSES = 3;
 const NO_HEADERS: Record['headers'] = [];
 
 /** At least what a record takes in an answer. */
@@ -36,6 +38,8 @@ export class FetchedRecords {
   #answerBytes = 0;
   /** Partitions that have given records in this round. After a drop, the others come first. */
   #served: WeakSet<PartitionReader>;
+  /** The head starts that were missed in this round. */
+  #misses = 0;
   /** No batch was taken since the last drop. */
   #isDropped = false;
 
@@ -93,9 +97,12 @@ export class FetchedRecords {
       this.#next = { ...next, generation: next.reader.generation };
       return undefined;
     }
-    // The others had nothing, so the next round begins. One that waits for its quota keeps its turn.
-    const isRoundOver = this.#served.has(next.reader) && !this.#fetcher.isHeadStartMissed;
-    if (this.#isDropped && isRoundOver) this.#served = new WeakSet();
+    // The others had nothing or are late, so the next round may begin.
+    const isAgain = this.#isDropped && this.#served.has(next.reader);
+    if (isAgain && (!this.#fetcher.isHeadStartMissed || ++this.#misses > MAX_MISSES)) {
+      this.#served = new WeakSet();
+      this.#misses = 0;
+    }
     this.#isDropped = false;
     this.#served.add(next.reader);
     return next;

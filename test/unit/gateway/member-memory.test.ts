@@ -106,6 +106,25 @@ test.for(['distant leaders', 'a quota'])('no partition starves with %s', async (
   expect([...partitions].sort()).toEqual([0, 1, 2]);
 });
 
+test('partitions take turns beside a leader that hangs', async () => {
+  const { ask, pass, fill, env } = await smallNode({ nodes: 3, partitions: 3, memoryBytes: MIB });
+  await fill(9, 6);
+  const { onMessage } = FetchConnection.prototype;
+  using _ = vi.spyOn(FetchConnection.prototype, 'onMessage').mockImplementation(function (message) {
+    if (this.nodeId < 3) env.timers.after(5 * this.nodeId, () => onMessage.call(this, message));
+  });
+  const partitions = [];
+  let cursor = '';
+  for (const _ of numbers(9)) {
+    const answer = await ask('consume', { node: 1, cursor, limit: 1, waitMs: 1_000 });
+    ({ cursor } = answer);
+    partitions.push(answer.records[0].partition);
+    await pass(1_100);
+  }
+  // The first two answers are of the first round.
+  expect(new Set(partitions.slice(2)).size).toBe(2);
+});
+
 test('announced records of a partition that a member has lost count no longer', async () => {
   const { ask, begin, run, pass, fill, admin } = await smallNode({ memoryBytes: 64 * MIB });
   const { cursor } = await ask('consume', { waitMs: 1 });

@@ -135,12 +135,10 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     const { pending } = this.#journal;
     this.#exclusive++;
     return this.#inLane(async () => {
-      try {
-        if (pending !== null) await pending;
-        await work();
-      } finally {
-        this.#exclusive--;
-      }
+      if (pending !== null) await pending;
+      await work();
+      // After a failure the state of the files is unknown, so no commit may follow.
+      this.#exclusive--;
     });
   }
 

@@ -182,6 +182,18 @@ describe('a log with a batch that only the journal has', () => {
     expect(await sizeOf(world)).toBe(3 * length);
   });
 
+  it('commits nothing to the journal behind bytes whose fsync has failed', async () => {
+    const world = await behind();
+    world.machine.disk.plan({ operation: 'sync', path: /\.log$/, delayMs: 50, code: 'EIO' });
+    world.append(makeBatch({ valueBytes: 140_000 }));
+    await world.settle(20);
+    world.append(makeBatch());
+    await world.settle(200);
+    expect(world.failures).toMatchObject([{ message: expect.stringContaining('EIO') }]);
+    expect(world.log.writer.commitToJournal()).toBe(false);
+    expect(world.log.flushedOffset).toBe(2);
+  });
+
   it('is truncated while its file is written and a commit is under way', async () => {
     const world = await behind();
     world.machine.disk.plan({ operation: 'sync', path: /orders-0.*\.log/, delayMs: 200 });

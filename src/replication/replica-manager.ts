@@ -712,7 +712,9 @@ export class ReplicaManager implements LookupState {
   #throttleOf({ topicId, topicPartition }: Partition, follower: NodeId): CopyThrottle {
     if (!this.#moveThrottle.hasLimit) return this.#throttle;
     const state = this.#image.topics.get(topicId)?.partitions[topicPartition.partition];
-    return state?.adding.includes(follower) ? this.#moveThrottle : this.#throttle;
+    // A new replica may hear of its move before this broker does.
+    const isOld = state?.replicas.includes(follower) && !state.adding.includes(follower);
+    return isOld ? this.#throttle : this.#moveThrottle;
   }
 
   #findForFollower({

@@ -1,7 +1,8 @@
-import { dirname, resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { FileError, type FileSystem } from '../env/ports.ts';
-import { parseFolder, parseJournalFile, parseOffsetFile } from '../log/format/file-names.ts';
-import type { CommandContext } from './command-context.ts';
+import { parseFolder, parseOffsetFile } from '../log/format/file-names.ts';
+import type { JournalWrite } from '../log/format/journal-format.ts';
+import { inspectJournal, writesOfFolder } from '../log/recovery/inspect-journal.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 
 /** The folder of a partition, with the totals of its segments. */
@@ -39,35 +40,40 @@ export async function findPartitionFolders(
   );
 }
 
-/** The folder that holds a partition's folder, and the names in it. */
-export interface DataDirectoryListing {
-  readonly path: string;
-  readonly names: readonly string[];
+/** The commit journal of the data directory that holds a partition's folder. */
+export interface JournalOfFolders {
+  readonly directory: string;
+  /** Why the journal cannot be read. */
+  readonly problem: string | undefined;
+  /** What the segments of a folder may lack. */
+  writesOf(folder: PartitionFolder): Promise<readonly JournalWrite[]>;
 }
 
-/** Undefined if the user has the right to read only the partition. */
-export async function listDataDirectory(
+export async function findJournal(
   files: FileSystem,
   partition: PartitionFolder,
-): Promise<DataDirectoryListing | undefined> {
-  const path = dirname(resolve(partition.path));
-  try {
-    return { path, names: await files.list(path) };
-  } catch (error) {
-    if (!(error instanceof FileError)) throw error;
-    return undefined;
-  }
+): Promise<JournalOfFolders> {
+  const directory = dirname(resolve(partition.path));
+  const journal = (await mayList(files, directory)) && (await inspectJournal(files, directory));
+  return {
+    directory,
+    problem: typeof journal === 'string' ? journal : undefined,
+    writesOf: async ({ path }) =>
+      typeof journal === 'object'
+        ? await writesOfFolder(files, journal, { path, name: basename(resolve(path)) })
+        : [],
+  };
 }
 
-/** Warns if segments may lack records that only the commit journal has. */
-export function warnOfJournal(
-  directory: DataDirectoryListing | undefined,
-  { errors }: CommandContext,
-): void {
-  if (!directory?.names.some((name) => parseJournalFile(name) !== undefined)) return;
-  errors.tell(
-    `warning: ${directory.path} has a commit journal, so its segments may lack the newest records; they have all after the node has stopped in order\n`,
-  );
+/** The user may have the right to read only the partition. */
+async function mayList(files: FileSystem, directory: string): Promise<boolean> {
+  try {
+    await files.list(directory);
+    return true;
+  } catch (error) {
+    if (!(error instanceof FileError)) throw error;
+    return false;
+  }
 }
 
 async function asPartitionFolder(

@@ -158,7 +158,7 @@ const logTargets: readonly Target[] = [
     weight: 2,
     corpus: [
       encodeCheckpoints([], NO_JOURNAL),
-      encodeCheckpoints([mark(0), mark(1)], { part: 2, position: 99 }),
+      encodeCheckpoints([mark(0), mark(1)], { part: 2, position: 99, parts: [2, 3] }),
     ],
     run: (bytes) => void decodeCheckpoints(bytes),
     refuses: isCorrupt,

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { NodeFiles } from '../../src/env/node-files.ts';
@@ -7,7 +7,7 @@ import { until } from '../support/cluster-processes.ts';
 import { command } from '../support/command.ts';
 import { BrokerProcess, TemporaryFolder } from '../support/processes.ts';
 
-test('the log tools warn of the journal of a killed node, and verify finds damage in it', async () => {
+test('the log tools read what only the journal of a killed node has, and verify finds damage in it', async () => {
   using folder = new TemporaryFolder();
   const data = `${folder.path}/data`;
   await using node = new BrokerProcess(data);
@@ -15,16 +15,23 @@ test('the log tools warn of the journal of a killed node, and verify finds damag
   await using client = await connect({ brokers: [node.address] });
   await client.admin().createTopic({ name: 't', partitionCount: 1 });
   const producer = client.producer({ value: 'string' });
+  let sent = 0;
   // Damage counts as such only below a checkpoint.
   await until('a checkpoint covers the journal', async () => {
-    await producer.send({ topic: 't', value: 'v' });
+    await producer.send({ topic: 't', value: `v${sent++}` });
     return (await readCheckpoints(new NodeFiles(), data)).journal.position > 200;
   });
   await node.kill();
 
-  const warning = expect.stringContaining(`warning: ${data} has a commit journal`);
-  expect(await command(['log', 'dump', `${data}/t-0`])).toMatchObject({ code: 0, stderr: warning });
-  expect(await command(['log', 'verify', data])).toMatchObject({ code: 0, stderr: warning });
+  // As after a power cut: the segment ends inside its second batch, which was not fsynced.
+  const segment = `${data}/t-0/${'0'.repeat(20)}.log`;
+  truncateSync(segment, 12 + readFileSync(segment).readInt32BE(8) + 20);
+  const dump = await command(['log', 'dump', '--records', `${data}/t-0`]);
+  expect(dump).toMatchObject({ code: 0, stderr: '' });
+  expect(dump.stdout.match(/(?<="value":")v\d+/g)).toEqual(
+    Array.from({ length: sent }, (_, n) => `v${n}`),
+  );
+  expect(await command(['log', 'verify', data])).toMatchObject({ code: 0, stderr: '' });
   const journal = `${data}/${readdirSync(data).find((name) => name.startsWith('commit-journal'))}`;
   const bytes = readFileSync(journal);
   bytes[100] ^= 1;
@@ -34,6 +41,8 @@ test('the log tools warn of the journal of a killed node, and verify finds damag
   expect(stdout).toMatch(
     /commit-journal.\d+ is damaged: .* write commit-journal.\d+ into a file cut-tails/,
   );
+  const { stderr } = await command(['log', 'dump', `${data}/t-0`]);
+  expect(stderr).toContain('warning: the newest records may be missing');
   rmSync(journal);
   expect(await command(['log', 'verify', data])).toMatchObject({
     code: 1,

@@ -21,7 +21,7 @@ export interface ScanRange {
  * batch. If that is not the end of the range, `problem` says what is there.
  */
 export class BatchScanner {
-  readonly #file: File;
+  readonly #file: Pick<File, 'read'>;
   readonly #to: number;
   #position: number;
   #problem: string | null = null;
@@ -29,7 +29,7 @@ export class BatchScanner {
   /** Position in the file of the first byte of `#chunk`. */
   #chunkStart: number;
 
-  constructor(file: File, range: ScanRange) {
+  constructor(file: Pick<File, 'read'>, range: ScanRange) {
     this.#file = file;
     this.#position = range.from;
     this.#chunkStart = range.from;

@@ -5,11 +5,13 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { SNAPSHOT_SUFFIXES, verifySnapshot } from '../derived/derived-states.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { offsetFile, offsetsOf, parseOffsetFile, parseSwapName } from '../format/file-names.ts';
+import type { JournalWrite } from '../format/journal-format.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { OffsetIndex } from '../format/offset-index.ts';
 import { TimeIndex } from '../format/time-index.ts';
 import { readIfThere } from '../segment/index-files.ts';
 import { AbortCheck } from './abort-check.ts';
+import { replayed } from './inspect-journal.ts';
 
 /** A batch in a segment file. The view is valid until the next one is read. */
 export interface InspectedBatch {
@@ -34,9 +36,10 @@ export interface Finding {
 export async function* readBatches(
   files: FileSystem,
   folder: string,
+  journaled: readonly JournalWrite[] = [],
 ): AsyncGenerator<InspectedBatch | Finding> {
   for (const { file } of segmentFiles(await files.list(folder))) {
-    yield* readSegmentBatches(files, folder, file);
+    yield* readSegmentBatches(files, folder, file, journaled);
   }
 }
 
@@ -70,7 +73,11 @@ function segmentFiles(names: readonly string[]): SegmentFile[] {
  * every index entry against its batch, the checksums of snapshots, and their aborted transactions.
  * Gaps between offsets are fine, because Kafka's compaction leaves them.
  */
-export async function* verifyFolder(files: FileSystem, folder: string): AsyncGenerator<Finding> {
+export async function* verifyFolder(
+  files: FileSystem,
+  folder: string,
+  journaled: readonly JournalWrite[] = [],
+): AsyncGenerator<Finding> {
   const names = await files.list(folder);
   const aborts = new AbortCheck();
   let nextOffset = 0;
@@ -81,7 +88,7 @@ export async function* verifyFolder(files: FileSystem, folder: string): AsyncGen
     }
     const check = isIndexed ? await IndexCheck.load(files, folder, base) : undefined;
     nextOffset = base;
-    for await (const found of readSegmentBatches(files, folder, segment)) {
+    for await (const found of readSegmentBatches(files, folder, segment, journaled)) {
       if ('problem' in found) {
         yield found;
         continue;
@@ -106,10 +113,13 @@ async function* readSegmentBatches(
   files: FileSystem,
   folder: string,
   file: string,
+  journaled: readonly JournalWrite[],
 ): AsyncGenerator<InspectedBatch | Finding> {
   const handle: File = await files.open(`${folder}/${file}`, 'read');
   try {
-    const scanner = new BatchScanner(handle, { from: 0, to: await handle.size() });
+    const writes = journaled.filter(({ segmentBase }) => offsetFile(segmentBase, '.log') === file);
+    const content = replayed(handle, writes);
+    const scanner = new BatchScanner(content, { from: 0, to: await content.size() });
     while (await scanner.fill()) {
       let position = scanner.position;
       for (let batch = scanner.next(); batch !== null; batch = scanner.next()) {

@@ -6,7 +6,7 @@ export interface BehindLog {
   writeBehind(): Promise<void>;
 }
 
-/** How long a quiet log's file may lack what the journal has. Tools read only the files. */
+/** How long a quiet log's file may lack what the journal has. Kafka's tools read only the files. */
 const DELAY_MS = 5_000;
 
 /**

@@ -8,7 +8,7 @@ import { RecordCursor } from '../../../records/record-cursor.ts';
 import { ChunkedOutput } from '../../chunked-output.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { findPartitionFolders, listDataDirectory, warnOfJournal } from '../../partition-folders.ts';
+import { findJournal, findPartitionFolders } from '../../partition-folders.ts';
 
 export interface LogDumpOptions {
   readonly records?: boolean;
@@ -35,9 +35,12 @@ export async function dumpLog(
     errors.tell(`varve: ${place}: ${problem}\n`);
   };
   const folders = await findPartitionFolders(env.files, path);
-  warnOfJournal(await listDataDirectory(env.files, folders[0]!), context);
+  const journal = await findJournal(env.files, folders[0]!);
+  if (journal.problem !== undefined)
+    errors.tell(`warning: the newest records may be missing: ${journal.problem}\n`);
   for (const folder of folders) {
-    for await (const found of readBatches(env.files, folder.path)) {
+    const journaled = await journal.writesOf(folder);
+    for await (const found of readBatches(env.files, folder.path, journaled)) {
       signal.throwIfAborted();
       const place = `${folder.path}/${found.file}:${found.position}`;
       if ('problem' in found) {

@@ -1,12 +1,8 @@
-import type { FileSystem } from '../../../env/ports.ts';
-import { StorageError } from '../../../log/disk/disk-health.ts';
 import { verifyFolder } from '../../../log/recovery/inspect.ts';
-import { readJournal } from '../../../log/recovery/journal-replay.ts';
-import { readCheckpoints } from '../../../log/write/checkpoint-file.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { countReads } from '../../counted-files.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { findPartitionFolders, listDataDirectory, warnOfJournal } from '../../partition-folders.ts';
+import { findJournal, findPartitionFolders } from '../../partition-folders.ts';
 import { formatBar, formatBytes, formatCount, Progress } from '../../progress.ts';
 
 export interface LogVerifyOptions {
@@ -24,8 +20,7 @@ export async function verifyLog(
 ): Promise<void> {
   const { env, output, errors, signal } = context;
   const folders = await findPartitionFolders(env.files, path);
-  const directory = await listDataDirectory(env.files, folders[0]!);
-  warnOfJournal(directory, context);
+  const journal = await findJournal(env.files, folders[0]!);
   const totalBytes = folders.reduce((sum, { bytes }) => sum + bytes, 0);
   let readBytes = 0;
   const files = countReads(env.files, (bytes) => {
@@ -46,10 +41,10 @@ export async function verifyLog(
     else await output.write(`${describePlace(where)}: ${problem}\n`);
   };
   try {
-    const ofJournal = directory && (await problemOfJournal(env.files, directory.path));
-    if (ofJournal) await report(directory.path, -1, ofJournal);
+    if (journal.problem !== undefined) await report(journal.directory, -1, journal.problem);
     for (const folder of folders) {
-      for await (const { file, position, problem } of verifyFolder(files, folder.path)) {
+      const found = verifyFolder(files, folder.path, await journal.writesOf(folder));
+      for await (const { file, position, problem } of found) {
         await report(`${folder.path}/${file}`, position, problem);
       }
     }
@@ -63,17 +58,6 @@ export async function verifyLog(
   }
   if (options.json) return;
   await output.write(`${path}: nothing wrong in ${checked}\n`);
-}
-
-/** Why the node would refuse to start with its journal. */
-async function problemOfJournal(files: FileSystem, directory: string): Promise<string | undefined> {
-  try {
-    await readJournal(files, directory, (await readCheckpoints(files, directory)).journal);
-    return undefined;
-  } catch (error) {
-    if (!(error instanceof StorageError)) throw error;
-    return error.message;
-  }
 }
 
 const describePlace = (place: { readonly file: string; readonly position: number | null }) =>

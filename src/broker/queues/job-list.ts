@@ -43,6 +43,8 @@ export async function listJobs(
   if (hasWaiting) partition.demandBlocked();
   const { jobs, gate } = partition;
   const { nextOffset } = jobs;
+  // The queue forgets a drop when it passes the record, which it may do during the reads below.
+  const dropped = new Set(jobs.drops.keys());
   const blocked = hasWaiting ? blockedFrom(partition, fromOffset, limit) : new Set<number>();
   const known = jobs
     .jobsFrom(fromOffset)
@@ -61,7 +63,7 @@ export async function listJobs(
   }
   const { erased } = await gate.checkOffers(page.offers);
   const shown = page.offers.filter(
-    ({ job }) => !erased.has(job.offset) && !jobs.drops.has(job.offset),
+    ({ job }) => !erased.has(job.offset) && !dropped.has(job.offset) && !jobs.drops.has(job.offset),
   );
   return {
     jobs: shown.map((offer) => describe(offer, blocked.has(offer.job.offset), nowMs)),

@@ -104,3 +104,6 @@ export const noAnswer = (timeoutMs: number): RpcStatus => ({
   code: RpcCode.DEADLINE_EXCEEDED,
   message: `no answer within ${timeoutMs} ms`,
 });
+
+/** How a call ends on the client when its signal aborts. */
+export const CALLER_ABORTED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the caller gave up' };

@@ -16,7 +16,7 @@ import { realTime } from '../../env/real-time.ts';
 import { Errors } from '../../model/errors.ts';
 import { isLoopback } from '../../model/hosts.ts';
 import { type Address, formatAddress, parseAddress } from '../address.ts';
-import { isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
+import { CALLER_ABORTED, isOutcome, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
 import { joined, toBuffer, toBytes } from '../plain-bytes.ts';
 import { StreamOwner } from '../stream-owner.ts';
 import {
@@ -58,7 +58,6 @@ const NOT_CONNECTED: RpcStatus = {
   message: `no connection within ${CONNECT_TIMEOUT_MS / 1000} s`,
 };
 const CHANNEL_CLOSED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the channel was closed' };
-const CALLER_ABORTED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the caller gave up' };
 
 const CROWDED: RpcStatus = {
   code: RpcCode.UNAVAILABLE,

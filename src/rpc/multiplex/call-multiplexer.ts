@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../../env/ports.ts';
-import { isOfTheWay, noAnswer } from '../error-message.ts';
+import { CALLER_ABORTED, isOfTheWay, noAnswer } from '../error-message.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../method.ts';
 import {
   type CallOptions,
@@ -24,8 +24,6 @@ const MAX_REQUEST_BYTES = 32 * 1024;
 const TICK_MS = 1_000;
 /** A busy one ends after so many, so that a proxy can drain, and an updated node is noticed. */
 const MAX_TICKS = 10;
-
-const CALLER_ABORTED: RpcStatus = { code: RpcCode.CANCELLED, message: 'the caller gave up' };
 
 /**
  * Makes the calls of frequent methods on a stream for each method and node. A call is unary until

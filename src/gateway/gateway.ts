@@ -16,7 +16,7 @@ import { Clients } from './clients.ts';
 import type { GatewayConfig } from './gateway-config.ts';
 import { groupOf } from './group-source.ts';
 import { append, readKey } from './keys.ts';
-import { LargeAnswers, type Turn } from './large-answers.ts';
+import { LargeAnswers } from './large-answers.ts';
 import { Members } from './members.ts';
 import { queueOf } from './queue-source.ts';
 import { RunningWrites } from './running-writes.ts';
@@ -85,43 +85,27 @@ export class Gateway {
         ({ values, headers }) => values.length + headers.length,
       ),
       read: this.#inTurn(
+        recordMethods.read,
         ({ topic }) => topic,
-        (turn) =>
-          this.#handler(
-            recordMethods.read,
-            (call, request, cursor) => this.#read({ ...call, turn }, request, cursor),
-            cursorOfReader,
-          ),
+        cursorOfReader,
+        (call, request, cursor) => this.#read(call, request, cursor),
       ),
       consume: this.#inTurn(
+        recordMethods.consume,
         ({ topics }) => topics[0] ?? '',
-        (turn) =>
-          this.#handler(
-            recordMethods.consume,
-            (call, request, cursor) => {
-              const group = groupOf(call, request);
-              return this.#members.serve(
-                { ...call, turn },
-                group,
-                { ...request, failed: [] },
-                cursor,
-              );
-            },
-            cursorOfMember,
-          ),
+        cursorOfMember,
+        (call, request, cursor) =>
+          this.#members.serve(call, groupOf(call, request), { ...request, failed: [] }, cursor),
       ),
       take: this.#inTurn(
+        recordMethods.take,
         ({ queue }) => queue,
-        (turn) =>
-          this.#handler(
-            recordMethods.take,
-            async (call, request, cursor) => {
-              const queue = queueOf(call, request.queue);
-              const answer = await this.#members.serve({ ...call, turn }, queue, request, cursor);
-              return { ...answer, jobs: answer.records };
-            },
-            cursorOfMember,
-          ),
+        cursorOfMember,
+        async (call, request, cursor) => {
+          const queue = queueOf(call, request.queue);
+          const answer = await this.#members.serve(call, queue, request, cursor);
+          return { ...answer, jobs: answer.records };
+        },
       ),
     };
   }
@@ -157,14 +141,21 @@ export class Gateway {
   }
 
   /** A turn that the read takes lasts until its answer has left. */
-  #inTurn<Request>(
+  #inTurn<Request, Response, Cursor extends { readonly node: number }>(
+    method: Method<Request, Response>,
     topicOf: (request: Request) => string,
-    readWith: (turn: Turn) => Handler<Request>,
+    cursorOf: (request: Request) => Cursor | undefined,
+    serve: (call: ReadCall, request: Request, cursor: Cursor | undefined) => Promise<Response>,
   ): Handler<Request> {
     return async (request, caller, bytes, context) => {
       const turn = this.#answers.turnOf(caller, topicOf(request));
+      const read = this.#handler(
+        method,
+        (call, _, cursor) => serve({ ...call, turn }, request, cursor),
+        cursorOf,
+      );
       try {
-        const encode = await readWith(turn)(request, caller, bytes, context);
+        const encode = await read(request, caller, bytes, context);
         return () => {
           const answer = encode();
           turn.leave(answer.length);

@@ -2,7 +2,6 @@ import type { ConsumerRecord } from '../client/api/records.ts';
 import { type BatchSource, RecordPuller } from '../client/consumer/consumer-pullers.ts';
 import type { FetchedBatch } from '../client/consumer/fetch-buffer.ts';
 import type { Fetcher } from '../client/consumer/fetcher.ts';
-import type { PartitionReader } from '../client/consumer/partition-reader.ts';
 import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
@@ -13,8 +12,6 @@ export const USUAL_LIMIT = 500;
 /** An answer ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const ANSWER_BYTES: number = 1024 * 1024;
 export const PREFETCH_BYTES: number = 512 * 1024;
-/** A leader that waits for its quota keeps its turn so often. One that is always late must lose it. */
-const MAX_MISSES = 3;
 const NO_HEADERS: Record['headers'] = [];
 
 /** At least what a record takes in an answer. */
@@ -36,19 +33,9 @@ export class FetchedRecords {
   #next: (FetchedBatch & { readonly generation: number }) | undefined;
   /** The memory that the last answer and the rest of its batch keep. */
   #answerBytes = 0;
-  /** Partitions that have given records in this round. After a drop, the others come first. */
-  #served: WeakSet<PartitionReader>;
-  /** The head starts that were missed in this round. */
-  #misses = 0;
-  /** No batch was taken since the last drop. */
-  #isDropped = false;
 
-  /**
-   * @param source gives the batches of `fetcher`
-   * @param late partitions that let the others come first
-   */
-  constructor(fetcher: Fetcher, source: BatchSource, late: readonly PartitionReader[] = []) {
-    this.#served = new WeakSet(late);
+  /** @param source gives the batches of `fetcher` */
+  constructor(fetcher: Fetcher, source: BatchSource) {
     this.#fetcher = fetcher;
     this.#source = source;
   }
@@ -75,14 +62,13 @@ export class FetchedRecords {
   /** Lets go of all records. The next `take` fetches those again that it has not given out. */
   drop(): void {
     this.#fetcher.suspend();
-    this.#isDropped = true;
     this.#puller = undefined;
     this.#next = undefined;
     this.#answerBytes = 0;
   }
 
   #begin(): RecordPuller<Uint8Array, Uint8Array> {
-    this.#fetcher.resume((reader) => this.#served.has(reader));
+    this.#fetcher.resume();
     const source = { ...this.#source, take: () => this.#takeBatch() };
     return new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
   }
@@ -97,14 +83,7 @@ export class FetchedRecords {
       this.#next = { ...next, generation: next.reader.generation };
       return undefined;
     }
-    // The others had nothing or are late, so the next round may begin.
-    const isAgain = this.#isDropped && this.#served.has(next.reader);
-    if (isAgain && (!this.#fetcher.isHeadStartMissed || ++this.#misses > MAX_MISSES)) {
-      this.#served = new WeakSet();
-      this.#misses = 0;
-    }
-    this.#isDropped = false;
-    this.#served.add(next.reader);
+    this.#fetcher.markServed(next.reader);
     return next;
   }
 

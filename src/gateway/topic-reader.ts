@@ -74,9 +74,6 @@ export class TopicReader implements Session {
     // A caller that gets a new reader each time must not always be served the same partition first.
     const turn = env.random.uint32();
     for (const at of offsets.keys()) table.add(this.#partitions[(at + turn) % offsets.length]!);
-    // Nor must the nearest leader always answer first.
-    const leaderOf = ({ partition }: PartitionReader) => topic.partitions[partition]!.leaderId;
-    const late = table.all.filter((each) => leaderOf(each) !== leaderOf(table.all[0]!));
     const settings = consumerSettings(
       {
         topics: [topic.name],
@@ -95,6 +92,10 @@ export class TopicReader implements Session {
       },
       table,
     );
+    // Nor must the nearest leader always answer first.
+    const leaderOf = ({ partition }: PartitionReader) => topic.partitions[partition]!.leaderId;
+    for (const each of table.all)
+      if (leaderOf(each) !== leaderOf(table.all[0]!)) this.#fetcher.markServed(each);
     const { buffer } = this.#fetcher;
     const wait = () => buffer.whenArrived().then(() => true);
     const source: BatchSource = {
@@ -103,7 +104,7 @@ export class TopicReader implements Session {
       wait,
       end() {},
     };
-    this.#records = new FetchedRecords(this.#fetcher, source, late);
+    this.#records = new FetchedRecords(this.#fetcher, source);
     this.#polls = new LongPolls(env.timers, wait);
     this.#cleanups = [onEnd, () => this.#fetcher.close(), client.retain()];
   }

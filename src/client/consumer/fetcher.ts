@@ -18,6 +18,7 @@ import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import type { ConsumerSettings } from './consumer-options.ts';
 import { FetchBuffer } from './fetch-buffer.ts';
 import { FetchConnection } from './fetch-connection.ts';
+import { HeadStart } from './head-start.ts';
 import type { OffsetLookup } from './offset-lookup.ts';
 import type { PartitionReader, ReaderTable } from './partition-reader.ts';
 import { PrefetchBudget } from './prefetch-budget.ts';
@@ -37,8 +38,6 @@ const NO_BYTES = new Uint8Array(0);
 const REPLICA_FAILURES_MAX = 3;
 /** Kafka's clients keep their choice of a replica equally long. */
 const REPLICA_CHECK_MS = 5 * 60_000;
-/** A leader that hangs or throttles keeps its head start for so long. */
-const HEAD_START_MS = 250;
 
 /**
  * Prefetches partitions over one stream per broker. It reopens a lost stream and sends the
@@ -51,20 +50,18 @@ export class Fetcher {
   readonly #readers: ReaderTable;
   /** Records that have arrived and wait for the caller. */
   readonly buffer: FetchBuffer;
-  /** The last head start has run out before its leaders had answered. */
-  isHeadStartMissed = false;
   readonly #leaders: LeaderFinder;
   readonly #budget: PrefetchBudget;
   readonly #connections = new Map<number, FetchConnection>();
+  readonly #headStart = new HeadStart();
+  /** The reader of which each stream has last announced records. */
+  readonly #announcers = new WeakMap<FetchConnection, PartitionReader | undefined>();
   readonly #reconnects: Reconnects;
   readonly #watch: FenceWatch;
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
   #isSuspended = false;
-  /** While some readers have a head start that may bring records, no other begins. */
-  readonly #ahead = new Set<PartitionReader>();
-  #aheadUntilMs = 0;
   #closed = false;
 
   /** @param readers may grow; call `wake` after adding or moving one */
@@ -112,15 +109,22 @@ export class Fetcher {
   }
 
   sendAnnounced(): void {
-    if (this.#ahead.size > 0 && this.announcedBytes > 0) this.#renewHeadStart();
-    for (const connection of this.#connections.values()) connection.sendAnnounced();
+    for (const connection of this.#connections.values()) {
+      if (connection.announcedBytes === 0) continue;
+      connection.sendAnnounced();
+      // The stream must go on, though the records of a stopped reader never come.
+      if (this.#announcers.get(connection)?.link?.connection !== connection)
+        connection.dueBytes = 0;
+      this.#headStart.renew(this.#env.clock.monotonicMs());
+      this.#wakeInHeadStart();
+    }
   }
 
   /** Stops reading a partition, and drops what was fetched of it and not taken. */
   stop(reader: PartitionReader): void {
     reader.link?.connection.stop(reader);
     this.buffer.drop(reader);
-    this.#endHeadStartOf(reader);
+    this.#wakeInHeadStart();
   }
 
   /**
@@ -135,23 +139,21 @@ export class Fetcher {
     for (const reader of this.#readers.all) this.buffer.drop(reader);
   }
 
-  /** The late partitions begin when one of the others has records, or when none of those has any. */
-  resume(isLate: (reader: PartitionReader) => boolean): void {
+  /** The partitions that were not served in this round get a head start. */
+  resume(): void {
     this.#isSuspended = false;
-    this.isHeadStartMissed = false;
-    this.#ahead.clear();
-    const { all } = this.#readers;
-    if (all.some(isLate)) for (const reader of all) if (!isLate(reader)) this.#ahead.add(reader);
-    this.#renewHeadStart();
-  }
-
-  #renewHeadStart(): void {
-    this.#aheadUntilMs = this.#env.clock.monotonicMs() + HEAD_START_MS;
+    this.#headStart.begin(this.#env.clock.monotonicMs());
     this.wake();
   }
 
-  #endHeadStartOf(reader: PartitionReader): void {
-    if (this.#ahead.delete(reader) && this.#ahead.size === 0) this.wake();
+  /** The reader has had its turn in this round. */
+  markServed(reader: PartitionReader): void {
+    this.#wakeInHeadStart();
+    this.#headStart.serve(reader);
+  }
+
+  #wakeInHeadStart(): void {
+    if (this.#headStart.isRunning) this.wake();
   }
 
   /** Starts fetching idle partitions, at the end of this turn of the event loop. */
@@ -181,30 +183,21 @@ export class Fetcher {
     // The last reader may have got an end that it has reached already, without any record.
     if (this.isFinished) this.buffer.wake();
     const nowMs = this.#env.clock.monotonicMs();
-    const groups = new Map<FetchConnection, PartitionReader[]>();
-    // A leader that has announced records waits for the caller, so its time does not run.
-    if (this.#ahead.size > 0 && nowMs >= this.#aheadUntilMs && this.announcedBytes === 0) {
-      this.isHeadStartMissed = true;
-      this.#ahead.clear();
-    }
-    const isTimed = this.#ahead.size > 0 && nowMs < this.#aheadUntilMs;
-    let wakeMs = isTimed ? this.#aheadUntilMs : Number.POSITIVE_INFINITY;
+    const idle = new Map<PartitionReader, FetchConnection>();
+    let wakeMs = Number.POSITIVE_INFINITY;
     for (const reader of this.#readers.all) {
       if (nowMs >= reader.replicaCheckAtMs || this.#hasNewLeader(reader)) this.#beginAgain(reader);
       const { isPlaced, isPaused, isHalted, isFinished } = reader;
       if (reader.link !== undefined || !isPlaced || isPaused || isHalted || isFinished) continue;
       const found = this.#connectionFor(reader, nowMs);
-      if (typeof found === 'number') {
-        wakeMs = Math.min(wakeMs, found);
-        continue;
-      }
-      // Its stream is open already, and so gets its share of the budget.
-      if (this.#ahead.size > 0 && !this.#ahead.has(reader)) continue;
-      const group = groups.get(found);
-      if (group === undefined) groups.set(found, [reader]);
-      else group.push(reader);
+      if (typeof found === 'number') wakeMs = Math.min(wakeMs, found);
+      else idle.set(reader, found);
     }
-    for (const [connection, readers] of groups) {
+    // The streams of the others are open already, and so get their shares of the budget.
+    const admitted = this.#headStart.admit(idle, nowMs);
+    const { timeoutMs } = this.#headStart;
+    if (timeoutMs > nowMs) wakeMs = Math.min(wakeMs, timeoutMs);
+    for (const [connection, readers] of Map.groupBy(admitted, (reader) => idle.get(reader)!)) {
       const positions = readers.map((reader) => this.#positionOf(reader));
       const ids = connection.begin(positions);
       for (const [at, reader] of readers.entries()) {
@@ -216,7 +209,6 @@ export class Fetcher {
           : Number.POSITIVE_INFINITY;
       }
     }
-    for (const reader of this.#ahead) if (reader.link === undefined) this.#endHeadStartOf(reader);
     this.#closeUnneeded();
     // Granted last, when the number of streams that share the budget is known.
     this.#budget.grantAll();
@@ -340,18 +332,20 @@ export class Fetcher {
     const reader = this.#readers.get(topic, partition);
     const link = reader?.link;
     this.#reconnects.reached(connection.nodeId);
+    if (fetched.announcedBytes) this.#announcers.set(connection, reader);
     if (connection.announcedBytes > 0) this.buffer.wake();
+    this.#wakeInHeadStart();
     if (link?.connection !== connection || link.correlationId !== correlationId) {
       // These records were requested before a seek or a pause.
       connection.release(bytes.length);
     } else if (error !== undefined) {
       connection.release(bytes.length);
       this.#refused(reader!, error, fetched);
-    } else if (bytes.length > 0) {
-      this.#arrived(reader!, bytes, connection);
-      for (const each of this.#ahead) this.#endHeadStartOf(each);
-    } else if (fetched.lastStableOffset <= reader!.fetchOffset) {
-      this.#endHeadStartOf(reader!);
+    } else {
+      if (bytes.length > 0) this.#arrived(reader!, bytes, connection);
+      const nextOffset = Math.max(fetched.nextOffset ?? -1, reader!.fetchOffset);
+      const isAtEnd = nextOffset >= fetched.lastStableOffset;
+      this.#headStart.hear(reader!, isAtEnd, this.#env.clock.monotonicMs());
     }
   }
 

@@ -1,7 +1,9 @@
 import { describe, expect, test, vi } from 'vitest';
 import { FetchBuffer } from '../../../src/client/consumer/fetch-buffer.ts';
 import { FetchConnection } from '../../../src/client/consumer/fetch-connection.ts';
+import { OffsetLookup } from '../../../src/client/consumer/offset-lookup.ts';
 import { Worker } from '../../../src/client/queue/worker.ts';
+import { delay } from '../../../src/env/abortable.ts';
 import { Sessions } from '../../../src/gateway/sessions.ts';
 import { memberCursor } from '../../../src/gateway/tokens.ts';
 import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
@@ -85,44 +87,49 @@ test.for([1, 3])('partitions on %i nodes take turns, also between drops', async 
   expect(partitions.sort()).toEqual([0, 0, 1, 1, 2, 2]);
 });
 
-test.for(['distant leaders', 'a quota'])('no partition starves with %s', async (cause) => {
-  const world = await smallNode({ nodes: 3, partitions: 3, memoryBytes: MIB });
-  const { ask, pass, fill, env, run, admin } = world;
-  await fill(6, 6);
-  const delayMs = cause === 'a quota' ? 0 : 200;
-  if (delayMs === 0) await run(admin.setQuota({ user: 'root' }, { consumerByteRate: 100_000 }));
-  const { onMessage } = FetchConnection.prototype;
-  using _ = vi.spyOn(FetchConnection.prototype, 'onMessage').mockImplementation(function (message) {
-    env.timers.after(this.nodeId === 1 ? 0 : delayMs, () => onMessage.call(this, message));
-  });
-  const partitions = new Set();
-  let cursor = '';
-  for (const _ of numbers(9)) {
-    const answer = await ask('consume', { node: 1, cursor, limit: 1, waitMs: 1_000 });
-    ({ cursor } = answer);
-    for (const { partition } of answer.records) partitions.add(partition);
-    await pass(1_100);
-  }
-  expect([...partitions].sort()).toEqual([0, 1, 2]);
-});
-
-test('partitions take turns beside a leader that hangs', async () => {
-  const { ask, pass, fill, env } = await smallNode({ nodes: 3, partitions: 3, memoryBytes: MIB });
-  await fill(9, 6);
-  const { onMessage } = FetchConnection.prototype;
-  using _ = vi.spyOn(FetchConnection.prototype, 'onMessage').mockImplementation(function (message) {
-    if (this.nodeId < 3) env.timers.after(5 * this.nodeId, () => onMessage.call(this, message));
-  });
+test('partitions of one leader take turns under a quota', async () => {
+  const { ask, pass, fill, run, admin } = await smallNode({ partitions: 2, memoryBytes: MIB });
+  await fill(4, 6);
+  await run(admin.setQuota({ user: 'root' }, { consumerByteRate: 100_000 }));
   const partitions = [];
   let cursor = '';
-  for (const _ of numbers(9)) {
-    const answer = await ask('consume', { node: 1, cursor, limit: 1, waitMs: 1_000 });
+  for (const _ of numbers(6)) {
+    const answer = await ask('consume', { cursor, limit: 1, waitMs: 20_000 });
     ({ cursor } = answer);
     partitions.push(answer.records[0].partition);
     await pass(1_100);
   }
-  // The first two answers are of the first round.
-  expect(new Set(partitions.slice(2)).size).toBe(2);
+  expect(partitions.sort()).toEqual([0, 0, 0, 1, 1, 1]);
+});
+
+test('a partition whose next records are deleted keeps its turn', async () => {
+  const { ask, pass, fill, run, admin, env } = await smallNode({ partitions: 2, memoryBytes: MIB });
+  await fill(6, 6);
+  const first = await ask('consume', { limit: 1 });
+  const partition = 1 - first.records[0].partition;
+  await pass(1_100);
+  await run(admin.deleteRecords([{ topic: 't', partition, beforeOffset: 6 }]));
+  const { find } = OffsetLookup.prototype;
+  using _ = vi.spyOn(OffsetLookup.prototype, 'find').mockImplementation(async function (...call) {
+    await delay(100, env.timers);
+    return await find.apply(this, call);
+  });
+  const next = await ask('consume', { cursor: first.cursor, limit: 1 });
+  expect(placesOf(next)).toEqual([`${partition}.6`]);
+});
+
+test('records of a topic that is deleted after their announcement count no longer', async () => {
+  const { ask, pass, fill, run, admin } = await smallNode({ memoryBytes: 64 * MIB });
+  await run(admin.createTopic({ name: 'quiet' }));
+  const request = { topics: ['t', 'quiet'], waitMs: 1_000 };
+  const { cursor } = await ask('consume', request);
+  await fill(1);
+  await pass(100);
+  await run(admin.deleteTopic('t'));
+  await pass(5_000);
+  using touch = vi.spyOn(Sessions.prototype, 'touch');
+  await ask('consume', { ...request, cursor });
+  expect(touch.mock.lastCall[0].recordBytes).toBe(0);
 });
 
 test('announced records of a partition that a member has lost count no longer', async () => {

@@ -264,6 +264,7 @@ const kinds: Kind[] = [
       workerId: text,
       version: int32,
       lockMs: int64,
+      batchSize: int32,
       claims: fc.option(
         fc.record({
           partitions: some(fc.record({ topic: text, partition: int32, lockIds: some(int64) })),

@@ -254,7 +254,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#limiter?.update();
   }
 
-  /** Gives the workers one job each, round after round. Returns the number of jobs. */
+  /** Gives the workers one batch each, round after round. Returns the number of jobs. */
   #handOut(limit: number, nowMs: number): number {
     let count = 0;
     const rings = this.#openRings;
@@ -273,8 +273,11 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       const next: Worker[] = [];
       for (const worker of round) {
         if (count === limit || drained.size === this.#partitions.size) break;
-        if (!giveOne(worker)) continue;
-        count++;
+        // A job that waits behind the others of its batch would waste its share of a limit.
+        const batchSize = this.#limiter === undefined ? worker.batchSize : 1;
+        const [before, end] = [count, Math.min(limit, count + batchSize)];
+        while (count < end && worker.room > 0 && giveOne(worker)) count++;
+        if (count === before) continue;
         served.add(worker);
         if (worker.room > 0) next.push(worker);
       }

@@ -46,6 +46,7 @@ interface Delivery {
 /** One worker of a queue at one broker, and the jobs that it holds. The session is their lock. */
 export class WorkerSession implements Worker {
   identity: WorkerIdentity;
+  batchSize = 1;
   isClosed = false;
   readonly #sink: WorkerSink;
   readonly #host: WorkerHost;
@@ -111,6 +112,7 @@ export class WorkerSession implements Worker {
     if (lockMs === this.#host.queue.lockMs) this.#lockMs = lockMs;
     const isSame = capacity === this.#capacity && holdsSuspect === this.#refusesSuspects;
     this.#capacity = capacity;
+    this.batchSize = Math.max(1, request.batchSize ?? 1);
     this.#refusesSuspects = holdsSuspect;
     this.#silentMs = 0;
     this.#owesAnswer ||= acknowledgements.length === 0;

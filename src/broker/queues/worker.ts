@@ -46,6 +46,8 @@ export interface Worker {
   readonly isClosed: boolean;
   /** How many more jobs it takes now. */
   readonly room: number;
+  /** How many it gets in its turn. */
+  readonly batchSize: number;
   readonly maySuspect: boolean;
   heldJobs(): Iterable<Job>;
   /** Whether it takes jobs of this partition. */

@@ -41,6 +41,7 @@ interface Fetch {
  */
 export class ShareSession implements Worker {
   readonly identity: WorkerIdentity;
+  readonly batchSize = 1;
   isClosed = false;
   readonly #parts: ShareSessionParts;
   readonly #locks = new Map<Partition, RecordLocks>();

@@ -5,6 +5,9 @@ const MAX_JOBS = 2_000;
 const WORK_MS = 50;
 /** A few quick jobs say little about the next ones. */
 const MAX_PER_FINISHED = 4;
+/** A message costs as much as some ten quick jobs, so a larger batch would save little. */
+const MAX_BATCH_SIZE = 100;
+const BATCHES = 4;
 
 /**
  * How many jobs a worker takes ahead. It goes by the time in which the worker had jobs. By the
@@ -20,6 +23,14 @@ export class Prefetch {
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /**
+   * How many jobs it asks to get in its turn. One at a time would spread a burst over all workers,
+   * and cost each of them three messages.
+   */
+  get batchSize(): number {
+    return Math.min(MAX_BATCH_SIZE, Math.floor(this.jobs / BATCHES));
   }
 
   began(): void {

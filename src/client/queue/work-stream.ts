@@ -57,6 +57,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   readonly #deliveries = new Map<number, Delivery>();
   readonly #unsent: Acknowledgement[] = [];
   #capacity = -1;
+  #batchSize = 0;
   #holdsSuspect = false;
   #claimsVersion = 0;
   /** As the broker has told it. One of a released version does not. */
@@ -104,10 +105,11 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   }
 
   /** Sends the outcomes and claims, and tells the broker how many more jobs the worker would take. */
-  flush(room: number, holdsSuspect: boolean): void {
+  flush(room: number, batchSize: number, holdsSuspect: boolean): void {
     const capacity = Math.min(this.held + room, MAX_CAPACITY);
     const isNew = capacity !== this.#capacity || holdsSuspect !== this.#holdsSuspect;
     const hasNewClaims = this.#claimsVersion !== this.#owner.claims.version;
+    this.#batchSize = batchSize;
     this.#holdsSuspect = holdsSuspect;
     if (isNew || hasNewClaims || this.#unsent.length > 0) this.#send(capacity);
   }
@@ -246,6 +248,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
         workerId: isFirst ? workerId : '',
         version: isFirst ? WORK_VERSION : 0,
         capacity: this.#capacity,
+        batchSize: this.#batchSize,
         acknowledgements: this.#unsent.splice(0, ACKNOWLEDGEMENTS_PER_REQUEST),
         holdsSuspect: this.#holdsSuspect,
         lockMs: this.#toldLockMs,

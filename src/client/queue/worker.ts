@@ -304,7 +304,7 @@ export class Worker {
     if (this.#maxSuspects !== undefined && this.#suspects.hasRoom(this.#maxSuspects))
       this.#maxSuspects = undefined;
     for (const [at, stream] of streams.entries())
-      stream.flush(rooms[at]!, this.#maxSuspects !== undefined);
+      stream.flush(rooms[at]!, this.#prefetch.batchSize, this.#maxSuspects !== undefined);
     if (this.#tickMs > TICK_MS && this.#tickMs > this.#restMs) this.#tickIn(TICK_MS);
     if (this.#state === 'finishing' && this.#running.size === 0) {
       this.#state = 'leaving';

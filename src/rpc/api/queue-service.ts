@@ -59,6 +59,7 @@ export interface WorkRequest {
   readonly version?: number;
   readonly lockMs?: number;
   readonly claims?: Claims | undefined;
+  readonly batchSize?: number;
 }
 
 export interface DeliveredJob {
@@ -272,7 +273,7 @@ const jobCodec: EntryCodec<DeliveredJob> = {
 const requestCodec: MessageCodec<WorkRequest> = {
   encode(request) {
     const { queue, capacity, acknowledgements, holdsSuspect } = request;
-    const { workerId = '', version = 0, lockMs = 0 } = request;
+    const { workerId = '', version = 0, lockMs = 0, batchSize = 0 } = request;
     const claims = request.claims === undefined ? [] : [request.claims];
     const writer = new ProtobufWriter(
       textFieldSize(queue) +
@@ -282,7 +283,8 @@ const requestCodec: MessageCodec<WorkRequest> = {
         textFieldSize(workerId) +
         integerFieldSize(version) +
         integerFieldSize(lockMs) +
-        entriesSize(claimsCodec, claims),
+        entriesSize(claimsCodec, claims) +
+        integerFieldSize(batchSize),
     );
     writer.textField(1, queue);
     writer.integerField(2, capacity);
@@ -292,6 +294,7 @@ const requestCodec: MessageCodec<WorkRequest> = {
     writer.integerField(6, version);
     writer.integerField(7, lockMs);
     writer.entries(8, claimsCodec, claims);
+    writer.integerField(9, batchSize);
     return writer.finish();
   },
 
@@ -306,6 +309,7 @@ const requestCodec: MessageCodec<WorkRequest> = {
       version: 0,
       lockMs: 0,
       claims: undefined as Claims | undefined,
+      batchSize: 0,
     };
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -316,6 +320,7 @@ const requestCodec: MessageCodec<WorkRequest> = {
       else if (tag === integerTag(6)) request.version = reader.int32();
       else if (tag === integerTag(7)) request.lockMs = reader.int64();
       else if (tag === bytesTag(8)) request.claims = reader.entry(claimsCodec);
+      else if (tag === integerTag(9)) request.batchSize = reader.int32();
       else if (tag !== bytesTag(3)) reader.skip(tag);
       else if (request.acknowledgements.push(reader.entry(acknowledgementCodec)) > MAX_ENTRIES)
         throw new CorruptError(`a message has more than ${MAX_ENTRIES} acknowledgements`);

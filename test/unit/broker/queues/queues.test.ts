@@ -5,7 +5,7 @@ import { openStream } from '../../../../src/rpc/method.ts';
 import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
 
 /** A worker that is only a stream. */
-function rawWorker({ cluster }, capacity: number, queue = 'q') {
+function rawWorker({ cluster }, capacity: number, queue = 'q', batchSize = 0) {
   const channel = cluster.servers.transport.connect(cluster.addresses[0], { maxMessageBytes: 1e8 });
   const worker = { jobs: [], status: undefined };
   const stream = openStream(channel, workMethod, {
@@ -14,7 +14,8 @@ function rawWorker({ cluster }, capacity: number, queue = 'q') {
     onDrain() {},
     onEnd() {},
   });
-  const send = (...acknowledgements) => stream.send({ queue, capacity, acknowledgements });
+  const send = (...acknowledgements) =>
+    stream.send({ queue, capacity, batchSize, acknowledgements });
   send();
   return Object.assign(worker, { send, die: () => channel.close() });
 }
@@ -56,6 +57,56 @@ test('the jobs of a dead worker go to others at once, and those of a silent one 
   expect(seen).toHaveLength(1);
   await world.pass(9_000);
   expect([seen.length, silent.status.message]).toEqual([2, expect.stringContaining('was silent')]);
+});
+
+test.each([
+  [{}, [10, 3, 1]],
+  [{ concurrency: 100 }, [6, 3, 5]],
+])('workers take turns with their batches, except under a limit: %j', async (limits, counts) => {
+  const world = await queueWorld(limits);
+  const workers = [];
+  for (const [capacity, batchSize] of [
+    [50, 10],
+    [3, 10],
+    [50, -1],
+  ]) {
+    workers.push(rawWorker(world, capacity, 'q', batchSize));
+    await world.pass(200);
+  }
+  await world.send(upTo(14));
+  await world.pass(2_000);
+  expect(workers.map(({ jobs }) => jobs.length)).toEqual(counts);
+});
+
+test('a burst of quick jobs goes to few workers, and one of slow jobs to all', async () => {
+  const world = await queueWorld();
+  const workers = upTo(10).map(() => world.work(({ value }) => value === 'slow' && hang()));
+  const takersOf = async (jobs) => {
+    const before = workers.map(({ seen }) => seen.length);
+    await world.send(jobs);
+    await world.pass(50);
+    return workers.filter(({ seen }, at) => seen.length > before[at]).length;
+  };
+  await world.pass(1_000);
+  for (let burst = 0; burst < 5; burst++) await takersOf(upTo(1_000));
+  expect(await takersOf(upTo(100))).toBeLessThan(4);
+  await world.pass(2_000);
+  expect(await takersOf(Array(10).fill('slow'))).toBe(10);
+});
+
+test('slow jobs that come in the batch of a quick worker soon go on to the others', async () => {
+  const world = await queueWorld();
+  const workers = upTo(10).map(() =>
+    world.work(({ value }) => value === 'slow' && hang(), { concurrency: 1 }),
+  );
+  await world.pass(1_000);
+  for (let burst = 0; burst < 10; burst++) {
+    await world.send(upTo(1_000));
+    await world.pass(50);
+  }
+  await world.send(Array(10).fill('slow'));
+  await world.pass(1_000);
+  expect(workers.map(({ seen }) => seen.at(-1))).toEqual(Array(10).fill('slow#1'));
 });
 
 test.each([1, 2, 5])(

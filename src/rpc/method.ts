@@ -38,6 +38,12 @@ export interface ServedMethod<Request, Response>
   readonly response: Pick<MessageCodec<Response>, 'encode'>;
 }
 
+/** What a client needs of a method. */
+interface CalledMethod<Request, Response> extends Pick<Method<Request, Response>, 'path'> {
+  readonly request: Omit<MessageCodec<Request>, 'decode'>;
+  readonly response: Pick<MessageCodec<Response>, 'decode'>;
+}
+
 /** `StreamEvents` with decoded messages. */
 export interface TypedStreamEvents<In> extends Omit<StreamEvents, 'onMessage'> {
   onMessage(message: In): void;
@@ -72,7 +78,7 @@ export async function call<Request, Response>(
  */
 export function openStream<Request, Response>(
   channel: Channel,
-  method: Method<Request, Response>,
+  method: CalledMethod<Request, Response>,
   events: TypedStreamEvents<Response>,
   routing?: Routing,
 ): TypedStream<Request> {
@@ -168,7 +174,7 @@ const malformedAnswer = (error: CorruptError): RpcStatus => ({
  * Decodes a message. Malformed bytes go to `refuse`; any other exception is a bug and is thrown on.
  */
 function decodeOr<T, Refused>(
-  codec: MessageCodec<T>,
+  codec: Pick<MessageCodec<T>, 'decode'>,
   bytes: Uint8Array,
   refuse: (error: CorruptError) => Refused,
 ): T | Refused {
@@ -182,9 +188,9 @@ function decodeOr<T, Refused>(
 
 class EncodingStream<Out> implements TypedStream<Out> {
   readonly #stream: MessageStream;
-  readonly #codec: MessageCodec<Out>;
+  readonly #codec: Omit<MessageCodec<Out>, 'decode'>;
 
-  constructor(stream: MessageStream, codec: MessageCodec<Out>) {
+  constructor(stream: MessageStream, codec: Omit<MessageCodec<Out>, 'decode'>) {
     this.#stream = stream;
     this.#codec = codec;
   }
@@ -216,7 +222,7 @@ class EncodingStream<Out> implements TypedStream<Out> {
 }
 
 function decodingEvents<In>(
-  codec: MessageCodec<In>,
+  codec: Pick<MessageCodec<In>, 'decode'>,
   events: TypedStreamEvents<In>,
   refuse: (error: CorruptError) => void,
 ): StreamEvents {

@@ -15,14 +15,8 @@ import type {
   ServerHandlers,
   StreamEvents,
 } from '../transport.ts';
-import {
-  closeFrame,
-  decodeFrame,
-  encodeFrame,
-  type Frame,
-  FrameKind,
-  WHOLE_STREAM,
-} from './frames.ts';
+import { decodeFrames, FrameBatcher } from './frame-batches.ts';
+import { closeFrame, encodeFrame, type Frame, FrameKind, WHOLE_STREAM } from './frames.ts';
 import { callPathOf } from './frequent-calls.ts';
 
 /** The memory that an open call takes beside its request: its signal, timer and promises. */
@@ -125,6 +119,10 @@ class ServedCalls implements StreamEvents {
   readonly #parts: ServedCallsParts;
   /** The calls whose callers wait, each with the function that gives it up. */
   readonly #open = new Map<number, () => void>();
+  /** A client that leaves its answers unread gets no more calls in. */
+  readonly #frames = new FrameBatcher((message) => {
+    if (!this.#wire.send(message)) this.#wire.pause();
+  });
   #lastId = WHOLE_STREAM;
   #isStopping = false;
 
@@ -135,17 +133,21 @@ class ServedCalls implements StreamEvents {
   }
 
   onMessage(bytes: Uint8Array): void {
-    const frame = this.#decode(bytes);
+    for (const frame of this.#decode(bytes)) this.#take(frame, bytes.length);
+  }
+
+  /** Each call of a batch keeps the whole message in memory. */
+  #take(frame: Frame, messageBytes: number): void {
     if (frame.kind === FrameKind.close) this.#open.get(frame.id)?.();
     if (frame.kind !== FrameKind.open) return;
     const charge = new MemoryCharge(this.#parts.memory);
     const fits =
       !this.#isStopping &&
       this.#parts.hasRoom() &&
-      charge.tryHold(CALL_BYTES + bytes.length, unaryHeapBytes(frame.message.length));
+      charge.tryHold(CALL_BYTES + messageBytes, unaryHeapBytes(frame.message.length));
     // The client then makes a unary call, which waits or is refused as any other.
     if (fits) void this.#answer(frame, charge);
-    else this.#send(encodeFrame({ id: frame.id, kind: FrameKind.end }));
+    else this.#frames.add(encodeFrame({ id: frame.id, kind: FrameKind.end }));
   }
 
   onDrain(): void {
@@ -164,17 +166,19 @@ class ServedCalls implements StreamEvents {
   stop(): void {
     this.#isStopping = true;
     if (this.#open.size > 0) return;
+    this.#frames.flush();
     this.#wire.send(encodeFrame({ id: WHOLE_STREAM, kind: FrameKind.end }));
     this.#wire.end();
   }
 
-  #decode(bytes: Uint8Array): Frame {
+  #decode(bytes: Uint8Array): Frame[] {
     try {
-      const frame = decodeFrame(bytes);
-      if (frame.kind !== FrameKind.open) return frame;
-      if (frame.id <= this.#lastId) throw new CorruptError('the ids of calls must rise');
-      this.#lastId = frame.id;
-      return frame;
+      const frames = decodeFrames(bytes);
+      for (const { id } of frames.filter(({ kind }) => kind === FrameKind.open)) {
+        if (id <= this.#lastId) throw new CorruptError('the ids of calls must rise');
+        this.#lastId = id;
+      }
+      return frames;
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       this.#parts.onMalformed(error.message);
@@ -190,7 +194,7 @@ class ServedCalls implements StreamEvents {
     const finish = (last?: Uint8Array): void => {
       if (!this.#open.delete(id)) return;
       deadline.cancel();
-      if (last !== undefined) this.#send(last);
+      if (last !== undefined) this.#frames.add(last);
       if (this.#isStopping) this.stop();
     };
     const giveUp = (last?: Uint8Array): void => {
@@ -215,10 +219,5 @@ class ServedCalls implements StreamEvents {
     } finally {
       charge.giveBack();
     }
-  }
-
-  /** A client that leaves its answers unread gets no more calls in. */
-  #send(frame: Uint8Array): void {
-    if (!this.#wire.send(frame)) this.#wire.pause();
   }
 }

@@ -12,7 +12,8 @@ import {
   type RpcStatus,
   type StreamEvents,
 } from '../transport.ts';
-import { asOutage, type Frame, FrameKind, frameCodec, statusIn, WHOLE_STREAM } from './frames.ts';
+import { decodeFrames, FrameBatcher } from './frame-batches.ts';
+import { asOutage, encodeFrame, type Frame, FrameKind, statusIn, WHOLE_STREAM } from './frames.ts';
 import { isFrequent, streamPathOf } from './frequent-calls.ts';
 
 /**
@@ -24,6 +25,12 @@ const MAX_REQUEST_BYTES = 32 * 1024;
 const TICK_MS = 1_000;
 /** A busy one ends after so many, so that a proxy can drain, and an updated node is noticed. */
 const MAX_TICKS = 10;
+
+/** Requests are encoded before they are batched. */
+const CODECS = {
+  request: { encode: (message: Uint8Array) => message },
+  response: { decode: decodeFrames },
+};
 
 /**
  * Makes the calls of frequent methods on a stream for each method and node. A call is unary until
@@ -94,13 +101,14 @@ interface OpenCall {
 }
 
 /** The client's side of the stream of one method. */
-class CallStream implements TypedStreamEvents<Frame> {
+class CallStream implements TypedStreamEvents<Frame[]> {
   readonly authorization: string | undefined;
   readonly #path: string;
   readonly #nodeId: number | undefined;
   readonly #parts: CallStreamParts;
   readonly #calls = new Map<number, OpenCall>();
-  #wire: TypedStream<Partial<Frame>> | undefined;
+  readonly #frames = new FrameBatcher((message) => this.#wire!.send(message));
+  #wire: TypedStream<Uint8Array> | undefined;
   #timer: Timer | undefined;
   #lastId = WHOLE_STREAM;
   #unaryAnswers = 0;
@@ -128,10 +136,8 @@ class CallStream implements TypedStreamEvents<Frame> {
     const answer = await channel.unary(this.#path, request, options);
     // A single call is not worth a stream. Nor does a wrong password fail once more on one.
     if (++this.#unaryAnswers === 2 && !this.#isRetired) {
-      const method = { path: streamPathOf(this.#path), request: frameCodec, response: frameCodec };
-      this.#wire = openStream<Partial<Frame>, Frame>(channel, method, this, {
-        nodeId: this.#nodeId,
-      });
+      const method = { path: streamPathOf(this.#path), ...CODECS };
+      this.#wire = openStream(channel, method, this, { nodeId: this.#nodeId });
     }
     return answer;
   }
@@ -145,7 +151,11 @@ class CallStream implements TypedStreamEvents<Frame> {
       this.#wire?.fail({ code: RpcCode.CANCELLED, message: 'it carries no call' });
   }
 
-  onMessage(frame: Frame): void {
+  onMessage(frames: Frame[]): void {
+    for (const frame of frames) this.#take(frame);
+  }
+
+  #take(frame: Frame): void {
     const { id, kind } = frame;
     const call = this.#calls.get(id);
     if (kind === FrameKind.open) this.#isReady = true;
@@ -200,7 +210,7 @@ class CallStream implements TypedStreamEvents<Frame> {
       },
     };
     const giveUp = (status: RpcStatus): void => {
-      if (repeat === undefined) this.#wire!.send({ id, kind: FrameKind.close });
+      if (repeat === undefined) this.#frames.add(encodeFrame({ id, kind: FrameKind.close }));
       else repeat.abort();
       call.fail(status);
     };
@@ -209,7 +219,7 @@ class CallStream implements TypedStreamEvents<Frame> {
     signal?.addEventListener('abort', abort, { once: true });
     this.#calls.set(id, call);
     const frame = { id, kind: FrameKind.open, message: request, onBehalfOf };
-    this.#wire!.send({ ...frame, timeoutMs: Math.ceil(timeoutMs) });
+    this.#frames.add(encodeFrame({ ...frame, timeoutMs: Math.ceil(timeoutMs) }));
     try {
       return await promise;
     } finally {

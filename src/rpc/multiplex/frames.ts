@@ -1,5 +1,4 @@
 import { STATUS_CHARACTERS } from '../error-message.ts';
-import type { MessageCodec } from '../method.ts';
 import { bytes, int32, int64, MessageTable, text } from '../protobuf/message-table.ts';
 import {
   integerFieldSize,
@@ -15,8 +14,9 @@ import { RpcCode, type RpcStatus } from '../transport.ts';
  *
  * For a call, a client sends `open` with the request, and `close` if it gives up. The server sends
  * one frame: a message with the answer, `close` with an error, or `end` if it does not begin the call.
+ * Both sides may send several frames of calls as one `batch`, whose message has each behind its length.
  */
-export const FrameKind = { message: 0, open: 1, end: 2, close: 3 } as const;
+export const FrameKind = { message: 0, open: 1, end: 2, close: 3, batch: 4 } as const;
 
 /**
  * The id of no call. With `open` a server says that it takes calls. With `end` it says that it has
@@ -64,8 +64,6 @@ const EMPTY = decodeFrame(new Uint8Array(0));
 
 export const encodeFrame = (frame: Partial<Frame>): Uint8Array =>
   table.encode({ ...EMPTY, ...frame });
-
-export const frameCodec: MessageCodec<Frame> = { encode: encodeFrame, decode: decodeFrame };
 
 export const closeFrame = (id: number, { code, errorCode = 0, message }: RpcStatus): Uint8Array =>
   // A frame that the peer refuses would end all streams.

@@ -43,7 +43,7 @@ async function open(limits: Partial<ListenOptions> = {}) {
     unexpected: [] as unknown[],
     /** What the channel below was asked for. */
     unaryCalls: 0,
-    streams: [] as { isReady: boolean; isClosed: boolean }[],
+    streams: [] as { isReady: boolean; isClosed: boolean; answers: number }[],
     token: 'first',
     revoked: '',
     /** The streams are refused, as by a released node. */
@@ -79,12 +79,13 @@ async function open(limits: Partial<ListenOptions> = {}) {
       return plain.unary(...call);
     },
     stream(path, events, routing) {
-      const state = { isReady: false, isClosed: false };
+      const state = { isReady: false, isClosed: false, answers: -1 };
       world.streams.push(state);
       const noting = {
         ...events,
         onMessage(message: Uint8Array) {
           state.isReady = true;
+          state.answers++;
           events.onMessage(message);
         },
         onClose(status: Parameters<typeof events.onClose>[0]) {
@@ -140,6 +141,26 @@ describe('a frequent call', () => {
     expect(await slow).toEqual(bytes(WAIT));
     expect([world.unaryCalls, world.streams.length]).toEqual([0, 1]);
     expect(world.contexts.map(({ signal }) => signal.aborted)).toEqual([false, false, false]);
+  });
+
+  test('shares a message with those of the same moment, and waits for none of them', async () => {
+    const world = await ready({ maxStreamsPerConnection: 1_000 });
+    const slow = world.ask(WAIT);
+    const refused = failure(world.ask(REFUSE));
+    const requests = Array.from({ length: 100 }, (_, n) => bytes(ECHO, n));
+    const answers = requests.map((request) => world.channel.unary(PATH, request, options));
+    expect(await Promise.all(answers)).toEqual(requests);
+    expect((await refused).errorCode).toBe(Errors.PRODUCER_FENCED.code);
+    expect([world.unaryCalls, world.streams[0]!.answers < 5]).toEqual([0, true]);
+    world.release();
+    expect(await slow).toEqual(bytes(WAIT));
+  });
+
+  test('shares none that the lowest limit of a listener would refuse', async () => {
+    const world = await ready({ maxMessageBytes: 64 * 1024 });
+    const request = new Uint8Array(15_000);
+    const answers = Array.from({ length: 9 }, () => world.channel.unary(PATH, request, options));
+    expect([(await Promise.all(answers)).length, world.unaryCalls]).toEqual([9, 0]);
   });
 
   test('stays unary if it is large, and so does a rare one', async () => {
@@ -341,6 +362,8 @@ describe('the stream', () => {
   test.each([
     ['bytes that are no frame', bytes(0xff)],
     ['an id that was used', call(1)],
+    ['a batch that is cut short', encodeFrame({ kind: FrameKind.batch, message: bytes(9, 1) })],
+    ['a batch of 65 frames', encodeFrame({ kind: FrameKind.batch, message: new Uint8Array(65) })],
   ])('ends for %s', async (_, frame) => {
     const refused: string[] = [];
     const world = await open({ onRefused: (limit) => refused.push(limit) });

@@ -22,7 +22,7 @@ import { runStoreCopies } from './store-copies.ts';
 import { runUnary } from './unary.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000] | access [PART… --rounds 9] | unary [PART… --rounds 5] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -34,6 +34,7 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   jobs      long jobs through restarts, how exact the rate of a queue is, and what 500 idle queues cost
             parts: long, rate, idle
   schedules lets 10,000 of many scheduled records be due each second, then kills a node; lateness, memory and pauses
+            --compare then does the same with the nodes of that commit
   access    with 100,000 ACLs: throughput, the time of a revocation, how exact quotas are, and floods of logins
             parts: revocation, logins, quotas, throughput
   unary     Send and Consume beside the client, and what 1,000 idle long polls cost a node
@@ -93,7 +94,8 @@ async function main(): Promise<number> {
     if (what === 'idle') return await runIdle(folder, values.compare);
     if (what === 'pauses') return await runPauses(folder, loads, values.compare);
     if (what === 'backup' && values.gib !== '0') await runBackup(folder, Number(values.gib));
-    if (what === 'schedules') return await runSchedules(folder, Number(values.records));
+    if (what === 'schedules')
+      return await runSchedules(folder, Number(values.records), values.compare);
     if (what === 'access') return await runAccess(folder, loads, Number(values.rounds ?? 9));
     if (what === 'unary') return await runUnary(folder, loads, Number(values.rounds ?? 5));
     if (what === 'keys')

@@ -1,6 +1,10 @@
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
 import { sleep, timedPart } from '../load/clock.ts';
 import { residentBytes } from '../run/resident.ts';
+import { ENTRY } from './nodes.ts';
+import { buildRevision } from './pauses.ts';
 import { ProbedNodes } from './probed-nodes.ts';
 
 const topic = 'due';
@@ -9,7 +13,8 @@ const DUE_PER_SECOND = 10_000;
 /** Records are due for so long before a node is killed, and for so long after. */
 const [STEADY_SECONDS, FAILOVER_SECONDS] = [40, 15];
 const SETTLE_SECONDS = 3;
-const TRIAL = 100_000;
+/** This share of the records is due tomorrow. Its second half tells how long the others will take. */
+const TRIAL_SHARE = 0.125;
 const LEAST_RECORDS = 800_000;
 /** So many calls are awaited together, in each of so many producers. */
 const [AT_ONCE, PRODUCERS] = [4_000, 3];
@@ -18,12 +23,39 @@ const STRIDE = 179_424_673;
 const MAX_WAIT_MS = 120_000;
 
 /**
+ * Returns the exit code.
+ *
+ * @param revision its nodes run afterwards, as one cluster fills the machine
+ */
+export async function runSchedules(
+  folder: string,
+  records: number,
+  revision: string | undefined,
+): Promise<number> {
+  if (!(records >= LEAST_RECORDS)) throw new Error(`--records must be ${LEAST_RECORDS} or more`);
+  const entries = new Map([['this tree', ENTRY]]);
+  if (revision !== undefined) entries.set(revision, buildRevision(folder, revision));
+  const results = [];
+  for (const [name, entry] of entries) {
+    console.log(`${name}:`);
+    const own = join(folder, 'cluster');
+    mkdirSync(own);
+    results.push(await measure(new ProbedNodes(own, [], entry), records));
+    rmSync(own, { recursive: true });
+  }
+  const [own, other] = results;
+  if (other !== undefined)
+    console.log(
+      `p99 is ${(own!.p99Ms / other.p99Ms).toFixed(3)} of that of ${revision} (aim: 0.1)`,
+    );
+  return results.every(({ isRight }) => isRight) ? 0 : 1;
+}
+
+/**
  * Schedules records in random order, so that 10,000 are due each second from about the time when
  * the last is stored. Lateness is the time until a consumer has a record.
  */
-export async function runSchedules(folder: string, records: number): Promise<number> {
-  if (!(records >= LEAST_RECORDS)) throw new Error(`--records must be ${LEAST_RECORDS} or more`);
-  const nodes = new ProbedNodes(folder);
+async function measure(nodes: ProbedNodes, records: number) {
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => nodes.close());
   await Promise.all(nodes.ids.map((id) => nodes.start(id)));
@@ -31,13 +63,13 @@ export async function runSchedules(folder: string, records: number): Promise<num
   await client.admin().createTopic({ name: topic, partitionCount: 3 });
   const phase = watch(nodes, cleanup);
 
-  // The first records are due tomorrow. They tell how long the others will take.
   const tomorrowMs = Date.now() + 86_400_000;
-  await fill(client, TRIAL / 2, () => tomorrowMs);
+  const half = Math.floor((TRIAL_SHARE * records) / 2);
+  await fill(client, half, () => tomorrowMs);
   const trial = timedPart();
-  await fill(client, TRIAL / 2, () => tomorrowMs);
-  const count = records - TRIAL;
-  const startMs = Date.now() + Math.ceil((1_100 * count * trial().seconds) / (TRIAL / 2));
+  await fill(client, half, () => tomorrowMs);
+  const count = records - 2 * half;
+  const startMs = Date.now() + Math.ceil((1_100 * count * trial().seconds) / half);
   const dueOf = (n: number): number => startMs + Math.floor((1000 * n) / DUE_PER_SECOND);
   const filling = timedPart();
   const arrivals = read(client, count, dueOf);
@@ -71,11 +103,11 @@ export async function runSchedules(folder: string, records: number): Promise<num
   const early = arrivals.lateMs.filter((ms) => ms < 0).length;
   const missing = lateMs.filter((ms) => ms === Number.POSITIVE_INFINITY).length;
   console.log(
-    `${DUE_PER_SECOND} due a second: late by ${at(0.5)} ms at p50, ${at(0.99)} ms at p99 (aim: 100), ${at(1)} ms at most; ${steady}`,
+    `${DUE_PER_SECOND} due a second: late by ${at(0.5)} ms at p50, ${at(0.99)} ms at p99, ${at(1)} ms at most; ${steady}`,
   );
   console.log(`kill -9 of a node: the latest record was ${after.at(-1)} ms late; ${phase()}`);
   console.log(`${missing} records are missing, ${doubled} came twice, ${early} came early`);
-  return missing + doubled + early === 0 ? 0 : 1;
+  return { p99Ms: at(0.99), isRight: missing + doubled + early === 0 };
 }
 
 /** Each call of the result tells the most memory and the longest pause since the call before. */
@@ -93,7 +125,7 @@ function watch(nodes: ProbedNodes, cleanup: AsyncDisposableStack): () => string 
   cleanup.defer(() => clearInterval(timer));
   return () => {
     const { longestMs, mostCpuMs } = nodes.longestPauseSince(part().fromUs);
-    const text = `most memory of a node ${(mostBytes / 1e6).toFixed(0)} MB (aim: 200), longest pause ${longestMs.toFixed(0)} ms (aim: 100), most CPU in a pause ${mostCpuMs.toFixed(0)} ms`;
+    const text = `most memory of a node ${(mostBytes / 1e6).toFixed(0)} MB (aim: 300), longest pause ${longestMs.toFixed(0)} ms (aim: 100), most CPU in a pause ${mostCpuMs.toFixed(0)} ms`;
     [part, mostBytes] = [timedPart(), 0];
     return text;
   };

@@ -95,12 +95,12 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     default: 48 * 1024 * 1024,
     min: 16 * 1024,
     max: 256 * 1024 * 1024,
-    doc: 'The memory for the scheduled records that are due next. A broker finds later ones by reading `__scheduled` again, so it reads less with more memory.',
+    doc: 'The memory for the scheduled records that are due next. A broker reads later ones back from `__scheduled`, so it reads less with more memory.',
   }),
   schedulePartitionBytes: setting.bytes({
     key: 'schedule.partition.max.bytes',
     default: 1024 * 1024 * 1024,
     min: 1024,
-    doc: 'How much may wait in one partition of `__scheduled`, where a record counts at least 512 bytes. Beyond it `schedule` fails with SCHEDULES_FULL, except for topics that have little of it: they share half as much again. It bounds the time that a new leader needs before it delivers.',
+    doc: 'How much may wait in one partition of `__scheduled`, where a record counts at least 512 bytes. Beyond it `schedule` fails with SCHEDULES_FULL, except for topics that have little of it: they share half as much again. It bounds the time that a new leader needs before it delivers, and its memory, which is up to 7 % of this.',
   }),
 };

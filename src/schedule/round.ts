@@ -2,6 +2,7 @@ import { ByteWriter } from '../codec/writer.ts';
 import type { TopicId } from '../model/ids.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
 import { batchRoomOf, refusalOf, type TargetTopic } from './admission.ts';
+import type { Entry } from './entry-buffer.ts';
 import type { Repeats } from './repeats.ts';
 import {
   bytesOf,
@@ -17,7 +18,7 @@ import {
   writeEntry,
 } from './stored-records.ts';
 import { nextTick, type Standing } from './ticks.ts';
-import type { Entry, Window } from './window.ts';
+import type { Window } from './window.ts';
 
 /** A round takes some milliseconds at most. One large record may exceed each limit. */
 const ROUND_BYTES = 512 * 1024;

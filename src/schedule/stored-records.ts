@@ -45,7 +45,7 @@ const VERSION = 0;
 const REPEATING = 1;
 const SLASH = 0x2f;
 const TOPIC_ID_BYTES = 16;
-const TARGET_BYTES = TOPIC_ID_BYTES + 4;
+export const TARGET_BYTES: number = TOPIC_ID_BYTES + 4;
 const TARGET_AT = 9;
 const BODY_AT = TARGET_AT + TARGET_BYTES;
 const RULE_AT = BODY_AT + 2;
@@ -138,21 +138,23 @@ export const withTick = (body: string, tickMs: number): string =>
 export const idIn = (key: Uint8Array): string =>
   Buffer.from(key.subarray(key.indexOf(SLASH) + 1)).toString();
 
+const uint24At = (bytes: Uint8Array, at: number): number =>
+  (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!;
+
+const uint48At = (bytes: Uint8Array, at: number): number =>
+  uint24At(bytes, at) * 2 ** 24 + uint24At(bytes, at + 3);
+
 /** Of an entry or an outbox. Hot path of a scan. */
-export function dueOf(value: Uint8Array): number {
-  let dueMs = 0;
-  for (let at = 1; at < TARGET_AT; at++) dueMs = dueMs * 256 + value[at]!;
-  return dueMs;
-}
+export const dueOf = (value: Uint8Array): number =>
+  ((value[1]! << 8) | value[2]!) * 2 ** 48 + uint48At(value, 3);
 
 export const targetIn = (entry: Uint8Array): Target => textOf(entry, TARGET_AT, BODY_AT);
 
 /** The first 48 bits of its topic id. Hot path of a scan. */
-export function shortTopicIdIn(entry: Uint8Array): number {
-  let bits = 0;
-  for (let at = TARGET_AT; at < TARGET_AT + 6; at++) bits = bits * 256 + entry[at]!;
-  return bits;
-}
+export const shortTopicIdIn = (entry: Uint8Array): number => uint48At(entry, TARGET_AT);
+
+export const shortTopicIdOf = (topicId: TopicId): number =>
+  Buffer.from(topicId, 'base64url').readUIntBE(0, 6);
 
 export const bodyIn = (entry: Uint8Array): string => textOf(entry, bodyAt(entry));
 

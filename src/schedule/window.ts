@@ -1,34 +1,24 @@
+import type { HashSeed } from '../log/format/key-hash.ts';
 import { Heap } from '../model/heap.ts';
+import type { TopicId } from '../model/ids.ts';
+import { bufferedBytes, type Entry, EntryBuffer, type Position } from './entry-buffer.ts';
+import { LiveRecords } from './live-records.ts';
 import { Repeats } from './repeats.ts';
 import {
   bodyBytesIn,
-  bodyIn,
   dueOf,
   isOutboxKey,
   isReadable,
+  isRepeating,
+  placeOf,
   shortTopicIdIn,
+  shortTopicIdOf,
   type Target,
   targetIn,
   textOf,
 } from './stored-records.ts';
-import { Totals, weightOf } from './totals.ts';
-
-/** Entries leave in the order of these two numbers. */
-export interface Position {
-  readonly dueMs: number;
-  /** In the log of the shard. */
-  readonly offset: number;
-}
-
-/** A record that waits. */
-export interface Entry extends Position {
-  readonly key: string;
-  readonly bodyBytes: number;
-  /** Null while a large body is only in the log. */
-  body: string | null;
-  /** False once it has left the window. */
-  isLive: boolean;
-}
+import { mayHold, type Stretch, Stretches, topicBits, type Wanted } from './stretches.ts';
+import { weightOf } from './totals.ts';
 
 export interface WindowLimits {
   /** The memory that the entries may take. */
@@ -46,72 +36,70 @@ export interface WindowLimits {
 }
 
 /**
- * The entries for one target. The heap also has replaced and cancelled ones, until they come up or
- * `#trim` runs.
+ * The entries for one target, as places in the buffer. The heap also has replaced and cancelled
+ * ones, until they come up or `#repack` runs.
  */
 interface Lane {
-  readonly heap: Heap<Entry>;
+  readonly heap: Heap<number>;
   bytes: number;
 }
 
-const ENTRY_OVERHEAD_BYTES = 184;
-/** Larger bodies would leave room for too few entries. */
-const KEPT_BODY_BYTES = 1024;
-/** A scan begins this long before it is needed. */
-const SCAN_LEAD_MS = 10_000;
-/**
- * When not all entries fit, later ones are not worth their memory: a scan costs little if it is
- * that rare.
- */
+/** A refill begins this long before it is needed. */
+const LEAD_MS = 10_000;
+/** Later entries are not worth their memory: a refill costs little if it is that rare. */
 const LOOKAHEAD_MS = 600_000;
-/** So many entries are sorted to place the horizon. Sorting all would pause the event loop. */
+/**
+ * Shares of the budget: below which a refill begins, what it aims at, and what a cut leaves. A
+ * refill that knows nothing of the entries' density cuts deep, or it would cut a dozen times.
+ */
+const FILL = { low: 0.5, aim: 0.9, cut: 0.75, deepCut: 0.25 };
+const MIN_BUFFER_BYTES = 64 * 1024;
+/** So many entries are sorted to place a cut. Sorting all would pause the event loop. */
 const SAMPLE = 2_000;
-const NOWHERE: Position = { dueMs: Number.POSITIVE_INFINITY, offset: 0 };
-
-const compare = (a: Position, b: Position): number => a.dueMs - b.dueMs || a.offset - b.offset;
-const isBefore = (a: Position, b: Position): boolean => compare(a, b) < 0;
-const memoryOf = ({ key, bodyBytes }: Entry): number =>
-  ENTRY_OVERHEAD_BYTES + key.length + (bodyBytes > KEPT_BODY_BYTES ? 0 : bodyBytes);
+const NEVER = Number.POSITIVE_INFINITY;
 
 /**
- * The part of a shard's log that is in memory: all outboxes, the rules of all repeating entries,
- * and all entries before the *horizon*, except those of *parked* targets.
+ * What a leader knows of its shard: all outboxes, the rules of all repeating entries, an index of
+ * all entries, and the earliest entries themselves.
  *
- * When the entries outgrow their budget, the window parks the
- * targets that are held, and then moves the horizon closer. Only a new window, which a scan of the
- * log fills, gets them back.
+ * Each live entry is in the window, or parked, or not due before the `dueMs` of its stretch. When
+ * the entries outgrow their budget, the window parks the targets that are held, and then cuts off
+ * the latest entries. A *refill* gets them back from the log.
  */
 export class Window {
   readonly outboxes: Map<Target, Position> = new Map();
   readonly repeats: Repeats = new Repeats();
-  /** Counts an entry outside the window even after it was replaced or cancelled. */
-  totals: Totals = new Totals();
-  /** False if `totals` may be too high. */
-  isCounted = true;
+  readonly live: LiveRecords;
+  readonly stretches: Stretches;
   readonly #limits: WindowLimits;
-  readonly #entries = new Map<string, Entry>();
+  readonly #buffer = new EntryBuffer();
+  /** The offsets of the live entries in the buffer, each with its large body once that is read. */
+  readonly #loaded = new Map<number, string | null>();
   readonly #lanes = new Map<Target, Lane>();
   /** The short ids of the topics that were not purged when the window first met them. */
   readonly #kept = new Set<number>();
+  /** Entries of one topic come in runs. */
+  #lastKept = -1;
   /** Each with the time of its first entry, which may have been cancelled since. */
   readonly #parked = new Map<Target, number>();
-  /** The first entry that did not fit. */
-  #horizon = NOWHERE;
-  /** The time that the entries covered when the budget last set the horizon. */
-  #spanMs: number | null = null;
-  #bytes = 0;
+  /** The window takes in the entries before it. So it takes none until the first refill. */
+  #reach: Position = { dueMs: Number.NEGATIVE_INFINITY, offset: 0 };
+  #horizonMs = NEVER;
+  /** The time that the whole budget would cover, if entries stay as dense as they were. */
+  #spanMs = NEVER;
+  #cutTo = FILL.cut;
+  /** A topic was purged since the last refill began. */
+  #hasPurged = false;
 
-  /** @param before the window that this one will replace */
-  constructor(limits: WindowLimits, before: Window | null = null) {
+  constructor(limits: WindowLimits, seed: HashSeed, stretches: Stretches = new Stretches()) {
     this.#limits = limits;
-    // If entries stay as dense as they were, later ones would be taken in only to be cut again.
-    if (before !== null && before.#spanMs !== null)
-      this.#horizon = { dueMs: before.horizonMs + before.#spanMs + 1, offset: 0 };
+    this.live = new LiveRecords(seed);
+    this.stretches = stretches;
   }
 
-  /** The time from which entries may be missing. */
+  /** The time from which entries may be missing, besides those that are parked. */
   get horizonMs(): number {
-    return this.#horizon.dueMs;
+    return this.#horizonMs;
   }
 
   /**
@@ -121,54 +109,31 @@ export class Window {
   get parkedMs(): number {
     return [...this.#parked].reduce(
       (ms, [target, dueMs]) => (this.#limits.isSuspended?.(target) ? ms : Math.min(ms, dueMs)),
-      Number.POSITIVE_INFINITY,
+      NEVER,
     );
   }
 
-  /** When an entry leaves. */
-  dueOf(value: Uint8Array): number {
-    const topic = shortTopicIdIn(value);
-    if (!this.#kept.has(topic)) {
-      if (this.#limits.isRemoved?.(targetIn(value))) return 0;
-      this.#kept.add(topic);
-    }
-    return dueOf(value);
-  }
-
-  /** Takes in the next record of the log. It keeps no view of the bytes. */
-  apply(keyBytes: Uint8Array, value: Uint8Array | null, offset: number): void {
-    const isLive = value !== null && isReadable(keyBytes, value);
-    if (isOutboxKey(keyBytes)) {
-      const target = textOf(keyBytes, 1);
-      if (isLive) this.outboxes.set(target, { dueMs: dueOf(value), offset });
+  /** Takes in the next record of the log, whose batch `stretches` has. It keeps no view of the bytes. */
+  apply(key: Uint8Array, value: Uint8Array | null, offset: number): void {
+    const old = this.live.apply(key, value, offset);
+    const readable = value !== null && isReadable(key, value) ? value : null;
+    if (isOutboxKey(key)) {
+      const target = textOf(key, 1);
+      if (readable !== null) this.outboxes.set(target, { dueMs: dueOf(readable), offset });
       else this.outboxes.delete(target);
       return;
     }
-    const key = textOf(keyBytes);
-    const old = this.#entries.get(key);
-    if (old !== undefined) this.#remove(old);
-    const counted = old ?? this.repeats.get(key);
-    this.repeats.apply(key, keyBytes, isLive ? value : null, offset);
-    if (counted !== undefined) {
-      this.totals.change(keyBytes, weightOf(key.length, counted.bodyBytes), 0);
-    } else if (this.#horizon !== NOWHERE || this.#parked.size > 0) {
-      this.isCounted = false;
+    if (old !== undefined) {
+      this.#loaded.delete(old.offset);
+      this.stretches.at(old.offset)!.weight -= old.weight;
     }
-    if (!isLive) return;
-    const bodyBytes = bodyBytesIn(value);
-    this.totals.change(keyBytes, 0, weightOf(key.length, bodyBytes));
-    const dueMs = this.dueOf(value);
-    if (!isBefore({ dueMs, offset }, this.#horizon)) return;
-    const target = targetIn(value);
-    if (this.#parked.has(target)) {
-      this.#park(target, dueMs);
-      return;
-    }
-    const body = bodyBytes > KEPT_BODY_BYTES ? null : bodyIn(value);
-    const entry = { dueMs, offset, key, bodyBytes, body, isLive: true };
-    this.#entries.set(key, entry);
-    this.#push(target, entry);
-    if (this.#bytes > this.#limits.budgetBytes()) this.#trim();
+    if ((old !== undefined && this.repeats.size > 0) || (readable && isRepeating(readable)))
+      this.repeats.apply(textOf(key), key, readable, offset);
+    if (readable === null) return;
+    const stretch = this.stretches.at(offset)!;
+    stretch.weight += weightOf(key.length, bodyBytesIn(readable));
+    stretch.topics |= topicBits(shortTopicIdIn(readable));
+    this.#place({ dueMs: this.#dueOf(readable), offset }, key, readable);
   }
 
   /** The targets that have entries and are not suspended, each with the time of its first. */
@@ -177,7 +142,8 @@ export class Window {
     for (const [target, lane] of this.#lanes) {
       const first = this.#first(lane);
       if (first === undefined) this.#lanes.delete(target);
-      else if (!this.#limits.isSuspended?.(target)) heads.push({ target, dueMs: first.dueMs });
+      else if (!this.#limits.isSuspended?.(target))
+        heads.push({ target, dueMs: this.#buffer.dueAt(first) });
     }
     return heads;
   }
@@ -189,87 +155,240 @@ export class Window {
   firstOf(target: Target, wants: (entry: Entry) => boolean): Entry[] {
     const lane = this.#lanes.get(target)!;
     const entries: Entry[] = [];
-    for (let entry = this.#first(lane); entry && wants(entry); entry = this.#first(lane))
-      entries.push(lane.heap.pop()!);
-    for (const entry of entries) lane.heap.push(entry);
+    const places: number[] = [];
+    for (let at = this.#first(lane); at !== undefined; at = this.#first(lane)) {
+      const entry = this.#buffer.entryAt(at, this.#loaded.get(this.#buffer.offsetAt(at)) ?? null);
+      if (!wants(entry)) break;
+      entries.push(entry);
+      places.push(lane.heap.pop()!);
+    }
+    for (const at of places) lane.heap.push(at);
     return entries;
   }
 
+  /** Gives an entry its large body, if it is still in the window. */
+  keepBody(offset: number, body: string): void {
+    if (this.#loaded.has(offset)) this.#loaded.set(offset, body);
+  }
+
+  /** From now on the entries of this topic are due at once. */
+  purged(topicId: TopicId): void {
+    const topic = shortTopicIdOf(topicId);
+    if (!this.#kept.delete(topic)) return;
+    this.#lastKept = -1;
+    this.#hasPurged = true;
+    for (const target of this.#lanes.keys())
+      if (placeOf(target).topicId === topicId) this.#unload(target);
+    this.#repack();
+    for (const stretch of this.stretches.all)
+      if (mayHold(stretch, topicBits(topic))) this.#leaveIn(stretch, 0);
+  }
+
   /**
-   * Whether entries that are not in the window can leave soon, and a scan would find room for them.
+   * Whether entries that are not in the window can leave soon, and a refill would find room for them.
    */
-  needsScan(): boolean {
-    const { isHeld, budgetBytes, nowMs } = this.#limits;
+  needsRefill(): boolean {
+    const { isHeld, nowMs } = this.#limits;
     for (const target of this.#parked.keys()) if (!isHeld(target)) return true;
-    if (this.#horizon.dueMs > nowMs() + SCAN_LEAD_MS) return false;
-    let bytes = 0;
-    for (const [target, lane] of this.#lanes) if (!isHeld(target)) bytes += lane.bytes;
-    return bytes < budgetBytes() / 2;
+    return this.#hasPurged || (this.#horizonMs <= nowMs() + LEAD_MS && this.#fill() < FILL.low);
   }
 
-  #park(target: Target, dueMs: number): void {
+  /**
+   * Yields the parts of the log that have the next entries. The caller reads about so many bytes,
+   * gives each record to `offer`, and answers with the offset that it has reached. Anything else
+   * may happen to the window meanwhile, except another refill.
+   */
+  *refill(maxBytes: number): Generator<Wanted, void, number> {
+    const { stretches } = this;
+    this.#hasPurged = false;
+    const spanMs = this.#spanMs;
+    this.#cutTo = spanMs === NEVER ? FILL.deepCut : FILL.cut;
+    this.#reachOut();
+    this.#unpark();
+    for (const stretch of stretches.all) stretch.foundMs = NEVER;
+    const wants = ({ dueMs, from }: Stretch): boolean => this.#reaches(dueMs, from);
+    // All records between these two offsets have been offered.
+    let [from, to] = [0, 0];
+    for (let next = stretches.find(to, maxBytes, wants); next !== undefined; ) {
+      if (next.from > to) from = next.from;
+      to = yield next;
+      for (const stretch of stretches.within(from, to)) {
+        stretch.dueMs = stretch.foundMs;
+        from = stretch.to;
+      }
+      next = stretches.find(to, maxBytes, wants);
+    }
+    this.#horizonMs = stretches.all.reduce(
+      (ms, { weight, dueMs }) => (weight > 0 ? Math.min(ms, dueMs) : ms),
+      NEVER,
+    );
+    this.#cutTo = FILL.cut;
+    if (this.#spanMs === spanMs && this.#fill() < FILL.low) this.#spanMs = 2 * spanMs + 1;
+  }
+
+  // Hot path of a refill: most records change nothing, and their keys are never hashed.
+  offer(key: Uint8Array, value: Uint8Array | null, offset: number): void {
+    if (value === null || isOutboxKey(key) || !isReadable(key, value)) return;
+    const dueMs = this.#dueOf(value);
+    const foundMs = this.stretches.at(offset)?.foundMs ?? NEVER;
+    if (dueMs >= foundMs && !this.#reaches(dueMs, offset)) return;
+    if (!this.#loaded.has(offset) && this.live.has(key, offset))
+      this.#place({ dueMs, offset }, key, value);
+  }
+
+  /** When an entry leaves. */
+  #dueOf(value: Uint8Array): number {
+    const topic = shortTopicIdIn(value);
+    if (topic !== this.#lastKept && !this.#kept.has(topic)) {
+      if (this.#limits.isRemoved?.(targetIn(value))) return 0;
+      this.#kept.add(topic);
+    }
+    this.#lastKept = topic;
+    return dueOf(value);
+  }
+
+  #reaches(dueMs: number, offset: number): boolean {
+    const reach = this.#reach;
+    return dueMs < reach.dueMs || (dueMs === reach.dueMs && offset < reach.offset);
+  }
+
+  /** Moves the reach as far as the free memory will probably allow. */
+  #reachOut(): void {
+    const share = FILL.aim - this.#fill();
+    if (share <= 0) return;
+    const dueMs = Math.min(
+      this.#horizonMs + share * this.#spanMs + 1,
+      this.#limits.nowMs() + LOOKAHEAD_MS,
+    );
+    if (dueMs > this.#reach.dueMs) this.#reach = { dueMs, offset: 0 };
+  }
+
+  /** The refill parks the entries of the other targets again. */
+  #unpark(): void {
+    const free = [...this.#parked.keys()].filter((target) => !this.#limits.isHeld(target));
+    if (free.length === 0) return;
+    for (const target of free) this.#parked.delete(target);
+    for (const stretch of this.stretches.all) {
+      this.#leaveIn(stretch, stretch.parkedMs);
+      stretch.parkedMs = NEVER;
+    }
+  }
+
+  /** The share of the budget that the targets take which are not held. */
+  #fill(): number {
+    let bytes = 0;
+    for (const [target, lane] of this.#lanes)
+      if (this.#first(lane) !== undefined && !this.#limits.isHeld(target)) bytes += lane.bytes;
+    return bytes / this.#limits.budgetBytes();
+  }
+
+  /** Of a live entry that is not in the window. */
+  #place(position: Position, key: Uint8Array, value: Uint8Array): void {
+    const { dueMs, offset } = position;
+    const target = this.#reaches(dueMs, offset) ? targetIn(value) : undefined;
+    if (target !== undefined && !this.#parked.has(target))
+      this.#makeRoom(bufferedBytes(key, value));
+    if (target === undefined || !this.#reaches(dueMs, offset)) {
+      this.#leaveIn(this.stretches.at(offset)!, dueMs);
+    } else if (this.#parked.has(target)) {
+      this.#park(target, position);
+    } else {
+      this.#loaded.set(offset, null);
+      this.#push(target, this.#buffer.add(position, target, key, value));
+    }
+  }
+
+  /** An entry of this time is only in the log. */
+  #leaveIn(stretch: Stretch, dueMs: number): void {
+    stretch.dueMs = Math.min(stretch.dueMs, dueMs);
+    stretch.foundMs = Math.min(stretch.foundMs, dueMs);
+    this.#horizonMs = Math.min(this.#horizonMs, dueMs);
+  }
+
+  #park(target: Target, { dueMs, offset }: Position): void {
     this.#parked.set(target, Math.min(dueMs, this.#parked.get(target) ?? dueMs));
+    const stretch = this.stretches.at(offset)!;
+    stretch.parkedMs = Math.min(stretch.parkedMs, dueMs);
   }
 
-  #remove(entry: Entry): void {
-    this.#entries.delete(entry.key);
-    entry.isLive = false;
+  /** Takes a lane out of the window, and returns its live entries. */
+  #unload(target: Target): Position[] {
+    const places = this.#liveOf(this.#lanes.get(target)!.heap.unordered());
+    const positions = places.map((at) => this.#positionAt(at));
+    for (const { offset } of positions) this.#loaded.delete(offset);
+    this.#lanes.delete(target);
+    return positions;
   }
 
-  #first(lane: Lane): Entry | undefined {
-    while (lane.heap.size > 0 && !lane.heap.peek()!.isLive) {
-      const bytes = memoryOf(lane.heap.pop()!);
-      lane.bytes -= bytes;
-      this.#bytes -= bytes;
+  #positionAt(at: number): Position {
+    return { dueMs: this.#buffer.dueAt(at), offset: this.#buffer.offsetAt(at) };
+  }
+
+  #liveOf(places: readonly number[]): number[] {
+    return places.filter((at) => this.#loaded.has(this.#buffer.offsetAt(at)));
+  }
+
+  #first(lane: Lane): number | undefined {
+    const { heap } = lane;
+    while (heap.size > 0 && !this.#loaded.has(this.#buffer.offsetAt(heap.peek()!)))
+      lane.bytes -= this.#buffer.sizeAt(heap.pop()!);
+    return heap.peek();
+  }
+
+  #push(target: Target, at: number): void {
+    let lane = this.#lanes.get(target);
+    if (lane === undefined) {
+      lane = { heap: new Heap<number>((a, b) => this.#buffer.compare(a, b) < 0), bytes: 0 };
+      this.#lanes.set(target, lane);
     }
-    return lane.heap.peek();
+    lane.heap.push(at);
+    lane.bytes += this.#buffer.sizeAt(at);
   }
 
-  #push(target: Target, entry: Entry): void {
-    const bytes = memoryOf(entry);
-    if (!this.#lanes.has(target))
-      this.#lanes.set(target, { heap: new Heap<Entry>(isBefore), bytes: 0 });
-    const lane = this.#lanes.get(target)!;
-    lane.heap.push(entry);
-    lane.bytes += bytes;
-    this.#bytes += bytes;
+  /** If the buffer is full, it drops the dead entries, and also live ones if those are many. */
+  #makeRoom(bytes: number): void {
+    const buffer = this.#buffer;
+    const budgetBytes = Math.floor(this.#limits.budgetBytes());
+    if (buffer.used + bytes <= Math.min(buffer.capacity, budgetBytes)) return;
+    const places = this.#liveOf(buffer.places());
+    if (places.reduce((sum, at) => sum + buffer.sizeAt(at), 0) > FILL.cut * budgetBytes) {
+      for (const target of [...this.#lanes.keys()].filter(this.#limits.isHeld))
+        for (const position of this.#unload(target)) this.#park(target, position);
+      this.#cut(this.#liveOf(places));
+    }
+    this.#repack();
+    const needed = buffer.used + bytes;
+    const grown = 2 * needed > buffer.capacity ? 8 * needed : buffer.capacity;
+    const capacity = Math.max(needed, Math.min(budgetBytes, Math.max(MIN_BUFFER_BYTES, grown)));
+    if (capacity !== buffer.capacity) buffer.resize(capacity);
   }
 
-  /** Keeps three quarters of the budget, so that it does not run again soon. */
-  #trim(): void {
-    const { isHeld, budgetBytes, nowMs } = this.#limits;
-    const lanes = [...this.#lanes].map(([target, { heap }]) => ({
-      target,
-      entries: heap.unordered(),
-    }));
-    for (const { target, entries } of lanes.filter(({ target }) => isHeld(target))) {
-      for (const entry of entries.filter(({ isLive }) => isLive)) {
-        this.#park(target, entry.dueMs);
-        this.#remove(entry);
-      }
-    }
-    const stride = Math.ceil(this.#entries.size / SAMPLE);
-    let bytes = 0;
-    const isBeyond = (entry: Entry): boolean => {
-      bytes += stride * memoryOf(entry);
-      return bytes - stride * memoryOf(entry) >= 0.75 * budgetBytes();
-    };
-    const sorted = [...this.#entries.values()].filter((_, at) => at % stride === 0).sort(compare);
-    const beyond = sorted.find(isBeyond);
-    if (beyond !== undefined) {
-      const far = { dueMs: nowMs() + LOOKAHEAD_MS, offset: 0 };
-      const { dueMs, offset } = [this.#horizon, beyond, far].sort(compare)[0]!;
-      this.#horizon = { dueMs, offset };
-      this.#spanMs = dueMs === beyond.dueMs ? dueMs - sorted[0]!.dueMs : null;
-    }
+  /** It follows each unloading. An entry that comes back would otherwise be in the buffer twice. */
+  #repack(): void {
+    const buffer = this.#buffer;
+    buffer.keepOnly(this.#liveOf(buffer.places()));
     this.#lanes.clear();
-    this.#bytes = 0;
-    for (const { target, entries } of lanes) {
-      for (const entry of entries) {
-        if (!entry.isLive) continue;
-        if (isBefore(entry, this.#horizon)) this.#push(target, entry);
-        else this.#remove(entry);
-      }
+    for (const at of buffer.places()) this.#push(buffer.targetAt(at), at);
+  }
+
+  /** Moves the reach closer, and leaves the entries beyond it to the log. The first one stays. */
+  #cut(places: readonly number[]): void {
+    const buffer = this.#buffer;
+    const stride = Math.ceil(places.length / SAMPLE);
+    const sample = places.filter((_, n) => n % stride === 0).sort((a, b) => buffer.compare(a, b));
+    let room = this.#cutTo * this.#limits.budgetBytes();
+    const beyond = sample.find((at) => {
+      const isFull = room <= 0;
+      room -= stride * buffer.sizeAt(at);
+      return isFull;
+    });
+    if (beyond === undefined) return;
+    this.#reach = this.#positionAt(beyond);
+    this.#spanMs = (this.#reach.dueMs - buffer.dueAt(sample[0]!)) / this.#cutTo;
+    for (const at of places) {
+      if (buffer.compare(at, beyond) < 0) continue;
+      this.#loaded.delete(buffer.offsetAt(at));
+      this.#leaveIn(this.stretches.at(buffer.offsetAt(at))!, buffer.dueAt(at));
     }
   }
 }

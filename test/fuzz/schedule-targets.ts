@@ -3,7 +3,6 @@ import { ByteWriter } from '../../src/codec/writer.ts';
 import type { TopicId } from '../../src/model/ids.ts';
 import { scheduleMethod } from '../../src/rpc/api/schedule-service.ts';
 import { admit, checkRequest, type TargetTopic } from '../../src/schedule/admission.ts';
-import { LiveRecords } from '../../src/schedule/live-records.ts';
 import { Repeats } from '../../src/schedule/repeats.ts';
 import { planRound } from '../../src/schedule/round.ts';
 import {
@@ -37,14 +36,15 @@ const repeating = {
 };
 const request = { topic: 'orders', topicId: new Uint8Array(0), producerId: 9, serial: 2 };
 
-/** Takes records in as a scan does, and plans their delivery. */
+/** Takes records in as a scan and a refill do, and plans their delivery. */
 function deliver(records: readonly { key: Uint8Array; value: Uint8Array | null }[]): void {
-  const window = new Window({ budgetBytes: () => 4_096, isHeld: () => false, nowMs: () => NOW_MS });
-  const live = new LiveRecords([1, 2]);
-  for (const [offset, { key, value }] of records.entries()) {
-    live.apply(key, value, offset);
-    window.apply(key, value, offset);
-  }
+  const limits = { budgetBytes: () => 4_096, isHeld: () => false, nowMs: () => NOW_MS };
+  const window = new Window(limits, [1, 2]);
+  window.stretches.addBatch(0, records.length, 1);
+  for (const [offset, { key, value }] of records.entries()) window.apply(key, value, offset);
+  const reads = window.refill(1);
+  while (!reads.next(records.length).done)
+    for (const [offset, { key, value }] of records.entries()) window.offer(key, value, offset);
   planRound(window, {
     nowMs: 2 * NOW_MS,
     producerId: 1,

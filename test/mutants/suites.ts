@@ -251,6 +251,7 @@ const all: readonly Suite[] = [
   property('raft-hostile', 1),
   property('records', 1),
   property('replication', 150, 10),
+  property('schedule-window', 1),
   property('tail-checks', 300),
   kafkaVectors,
 ];

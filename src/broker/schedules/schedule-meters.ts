@@ -6,6 +6,7 @@ export interface ScheduleMeters {
   readonly postponed: Counter;
   readonly lateness: Histogram;
   readonly scans: Counter;
+  readonly refillBytes: Counter;
 }
 
 /** @param shards those that this broker leads */
@@ -36,7 +37,11 @@ export function scheduleMeters(
   );
   const scans = metrics.counter(
     'varve_schedule_scans_total',
-    'How often a partition of __scheduled was read for the records that are due next.',
+    'How often all of a partition of __scheduled was read, which each new leader does once.',
+  );
+  const refillBytes = metrics.counter(
+    'varve_schedule_refill_bytes_total',
+    'The bytes of __scheduled that were read for the records that are due next.',
   );
   return {
     delivered: outcomes.labels('delivered'),
@@ -44,5 +49,6 @@ export function scheduleMeters(
     postponed: outcomes.labels('postponed'),
     lateness: lateness.labels(),
     scans: scans.labels(),
+    refillBytes: refillBytes.labels(),
   };
 }

@@ -1,12 +1,10 @@
-import type { Timer } from '../../env/ports.ts';
+import type { Random, Timer } from '../../env/ports.ts';
 import type { SerialLane } from '../../env/serial-lane.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
-import type { TopicImage } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { REUSED_ID, sequenceOf } from '../../model/fingerprints.ts';
-import { type Offset, partitionName, producerId } from '../../model/ids.ts';
+import { type Offset, partitionName, producerId, type TopicId } from '../../model/ids.ts';
 import { refuse } from '../../model/refusal.ts';
-import type { BatchProducer } from '../../records/seal-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_SERIAL, repeats } from '../../rpc/api/schedule-service.ts';
 import type {
@@ -21,6 +19,7 @@ import {
   storedProducerId,
   type TargetTopic,
 } from '../../schedule/admission.ts';
+import type { Entry } from '../../schedule/entry-buffer.ts';
 import { planRound, type Round } from '../../schedule/round.ts';
 import type { Now } from '../../schedule/steady-clock.ts';
 import {
@@ -29,14 +28,13 @@ import {
   decodeOutbox,
   dueOf,
   idIn,
-  idPrefix,
   isRepeating,
   type Outbox,
   type StoredRecord,
   type Target,
   textOf,
 } from '../../schedule/stored-records.ts';
-import { type Entry, Window } from '../../schedule/window.ts';
+import { Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ProducerIds } from '../producer-ids.ts';
@@ -58,20 +56,20 @@ const BLOCKED_MS = 200;
 /** A target that takes longer for a batch is held. */
 const HELD_MS = 1_000;
 const COMMIT_TIMEOUT_MS = 4_000;
-/** When totals that may be too high are counted again. */
-const RECOUNT_MS = { usual: 300_000, full: 10_000 };
 
 const STORED: ScheduleResponse = { error: undefined, refusals: [] };
 
 export interface ShardParts extends ShardLogParts {
+  readonly random: Random;
   readonly logger: Logger;
   readonly background: Background;
   readonly producerIds: ProducerIds;
   readonly meters: ScheduleMeters;
   readonly targets: Targets;
   readonly lister: ShardLister;
-  /** The shards of a broker share these. One scan runs at a time, as it takes much memory. */
+  /** The shards of a broker share these. So one scan and one refill run at a time. */
   readonly scans: SerialLane;
+  readonly refills: SerialLane;
   readonly slices: TimeSlices;
   /** The most weight that may wait. */
   readonly maxWeight: number;
@@ -89,12 +87,11 @@ export class ScheduleShard {
   readonly #log: ScheduleLog;
   readonly #ending = new AbortController();
   readonly #beganMs: number;
-  /** Null until the first scan has ended. */
+  /** Null until the scan has ended. */
   #window: Window | null = null;
-  /** When the last scan ended; null while one runs. */
-  #scannedMs: number | null = null;
-  /** A topic with entries may have been purged since the last scan began. */
-  #hasPurged = false;
+  /** The window that the scan fills. */
+  #scanned: Window | null = null;
+  #isRefilling = false;
   #producer: { readonly id: number; serial: number } | null = null;
   /** The targets for which work is under way, and since when. */
   readonly #busy = new Map<Target, number>();
@@ -124,12 +121,12 @@ export class ScheduleShard {
   }
 
   get waiting(): number {
-    return this.#window?.totals.count ?? 0;
+    return this.#window?.live.totals.count ?? 0;
   }
 
   get overdueMs(): number {
     const window = this.#window;
-    // Any record may be due that the first scan has not found yet.
+    // Any record may be due that the scan has not found yet.
     if (window === null) return this.isEnded ? 0 : this.#parts.clock.monotonicMs() - this.#beganMs;
     const sent = [...window.outboxes].flatMap(([target, at]) =>
       this.#arrived.has(target) || this.#parts.targets.isSuspended(target) ? [] : at,
@@ -148,12 +145,11 @@ export class ScheduleShard {
     this.#ending.abort(new ApiError(Errors.NOT_COORDINATOR));
     this.#wake?.timer.cancel();
     this.#window = null;
+    this.#scanned = null;
   }
 
-  /** Only a scan finds the entries that are not in the window. */
-  purged({ topicId, name, formerNames = [] }: TopicImage): void {
-    const prefixes = [idPrefix(topicId), name, ...formerNames];
-    this.#hasPurged ||= prefixes.some((prefix) => this.#window?.totals.weightUnder(prefix) !== 0);
+  purged(topicId: TopicId): void {
+    this.#scanned?.purged(topicId);
   }
 
   async list(request: ListScheduledRequest): Promise<ListScheduledResponse> {
@@ -162,7 +158,7 @@ export class ScheduleShard {
     return page;
   }
 
-  /** Only repeating entries need the first scan. For others it is enough that it reads on to the end of the log. */
+  /** Only repeating entries need the scan. For others it is enough that it reads on to the end of the log. */
   async store(request: ScheduleRequest): Promise<StoreScheduledResponse> {
     const { random, targets } = this.#parts;
     const { log } = this.#partition;
@@ -192,7 +188,7 @@ export class ScheduleShard {
       });
       if (!Array.isArray(records)) return { response: records, endedIds };
       endedIds = this.#endedBy(records);
-      if (records.length > 0) this.#append(records, producer);
+      if (records.length > 0) this.#log.append(records, this.#window, producer);
       let dueMs = Number.POSITIVE_INFINITY;
       for (const { value } of records) if (value !== null) dueMs = Math.min(dueMs, dueOf(value));
       this.#wakeIn(dueMs - now.earliestMs);
@@ -219,20 +215,11 @@ export class ScheduleShard {
     return partitionName(this.#partition.topicPartition);
   }
 
-  get #isFull(): boolean {
-    return (this.#window?.totals.weight ?? 0) >= this.#parts.maxWeight;
-  }
-
   #roomFor(topic: TargetTopic | undefined): Pick<Circumstances, 'room' | 'full'> {
     const { maxWeight } = this.#parts;
     const detail = `${this.#name} may hold ${maxWeight} bytes, and topic ${topic?.name} has used its share; wait until some of its records are due, cancel some, or raise schedule.partition.max.bytes`;
-    const room = this.#window?.totals.roomFor(topic?.prefix ?? '', maxWeight) ?? maxWeight;
+    const room = this.#window?.live.totals.roomFor(topic?.prefix ?? '', maxWeight) ?? maxWeight;
     return { room, full: refuse('SCHEDULES_FULL', detail) };
-  }
-
-  #append(records: readonly StoredRecord[], producer?: BatchProducer): void {
-    let offset = this.#log.append(records, producer);
-    for (const { key, value } of records) this.#window?.apply(key, value, offset++);
   }
 
   #wakeIn(ms: number): void {
@@ -274,7 +261,7 @@ export class ScheduleShard {
       }
       if (nowMs - heldMs > COMMIT_TIMEOUT_MS)
         this.#warn({ obstacle: 'a partition takes no records' }, 'scheduled records are held up');
-      if (this.#needsScan(window)) this.#scan();
+      if (!this.#isRefilling && window.needsRefill()) this.#refill(window);
     } finally {
       this.#wakeIn(nextMs);
     }
@@ -300,11 +287,11 @@ export class ScheduleShard {
     for (const target of round.unknown)
       this.#workFor(target, () => targets.learn(target, this.#ending.signal));
     for (const [target, entries] of round.unread)
-      this.#workFor(target, () => this.#readBodies(entries));
+      this.#workFor(target, () => this.#readBodies(window, entries));
     if (round.records.length === 0) return;
     this.#lastRoundMs = roundMs;
     try {
-      this.#append(round.records);
+      this.#log.append(round.records, window);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       // Too few replicas are in sync, or the disk is full. Nothing has changed, and the next round
@@ -348,48 +335,43 @@ export class ScheduleShard {
       meters.lateness.observe(Math.max(0, now().earliestMs - outbox.dueMs) / 1000);
   }
 
-  async #readBodies(entries: readonly Entry[]): Promise<void> {
-    const byOffset = new Map(entries.map((entry) => [entry.offset, entry]));
-    await this.#log.valuesAt([...byOffset.keys()], (value, offset) => {
-      byOffset.get(offset)!.body = bodyIn(value);
+  #readBodies(window: Window, entries: readonly Entry[]): Promise<void> {
+    return this.#log.valuesAt(
+      entries.map(({ offset }) => offset),
+      (value, offset) => window.keepBody(offset, bodyIn(value)),
+    );
+  }
+
+  /** Rounds go on meanwhile. */
+  #refill(window: Window): void {
+    const { refills, meters } = this.#parts;
+    this.#isRefilling = true;
+    this.#keepTrying(async () => {
+      meters.refillBytes.add(await refills.run(() => this.#log.refill(window)));
+      this.#isRefilling = false;
     });
   }
 
-  #needsScan(window: Window): boolean {
-    if (this.#scannedMs === null) return false;
-    const ageMs = this.#parts.clock.monotonicMs() - this.#scannedMs;
-    const isOld =
-      this.#isFull || this.#hasPurged
-        ? ageMs > RECOUNT_MS.full
-        : !window.isCounted && ageMs > RECOUNT_MS.usual;
-    return isOld || window.needsScan();
-  }
-
-  /** The old window goes on delivering until the new one is filled. */
   #scan(): void {
-    const { clock, scans, meters, logger, targets, budgetBytes, now } = this.#parts;
-    const isFirst = this.#window === null;
+    const { clock, random, scans, meters, logger, targets, budgetBytes, now } = this.#parts;
+    const isRemoved = (target: Target): boolean => targets.isRemoved(target);
     const isSuspended = (target: Target): boolean => targets.isSuspended(target);
     const isHeld = (target: Target): boolean =>
       isSuspended(target) ||
       targets.lacksLeader(target) ||
       targets.isRestoring(target) ||
       (this.#busy.get(target) ?? Number.POSITIVE_INFINITY) < clock.monotonicMs() - HELD_MS;
-    this.#scannedMs = null;
-    this.#hasPurged = false;
+    const limits = { budgetBytes, isHeld, isSuspended, isRemoved, nowMs: () => now().earliestMs };
     const scan = async (): Promise<void> => {
-      const isRemoved = (target: Target): boolean => targets.isRemoved(target);
-      const window = new Window(
-        { budgetBytes, isHeld, isSuspended, isRemoved, nowMs: () => now().earliestMs },
-        this.#window,
-      );
-      const unreadable = await this.#log.scan(window, () => {
-        if (this.isEnded) return;
-        this.#window = window;
-        this.#scannedMs = clock.monotonicMs();
+      if (this.isEnded) return;
+      const window = new Window(limits, [random.uint32(), random.uint32()]);
+      this.#scanned = window;
+      await this.#log.scan(window, () => {
+        this.#window = this.#scanned;
       });
       meters.scans.add(1);
-      if (isFirst && unreadable > 0)
+      const { unreadable } = window.live;
+      if (unreadable > 0)
         logger.warn(
           { partition: this.#name, unreadable },
           'records that this version cannot read are passed over',

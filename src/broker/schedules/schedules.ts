@@ -53,14 +53,14 @@ import { Targets, type TargetsParts } from './targets.ts';
 const MAX_SHARDS = 16;
 const CLOCK_CHECK_MS = 10_000;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
-/** A window is trimmed in one turn, so it gets no more than its share among this many. */
+/** A window is cut in one turn, so it gets no more than its share among this many. */
 const MIN_SHARES = 4;
 /** A page ends when its shards have read this much of their logs. */
 const PAGE_BYTES = 16 * 1024 * 1024;
 const CONFIGS = {
   // Such a leader would deliver records again.
   'unclean.leader.election.enable': 'false',
-  // Each delivery leaves a tombstone, which every scan reads.
+  // Each delivery leaves a tombstone, which a new leader reads.
   'delete.retention.ms': '300000',
   'min.compaction.lag.ms': '0',
   // Tombstones are small, so cancelled records alone may never make the log dirty enough.
@@ -94,7 +94,7 @@ export class Schedules implements Dependant {
     undeleted: 'The next round finds its targets free again.',
     beforePurge: 'Entries need no record.',
     purged: (topic) => {
-      for (const shard of this.#shards.values()) shard.purged(topic);
+      for (const shard of this.#shards.values()) shard.purged(topic.topicId);
     },
     restored: 'The restore schedules the entries of its backup, which wait for its end.',
     partitionsAdded: 'An entry keeps the partition that was chosen for it.',
@@ -155,6 +155,7 @@ export class Schedules implements Dependant {
       targets,
       lister: new ShardLister(parts),
       scans: new SerialLane(),
+      refills: new SerialLane(),
       slices: new TimeSlices(clock, timers),
       meters: scheduleMeters(parts.metrics, () => [...this.#shards.values()]),
       maxWeight: config.schedulePartitionBytes,
@@ -171,7 +172,6 @@ export class Schedules implements Dependant {
   stop(): void {
     this.#isStopped = true;
     this.#clockTimer?.cancel();
-    this.#shardParts.lister.stop();
     for (const shard of this.#shards.values()) shard.end();
   }
 

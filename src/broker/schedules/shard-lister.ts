@@ -1,5 +1,4 @@
 import { nextTurn } from '../../env/abortable.ts';
-import type { Timer } from '../../env/ports.ts';
 import { SerialLane } from '../../env/serial-lane.ts';
 import type { Offset, TopicId } from '../../model/ids.ts';
 import type {
@@ -8,36 +7,20 @@ import type {
 } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { ListedSchedule } from '../../rpc/generated/varve/v1/schedule.ts';
 import { listedOf } from '../../schedule/listed.ts';
-import { LiveRecords } from '../../schedule/live-records.ts';
 import {
   entryName,
   hasPrefix,
   isRepeating,
   placeOf,
   type StoredRecord,
+  shortTopicIdOf,
   targetIn,
   textOf,
 } from '../../schedule/stored-records.ts';
+import { mayHold, type Stretch, topicBits } from '../../schedule/stretches.ts';
 import { weightOf } from '../../schedule/totals.ts';
 import type { Window } from '../../schedule/window.ts';
-import { SCAN_BYTES, type ScheduleLog, type ShardLogParts } from './shard-log.ts';
-
-/** An index is dropped when no page has used it for this long. */
-const IDLE_MS = 60_000;
-/** Beyond these limits of a broker, the indexes that were used least recently are dropped. */
-const MAX_INDEXES = 256;
-const MAX_INDEX_BYTES = 128 * 1024 * 1024;
-
-/** Which records of one topic in one shard are live. Pages build it, a part each. */
-interface Index {
-  readonly log: ScheduleLog;
-  readonly live: LiveRecords;
-  /** The parts of the log that have records of the topic. */
-  readonly stretches: { readonly from: Offset; to: Offset }[];
-  /** It covers the log up to here. */
-  end: Offset;
-  timer?: Timer;
-}
+import { READ_BYTES, type ScheduleLog, type ShardLogParts } from './shard-log.ts';
 
 /** The work on one request. */
 interface Page extends ListScheduledRequest {
@@ -55,15 +38,9 @@ const keyOf = ({ prefix }: Page, id: string): Uint8Array => Buffer.from(entryNam
 export class ShardLister {
   readonly #parts: ShardLogParts;
   readonly #lane = new SerialLane();
-  /** In the order of their last use. */
-  readonly #indexes = new Map<string, Index>();
 
   constructor(parts: ShardLogParts) {
     this.#parts = parts;
-  }
-
-  stop(): void {
-    for (const name of this.#indexes.keys()) this.#drop(name);
   }
 
   /** The answer may have what is not committed yet. */
@@ -107,58 +84,42 @@ export class ShardLister {
   }
 
   /** In the order of the log. Returns where to go on. */
-  async #listOthers(page: Page, { repeats, totals }: Window): Promise<string | undefined> {
+  async #listOthers(page: Page, window: Window): Promise<string | undefined> {
+    const { repeats, live, stretches } = window;
+    const topicId = page.topicId as TopicId;
     const repeating = repeats
-      .keysOf(page.topicId as TopicId)
+      .keysOf(topicId)
       .reduce((sum, key) => sum + weightOf(key.length, repeats.get(key)!.bodyBytes), 0);
-    if (totals.weightUnder(page.prefix) <= repeating) return undefined;
-    const index = this.#indexFor(page);
-    if (!(await this.#catchUp(page, index))) return page.position;
-    let from = Number(page.position) as Offset;
+    if (live.totals.weightUnder(page.prefix) <= repeating) return undefined;
+    let from = Number(page.position);
     const take = ({ key, value }: StoredRecord, offset: Offset): void => {
       if (offset < from || page.schedules.length >= page.limit) return;
-      from = (offset + 1) as Offset;
-      if (!hasPrefix(key, page.prefix) || !index.live.has(key, offset)) return;
-      if (!isRepeating(value!) && placeOf(targetIn(value!)).topicId === page.topicId)
+      from = offset + 1;
+      if (!hasPrefix(key, page.prefix) || !live.has(key, offset)) return;
+      if (!isRepeating(value!) && placeOf(targetIn(value!)).topicId === topicId)
         page.schedules.push(listedOf(key, value!));
     };
-    let { stretches } = index;
     if (page.id !== '') {
-      const at = index.live.offsetOf(keyOf(page, page.id)) as Offset | undefined;
-      stretches = at === undefined ? [] : [{ from: at, to: (at + 1) as Offset }];
-    }
-    for (const stretch of stretches) {
-      for (from = Math.max(from, stretch.from) as Offset; from < stretch.to; ) {
+      const key = keyOf(page, page.id);
+      // It may be replaced during the read.
+      for (let at = live.offsetOf(key); at !== undefined && at >= from; at = live.offsetOf(key)) {
         if (isFull(page)) return `${from}`;
-        const next = await this.#read(page, from, SCAN_BYTES, (record, offset) => {
-          if (offset < stretch.to) take(record, offset);
+        await this.#read(page, at as Offset, 1, (record, offset) => {
+          if (offset === at) take(record, offset);
         });
-        if (page.schedules.length < page.limit) from = Math.min(next, stretch.to) as Offset;
+        if (page.schedules.length > 0) break;
+        from = at + 1;
       }
+      return undefined;
+    }
+    const bits = topicBits(shortTopicIdOf(topicId));
+    const find = () => stretches.find(from, READ_BYTES, (each: Stretch) => mayHold(each, bits));
+    for (let wanted = find(); wanted !== undefined; wanted = find()) {
+      if (isFull(page)) return `${from}`;
+      const next = await this.#read(page, wanted.from as Offset, wanted.bytes, take);
+      if (page.schedules.length < page.limit) from = next;
     }
     return undefined;
-  }
-
-  /**
-   * Returns whether the index has reached the end of the log. Compaction may take a tombstone that
-   * it has not seen, but only after the record that the tombstone deletes.
-   */
-  async #catchUp(page: Page, index: Index): Promise<boolean> {
-    for (const end = page.log.endOffset; index.end < end; ) {
-      if (isFull(page)) return false;
-      const from = Math.max(index.end, page.log.startOffset) as Offset;
-      let hasAny = false;
-      index.end = await this.#read(page, from, SCAN_BYTES, ({ key, value }, offset) => {
-        if (offset < from || !hasPrefix(key, page.prefix)) return;
-        index.live.apply(key, value, offset);
-        hasAny ||= value !== null;
-      });
-      if (!hasAny) continue;
-      const last = index.stretches.at(-1);
-      if (last?.to === from) last.to = index.end;
-      else index.stretches.push({ from, to: index.end });
-    }
-    return true;
   }
 
   async #read(page: Page, ...read: Parameters<ScheduleLog['read']>): Promise<Offset> {
@@ -166,39 +127,5 @@ export class ShardLister {
     const { next, bytes } = await page.log.read(...read);
     page.readBytes += bytes;
     return next;
-  }
-
-  #indexFor({ log, shard, prefix }: Page): Index {
-    const { random, timers } = this.#parts;
-    const name = `${shard} ${prefix}`;
-    const known = this.#indexes.get(name);
-    this.#drop(name);
-    let bytes = [...this.#indexes.values()].reduce((sum, { live }) => sum + live.bytes, 0);
-    for (const [other, { live }] of this.#indexes) {
-      if (bytes <= MAX_INDEX_BYTES && this.#indexes.size < MAX_INDEXES) break;
-      bytes -= live.bytes;
-      this.#drop(other);
-    }
-    // The log may have been cut between two leaderships. An index in constant use fills with the
-    // keys of records that are gone.
-    const isUsable =
-      known?.log === log && known.live.bytes <= MAX_INDEX_BYTES + 128 * known.live.totals.count;
-    const index: Index = isUsable
-      ? known
-      : {
-          log,
-          live: new LiveRecords([random.uint32(), random.uint32()]),
-          stretches: [],
-          end: log.startOffset,
-        };
-    index.timer = timers.after(IDLE_MS, () => this.#drop(name));
-    index.timer.unref();
-    this.#indexes.set(name, index);
-    return index;
-  }
-
-  #drop(name: string): void {
-    this.#indexes.get(name)?.timer?.cancel();
-    this.#indexes.delete(name);
   }
 }

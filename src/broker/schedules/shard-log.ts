@@ -1,34 +1,24 @@
 import { Compression } from '../../codec/compression.ts';
 import { visitRecords } from '../../coordinator/partition-log.ts';
 import { nextTurn } from '../../env/abortable.ts';
-import type { Clock, Random, Timers } from '../../env/ports.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
+import { BatchView } from '../../records/batch-view.ts';
 import type { BatchProducer } from '../../records/seal-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
-import { LiveRecords } from '../../schedule/live-records.ts';
-import {
-  isOutboxKey,
-  isReadable,
-  isRepeating,
-  type StoredRecord,
-} from '../../schedule/stored-records.ts';
+import type { StoredRecord } from '../../schedule/stored-records.ts';
 import type { Window } from '../../schedule/window.ts';
 
-/** Some milliseconds of work. */
-export const SCAN_BYTES: number = 1024 * 1024;
-const STRETCH_RECORDS = 20_000;
+/** A few milliseconds of work. */
+export const READ_BYTES: number = 1024 * 1024;
 
 type Visit = (record: StoredRecord, offset: Offset) => void;
 
-/**
- * A window needs a live record if this time is not beyond its horizon. It needs every outbox, and
- * every repeating entry.
- */
-function urgencyOf(window: Window, key: Uint8Array, value: Uint8Array | null): number {
-  if (value === null || !isReadable(key, value)) return Number.POSITIVE_INFINITY;
-  return isOutboxKey(key) || isRepeating(value) ? 0 : window.dueOf(value);
+interface Progress {
+  readonly next: Offset;
+  readonly bytes: number;
 }
 
 const ignore = (): void => {};
@@ -36,7 +26,6 @@ const ignore = (): void => {};
 export interface ShardLogParts {
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly random: Random;
 }
 
 /**
@@ -63,8 +52,8 @@ export class ScheduleLog {
     return this.#partition.log.logEndOffset;
   }
 
-  /** Appends one batch, and returns the offset of its first record. */
-  append(records: readonly StoredRecord[], producer?: BatchProducer): number {
+  /** Appends one batch, and gives it to the window, if there is one yet. */
+  append(records: readonly StoredRecord[], window: Window | null, producer?: BatchProducer): void {
     this.#signal.throwIfAborted();
     const builder = new BatchBuilder({
       compression: Compression.none,
@@ -72,9 +61,12 @@ export class ScheduleLog {
     });
     const timestampMs = this.#parts.clock.wallMs();
     for (const { key, value } of records) builder.append({ key, value, timestampMs });
-    const outcome = this.#partition.append(builder.build(), 'client');
+    const batch = builder.build();
+    const outcome = this.#partition.append(batch, 'client');
     if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
-    return outcome.baseOffset;
+    let offset: number = outcome.baseOffset;
+    window?.stretches.addBatch(offset, offset + records.length, batch.length);
+    for (const { key, value } of records) window?.apply(key, value, offset++);
   }
 
   /** Resolves when all records before `end` are committed. */
@@ -108,77 +100,69 @@ export class ScheduleLog {
   }
 
   /**
-   * Fills a new window, and returns the number of unreadable records. It reads the log twice: first
-   * for the live records, and then for the earliest of them. It calls `onFilled` in the turn in
-   * which it reaches the end of the log.
+   * Gives the whole log to a new window. It calls `onEnd` in the turn in which it reaches the end
+   * of the log.
    */
-  async scan(window: Window, onFilled: () => void): Promise<number> {
+  async scan(window: Window, onEnd: () => void): Promise<void> {
     // A scan that has seen a record must see its tombstone, too. Compaction keeps those that a
     // subscriber lacks.
     const hold = { nextOffset: 0 as Offset, appended: ignore, offsetsMoved: ignore, ended: ignore };
     this.#partition.subscribe(hold);
+    const apply: Visit = ({ key, value }, offset) => window.apply(key, value, offset);
+    const take = ({ baseOffset, nextOffset, bytes }: BatchView): void => {
+      window.stretches.addBatch(baseOffset, nextOffset, bytes.length);
+      visitRecords(bytes, apply);
+    };
     try {
-      return await this.#fill(window, onFilled);
+      for (let from = this.startOffset; from < this.endOffset; ) {
+        await nextTurn(this.#parts.timers);
+        from = (await this.#readBatches(from, READ_BYTES, take)).next;
+      }
+      onEnd();
     } finally {
       this.#partition.unsubscribe(hold);
     }
   }
 
-  async #fill(window: Window, onFilled: () => void): Promise<number> {
-    const { random } = this.#parts;
-    const { logStartOffset, logEndOffset: end } = this.#partition.log;
-    const live = new LiveRecords([random.uint32(), random.uint32()]);
-    /** The second pass leaves out the stretches that have nothing before the horizon. */
-    const stretches: { readonly from: Offset; dueMs: number }[] = [];
-    let count = 0;
-    await this.#walk(logStartOffset, end, ({ key, value }, offset) => {
-      live.apply(key, value, offset);
-      if (count++ % STRETCH_RECORDS === 0)
-        stretches.push({ from: offset, dueMs: Number.POSITIVE_INFINITY });
-      const stretch = stretches.at(-1)!;
-      stretch.dueMs = Math.min(stretch.dueMs, urgencyOf(window, key, value));
-    });
-    for (const [at, { from, dueMs }] of stretches.entries()) {
-      if (dueMs > window.horizonMs) continue;
-      await this.#walk(from, stretches[at + 1]?.from ?? end, ({ key, value }, offset) => {
-        if (urgencyOf(window, key, value) <= window.horizonMs && live.has(key, offset))
-          window.apply(key, value, offset);
-      });
-    }
-    window.totals = live.totals;
-    window.isCounted = true;
-    const apply: Visit = ({ key, value }, offset) => window.apply(key, value, offset);
-    await this.#walk(end, Number.POSITIVE_INFINITY, apply, onFilled);
-    return live.unreadable;
-  }
-
-  /** Visits the records from `start` until `end`, or until the end of the log. */
-  async #walk(start: Offset, end: number, visit: Visit, onEnd = ignore): Promise<void> {
-    for (let from = start; from < Math.min(end, this.#partition.log.logEndOffset); ) {
+  /** Reads the entries that are due next into the window. Returns the bytes that it has read. */
+  async refill(window: Window): Promise<number> {
+    const offer: Visit = ({ key, value }, offset) => window.offer(key, value, offset);
+    const reads = window.refill(READ_BYTES);
+    let bytes = 0;
+    for (let wanted = reads.next(); !wanted.done; ) {
       await nextTurn(this.#parts.timers);
-      const read = await this.read(from, SCAN_BYTES, (record, offset) => {
-        if (offset >= start && offset < end) visit(record, offset);
-      });
-      from = read.next;
+      const read = await this.read(wanted.value.from as Offset, wanted.value.bytes, offer);
+      bytes += read.bytes;
+      wanted = reads.next(read.next);
     }
-    onEnd();
+    return bytes;
   }
 
   /** Visits whole batches, and at least one. So the first records may lie before `from`. */
-  async read(
+  read(from: Offset, maxBytes: number, visit: Visit): Promise<Progress> {
+    return this.#readBatches(from, maxBytes, ({ bytes }) => visitRecords(bytes, visit));
+  }
+
+  async #readBatches(
     from: Offset,
     maxBytes: number,
-    visit: Visit,
-  ): Promise<{ readonly next: Offset; readonly bytes: number }> {
+    visit: (batch: BatchView) => void,
+  ): Promise<Progress> {
+    if (from < this.startOffset) return { next: this.startOffset, bytes: 0 };
     const read = await this.#partition.readForFollower(from, maxBytes);
     try {
       this.#signal.throwIfAborted();
       if (!read.ok) throw new ApiError(read.error, read.detail);
       if (read.nextOffset === from)
         throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} cannot be read yet`);
-      for (const batches of read.batches) visitRecords(batches, visit);
-      const bytes = read.batches.reduce((sum, { length }) => sum + length, 0);
-      return { next: read.nextOffset, bytes };
+      for (const batches of read.batches) {
+        for (let at = 0; at < batches.length; ) {
+          const batch = new BatchView(batches, at);
+          at += batch.sizeInBytes;
+          visit(batch);
+        }
+      }
+      return { next: read.nextOffset, bytes: read.bytes };
     } finally {
       if (read.ok) read.release?.();
     }

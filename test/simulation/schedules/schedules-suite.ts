@@ -28,7 +28,7 @@ const STRETCH = 2;
 
 function drawSchedulesPlan(seed: number): ClusterPlan {
   const plan = drawPlan(seed);
-  // The small window has room for about fifteen records.
+  // The small window has room for about forty records.
   const memoryBytes = new SimulatedRandom(seed).fork('memory').pick(['16384', '16384', '50331648']);
   const settings = { ...plan.shape.settings, 'schedule.memory.bytes': memoryBytes };
   const faults = plan.faults.map((fault) => ({ ...fault, atMs: STRETCH * fault.atMs }));

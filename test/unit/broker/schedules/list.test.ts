@@ -75,7 +75,7 @@ test.each([1, 7, 40, 1_000])(
   },
 );
 
-test('a call reads a limited part of a long log, and later pages read only their own part', async () => {
+test('a call reads a limited part of a long log, and little of what other topics have there', async () => {
   const world = await scheduleWorld();
   const { schedule, cluster, run } = world;
   const channel = cluster.servers.transport.connect(cluster.addresses[0], { maxMessageBytes: 1e7 });
@@ -84,9 +84,9 @@ test('a call reads a limited part of a long log, and later pages read only their
   await schedule(named('big', 45), { topic: 'u', value: 'x'.repeat(900_000), delayMs: HOUR_MS });
   await schedule(['last'], { delayMs: HOUR_MS });
   using reads = vi.spyOn(ScheduleLog.prototype, 'read');
-  const ask = async () => {
+  const ask = async (topic: string) => {
     reads.mockClear();
-    const request = { topic: 't', limit: 0, cursor: '', id: '' };
+    const request = { topic, limit: 0, cursor: '', id: '' };
     const page = await run(call(channel, listSchedulesMethod, request, { timeoutMs: 5_000 }));
     const bytes = reads.mock.settledResults.reduce((sum, { value }) => sum + value.bytes, 0);
     return {
@@ -95,13 +95,12 @@ test('a call reads a limited part of a long log, and later pages read only their
       megabytes: bytes / 1e6,
     };
   };
-  const first = await ask();
-  expect(first).toMatchObject({ ids: [], isLast: false });
-  expect(first.megabytes).toBeLessThan(19);
-  expect(await pagesOf(world)).toEqual([['first', 'last']]);
-  const again = await ask();
-  expect(again).toMatchObject({ ids: ['first', 'last'], isLast: true });
-  expect(again.megabytes).toBeLessThan(3);
+  const large = await ask('u');
+  expect(large.isLast).toBe(false);
+  expect(large.megabytes).toBeLessThan(19);
+  const small = await ask('t');
+  expect(small).toMatchObject({ ids: ['first', 'last'], isLast: true });
+  expect(small.megabytes).toBeLessThan(1);
 });
 
 test('a cursor goes on at a new leader', async () => {

@@ -55,7 +55,7 @@ test('far more records than fit into memory arrive once, also if all are due in 
   await pass(60_000);
   expect(await cluster.values('t')).toEqual(values.slice(200));
   expect([await metric('waiting_records'), await metric(DELIVERED)]).toEqual([0, 400]);
-  expect(await metric('scans_total')).toBeLessThan(30);
+  expect(await metric('scans_total')).toBe(1);
 });
 
 test('a long log gives up its records, wherever in it they are, and however far ahead', async () => {
@@ -68,7 +68,19 @@ test('a long log gives up its records, wherever in it they are, and however far 
   await pass(3_000);
   expect(await cluster.values('t')).toEqual(['first', 'last']);
   expect(await metric('waiting_records')).toBe(45_000);
-  expect(await metric('scans_total')).toBeLessThan(5);
+  expect(await metric('refill_bytes_total')).toBeLessThan(600_000);
+});
+
+test('the records that are due next cost no reading of those behind them', async () => {
+  const settings = { 'schedule.memory.bytes': '2MiB' };
+  const { schedule, pass, metric } = await scheduleWorld({ settings });
+  const value = 'x'.repeat(900);
+  // The window has room for five of these groups.
+  for (let group = 1; group <= 80; group++)
+    await schedule(named(`${group}-`, 100), { value, delayMs: group * 5_000 });
+  await pass(402_000);
+  expect([await metric(DELIVERED), await metric('scans_total')]).toEqual([8_000, 1]);
+  expect(await metric('refill_bytes_total')).toBeLessThan(2 * 8_000 * value.length);
 });
 
 test('a restart keeps what waits, and repeats nothing; large records are read from the log', async () => {
@@ -98,6 +110,24 @@ test('what is scheduled and cancelled while a new leader reads its log counts', 
   expect(await cluster.values('t')).toEqual(['kept', 'new']);
 });
 
+test('a leader that dies while it reads its log leaves all to the next one', async () => {
+  const { schedule, producer, cluster, run, pass, metric } = await scheduleWorld({
+    settings: SMALL_WINDOW,
+  });
+  await schedule(named('v', 400), { delayMs: 30_000 });
+  await cluster.killNode(1);
+  const starting = cluster.startNode(1);
+  const { disk } = cluster.servers.node(1).machine;
+  disk.plan({ operation: 'read', path: /__scheduled.*\.log$/, delayMs: 2_000, times: Infinity });
+  await starting;
+  await run(producer.cancel({ topic: 't', id: 'v0' }));
+  expect(await metric('scans_total')).toBe(0);
+  await cluster.killNode(1);
+  await cluster.startNode(1);
+  await pass(90_000);
+  expect(await cluster.values('t')).toEqual(named('v', 400).slice(1));
+});
+
 test('a partition that is down holds up no other, however much waits for it', async () => {
   const world = await scheduleWorld({ nodes: 2, partitions: 2, settings: SMALL_WINDOW });
   const { schedule, cluster, pass, metric, warnings } = world;
@@ -109,7 +139,7 @@ test('a partition that is down holds up no other, however much waits for it', as
   expect(await cluster.values('t', 0)).toEqual(named('up', 200));
   expect(await metric('overdue_seconds')).toBeGreaterThan(13);
   expect(warnings().map(({ message }) => message)).toContain('scheduled records are held up');
-  expect(await metric('scans_total')).toBeLessThan(20);
+  expect(await metric('refill_bytes_total')).toBeLessThan(1_000_000);
   await cluster.startNode(2);
   await pass(5_000);
   expect(await cluster.values('t', 1)).toEqual(named('down', 500));

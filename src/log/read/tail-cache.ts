@@ -153,13 +153,7 @@ export class LogTail {
   written(offset: Offset): void {
     this.#writtenOffset = offset;
     this.#isHeldUp = false;
-    const keep = this.keepsWritten ? LOG_CHUNKS_MAX : 0;
-    while (
-      this.#chunks.length - this.#head > keep &&
-      this.#chunks[this.#head]!.endOffset <= offset
-    ) {
-      this.dropOldest(this.#chunks[this.#head]!);
-    }
+    this.#dropUpTo(offset, this.keepsWritten ? LOG_CHUNKS_MAX : 0);
     this.#cache.trim();
   }
 
@@ -235,11 +229,8 @@ export class LogTail {
    * whether any are left.
    */
   sweep(): boolean {
-    const keptFrom = Math.min(this.#lowestUsed, this.#writtenOffset);
+    this.#dropUpTo(Math.min(this.#lowestUsed, this.#writtenOffset), 0);
     this.#lowestUsed = Number.POSITIVE_INFINITY;
-    while (this.#head < this.#chunks.length && this.#chunks[this.#head]!.endOffset <= keptFrom) {
-      this.dropOldest(this.#chunks[this.#head]!);
-    }
     return this.#head < this.#chunks.length;
   }
 
@@ -268,5 +259,11 @@ export class LogTail {
       this.#chunks = this.#chunks.slice(this.#head);
       this.#head = 0;
     }
+  }
+
+  /** Drops the oldest chunks that end by `offset`, while there are more than `keep`. */
+  #dropUpTo(offset: number, keep: number): void {
+    while (this.#chunks.length - this.#head > keep && this.#chunks[this.#head]!.endOffset <= offset)
+      this.dropOldest(this.#chunks[this.#head]!);
   }
 }

@@ -157,7 +157,8 @@ export class CommitJournal {
    */
   fitInto(spareBytes: number): void {
     this.#fitsDisk = spareBytes >= 2 * this.#settings.maxBytes;
-    if (!this.#fitsDisk) void this.release();
+    // A failure of the disk was reported.
+    if (!this.#fitsDisk) this.release().catch(() => {});
   }
 
   /** Whether the journal has durable entries of this log. */
@@ -167,7 +168,7 @@ export class CommitJournal {
 
   /**
    * Resolves when the parts that have entries of this log, or of any, at the call are removed,
-   * whether they are full or not.
+   * whether they are full or not. Rejects if a failure of the disk has kept them.
    */
   async release(owner?: JournalUser): Promise<void> {
     const used = this.#parts.findLast(({ owners }) =>
@@ -178,6 +179,7 @@ export class CommitJournal {
     this.#rotateIfFull();
     // The end of a rotation begins the next one.
     while (this.#rotation !== null && this.#parts.includes(used)) await this.#rotation;
+    if (this.#health.failure !== null && this.#parts.includes(used)) throw this.#health.failure;
   }
 
   /** Removes the journal at a clean stop, when the files of the logs hold everything. */

@@ -209,6 +209,15 @@ describe('the commit journal', () => {
     expect(journal.holds(user)).toBe(false);
   });
 
+  it('does not call a part released that a failure has kept', async () => {
+    const { journal, machine, run } = world();
+    const user = new User();
+    user.settle();
+    await run(journal.append(user, entry(1, 10)));
+    machine.disk.plan({ operation: 'syncDirectory', code: 'EIO' });
+    await expect(run(journal.release(user))).rejects.toThrow('out of service');
+  });
+
   it('is gone after a clean stop', async () => {
     const { journal, run, parts } = world();
     await run(journal.append(new User(), entry(1, 10)));

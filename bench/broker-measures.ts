@@ -13,7 +13,7 @@ import type { Counts } from './run/counts-probe.ts';
 import { CpuWatch } from './run/cpu-watch.ts';
 import { requireOpenFiles } from './run/open-files.ts';
 import { churnDisk, evictFromPageCache } from './run/page-cache.ts';
-import { residentBytes } from './run/resident.ts';
+import { residentBytes, watchResident } from './run/resident.ts';
 import { announced, type Workspace } from './run/workspace.ts';
 import type {
   CatchUpScenario,
@@ -190,7 +190,12 @@ class BrokerBench {
     const how = { ratePerSecond, warmupSeconds: SERVICE_WARMUP_SECONDS };
     return await this.#withServer(async ({ server, pids }) => {
       const load = this.#startLoad('service', server, how);
-      return withCpuPerEvent(await this.#withCores(load, pids, serviceMeasurement));
+      using resident = watchResident(pids);
+      const { metrics, ...rest } = withCpuPerEvent(
+        await this.#withCores(load, pids, serviceMeasurement),
+      );
+      const memory: Metric = { name: 'loaded_rss', value: resident.mostBytes / 1e6, unit: 'MB' };
+      return { ...rest, metrics: [...metrics, memory] };
     });
   }
 
@@ -311,20 +316,13 @@ class BrokerBench {
     return await this.#withServer(async ({ server, child }) => {
       await pause(IDLE_MS);
       const idle = residentBytes(child.pid);
-      let most = idle;
-      const watch = setInterval(() => {
-        most = Math.max(most, residentBytes(child.pid));
-      }, WATCH_MS);
-      try {
-        const { records, seconds } = await this.#work<SteadyRun>('produce', server);
-        const metrics: Metric[] = [
-          { name: 'idle_rss', value: idle / 1e6, unit: 'MB' },
-          { name: 'loaded_rss', value: most / 1e6, unit: 'MB' },
-        ];
-        return { metrics, records, seconds };
-      } finally {
-        clearInterval(watch);
-      }
+      using resident = watchResident([child.pid]);
+      const { records, seconds } = await this.#work<SteadyRun>('produce', server);
+      const metrics: Metric[] = [
+        { name: 'idle_rss', value: idle / 1e6, unit: 'MB' },
+        { name: 'loaded_rss', value: resident.mostBytes / 1e6, unit: 'MB' },
+      ];
+      return { metrics, records, seconds };
     });
   }
 
@@ -470,6 +468,5 @@ const FILL_OUTSTANDING_RECORDS = 32_768;
 const FILL_OUTSTANDING_BYTES = 16 * 1024 * 1024;
 /** What was needed for the start is freed by then. */
 const IDLE_MS = 5_000;
-const WATCH_MS = 200;
 /** What a process has open beside its connections, at most. */
 const OTHER_FILES = 500;

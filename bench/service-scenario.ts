@@ -14,7 +14,7 @@ export const SERVICE: ServiceScenario = {
   nodes: 3,
   columns: [
     ...['throughput', 'cpu_per_event', 'end_to_end_p50', 'end_to_end_p99'],
-    ...['steady_rate', 'client_cpu_per_event', 'server_cpu_per_event'],
+    ...['steady_rate', 'client_cpu_per_event', 'server_cpu_per_event', 'loaded_rss'],
   ],
   chartedColumns: 4,
   recordBytes: 300,

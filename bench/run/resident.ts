@@ -1,6 +1,8 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 
+const WATCH_MS = 200;
+
 /** Resident memory of a process that runs. Throws if it does not. */
 export function residentBytes(pid: number): number {
   const status = `/proc/${pid}/status`;
@@ -10,4 +12,20 @@ export function residentBytes(pid: number): number {
   const kib = Number(text?.trim() || Number.NaN);
   if (!(kib > 0)) throw new Error(`no memory is told of process ${pid}; it may have ended`);
   return kib * 1024;
+}
+
+/** Follows the most resident memory that any one of the processes has, until it is disposed. */
+export function watchResident(
+  pids: readonly number[],
+): Disposable & { readonly mostBytes: number } {
+  const most = (): number => Math.max(...pids.map(residentBytes));
+  const timer = setInterval(() => {
+    try {
+      watch.mostBytes = Math.max(watch.mostBytes, most());
+    } catch {
+      // A process has ended, and its load will fail for that.
+    }
+  }, WATCH_MS);
+  const watch = { mostBytes: most(), [Symbol.dispose]: () => clearInterval(timer) };
+  return watch;
 }

@@ -220,7 +220,9 @@ export class Worker {
     this.#tickIn(this.#restMs);
     this.#endOverdue();
     // Each broker may fill all the room. What cannot begin here soon may begin elsewhere.
-    if (this.#running.size >= this.#concurrency) this.#releaseArrived(this.#ticks);
+    const free = this.#concurrency - this.#running.size;
+    // A handler that only computes never runs at a tick, however slow it is.
+    this.#releaseArrived(this.#ticks, free > 0 ? free + this.#prefetch.jobs : 0);
     const late = this.#waitingSuspects.filter(({ arrivedTick }) => arrivedTick < this.#ticks);
     for (const suspect of this.#waitingSuspects.splice(0, late.length)) {
       suspect.arrivedTick = this.#ticks;
@@ -262,8 +264,8 @@ export class Worker {
     }
   }
 
-  #releaseArrived(beforeTick: number): void {
-    while ((this.#arrived.peek()?.arrivedTick ?? beforeTick) < beforeTick)
+  #releaseArrived(beforeTick: number, keptJobs = 0): void {
+    while (this.#arrived.size > keptJobs && this.#arrived.peek()!.arrivedTick < beforeTick)
       this.#arrived.shift()!.acknowledge(AcknowledgeType.release);
   }
 

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { SavedJobs } from '../../../../src/broker/queues/saved-jobs.ts';
+import { Pacer } from '../../../../src/client/consumer/pacer.ts';
 import { workMethod } from '../../../../src/rpc/api/queue-service.ts';
 import { openStream } from '../../../../src/rpc/method.ts';
 import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
@@ -107,6 +108,33 @@ test('slow jobs that come in the batch of a quick worker soon go on to the other
   await world.send(Array(10).fill('slow'));
   await world.pass(1_000);
   expect(workers.map(({ seen }) => seen.at(-1))).toEqual(Array(10).fill('slow#1'));
+});
+
+test('a batch of jobs that block the event loop goes on to the others, too', async () => {
+  const world = await queueWorld();
+  // Virtual time cannot be blocked. The ticks see the same: no job runs, and none begins.
+  const computing = new Map<Pacer, Promise<unknown>>();
+  using pause = vi.spyOn(Pacer.prototype, 'pause').mockImplementation(function () {
+    return computing.get(this);
+  });
+  function handler({ value }) {
+    if (value !== 'slow') return;
+    const pacer = pause.mock.contexts.at(-1);
+    const computed = world.sleep(1_000).then(() => void computing.delete(pacer));
+    computing.set(pacer, computed);
+  }
+  const workers = [];
+  for (const _ of upTo(4))
+    workers.push(world.work(handler, { concurrency: 1 }, await world.newClient()));
+  await world.pass(1_000);
+  for (let burst = 0; burst < 10; burst++) {
+    await world.send(upTo(1_000));
+    await world.pass(50);
+  }
+  await world.send(Array(20).fill('slow'));
+  await world.pass(30_000);
+  const counts = workers.map(({ seen }) => seen.filter((job) => job === 'slow#1').length);
+  expect(counts).toEqual([5, 5, 5, 5]);
 });
 
 test.each([1, 2, 5])(

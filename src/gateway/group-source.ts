@@ -27,6 +27,7 @@ export function groupOf(call: Call, request: ConsumeRequest): Subject {
     topics,
     usualLimit: USUAL_LIMIT,
     maxLimit: MAX_RECORDS,
+    minWaitMs: 0,
     isExclusive: true,
     open,
   };

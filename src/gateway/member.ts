@@ -69,7 +69,7 @@ export interface Answer {
 
 /** For a caller that has hung up while it waited, or may lack the cursor. It has no records to lose. */
 const DOUBTFUL_LEASE_MS = 2_000;
-/** A call that has got a turn waits so long for its records, whatever its `wait_ms`. */
+/** With a turn or after a drop, a call waits so long for its records, whatever its `wait_ms`. */
 const DUE_MS = 2_000;
 
 const LOST =
@@ -103,6 +103,7 @@ export class Member implements Session {
   #calls = 0;
   /** Those of the calls that wait for a turn. */
   #queuedCalls = 0;
+  #hasDropped = false;
   #isDraining = false;
   #ended: { readonly reason: unknown } | undefined;
 
@@ -157,11 +158,12 @@ export class Member implements Session {
     }
   }
 
-  /** A call that runs needs its records. A few stay, or a caller with short waits might get none. */
+  /** A call that runs needs its records. A few are not worth a second fetch. */
   dropRecords(): void {
     const isUsed = this.#calls > (this.hasUnfinished ? 0 : this.#queuedCalls);
     if (isUsed || this.recordBytes <= SMALL_ANSWER_BYTES) return;
     this.#kept = [];
+    this.#hasDropped = true;
     this.#source.drop();
   }
 
@@ -225,7 +227,10 @@ export class Member implements Session {
   ): Promise<Answer> {
     const { clock } = this.#node.env;
     let dueMs: number | undefined;
-    for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : waitMs); ; ) {
+    // Records that came after the call would be dropped again before the next.
+    const leastMs = this.#hasDropped ? DUE_MS : 0;
+    this.#hasDropped = false;
+    for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : Math.max(waitMs, leastMs)); ; ) {
       signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
       // A repeat may wait beside its first attempt. Both must get the same records.

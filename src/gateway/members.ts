@@ -17,6 +17,7 @@ export interface Subject {
   readonly topics: readonly string[];
   readonly usualLimit: number;
   readonly maxLimit: number;
+  readonly minWaitMs: number;
   /** A member keeps its share from the others, also while it has no records in hand. */
   readonly isExclusive: boolean;
   open(logger: Logger): Source;
@@ -185,6 +186,7 @@ function checked(request: Request, subject: Subject, serial: number): MemberRequ
   if (cursor === '' && (extend || failed.length > 0))
     throw invalid(`${extend ? 'extend' : 'failed'} needs the cursor of the last answer`);
   const limit = bound('limit', request.limit, subject.usualLimit, subject.maxLimit);
-  const waitMs = bound('wait_ms', request.waitMs, USUAL_WAIT_MS, MAX_WAIT_MS);
+  const askedMs = bound('wait_ms', request.waitMs, USUAL_WAIT_MS, MAX_WAIT_MS);
+  const waitMs = Math.max(askedMs, subject.minWaitMs);
   return { serial, failed, limit, waitMs, leaseMs, extend, leave, onlyJoins: false };
 }

@@ -13,6 +13,8 @@ import { ANSWER_BYTES, sizeOf } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_JOBS = 1_000;
+/** Jobs that come after the call go back, so it must outlast the way to their leaders. */
+const MIN_WAIT_MS = 200;
 
 export function queueOf(call: Call, queue: string): Subject {
   demandOn(call, 'queue', queue, 'Read');
@@ -22,6 +24,7 @@ export function queueOf(call: Call, queue: string): Subject {
     topics: [],
     usualLimit: 1,
     maxLimit: MAX_JOBS,
+    minWaitMs: MIN_WAIT_MS,
     isExclusive: false,
     open,
   };

@@ -87,6 +87,34 @@ test.for([1, 3])('partitions on %i nodes take turns, also between drops', async 
   expect(partitions.sort()).toEqual([0, 0, 1, 1, 2, 2]);
 });
 
+test.for([false, true])(
+  'a caller with short waits and long pauses gets all records (old leaders: %s)',
+  async (hasOldLeaders) => {
+    using _ = hasOldLeaders ? withOldLeaders() : undefined;
+    const { ask, pass, env } = await smallNode({ nodes: 3, partitions: 6, memoryBytes: MIB });
+    const { onMessage } = FetchConnection.prototype;
+    using _late = vi
+      .spyOn(FetchConnection.prototype, 'onMessage')
+      .mockImplementation(function (sent) {
+        env.timers.after(5 * this.nodeId, () => onMessage.call(this, sent));
+      });
+    const request = { node: 1, waitMs: 1 };
+    for (const group of numbers(14)) await ask('consume', { ...request, group });
+    let { cursor } = await ask('consume', request);
+    // No leader has enough to announce.
+    const value = Buffer.alloc(30_000);
+    await ask('send', { records: numbers(6).map((at) => ({ value, partition: Number(at) })) });
+    const places = [];
+    for (const _ of numbers(6)) {
+      await pass(1_500);
+      const answer = await ask('consume', { ...request, cursor });
+      ({ cursor } = answer);
+      places.push(...placesOf(answer));
+    }
+    expect(places.sort()).toEqual(numbers(6).map((partition) => `${partition}.0`));
+  },
+);
+
 test('partitions of one leader take turns under a quota', async () => {
   const { ask, pass, fill, run, admin } = await smallNode({ partitions: 2, memoryBytes: MIB });
   await fill(4, 6);

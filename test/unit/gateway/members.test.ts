@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { WorkStream } from '../../../src/client/queue/work-stream.ts';
 import { hashOf, memberCursor } from '../../../src/gateway/tokens.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { gatewayWorld, keyed, numbers, valuesOf } from './gateway-world.ts';
@@ -231,6 +232,21 @@ test.each(['read', 'consume', 'take'])(
     expect(valuesOf(await run(poll))).toEqual(['a']);
   },
 );
+
+test('a caller gets jobs although its wait_ms is shorter than the way to their leader', async () => {
+  const { ask, pass, env } = await filled(3);
+  const { onMessage } = WorkStream.prototype;
+  using _ = vi.spyOn(WorkStream.prototype, 'onMessage').mockImplementation(function (sent) {
+    env.timers.after(5, () => onMessage.call(this, sent));
+  });
+  let cursor = '';
+  for (const value of numbers(3)) {
+    const answer = await ask('take', { cursor, waitMs: 1 });
+    expect(valuesOf(answer)).toEqual([value]);
+    ({ cursor } = answer);
+    await pass(1_000);
+  }
+});
 
 test('a job whose leader has died at once is neither extended nor given again', async () => {
   const { ask, refusal, drain, run, admin, cluster, pass } = await filled(0, 3);

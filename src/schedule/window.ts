@@ -328,6 +328,10 @@ export class Window {
     return places.filter((at) => this.#loaded.has(this.#buffer.offsetAt(at)));
   }
 
+  #bytesOf(places: readonly number[]): number {
+    return places.reduce((sum, at) => sum + this.#buffer.sizeAt(at), 0);
+  }
+
   #first(lane: Lane): number | undefined {
     const { heap } = lane;
     while (heap.size > 0 && !this.#loaded.has(this.#buffer.offsetAt(heap.peek()!)))
@@ -351,7 +355,7 @@ export class Window {
     const budgetBytes = Math.floor(this.#limits.budgetBytes());
     if (buffer.used + bytes <= Math.min(buffer.capacity, budgetBytes)) return;
     const places = this.#liveOf(buffer.places());
-    if (places.reduce((sum, at) => sum + buffer.sizeAt(at), 0) > FILL.cut * budgetBytes) {
+    if (this.#bytesOf(places) > FILL.cut * budgetBytes) {
       for (const target of [...this.#lanes.keys()].filter(this.#limits.isHeld))
         for (const position of this.#unload(target)) this.#park(target, position);
       this.#cut(this.#liveOf(places));
@@ -376,10 +380,12 @@ export class Window {
     const buffer = this.#buffer;
     const stride = Math.ceil(places.length / SAMPLE);
     const sample = places.filter((_, n) => n % stride === 0).sort((a, b) => buffer.compare(a, b));
+    // The sizes may have the rhythm of the stride, so the sample does not tell their sum.
+    const scale = this.#bytesOf(places) / this.#bytesOf(sample);
     let room = this.#cutTo * this.#limits.budgetBytes();
     const beyond = sample.find((at) => {
       const isFull = room <= 0;
-      room -= stride * buffer.sizeAt(at);
+      room -= scale * buffer.sizeAt(at);
       return isFull;
     });
     if (beyond === undefined) return;

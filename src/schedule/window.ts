@@ -90,6 +90,8 @@ export class Window {
   #cutTo = FILL.cut;
   /** A topic was purged since the last refill began. */
   #hasPurged = false;
+  /** The buffer has unloaded entries. One that comes back would be there twice. */
+  #mustRepack = false;
 
   constructor(limits: WindowLimits, seed: HashSeed, stretches: Stretches = new Stretches()) {
     this.#limits = limits;
@@ -179,7 +181,6 @@ export class Window {
     this.#hasPurged = true;
     for (const target of this.#lanes.keys())
       if (placeOf(target).topicId === topicId) this.#unload(target);
-    this.#repack();
     for (const stretch of this.stretches.all)
       if (mayHold(stretch, topicBits(topic))) this.#leaveIn(stretch, 0);
   }
@@ -317,6 +318,7 @@ export class Window {
     const positions = places.map((at) => this.#positionAt(at));
     for (const { offset } of positions) this.#loaded.delete(offset);
     this.#lanes.delete(target);
+    this.#mustRepack = true;
     return positions;
   }
 
@@ -353,30 +355,33 @@ export class Window {
   #makeRoom(bytes: number): void {
     const buffer = this.#buffer;
     const budgetBytes = Math.floor(this.#limits.budgetBytes());
-    if (buffer.used + bytes <= Math.min(buffer.capacity, budgetBytes)) return;
-    const places = this.#liveOf(buffer.places());
+    if (buffer.used + bytes <= Math.min(buffer.capacity, budgetBytes) && !this.#mustRepack) return;
+    let places = this.#liveOf(buffer.places());
     if (this.#bytesOf(places) > FILL.cut * budgetBytes) {
       for (const target of [...this.#lanes.keys()].filter(this.#limits.isHeld))
         for (const position of this.#unload(target)) this.#park(target, position);
-      this.#cut(this.#liveOf(places));
+      places = this.#cut(this.#mustRepack ? this.#liveOf(places) : places);
     }
-    this.#repack();
+    this.#repack(places);
     const needed = buffer.used + bytes;
     const grown = 2 * needed > buffer.capacity ? 8 * needed : buffer.capacity;
     const capacity = Math.max(needed, Math.min(budgetBytes, Math.max(MIN_BUFFER_BYTES, grown)));
     if (capacity !== buffer.capacity) buffer.resize(capacity);
   }
 
-  /** It follows each unloading. An entry that comes back would otherwise be in the buffer twice. */
-  #repack(): void {
+  #repack(places: readonly number[]): void {
     const buffer = this.#buffer;
-    buffer.keepOnly(this.#liveOf(buffer.places()));
+    buffer.keepOnly(places);
+    this.#mustRepack = false;
     this.#lanes.clear();
     for (const at of buffer.places()) this.#push(buffer.targetAt(at), at);
   }
 
-  /** Moves the reach closer, and leaves the entries beyond it to the log. The first one stays. */
-  #cut(places: readonly number[]): void {
+  /**
+   * Moves the reach closer, and leaves the entries beyond it to the log. Returns those that stay,
+   * which the first one always does.
+   */
+  #cut(places: number[]): number[] {
     const buffer = this.#buffer;
     const stride = Math.ceil(places.length / SAMPLE);
     const sample = places.filter((_, n) => n % stride === 0).sort((a, b) => buffer.compare(a, b));
@@ -388,7 +393,7 @@ export class Window {
       room -= scale * buffer.sizeAt(at);
       return isFull;
     });
-    if (beyond === undefined) return;
+    if (beyond === undefined) return places;
     this.#reach = this.#positionAt(beyond);
     this.#spanMs = (this.#reach.dueMs - buffer.dueAt(sample[0]!)) / this.#cutTo;
     for (const at of places) {
@@ -396,5 +401,6 @@ export class Window {
       this.#loaded.delete(buffer.offsetAt(at));
       this.#leaveIn(this.stretches.at(buffer.offsetAt(at))!, buffer.dueAt(at));
     }
+    return places.filter((at) => buffer.compare(at, beyond) < 0);
   }
 }

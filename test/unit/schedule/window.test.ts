@@ -1,21 +1,41 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ByteWriter } from '../../../src/codec/writer.ts';
+import { EntryBuffer } from '../../../src/schedule/entry-buffer.ts';
 import { bytesOf, targetOf, writeEntry } from '../../../src/schedule/stored-records.ts';
 import { Window } from '../../../src/schedule/window.ts';
 
-const TARGET = targetOf(Buffer.alloc(16, 1).toString('base64url'), 0);
+const BUDGET_BYTES = 1_500_000;
 
-test('a window keeps its budget if small and large entries take turns, and it samples only the small', () => {
-  const [budgetBytes, count] = [1_500_000, 3_200];
-  const limits = { budgetBytes: () => budgetBytes, nowMs: () => 0, isHeld: () => false };
+const topicOf = (n: number) => Buffer.alloc(16, n).toString('base64url');
+
+/** `add` appends an entry that is due at its offset. */
+function openWindow() {
+  const limits = { budgetBytes: () => BUDGET_BYTES, nowMs: () => 0, isHeld: () => false };
   const window = new Window(limits, [1, 2]);
   window.refill(1).next();
-  window.stretches.addBatch(0, count, 1);
-  for (let n = 0; n < count; n++) {
-    const body = 'x'.repeat(n % 2 === 0 ? 1 : 1_000);
-    window.apply(bytesOf(`t/${n}`), writeEntry(new ByteWriter(), n, TARGET, body), n);
-  }
-  const entries = window.firstOf(TARGET, () => true);
-  expect(entries.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0)).toBeLessThan(budgetBytes);
+  let offset = 0;
+  const add = (topic: number, body: string): void => {
+    const value = writeEntry(new ByteWriter(), offset, targetOf(topicOf(topic), 0), body);
+    window.stretches.addBatch(offset, offset + 1, value.length);
+    window.apply(bytesOf(`t/${offset}`), value, offset++);
+  };
+  return { window, add };
+}
+
+test('a window keeps its budget if small and large entries take turns, and it samples only the small', () => {
+  const { window, add } = openWindow();
+  for (let n = 0; n < 3_200; n++) add(0, 'x'.repeat(n % 2 === 0 ? 1 : 1_000));
+  const entries = window.firstOf(targetOf(topicOf(0), 0), () => true);
+  expect(entries.reduce((sum, { bodyBytes }) => sum + bodyBytes, 0)).toBeLessThan(BUDGET_BYTES);
   expect(window.horizonMs).toBe(entries.length);
+});
+
+test('topics that are purged together cost one pass over the entries of the others', () => {
+  const { window, add } = openWindow();
+  for (let topic = 0; topic <= 100; topic++) add(topic, 'x');
+  using passes = vi.spyOn(EntryBuffer.prototype, 'keepOnly');
+  for (let topic = 1; topic <= 100; topic++) window.purged(topicOf(topic));
+  add(0, 'x');
+  add(0, 'x');
+  expect([window.heads().length, passes.mock.calls.length]).toEqual([1, 1]);
 });

@@ -13,8 +13,11 @@ import { ANSWER_BYTES, sizeOf } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_JOBS = 1_000;
-/** Jobs that come after the call go back, so it must outlast the way to their leaders. */
-const MIN_WAIT_MS = 200;
+/**
+ * Jobs that come after the call go back, so it must outlast two round trips: to their leader, and
+ * from there to the coordinator of a rate or a concurrency.
+ */
+const MIN_WAIT_MS = 500;
 
 export function queueOf(call: Call, queue: string): Subject {
   demandOn(call, 'queue', queue, 'Read');

@@ -140,13 +140,13 @@ describe.each(['consume', 'take'])('%s', (name) => {
       settings: { 'gateway.memory.bytes': `${2 ** 20}` },
     });
     await user('ann', { consumer: 't', group: 'g' }, { consumer: 't', group: 'q' });
-    const request = { waitMs: 1, leaseMs: 5_000 };
+    const request = { waitMs: 1, leaseMs: 10_000 };
     const { cursor } = await ask(name, request);
     for (const _ of numbers(15)) await ask(name, request);
     expect(await refusal(name, request)).toMatch(/^UNAVAILABLE.*gateway.memory.bytes/);
     await ask(name, { ...request, user: 'ann' });
     expect(await refusal(name, { ...request, cursor })).toMatch(/^UNAVAILABLE/);
-    await pass(5_000);
+    await pass(10_000);
     for (const _ of numbers(16)) await ask(name, request);
   });
 

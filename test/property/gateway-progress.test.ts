@@ -1,0 +1,141 @@
+import fc from 'fast-check';
+import { expect, test, vi } from 'vitest';
+import { Sessions } from '../../src/gateway/sessions.ts';
+import { RpcCode } from '../../src/rpc/transport.ts';
+import { Wires } from '../simulation/wires.ts';
+import { effort } from '../support/effort.ts';
+import { firstSeed } from '../support/property-seed.ts';
+import { hostOf } from '../support/server-cluster.ts';
+import { gatewayWorld, numbers } from '../unit/gateway/gateway-world.ts';
+
+const MAX_BACKLOG_BYTES = 1_800_000;
+/** A caller starves if so many calls in a row, and so much time, bring no record. */
+const PATIENCE = { calls: 5, ms: 5_000, msUnderQuota: 30_000 };
+
+const distance = fc.constantFrom(0, 0, 5, 60, 150);
+const stories = fc.record({
+  name: fc.constantFrom('read', 'consume', 'take'),
+  waitMs: fc.constantFrom(0, 1, 1, 50, 1_000, 20_000),
+  limit: fc.constantFrom(1, 4, 500),
+  pauseMs: fc.constantFrom(0, 30, 400, 1_500, 5_000),
+  partitions: fc.constantFrom(1, 3, 6),
+  recordBytes: fc.constantFrom(100, 5_000, 30_000, 300_000),
+  compression: fc.constantFrom('none', 'lz4'),
+  /** A round trip between two nodes takes the larger of their distances. */
+  distancesMs: fc.tuple(distance, distance, distance),
+  isFull: fc.boolean(),
+  hasQuota: fc.boolean(),
+  queue: fc.constantFrom({}, { rate: { jobs: 2 } }, { rate: { jobs: 100 } }, { concurrency: 2 }),
+});
+
+/** One leader is far from both the caller's node and the coordinator of the queue. */
+const twoRoundTrips = {
+  name: 'take',
+  waitMs: 1,
+  limit: 1,
+  pauseMs: 1_500,
+  partitions: 3,
+  recordBytes: 100,
+  compression: 'none',
+  distancesMs: [150, 150, 150],
+  isFull: false,
+  hasQuota: false,
+  queue: { concurrency: 2 },
+};
+
+/** Makes all answers between nodes late, in their order. */
+function withDistances(distancesMs: ReadonlyMap<string, number>) {
+  const { endOf } = Wires.prototype;
+  return vi.spyOn(Wires.prototype, 'endOf').mockImplementation(function (from, life, timers) {
+    const end = endOf.call(this, from, life, timers);
+    function connect(to, options) {
+      const channel = end.connect(to, options);
+      const due = [];
+      function later(deliver): void {
+        const ms = Math.max(distancesMs.get(from) ?? 0, distancesMs.get(to.split(':')[0]) ?? 0);
+        due.push(deliver);
+        timers.after(ms, () => due.shift()());
+      }
+      const late = (events, name) => [name, (it) => later(() => events[name](it))];
+      const names = ['onMessage', 'onDrain', 'onEnd', 'onClose'];
+      return {
+        unary: (...call) => channel.unary(...call).finally(() => new Promise(later)),
+        stream: (path, events, routing) =>
+          channel.stream(path, Object.fromEntries(names.map((it) => late(events, it))), routing),
+        close: () => channel.close(),
+      };
+    }
+    return from === 'clients' ? end : { ...end, connect };
+  });
+}
+
+/** The running calls of others take all the memory, so the node drops what it can, and soon. */
+function withFullMemory(timers) {
+  const { add } = Sessions.prototype;
+  const others = { principal: 'others', partitionBytes: 0, recordBytes: 2 ** 30 };
+  const filled = new Set();
+  return vi.spyOn(Sessions.prototype, 'add').mockImplementation(function (...call) {
+    const touch = (): void => {
+      this.touch(others);
+      timers.after(70, touch).unref();
+    };
+    if (!filled.has(this)) {
+      filled.add(this);
+      add.call(this, others.principal, () => others);
+      touch();
+    }
+    return add.apply(this, call);
+  });
+}
+
+const drawn = fc.sample(stories, { seed: firstSeed, numRuns: effort(300, 16) });
+
+test.for([twoRoundTrips, ...drawn].map((story) => [JSON.stringify(story), story]))(
+  'a caller gets its whole backlog, once and in order: %s',
+  async ([, story]) => {
+    const { name, waitMs, limit, pauseMs, partitions, recordBytes, compression, hasQuota } = story;
+    const distancesMs = new Map<string, number>();
+    using _far = withDistances(distancesMs);
+    const { begin, run, pass, admin, root, env, elapsedMs } = await gatewayWorld(partitions);
+    if (name === 'take') await run(admin.createQueue('q', { topics: ['t'], ...story.queue }));
+    const count = Math.min(6 * limit, 24, MAX_BACKLOG_BYTES / recordBytes);
+    const producer = root.producer({ compression });
+    const value = Buffer.alloc(recordBytes);
+    const send = (at) => producer.send({ topic: 't', partition: Number(at) % partitions, value });
+    await run(Promise.all(numbers(count).map(send)));
+    const consumerByteRate = Math.max(1_024, Math.ceil((count * recordBytes) / 15));
+    if (hasQuota) await run(admin.setQuota({ user: 'root' }, { consumerByteRate }));
+    for (const [at, ms] of story.distancesMs.entries()) distancesMs.set(hostOf(at + 1), ms);
+    using _full = story.isFull ? withFullMemory(env.timers) : undefined;
+
+    const offsets = numbers(partitions).map((): number[] => []);
+    let cursor = '';
+    let [emptyCalls, servedMs] = [0, elapsedMs()];
+    while (offsets.flat().length < count) {
+      const answer = await run(
+        begin(name, { node: 1, cursor, limit, waitMs }).catch((error) => {
+          if (!hasQuota || error.status?.code !== RpcCode.UNAVAILABLE) throw error;
+          return { cursor, records: [], warnings: [] };
+        }),
+      );
+      const { jobs, records = jobs, warnings } = answer;
+      ({ cursor } = answer);
+      expect(warnings).toEqual([]);
+      for (const { partition, offset, attempt } of records) {
+        expect(attempt).toBe(name === 'take' ? 1 : 0);
+        offsets[partition].push(offset);
+      }
+      if (records.length > 0) [emptyCalls, servedMs] = [0, elapsedMs()];
+      else if (++emptyCalls >= PATIENCE.calls)
+        expect(elapsedMs() - servedMs, `starves after ${offsets.flat().length}`).toBeLessThan(
+          hasQuota ? PATIENCE.msUnderQuota : PATIENCE.ms,
+        );
+      // Thousands of calls without a pause would only slow the test down.
+      await pass(emptyCalls > 20 ? Math.max(pauseMs, 50) : pauseMs);
+    }
+    for (const got of offsets)
+      expect(name === 'take' ? got.toSorted((a, b) => a - b) : got).toEqual(
+        numbers(count / partitions).map(Number),
+      );
+  },
+);

@@ -51,7 +51,12 @@ class QueueSource implements Source {
     this.#queue = queue;
     this.#worker = new Worker(
       queue,
-      { concurrency: 0, timeoutMs: Number.POSITIVE_INFINITY, suspects: new Suspects() },
+      {
+        concurrency: 0,
+        timeoutMs: Number.POSITIVE_INFINITY,
+        suspects: new Suspects(),
+        asksOneBroker: true,
+      },
       { ...client.parts, env: node.env, logger },
     );
   }

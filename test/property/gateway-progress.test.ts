@@ -139,3 +139,41 @@ test.for([twoRoundTrips, ...drawn].map((story) => [JSON.stringify(story), story]
       );
   },
 );
+
+/** A queue whose three leaders have more jobs than a test takes. Node 3 is far. */
+async function busyQueue(distancesMs: Map<string, number>, spec = {}) {
+  const world = await gatewayWorld(3);
+  const { begin, run, pass, admin, root } = world;
+  await run(admin.createQueue('q', { topics: ['t'], ...spec }));
+  const backlog = numbers(1_500).map((value, at) => ({ topic: 't', partition: at % 3, value }));
+  await run(root.producer().sendBatch(backlog));
+  distancesMs.set(hostOf(3), 20);
+  let cursor = '';
+  /** Takes jobs until each partition has given one, after the first ten answers. */
+  async function takeFromAll({ limit = 1, workMs = 0, idleMs = 0, mostAnswers = 40 }) {
+    const partitions = new Set<number>();
+    for (let answers = 0; partitions.size < 3; ) {
+      expect(answers, `answers with jobs only of ${[...partitions]}`).toBeLessThan(mostAnswers);
+      const answer = await run(begin('take', { node: 1, cursor, limit, waitMs: 1 }));
+      ({ cursor } = answer);
+      if (answer.jobs.length === 0) await pass(idleMs);
+      else if (++answers > 5) await pass(workMs);
+      if (answers > 10) for (const { partition } of answer.jobs) partitions.add(partition);
+    }
+  }
+  return { ...world, takeFromAll };
+}
+
+test.for([
+  ['takes several jobs at a time', {}, { limit: 4, workMs: 1_500 }],
+  ['becomes slower than the rate', { rate: { jobs: 1 } }, { workMs: 1_500 }],
+  [
+    'sleeps between the jobs of a rate',
+    { rate: { jobs: 1, perMs: 4_000 } },
+    { idleMs: 1_000, mostAnswers: 200 },
+  ],
+])('a near backlog starves no far one if the caller %s', async ([, spec, caller]) => {
+  const distancesMs = new Map<string, number>();
+  using _far = withDistances(distancesMs);
+  await (await busyQueue(distancesMs, spec)).takeFromAll(caller);
+});

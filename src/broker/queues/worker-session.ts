@@ -62,7 +62,8 @@ export class WorkerSession implements Worker {
   #sliceBytes = Number.POSITIVE_INFINITY;
   #owesAnswer = false;
   #lastId = 0;
-  #capacity = 0;
+  /** The first request is news also without room, as the worker must hear of the backlog. */
+  #capacity = -1;
   #isVersion2 = false;
   #suspects = 0;
   /** The least that one of these suspects allows. */

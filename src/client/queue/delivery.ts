@@ -25,7 +25,7 @@ const ACCEPTED: Outcome = {
 export interface Holder {
   /** False for a broker of a released version. */
   readonly isVersion2: boolean;
-  /** Set by the worker when jobs arrive. */
+  /** Set by the worker when a job begins. */
   lastTurn: number;
   acknowledge(deliveryId: number, outcome: Outcome): void;
   /** Another broker has granted the job. */

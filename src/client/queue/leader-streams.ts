@@ -69,6 +69,7 @@ export class LeaderStreams {
       ...this.#events,
       workerId: this.#workerId,
       claims: this.claims,
+      random: this.#parts.env.random,
       queue: () => this.#queue!,
       onOrphans: (deliveries, why) => this.#onOrphans(deliveries, why),
       onClosed: (stream, error) => this.#onClosed(stream, error),

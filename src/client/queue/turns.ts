@@ -6,7 +6,7 @@ export interface Source {
   readonly isVersion2: boolean;
   /** Whether the worker has stopped waiting for that backlog. */
   readonly isSlow: boolean;
-  /** Higher for a broker that has sent jobs later. */
+  /** Higher for a broker whose jobs have begun later. */
   readonly lastTurn: number;
 }
 
@@ -14,8 +14,10 @@ export interface Source {
  * How much of a worker's room each broker gets. If all got the whole room, the nearest would always
  * fill it. So those with the highest backlog share it, and the one that has waited longest gets
  * what does not divide.
+ *
+ * @param isWhole whether that one gets all of it
  */
-export function shareRoom(sources: readonly Source[], room: number): number[] {
+export function shareRoom(sources: readonly Source[], room: number, isWhole = false): number[] {
   const top = Math.max(0, ...sources.map(({ backlog, isSlow }) => (isSlow ? 0 : backlog)));
   if (top === 0) return sources.map(() => room);
   const inTurn = sources
@@ -24,6 +26,7 @@ export function shareRoom(sources: readonly Source[], room: number): number[] {
   return sources.map((source) => {
     const at = inTurn.indexOf(source);
     if (at < 0) return source.backlog >= top || !source.isVersion2 ? room : 0;
+    if (isWhole) return at === 0 ? room : 0;
     return Math.floor(room / inTurn.length) + Number(at < room % inTurn.length);
   });
 }

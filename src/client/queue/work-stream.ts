@@ -1,3 +1,4 @@
+import type { Random } from '../../env/ports.ts';
 import {
   type Acknowledgement,
   AcknowledgeType,
@@ -22,6 +23,11 @@ const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
 const HEARTBEATS_PER_LOCK = 10;
 /** A broker that sends no job for so long, although it has a backlog, holds up the others no more. */
 const SLOW_MS = 500;
+/**
+ * After about so long it gets its turn again, or a nearer broker could take every token of a rate.
+ * Chance picks the moment, as a fixed one could always fall between two tokens.
+ */
+const NEW_TURN_MS = 3_000;
 const RELEASE: Outcome = {
   type: AcknowledgeType.release,
   error: '',
@@ -33,6 +39,7 @@ const RELEASE: Outcome = {
 export interface StreamOwner {
   readonly workerId: string;
   readonly claims: Claims;
+  readonly random: Random;
   queue(): Queue;
   onJobs(deliveries: readonly Delivery[]): void;
   /** These jobs may go to another worker. */
@@ -118,6 +125,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   tick(ms: number, nowMs: number): void {
     const lockMs = this.#lockMs;
     if (this.#awaitsBacklog) this.#unservedMs += ms;
+    const mayGetTurn = this.isSlow && this.#silence === undefined;
+    if (mayGetTurn && this.#owner.random.uint32() % NEW_TURN_MS < ms) this.#unservedMs = 0;
     this.#silence?.tick(ms, nowMs, lockMs);
     if (this.#silence?.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
     if (nowMs < this.#heartbeatMs + lockMs / HEARTBEATS_PER_LOCK) return;

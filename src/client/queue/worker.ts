@@ -21,6 +21,8 @@ export interface WorkLimits {
   /** It is checked at each tick, as a timer for each job would cost a tenth of a quick one. */
   readonly timeoutMs: number;
   readonly suspects: Suspects;
+  /** For a program that begins only the jobs that come first. Those would be the nearest broker's. */
+  readonly asksOneBroker?: boolean;
   /** A handler has thrown or timed out. */
   onError?(error: unknown, delivery: Delivery, given: object): void;
 }
@@ -33,6 +35,7 @@ export class Worker {
   failure: { readonly error: unknown } | undefined;
   #concurrency: number;
   readonly #timeoutMs: number;
+  readonly #asksOneBroker: boolean | undefined;
   readonly #parts: WorkerParts;
   readonly #leaders: LeaderStreams;
   readonly #prefetch: Prefetch;
@@ -63,6 +66,7 @@ export class Worker {
     this.closed = this.#closed.promise;
     this.#concurrency = concurrency;
     this.#timeoutMs = timeoutMs;
+    this.#asksOneBroker = limits.asksOneBroker;
     this.#parts = parts;
     this.#prefetch = new Prefetch(parts.env.clock);
     this.#tick = parts.env.timers.after(TICK_MS, () => this.#onTick());
@@ -95,6 +99,8 @@ export class Worker {
     while (this.#mayBegin) {
       const delivery = this.#arrived.shift()!;
       if (!delivery.isHeld) continue;
+      // A job that goes back uses up no turn.
+      if (delivery.holder !== undefined) delivery.holder.lastTurn = ++this.#turns;
       delivery.hasBegun = true;
       delivery.beganMs = this.#parts.env.clock.monotonicMs();
       this.#running.add(delivery);
@@ -177,7 +183,6 @@ export class Worker {
   }
 
   #onJobs(deliveries: readonly Delivery[]): void {
-    deliveries[0]!.holder!.lastTurn = ++this.#turns;
     for (const delivery of deliveries) {
       delivery.arrivedTick = this.#ticks;
       if (this.#state !== 'working') delivery.acknowledge(AcknowledgeType.release);
@@ -302,7 +307,8 @@ export class Worker {
     if (this.#state === 'closed') return;
     const streams = [...this.#leaders.streams];
     const free = this.#concurrency + this.#prefetch.jobs - this.#jobCount;
-    const rooms = shareRoom(streams, this.#state === 'working' ? Math.max(0, free) : 0);
+    const room = this.#state === 'working' ? Math.max(0, free) : 0;
+    const rooms = shareRoom(streams, room, this.#asksOneBroker);
     if (this.#maxSuspects !== undefined && this.#suspects.hasRoom(this.#maxSuspects))
       this.#maxSuspects = undefined;
     for (const [at, stream] of streams.entries())

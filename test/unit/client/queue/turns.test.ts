@@ -36,6 +36,17 @@ test('a worker takes from three brokers in turn, and goes on when one hangs', as
   expect(seen.length).toBeGreaterThan(38);
 });
 
+test('a busy worker takes jobs from a broker that becomes a leader', async () => {
+  const { work, send, pass, sleep, cluster } = await queueWorld({}, { nodes: 2, partitions: 2 });
+  await cluster.move('t', 1, 1);
+  for (const partition of upTo(2)) await send(Array(50).fill(partition), { partition });
+  const { seen } = work(() => sleep(1_500), { concurrency: 1 });
+  await pass(3_200);
+  await cluster.move('t', 1, 2);
+  await pass(30_000);
+  expect(new Set(seen.slice(-6))).toEqual(new Set(['0#1', '1#1']));
+});
+
 test('300 idle queues cost a client one call a second', async () => {
   const { client, admin, run, pass, send, env } = await queueWorld();
   const names = upTo(300).map((n) => `q${n}`);

@@ -109,6 +109,7 @@ const NO_LOG: ReplicaEnd = {
   lastEpoch: NO_LEADER_EPOCH,
   damaged: true,
   continues: false,
+  unchecked: false,
 };
 
 /** A broker leads nothing before it is registered, not even what it led before. */
@@ -340,7 +341,12 @@ export class ReplicaManager implements LookupState {
     return named.map(({ topic, partition, end }) => {
       const log = this.partition(topic, partition)?.log;
       if (log?.corruption !== null || (end && end.topicId !== log.topicId)) return NO_LOG;
-      return { ...endOf(log), damaged: log.isDamaged, continues: !!end && continues(log, end) };
+      return {
+        ...endOf(log),
+        damaged: log.isDamaged,
+        continues: !!end && continues(log, end),
+        unchecked: this.#tailChecks.isUnchecked(log),
+      };
     });
   }
 

@@ -8,6 +8,8 @@ export interface TailReport {
   readonly continues: boolean;
   /** The log is damaged, so it may have fewer records than its end says. */
   readonly damaged: boolean;
+  /** That replica has truncated its tail too, so it may lack the same records. */
+  readonly unchecked: boolean;
 }
 
 export interface TailCheck {
@@ -43,15 +45,15 @@ export function findSuccessor({
 }: TailCheck): TailVerdict {
   const sound = reports.filter(({ damaged }) => !damaged);
   const ofSafe = sound.filter(({ nodeId }) => safe.includes(nodeId));
+  const isLonger = (report: TailReport): boolean =>
+    report.continues && report.nextOffset > nextOffset;
+  // An unchecked replica proves nothing. If it is longer, it takes over and asks the others itself.
+  const isProven = ofSafe.some((report) => !report.unchecked || isLonger(report));
   // Safe replicas come first, as the other logs may continue with records that were never safe.
-  const [longest] = (ofSafe.length > 0 ? ofSafe : sound)
-    .filter(({ continues }) => continues)
+  const [longest] = (isProven ? ofSafe : sound)
+    .filter(isLonger)
     .toSorted((a, b) => b.nextOffset - a.nextOffset);
-  // Waits for all brokers in service, as the first to answer may have truncated its tail too.
-  const hasWitness = ofSafe.length > 0 && reports.length === active.length;
-  return {
-    successor:
-      longest !== undefined && longest.nextOffset > nextOffset ? longest.nodeId : undefined,
-    isCertain: hasWitness || reports.length === others.length,
-  };
+  // Waits for all brokers in service, as a released one does not say that it is unchecked.
+  const hasWitness = isProven && reports.length === active.length;
+  return { successor: longest?.nodeId, isCertain: hasWitness || reports.length === others.length };
 }

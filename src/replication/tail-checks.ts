@@ -48,6 +48,8 @@ export interface ReplicaEnd extends LogEnd {
   readonly damaged: boolean;
   /** See `TailReport`; false if the question has no end. */
   readonly continues: boolean;
+  /** See `TailReport`. */
+  readonly unchecked: boolean;
 }
 
 export interface TailCheckParts {
@@ -118,6 +120,11 @@ export class TailChecks {
   start(): void {
     this.#isStarted = true;
     this.#clearIfDone();
+  }
+
+  /** Whether the replica may still lack safe records at its end. */
+  isUnchecked(partition: Replica): boolean {
+    return this.#unchecked.has(idOf(partition));
   }
 
   /** The replica is gone, or needs no check any more. */
@@ -202,8 +209,8 @@ export class TailChecks {
     const ends = await this.#parts
       .logEnds(nodeId, questions)
       .finally(() => this.#asked.delete(nodeId));
-    for (const [at, { nextOffset, continues, damaged }] of ends.entries()) {
-      open[at]?.reports.set(nodeId, { nodeId, brokerEpoch, nextOffset, continues, damaged });
+    for (const [at, end] of ends.entries()) {
+      open[at]?.reports.set(nodeId, { ...end, nodeId, brokerEpoch });
     }
     this.#decideAll();
   }

@@ -1,17 +1,18 @@
 import { expect, test } from 'vitest';
 import { findSuccessor } from '../../../src/replication/successor.ts';
 
-/** The leader ends at offset 10, and replicas 2 and 3 report `[end, continues]`. */
+/** The leader ends at offset 10, and replicas 2 and 3 report `[end, continues, unchecked]`. */
 const verdict = (safe, ends, active = Object.keys(ends)) =>
   findSuccessor({
     nextOffset: 10,
     others: [2, 3],
     safe,
     active,
-    reports: Object.entries(ends).map(([id, [nextOffset, continues]]) => ({
+    reports: Object.entries(ends).map(([id, [nextOffset, continues, unchecked]]) => ({
       nodeId: Number(id),
       nextOffset,
       continues,
+      unchecked,
     })),
   });
 
@@ -20,6 +21,9 @@ test.for([
   ['an eligible replica has more', [2], { 2: [12, true] }, 2, true],
   ['an eligible replica has the same', [2], { 2: [10, true], 3: [15, true] }, undefined, true],
   ['an eligible replica has other records', [2], { 2: [12, false] }, undefined, true],
+  ['an unchecked eligible replica has the same', [2], { 2: [10, true, true] }, undefined, false],
+  ['a third has more than the unchecked one', [2], { 2: [10, true, true], 3: [15, true] }, 3, true],
+  ['an unchecked eligible replica has more', [2], { 2: [12, true, true], 3: [15, true] }, 2, true],
   ['only a replica outside the sets has reported', [2], { 3: [12, true] }, 3, false],
   [
     'the leader is alone in sync, and another has more',

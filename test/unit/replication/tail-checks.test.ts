@@ -155,6 +155,25 @@ test('a node whose journal is given up as the manual says lets another replica l
   expect(await send()).toBe(50);
 });
 
+test.for([
+  [0, 1],
+  [1, 0],
+])('two nodes that have cut their tails wait for the third (order %i, %i)', async (order) => {
+  const { cluster, start, send, leader, others } = await written('2');
+  const [follower, whole] = others;
+  await cluster.stop(whole);
+  const cut = order.map((at) => [leader, follower][at]);
+  for (const id of cut) cluster.crash(id);
+  for (const id of cut) {
+    const disk = cluster.node(id).machine.disk.state;
+    rotFile(disk, SEGMENT, { type: 'flip', position: 100, bit: 0 });
+  }
+  await start(cut);
+  await cluster.pass(10_000);
+  await start([whole]);
+  expect(await send()).toBe(3);
+});
+
 test('an older copy that takes the place of its node at another address loses nothing', async () => {
   const { cluster, start, send, leader, others } = await written('1');
   const copy = cluster.node(leader).machine.disk.state.clone();

@@ -95,7 +95,7 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     default: 48 * 1024 * 1024,
     min: 16 * 1024,
     max: 256 * 1024 * 1024,
-    doc: 'The memory for the scheduled records that are due next. A broker reads later ones back from `__scheduled`, so it reads less with more memory.',
+    doc: 'The memory for the scheduled records that are due next. A broker reads later ones back from `__scheduled`, so it reads less with more memory. It uses up to 16 MiB for each partition of that topic that it leads.',
   }),
   schedulePartitionBytes: setting.bytes({
     key: 'schedule.partition.max.bytes',

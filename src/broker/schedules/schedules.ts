@@ -55,6 +55,8 @@ const CLOCK_CHECK_MS = 10_000;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 /** A window is cut in one turn, so it gets no more than its share among this many. */
 const MIN_SHARES = 4;
+/** A full window is cut in one turn, which takes about 0.1 s at this size if its entries are small. */
+const MAX_WINDOW_BYTES = 16 * 1024 * 1024;
 /** A page ends when its shards have read this much of their logs. */
 const PAGE_BYTES = 16 * 1024 * 1024;
 const CONFIGS = {
@@ -159,7 +161,11 @@ export class Schedules implements Dependant {
       slices: new TimeSlices(clock, timers),
       meters: scheduleMeters(parts.metrics, () => [...this.#shards.values()]),
       maxWeight: config.schedulePartitionBytes,
-      budgetBytes: () => config.scheduleMemoryBytes / Math.max(MIN_SHARES, this.#shards.size),
+      budgetBytes: () =>
+        Math.min(
+          MAX_WINDOW_BYTES,
+          config.scheduleMemoryBytes / Math.max(MIN_SHARES, this.#shards.size),
+        ),
       now,
     };
   }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { Sessions } from '../../src/gateway/sessions.ts';
 import { RpcCode } from '../../src/rpc/transport.ts';
-import { Wires } from '../simulation/wires.ts';
+import { withDistances } from '../support/distances.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
 import { hostOf } from '../support/server-cluster.ts';
@@ -42,32 +42,6 @@ const twoRoundTrips = {
   hasQuota: false,
   queue: { concurrency: 2 },
 };
-
-/** Makes all answers between nodes late, in their order. */
-function withDistances(distancesMs: ReadonlyMap<string, number>) {
-  const { endOf } = Wires.prototype;
-  return vi.spyOn(Wires.prototype, 'endOf').mockImplementation(function (from, life, timers) {
-    const end = endOf.call(this, from, life, timers);
-    function connect(to, options) {
-      const channel = end.connect(to, options);
-      const due = [];
-      function later(deliver): void {
-        const ms = Math.max(distancesMs.get(from) ?? 0, distancesMs.get(to.split(':')[0]) ?? 0);
-        due.push(deliver);
-        timers.after(ms, () => due.shift()());
-      }
-      const late = (events, name) => [name, (it) => later(() => events[name](it))];
-      const names = ['onMessage', 'onDrain', 'onEnd', 'onClose'];
-      return {
-        unary: (...call) => channel.unary(...call).finally(() => new Promise(later)),
-        stream: (path, events, routing) =>
-          channel.stream(path, Object.fromEntries(names.map((it) => late(events, it))), routing),
-        close: () => channel.close(),
-      };
-    }
-    return from === 'clients' ? end : { ...end, connect };
-  });
-}
 
 /** The running calls of others take all the memory, so the node drops what it can, and soon. */
 function withFullMemory(timers) {
@@ -176,4 +150,19 @@ test.for([
   const distancesMs = new Map<string, number>();
   using _far = withDistances(distancesMs);
   await (await busyQueue(distancesMs, spec)).takeFromAll(caller);
+});
+
+test('a leader whose jobs always come after the call starves no near one', async () => {
+  const distancesMs = new Map<string, number>();
+  using _far = withDistances(distancesMs);
+  const { begin, run, pass } = await busyQueue(distancesMs, { concurrency: 4 });
+  distancesMs.set(hostOf(3), 300);
+  let [cursor, count] = ['', 0];
+  for (const _ of numbers(30)) {
+    const answer = await run(begin('take', { node: 1, cursor, waitMs: 1 }));
+    ({ cursor } = answer);
+    count += answer.jobs.length;
+    await pass(answer.jobs.length > 0 ? 200 : 1_000);
+  }
+  expect(count).toBeGreaterThan(15);
 });

@@ -25,8 +25,8 @@ const ACCEPTED: Outcome = {
 export interface Holder {
   /** False for a broker of a released version. */
   readonly isVersion2: boolean;
-  /** Set by the worker when a job begins. */
-  lastTurn: number;
+  /** One of its jobs begins. */
+  began(turn: number): void;
   acknowledge(deliveryId: number, outcome: Outcome): void;
   /** Another broker has granted the job. */
   giveUp(delivery: Delivery): void;

@@ -8,14 +8,17 @@ export interface Source {
   readonly isSlow: boolean;
   /** Higher for a broker whose jobs have begun later. */
   readonly lastTurn: number;
+  /** Whether one of its jobs has gone back since the last one began. */
+  readonly hasMissedTurn: boolean;
 }
 
 /**
  * How much of a worker's room each broker gets. If all got the whole room, the nearest would always
  * fill it. So those with the highest backlog share it, and the one that has waited longest gets
- * what does not divide.
+ * what does not divide. If it has missed its turn, it gets all: a nearer one could again fill the
+ * free slots, and leave it only the room for jobs ahead.
  *
- * @param isWhole whether that one gets all of it
+ * @param isWhole whether that one always gets all
  */
 export function shareRoom(sources: readonly Source[], room: number, isWhole = false): number[] {
   const top = Math.max(0, ...sources.map(({ backlog, isSlow }) => (isSlow ? 0 : backlog)));
@@ -26,7 +29,7 @@ export function shareRoom(sources: readonly Source[], room: number, isWhole = fa
   return sources.map((source) => {
     const at = inTurn.indexOf(source);
     if (at < 0) return source.backlog >= top || !source.isVersion2 ? room : 0;
-    if (isWhole) return at === 0 ? room : 0;
+    if (isWhole || inTurn[0]!.hasMissedTurn) return at === 0 ? room : 0;
     return Math.floor(room / inTurn.length) + Number(at < room % inTurn.length);
   });
 }

@@ -58,6 +58,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   held = 0;
   backlog = 0;
   lastTurn = 0;
+  hasMissedTurn = false;
   readonly #name: string;
   readonly #owner: StreamOwner;
   readonly #stream: TypedStream<WorkRequest>;
@@ -73,7 +74,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   #heartbeatMs = Number.NEGATIVE_INFINITY;
   /** Set while a heartbeat has no answer. */
   #silence: Silence | undefined;
-  /** How long the broker has had room and a backlog, and has sent no job. */
+  /** How long the broker has had room and a backlog, and has sent no job in time. */
   #unservedMs = 0;
   #state: 'open' | 'leaving' | 'closed' = 'open';
 
@@ -152,7 +153,14 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     this.#stream.fail(status);
   }
 
+  began(turn: number): void {
+    this.lastTurn = turn;
+    this.hasMissedTurn = false;
+    this.#unservedMs = 0;
+  }
+
   acknowledge(deliveryId: number, outcome: Outcome): void {
+    if (outcome.type === AcknowledgeType.release) this.hasMissedTurn = true;
     this.held--;
     this.#queue(deliveryId, outcome);
   }
@@ -168,7 +176,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     this.#silence = undefined;
     if (lockMs > 0) this.#toldLockMs = lockMs;
     if (lockMs > 0 || backlog !== this.backlog) owner.onChange();
-    if (jobs.length > 0 || backlog === 0) this.#unservedMs = 0;
+    // A broker whose jobs always come too late must not keep its turn for ever.
+    if ((jobs.length > 0 && !this.hasMissedTurn) || backlog === 0) this.#unservedMs = 0;
     this.backlog = backlog;
     const { attempts } = owner.queue();
     const arrived =

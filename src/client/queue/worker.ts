@@ -100,7 +100,7 @@ export class Worker {
       const delivery = this.#arrived.shift()!;
       if (!delivery.isHeld) continue;
       // A job that goes back uses up no turn.
-      if (delivery.holder !== undefined) delivery.holder.lastTurn = ++this.#turns;
+      delivery.holder?.began(++this.#turns);
       delivery.hasBegun = true;
       delivery.beganMs = this.#parts.env.clock.monotonicMs();
       this.#running.add(delivery);

@@ -11,6 +11,7 @@ import { allowsUncleanElection } from '../metadata/topic-safety.ts';
 import { type Caller, nodeCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
+import { isEmpty, newestFirst } from '../replication/divergence.ts';
 import type { ReplicaEnd } from '../replication/tail-checks.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -146,17 +147,11 @@ export class UncleanElections {
   }
 }
 
-const isEmpty = ({ lastEpoch }: Candidate): boolean => lastEpoch < 0;
-
 function bestFirst(candidates: readonly Candidate[]): Candidate[] {
-  // An empty log knows that everything below its end is deleted. Such records count for nothing.
-  const deletedBefore = Math.max(0, ...candidates.filter(isEmpty).map((each) => each.nextOffset));
-  const epochOf = (each: Candidate): number =>
-    each.nextOffset > deletedBefore ? each.lastEpoch : -1;
+  const byRecords = newestFirst(candidates);
   return candidates.toSorted(
     (a, b) =>
-      epochOf(b) - epochOf(a) ||
-      b.nextOffset - a.nextOffset ||
+      byRecords(a, b) ||
       Number(isEmpty(b)) - Number(isEmpty(a)) ||
       Number(a.damaged) - Number(b.damaged) ||
       Number(a.isAdding) - Number(b.isAdding) ||

@@ -13,9 +13,23 @@ export interface LogEnd {
 export type EpochLog = Pick<Log, 'leaderEpochs' | 'logStartOffset' | 'logEndOffset'>;
 
 export function endOf({ leaderEpochs, logStartOffset, logEndOffset }: EpochLog): LogEnd {
-  const isEmpty = logEndOffset === logStartOffset;
-  const lastEpoch = isEmpty ? NO_LEADER_EPOCH : leaderEpochs.epochAt(offset(logEndOffset - 1));
+  const hasRecords = logEndOffset !== logStartOffset;
+  const lastEpoch = hasRecords ? leaderEpochs.epochAt(offset(logEndOffset - 1)) : NO_LEADER_EPOCH;
   return { nextOffset: logEndOffset, lastEpoch };
+}
+
+export const isEmpty = ({ lastEpoch }: LogEnd): boolean => lastEpoch === NO_LEADER_EPOCH;
+
+/**
+ * Compares these logs so that the one with the newest records comes first. The epoch counts before
+ * the length, as a former leader may have many records that were never safe.
+ */
+export function newestFirst(ends: readonly LogEnd[]): (a: LogEnd, b: LogEnd) => number {
+  // An empty log knows that everything below its end is deleted. Such records count for nothing.
+  const deletedBefore = Math.max(0, ...ends.filter(isEmpty).map((each) => each.nextOffset));
+  const epochOf = (each: LogEnd): number =>
+    each.nextOffset > deletedBefore ? each.lastEpoch : NO_LEADER_EPOCH;
+  return (a, b) => epochOf(b) - epochOf(a) || b.nextOffset - a.nextOffset;
 }
 
 /** Tells a follower to empty its log and start at the leader's log start offset. */

@@ -1,9 +1,9 @@
 import type { NodeId, Offset } from '../model/ids.ts';
+import { type LogEnd, newestFirst } from './divergence.ts';
 
 /** What another replica says of its log, compared with the log of the elected leader. */
-export interface TailReport {
+export interface TailReport extends LogEnd {
   readonly nodeId: NodeId;
-  readonly nextOffset: Offset;
   /** The leader's log is a prefix of this one, or equal to it. */
   readonly continues: boolean;
   /** The log is damaged, so it may have fewer records than its end says. */
@@ -50,10 +50,9 @@ export function findSuccessor({
   // An unchecked replica proves nothing. If it is longer, it takes over and asks the others itself.
   const isProven = ofSafe.some((report) => !report.unchecked || isLonger(report));
   // Safe replicas come first, as the other logs may continue with records that were never safe.
-  const [longest] = (isProven ? ofSafe : sound)
-    .filter(isLonger)
-    .toSorted((a, b) => b.nextOffset - a.nextOffset);
+  const longer = (isProven ? ofSafe : sound).filter(isLonger);
+  const [newest] = longer.toSorted(newestFirst(longer));
   // Waits for all brokers in service, as a released one does not say that it is unchecked.
   const hasWitness = isProven && reports.length === active.length;
-  return { successor: longest?.nodeId, isCertain: hasWitness || reports.length === others.length };
+  return { successor: newest?.nodeId, isCertain: hasWitness || reports.length === others.length };
 }

@@ -174,6 +174,27 @@ test.for([
   expect(await send()).toBe(3);
 });
 
+test('a former leader with a longer log of an older epoch does not become the successor', async () => {
+  const { cluster, client, start, send, leader: former, others } = await written('1');
+  for (const id of others) cluster.wires.cut(hostOf(former), hostOf(id));
+  const hasty = client.producer({ value: 'string', idempotent: false, acks: 'leader' });
+  for (let count = 0; count < 5; count++) await cluster.run(hasty.send({ topic: 't', value: 'v' }));
+  await cluster.pass(100);
+  cluster.crash(former);
+  cluster.wires.mend();
+  expect(await send()).toBe(3);
+  const [leader] = await cluster.leaders(others[0], 't');
+  await cluster.stop(others.find((id) => id !== leader));
+  cluster.crash(leader);
+  rotFile(cluster.node(leader).machine.disk.state, SEGMENT, {
+    type: 'flip',
+    position: 100,
+    bit: 0,
+  });
+  await start(IDS);
+  expect(await send()).toBe(4);
+});
+
 test('an older copy that takes the place of its node at another address loses nothing', async () => {
   const { cluster, start, send, leader, others } = await written('1');
   const copy = cluster.node(leader).machine.disk.state.clone();

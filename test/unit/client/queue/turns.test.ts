@@ -1,6 +1,9 @@
 import { expect, test, vi } from 'vitest';
 import { shareRoom } from '../../../../src/client/queue/turns.ts';
+import { WorkStream } from '../../../../src/client/queue/work-stream.ts';
+import { withDistances } from '../../../support/distances.ts';
 import { queueWorld, upTo } from '../../../support/queue-world.ts';
+import { hostOf } from '../../../support/server-cluster.ts';
 
 const source = (backlog: number, lastTurn = 0, isSlow = false) => ({
   backlog,
@@ -47,6 +50,21 @@ test('a busy worker takes jobs from a broker that becomes a leader', async () =>
   await cluster.move('t', 1, 2);
   await pass(30_000);
   expect(new Set(seen.slice(-6))).toEqual(new Set(['0#1', '1#1']));
+});
+
+test('a near broker that tells no backlog starves no far one that does', async () => {
+  const distancesMs = new Map<string, number>();
+  using _far = withDistances(distancesMs, true);
+  const { onMessage } = WorkStream.prototype;
+  using _released = vi.spyOn(WorkStream.prototype, 'onMessage').mockImplementation(function (news) {
+    onMessage.call(this, this.nodeId === 1 ? { ...news, lockMs: 0, backlog: 0 } : news);
+  });
+  const { work, send, pass, sleep } = await queueWorld({}, { nodes: 2, partitions: 2 });
+  for (const partition of upTo(2)) await send(Array(50).fill(partition), { partition });
+  distancesMs.set(hostOf(2), 20);
+  const { seen } = work(() => sleep(700), { concurrency: 1 });
+  await pass(10_000);
+  expect(new Set(seen.slice(-4))).toEqual(new Set(['0#1', '1#1']));
 });
 
 test('300 idle queues cost a client one call a second', async () => {

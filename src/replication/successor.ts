@@ -1,5 +1,5 @@
-import type { NodeId, Offset } from '../model/ids.ts';
-import { type LogEnd, newestFirst } from './divergence.ts';
+import type { NodeId } from '../model/ids.ts';
+import { isEmpty, type LogEnd, newestFirst } from './divergence.ts';
 
 /** What another replica says of its log, compared with the log of the elected leader. */
 export interface TailReport extends LogEnd {
@@ -12,9 +12,8 @@ export interface TailReport extends LogEnd {
   readonly unchecked: boolean;
 }
 
-export interface TailCheck {
-  /** Where the leader's log ends. */
-  readonly nextOffset: Offset;
+/** Where the leader's log ends, and what it knows of the others. */
+export interface TailCheck extends LogEnd {
   /** All other replicas. */
   readonly others: readonly NodeId[];
   /** The other replicas that are in sync or eligible. */
@@ -36,22 +35,19 @@ export interface TailVerdict {
  * log is a proper prefix of every log that has them. A replica with a longer log of that prefix has
  * all its records, so that one can lead even if it is not in sync.
  */
-export function findSuccessor({
-  nextOffset,
-  others,
-  safe,
-  active,
-  reports,
-}: TailCheck): TailVerdict {
+export function findSuccessor({ others, safe, active, reports, ...own }: TailCheck): TailVerdict {
   const sound = reports.filter(({ damaged }) => !damaged);
   const ofSafe = sound.filter(({ nodeId }) => safe.includes(nodeId));
   const isLonger = (report: TailReport): boolean =>
-    report.continues && report.nextOffset > nextOffset;
+    report.continues && report.nextOffset > own.nextOffset;
   // An unchecked replica proves nothing. If it is longer, it takes over and asks the others itself.
   const isProven = ofSafe.some((report) => !report.unchecked || isLonger(report));
+  // An older copy may end with records that were never safe, so that no log continues it.
+  const isAhead = (report: TailReport): boolean =>
+    isLonger(report) || (!report.unchecked && !isEmpty(own) && report.lastEpoch > own.lastEpoch);
   // Safe replicas come first, as the other logs may continue with records that were never safe.
-  const longer = (isProven ? ofSafe : sound).filter(isLonger);
-  const [newest] = longer.toSorted(newestFirst(longer));
+  const ahead = isProven ? ofSafe.filter(isAhead) : sound.filter(isLonger);
+  const [newest] = ahead.toSorted(newestFirst(ahead));
   // Waits for all brokers in service, as a released one does not say that it is unchecked.
   const hasWitness = isProven && reports.length === active.length;
   return { successor: newest?.nodeId, isCertain: hasWitness || reports.length === others.length };

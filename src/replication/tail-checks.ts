@@ -233,10 +233,10 @@ export class TailChecks {
       return isActive(broker) && broker?.brokerEpoch === brokerEpoch && others.includes(nodeId);
     });
     const safe = [...state.isr, ...state.eligible].filter(isOther);
-    const nextOffset = partition.log.logEndOffset;
+    const end = endOf(partition.log);
     const active = others.filter((node) => isActive(brokers.get(node)));
-    const { successor, isCertain } = findSuccessor({ nextOffset, others, safe, active, reports });
-    const fields = { partition: partitionName(partition.topicPartition), nextOffset, successor };
+    const { successor, isCertain } = findSuccessor({ ...end, others, safe, active, reports });
+    const fields = { partition: partitionName(partition.topicPartition), ...end, successor };
     if (!isCertain) {
       if (clock.monotonicMs() - sinceMs < MAX_WAIT_MS) return;
       logger.warn(

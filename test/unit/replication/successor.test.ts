@@ -48,3 +48,14 @@ test('the first answer decides nothing while a better one may follow', () => {
   expect(verdict([], { 2: [10, true] }).isCertain).toBe(false);
   expect(verdict([2, 3], { 2: [10, true] }, [2, 3]).isCertain).toBe(false);
 });
+
+test.for([
+  ['a log of an older epoch gives way to an eligible replica', 1, [2], false, 2],
+  ['it does not give way to a replica outside the sets', 1, [], false, undefined],
+  ['it does not give way to an unchecked replica', 1, [2], true, undefined],
+  ['an empty log does not give way to a shorter one', -1, [2], false, undefined],
+])('%s', ([, lastEpoch, safe, unchecked, successor]) => {
+  const reports = [{ nodeId: 2, nextOffset: 8, lastEpoch: 2, continues: false, unchecked }];
+  const check = { nextOffset: 10, lastEpoch, others: [2], safe, active: [2], reports };
+  expect(findSuccessor(check).successor).toBe(successor);
+});

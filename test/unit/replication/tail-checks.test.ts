@@ -9,6 +9,11 @@ const IDS = [1, 2, 3];
 const SEGMENT = '/data/t-0/00000000000000000000.log';
 /** No marks are written, so all records are among the newest bytes of the segment. */
 const SETTINGS = { 'log.journal.commit.max.bytes': '0', 'log.marks.interval.ms': '600000' };
+const movedSettings = (id) => ({
+  ...SETTINGS,
+  'peer.listener': `${hostOf(id)}:9193`,
+  'peer.advertised.listener': `${hostOf(id)}:9193`,
+});
 
 /** Three records are acknowledged. */
 async function written(minimum, more = {}) {
@@ -204,12 +209,30 @@ test('an older copy that takes the place of its node at another address loses no
   const disk = cluster.node(leader).machine.disk.state;
   cluster.crash(leader);
   rotFile(disk, SEGMENT, { type: 'old', content: copy.tree.find(SEGMENT, 'test').content });
-  const moved = {
-    'peer.listener': `${hostOf(leader)}:9193`,
-    'peer.advertised.listener': `${hostOf(leader)}:9193`,
-  };
-  const started = cluster.start(leader, { ...SETTINGS, ...moved });
+  const started = cluster.start(leader, movedSettings(leader));
   await start(others);
   await cluster.run(started);
+  expect(await send()).toBe(4);
+});
+
+test('an older copy with records that were never safe lets an eligible replica lead', async () => {
+  const { cluster, client, start, send, leader, others } = await written('2');
+  for (const id of others) cluster.wires.cut(hostOf(leader), hostOf(id));
+  const hasty = client.producer({ value: 'string', idempotent: false, acks: 'leader' });
+  for (let count = 0; count < 5; count++) await cluster.run(hasty.send({ topic: 't', value: 'v' }));
+  await cluster.pass(5_000);
+  const disk = cluster.node(leader).machine.disk.state;
+  const copy = disk.clone();
+  cluster.wires.mend();
+  await cluster.pass(5_000);
+  expect(await send()).toBe(3);
+  // The node of the copy is the last in sync.
+  for (const id of others) await cluster.stop(id);
+  cluster.crash(leader);
+  rotFile(disk, SEGMENT, { type: 'old', content: copy.tree.find(SEGMENT, 'test').content });
+  const started = cluster.start(leader, movedSettings(leader));
+  await start([others[0]]);
+  await cluster.run(started);
+  await start([others[1]]);
   expect(await send()).toBe(4);
 });

@@ -63,7 +63,8 @@ function metricsOf(scenario: Scenario): string[] {
       const cores = ['client_cpu', 'server_cpu'].map(
         (name) => ({ name, value: 1, unit: 'cores' }) as const,
       );
-      return namesOf(withCpuPerEvent({ ...rest, metrics: [...metrics, ...cores] }).metrics);
+      const measured = withCpuPerEvent({ ...rest, metrics: [...metrics, ...cores] });
+      return [...namesOf(measured.metrics), 'loaded_rss'];
     }
     case 'commits': {
       const counts = { messages: 1, durableWrites: 1, cpuUs: 1 };

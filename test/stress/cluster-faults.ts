@@ -64,7 +64,7 @@ export interface Subject extends AsyncDisposable {
 export async function threeNodes(topic: string, extent: Extent): Promise<Subject> {
   await using stack = new AsyncDisposableStack();
   const wires = NamespaceWires.isPossible
-    ? stack.adopt(new NamespaceWires(IDS, 'varve-stress', '10.77.79'), (made) => made.close())
+    ? stack.adopt(new NamespaceWires(IDS, 'varve-stress', '10.77.75'), (made) => made.close())
     : undefined;
   const cluster = stack.use(wires ? clusterOn(wires) : await ClusterProcesses.prepared());
   for (const node of cluster.nodes.values()) node.variables = SMALL_CACHE;

@@ -5,8 +5,9 @@ import type { Clock, Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
-import { BatchView } from '../../records/batch-view.ts';
+import type { BatchView } from '../../records/batch-view.ts';
 import type { BatchProducer } from '../../records/seal-batch.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { StoredRecord } from '../../schedule/stored-records.ts';
 import type { Window } from '../../schedule/window.ts';
@@ -155,13 +156,7 @@ export class ScheduleLog {
       if (!read.ok) throw new ApiError(read.error, read.detail);
       if (read.nextOffset === from)
         throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} cannot be read yet`);
-      for (const batches of read.batches) {
-        for (let at = 0; at < batches.length; ) {
-          const batch = new BatchView(batches, at);
-          at += batch.sizeInBytes;
-          visit(batch);
-        }
-      }
+      for (const batch of read.batches.flatMap(splitBatches)) visit(batch);
       return { next: read.nextOffset, bytes: read.bytes };
     } finally {
       if (read.ok) read.release?.();

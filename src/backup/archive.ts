@@ -1,5 +1,7 @@
 import { crc32c, useNativeCrc32c } from '../codec/crc32c.ts';
 import { FileError } from '../env/ports.ts';
+import { DamageError, ENCRYPTED, type Store, type StoredObject } from '../store/store.ts';
+import { BackupError, MismatchError } from './errors.ts';
 import {
   type Chunk,
   type ChunkFacts,
@@ -14,10 +16,7 @@ import {
   unseal,
   type Writer,
 } from './manifest.ts';
-import { BackupError, DamageError, MismatchError, type Store, type StoredObject } from './store.ts';
 
-/** The ending of encrypted files. */
-export const ENCRYPTED = '.age';
 /** Neighbouring partitions have their small chunks in the same packs, each of about 2 MiB. */
 const CACHED_PACKS = 48;
 const MANIFEST = /^backups\/(\d{8}T\d{6}\.\d{3}Z)\.json$/;

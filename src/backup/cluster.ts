@@ -10,7 +10,7 @@ import { NEWEST_LEVEL } from '../model/features.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import type { Method } from '../rpc/method.ts';
 import { RpcCode, RpcError } from '../rpc/transport.ts';
-import { BackupError } from './store.ts';
+import { BackupError } from './errors.ts';
 import type { BackupEnv } from './transfer.ts';
 
 /** How long a command waits for a cluster that cannot serve it. A failover takes a few seconds. */

@@ -1,12 +1,13 @@
 import { VarveError } from '../client/errors.ts';
 import { delay } from '../env/abortable.ts';
 import { FileError } from '../env/ports.ts';
+import { DamageError, RefusedError } from '../store/store.ts';
 import type { Series } from './copies.ts';
 import { type BackupParts, continueSeries, leaseParts } from './create.ts';
+import { MismatchError } from './errors.ts';
 import type { Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
 import { thinning } from './prune-rules.ts';
-import { DamageError, MismatchError, RefusedError } from './store.ts';
 
 export const RETRY_MS = 5_000;
 /** After so many backups the run checks that its files are there, and thins out the older ones. */

@@ -1,4 +1,5 @@
 import { forEachLimited } from '../env/serial-lane.ts';
+import { DamageError } from '../store/store.ts';
 import { type Archive, problemOf } from './archive.ts';
 import type { Cluster } from './cluster.ts';
 import {
@@ -13,7 +14,6 @@ import {
   type Writer,
 } from './manifest.ts';
 import { merge, mergesOf, Packer } from './packs.ts';
-import { DamageError } from './store.ts';
 import { AT_A_TIME, type Transfer } from './transfer.ts';
 
 const SAVE_MS = 1_000;

@@ -5,6 +5,7 @@ import { type Archive, idOf, timeOf } from './archive.ts';
 import { type BackupParts, Copies, type Job, passOver, type Series } from './copies.ts';
 import { copyCluster } from './copy-cluster.ts';
 import type { Cut } from './cut.ts';
+import { BackupError, MismatchError } from './errors.ts';
 import {
   isFinishing,
   isMakingRoom,
@@ -16,7 +17,6 @@ import {
 import { topicsWithGaps } from './losses.ts';
 import { filesOf, type Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
-import { BackupError, MismatchError } from './store.ts';
 
 const MAX_ATTEMPTS = 10;
 /** A backup is catching up while each round takes less than this share of the one before. */

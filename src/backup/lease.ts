@@ -2,8 +2,9 @@ import { hash } from 'node:crypto';
 import { delay } from '../env/abortable.ts';
 import type { Timer } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
+import type { StoredObject } from '../store/store.ts';
 import type { Archive } from './archive.ts';
-import { BackupError, type StoredObject } from './store.ts';
+import { BackupError } from './errors.ts';
 import type { BackupEnv } from './transfer.ts';
 
 export const LEASES = 'leases/';

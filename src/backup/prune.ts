@@ -1,11 +1,12 @@
 import { delay } from '../env/abortable.ts';
 import { forEachLimited } from '../env/serial-lane.ts';
+import { DamageError, type StoredObject } from '../store/store.ts';
 import { type Archive, checkSizes, manifestName, unfinishedName } from './archive.ts';
+import { BackupError } from './errors.ts';
 import { type Claim, isPrune, Lease, type LeaseParts, type Leases, MAKING_ROOM } from './lease.ts';
 import { Coverage, type TopicLoss } from './losses.ts';
 import { chunkName, filesOf, type Manifest, PACKS, WRITERS } from './manifest.ts';
 import type { Rule } from './prune-rules.ts';
-import { BackupError, DamageError, type StoredObject } from './store.ts';
 import { AT_A_TIME } from './transfer.ts';
 
 /** A younger file that no manifest names may belong to a backup that is running. */

@@ -1,8 +1,8 @@
 import { forEachLimited } from '../env/serial-lane.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
+import { DamageError } from '../store/store.ts';
 import { type Archive, problemOf } from './archive.ts';
 import { bytesOf, type ChunkFile, filesOf, type Manifest } from './manifest.ts';
-import { DamageError } from './store.ts';
 import { AT_A_TIME, type Transfer } from './transfer.ts';
 
 export interface BackupSummary {

@@ -31,9 +31,11 @@ export class Lanes {
     this.#free = limit;
   }
 
-  async run<T>(work: () => Promise<T>): Promise<T> {
+  /** The signal ends only the wait for a lane. */
+  async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    signal?.throwIfAborted();
     if (this.#free > 0) this.#free--;
-    else await new Promise<void>((begin) => this.#waiting.add(begin));
+    else await this.#wait(signal);
     try {
       return await work();
     } finally {
@@ -41,6 +43,21 @@ export class Lanes {
       if (next === undefined) this.#free++;
       else if (this.#waiting.delete(next)) next();
     }
+  }
+
+  #wait(signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        this.#waiting.delete(begin);
+        reject(signal!.reason);
+      };
+      const begin = (): void => {
+        signal?.removeEventListener('abort', leave);
+        resolve();
+      };
+      this.#waiting.add(begin);
+      signal?.addEventListener('abort', leave, { once: true });
+    });
   }
 }
 

@@ -3,12 +3,13 @@ import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { AwsClient } from 'aws4fetch';
-import { EncryptedStore, newKey } from '../../src/backup/encrypted-store.ts';
-import { S3Store } from '../../src/backup/s3-store.ts';
+import { EncryptedStore } from '../../src/backup/encrypted-store.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
 import { forEachLimited } from '../../src/env/serial-lane.ts';
+import { newKey } from '../../src/store/age-key.ts';
+import { S3Store } from '../../src/store/s3-store.ts';
 import { backupDrill, type Destination } from '../support/backup-drill.ts';
 import { freePort } from '../support/ports.ts';
 import { TemporaryFolder } from '../support/processes.ts';
@@ -137,7 +138,13 @@ export const backupSuite: Suite<Minio> = {
       for (const [at, key] of [await newKey(), await execute(`${age}-keygen`, [])].entries()) {
         const { store } = minio.destination(`s3://backups/age-${at}`);
         writeFileSync(file, key);
-        await (await EncryptedStore.open(store, file, key)).put('data/a', bytes);
+        await (
+          await EncryptedStore.open(
+            store,
+            { file, text: key },
+            new NodeTimers({ keepProcess: true }),
+          )
+        ).put('data/a', bytes);
         const input = await store.get('data/a.age');
         deepStrictEqual(execFileSync(age, ['--decrypt', '--identity', file], { input }), bytes);
       }

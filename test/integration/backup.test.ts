@@ -1,8 +1,8 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { FolderStore } from '../../src/backup/folder-store.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
+import { FolderStore } from '../../src/store/folder-store.ts';
 import { backupDrill } from '../support/backup-drill.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Store } from '../../src/backup/store.ts';
 import type { Client } from '../../src/client/main.ts';
+import type { Store } from '../../src/store/store.ts';
 import { startCluster } from '../../src/testing/main.ts';
 import { until } from './cluster-processes.ts';
 import { type Finished, finished, varveWith } from './processes.ts';

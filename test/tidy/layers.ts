@@ -21,6 +21,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['raft', pureModuleIn(1)],
   ['records', pureModuleIn(2)],
   ['telemetry', moduleIn(2)],
+  ['store', moduleIn(2)],
   ['log', moduleIn(3)],
   ['metadata', pureModuleIn(3)],
   ['rpc', moduleIn(3)],
@@ -36,6 +37,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['queue', pureModuleIn(5)],
   ['schedule', pureModuleIn(5)],
   ['transaction', pureModuleIn(5)],
+  ['tier', moduleIn(5)],
   ['broker', moduleIn(6)],
   ['backup', moduleIn(6)],
   ['grpc', moduleIn(7)],
@@ -67,10 +69,10 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['valibot', 'console'],
   ['rolldown', 'console'],
   ['commander', 'cli'],
-  ['age-encryption', 'backup'],
+  ['age-encryption', 'store'],
   ['jose', 'login'],
-  ['@aws-sdk/credential-provider-node', 'backup'],
-  ['aws4fetch', 'backup'],
+  ['@aws-sdk/credential-provider-node', 'store'],
+  ['aws4fetch', 'store'],
   ['openid-client', 'console'],
 ]);
 
@@ -95,7 +97,7 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   ['console', ['node:fs/promises', 'node:module']],
   ['telemetry', ['node:module']],
   // For the modes of files, and for the library that signs requests.
-  ['backup', ['node:fs/promises', 'node:module']],
+  ['store', ['node:fs/promises', 'node:module']],
   [
     'server',
     ['node:fs/promises', 'node:http', 'node:module', 'node:net', 'node:os', 'node:process'],

@@ -5,7 +5,7 @@ import {
   topicByName,
   topicsByName,
 } from '../../metadata/image.ts';
-import { BackupError } from '../store.ts';
+import { BackupError } from '../errors.ts';
 import { flagsIn, type RestoreOptions, sourceText } from './options.ts';
 import type { SelectedTopic, Selection } from './selection.ts';
 

@@ -14,7 +14,7 @@ import {
   tickIn,
 } from '../../schedule/stored-records.ts';
 import type { BackupParts } from '../create.ts';
-import { BackupError } from '../store.ts';
+import { BackupError } from '../errors.ts';
 import { Deliveries } from './deliveries.ts';
 import { batchesOf, type History, historiesOf, historyOf } from './history.ts';
 import { isKeyOf, outboxEntries, waitingEntry } from './schedule-entries.ts';

@@ -1,6 +1,7 @@
 import { FileError } from '../../env/ports.ts';
 import { counted } from '../../model/quantities.ts';
-import { BackupError } from '../store.ts';
+import { StoreError } from '../../store/store.ts';
+import { BackupError } from '../errors.ts';
 
 /** A file that only a warning needs must not stop a restore, but the plan must tell of it. */
 export class UnreadFiles {
@@ -18,7 +19,10 @@ export class UnreadFiles {
 
   /** @throws if the whole store fails, as each further file might take minutes */
   async reasonOf(error: unknown): Promise<string> {
-    if (!(error instanceof FileError || error instanceof BackupError)) throw error;
+    if (
+      !(error instanceof FileError || error instanceof StoreError || error instanceof BackupError)
+    )
+      throw error;
     // S3 gives the same errors for one bad object as in an outage.
     await this.#probe();
     return error.message;

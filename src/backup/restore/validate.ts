@@ -2,7 +2,7 @@ import { VarveError } from '../../client/errors.ts';
 import { forEachLimited } from '../../env/serial-lane.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Cluster } from '../cluster.ts';
-import { BackupError } from '../store.ts';
+import { BackupError } from '../errors.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { ACCESS_MODE, type Plan } from './plan.ts';
 import type { TopicPlan } from './plan-topics.ts';

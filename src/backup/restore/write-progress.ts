@@ -10,7 +10,7 @@ import type {
   ResetOffsetsResponse,
 } from '../../rpc/generated/varve/v1/group.ts';
 import type { Cluster } from '../cluster.ts';
-import { BackupError } from '../store.ts';
+import { BackupError } from '../errors.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import type { Target } from './fill-partition.ts';
 import type { GroupPlan } from './plan-groups.ts';

@@ -4,9 +4,9 @@ import { createBackup } from '../../../src/backup/create.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
-import type { Store, StoredObject } from '../../../src/backup/store.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import type { Client } from '../../../src/client/api/client.ts';
+import type { GetOptions, Store, StoredObject } from '../../../src/store/store.ts';
 import { anotherClient, type ClusterOptions, clientWorld } from '../../support/client-world.ts';
 
 export class MemoryStore implements Store {
@@ -32,9 +32,9 @@ export class MemoryStore implements Store {
     this.archived.delete(name);
   }
 
-  async get(name: string): Promise<Uint8Array | undefined> {
+  async get(name: string, { range }: GetOptions = {}): Promise<Uint8Array | undefined> {
     await this.before('get', name);
-    return this.objects.get(name)?.slice();
+    return this.objects.get(name)?.slice(range?.start, range && range.start + range.length);
   }
 
   async *list(folder: string): AsyncIterable<StoredObject> {

@@ -6,12 +6,12 @@ import { bytesOf, type Chunk, filesOf, type Manifest } from '../../../src/backup
 import { merge, mergesOf, Packer } from '../../../src/backup/packs.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { thinning } from '../../../src/backup/prune-rules.ts';
-import { RefusedError } from '../../../src/backup/store.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import { verifyBackups } from '../../../src/backup/upkeep.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { NodeRandom } from '../../../src/env/node-random.ts';
 import { FileError } from '../../../src/env/ports.ts';
+import { RefusedError } from '../../../src/store/store.ts';
 import { type BackupWorld, backupWorld, large, MemoryStore } from './backup-world.ts';
 
 const EVERY_MS = 30_000;

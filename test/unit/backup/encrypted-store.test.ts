@@ -1,12 +1,15 @@
 import { expect, test } from 'vitest';
 import { Archive } from '../../../src/backup/archive.ts';
-import { EncryptedStore, newKey } from '../../../src/backup/encrypted-store.ts';
-import { DamageError } from '../../../src/backup/store.ts';
+import { EncryptedStore } from '../../../src/backup/encrypted-store.ts';
+import { NodeTimers } from '../../../src/env/node-timers.ts';
+import { newKey } from '../../../src/store/age-key.ts';
+import { DamageError } from '../../../src/store/store.ts';
 import { MemoryStore } from './backup-world.ts';
 
 const MANIFEST = 'backups/20260131T120000.000Z.json';
-const withNewKey = async (store: MemoryStore) =>
-  EncryptedStore.open(store, 'my.key', await newKey());
+const open = (store: MemoryStore, text: string) =>
+  EncryptedStore.open(store, { file: 'my.key', text }, new NodeTimers({ keepProcess: true }));
+const withNewKey = async (store: MemoryStore) => open(store, await newKey());
 
 test.for([0, 1, 65_535, 65_536, 65_537, 131_072])(
   '%i bytes come back, are listed as so many, and cannot be changed',
@@ -44,7 +47,7 @@ test('a wrong key, a missing key and a needless key are each named', async () =>
 test('a file without exactly one secret key is refused, and not quoted', async () => {
   const key = await newKey();
   for (const text of ['', 'password', key + key, key.slice(0, -2), /age1\w+/.exec(key)![0]])
-    await expect(EncryptedStore.open(new MemoryStore(), 'my.key', text)).rejects.toThrow(
+    await expect(open(new MemoryStore(), text)).rejects.toThrow(
       /^my.key must hold one secret key.*makes one$/,
     );
 });

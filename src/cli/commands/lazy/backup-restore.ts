@@ -1,6 +1,6 @@
 import { type Plan, restoreBackup } from '../../../backup/restore.ts';
-import { DamageError } from '../../../backup/store.ts';
 import { counted } from '../../../model/quantities.ts';
+import { DamageError } from '../../../store/store.ts';
 import type { CommandContext } from '../../command-context.ts';
 import type { ConnectionOptions } from '../../connection.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';

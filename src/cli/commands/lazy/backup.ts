@@ -3,21 +3,18 @@ import { Archive } from '../../../backup/archive.ts';
 import { Cluster, isPassing } from '../../../backup/cluster.ts';
 import { backUpContinuously, RETRY_MS } from '../../../backup/continuous.ts';
 import { type BackupParts, createBackup } from '../../../backup/create.ts';
-import { FolderStore } from '../../../backup/folder-store.ts';
 import { type LeaseParts, whileReading } from '../../../backup/lease.ts';
 import type { Manifest } from '../../../backup/manifest.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { keeping } from '../../../backup/prune-rules.ts';
-import { S3Store } from '../../../backup/s3-store.ts';
-import type { Store } from '../../../backup/store.ts';
 import { Transfer } from '../../../backup/transfer.ts';
 import { type Damage, listBackups, summaryOf, verifyBackups } from '../../../backup/upkeep.ts';
 import { delay } from '../../../env/abortable.ts';
-import { nodeHttp } from '../../../env/http-request.ts';
 import { FileError } from '../../../env/ports.ts';
 import { nameList } from '../../../model/name-list.ts';
 import { printable } from '../../../model/printable.ts';
 import { counted } from '../../../model/quantities.ts';
+import { storeAt } from '../../../store/open-store.ts';
 import { formatColumns } from '../../columns.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { type ConnectionOptions, withClient } from '../../connection.ts';
@@ -98,11 +95,10 @@ async function createEvery(
   }
 }
 
-const encryption = () => import('../../../backup/encrypted-store.ts');
-
 /** `varve backup keygen` */
 export async function keygen(file: string, context: CommandContext): Promise<void> {
-  const key = await (await encryption()).newKey();
+  const { newKey } = await import('../../../store/age-key.ts');
+  const key = await newKey();
   await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
     if (cause.code !== 'EEXIST') throw new FileError(cause.code, file, 'write', { cause });
     throw new CommandError(
@@ -211,24 +207,16 @@ async function open(place: string, options: Options, context: CommandContext): P
   // On a terminal a warning takes the place of the line of progress.
   const warn = (text: string): void =>
     errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
-  let store = storeAt(place, context, warn);
+  const warnOfWait = (text: string): void => warn(`${text}; the command keeps trying`);
+  let store = storeAt(place, { ...env, variables, signal, warn: warnOfWait });
+  if (store === undefined)
+    throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
   if (keyFile !== undefined) {
     const text = new TextDecoder().decode(await env.files.readFile(keyFile));
-    store = await (await encryption()).EncryptedStore.open(store, keyFile, text);
+    const { EncryptedStore } = await import('../../../backup/encrypted-store.ts');
+    store = await EncryptedStore.open(store, { file: keyFile, text }, env.timers);
   }
   return { archive: new Archive(store), env, signal, warn };
-}
-
-function storeAt(
-  place: string,
-  { env, variables, signal }: CommandContext,
-  warn: LeaseParts['warn'],
-): Store {
-  if (place.startsWith('s3://'))
-    return new S3Store(place, { ...env, http: nodeHttp, variables, signal, warn });
-  // One letter is a drive of Windows.
-  if (!/^\w{2,}:\//.test(place)) return new FolderStore(place, env.random);
-  throw new CommandError(ExitCode.usage, `${place} must be a folder or s3://BUCKET/PREFIX`);
 }
 
 export async function withCluster(

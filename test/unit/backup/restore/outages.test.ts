@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { manifestName } from '../../../../src/backup/archive.ts';
 import { pruneBackups } from '../../../../src/backup/prune.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
-import { S3Store } from '../../../../src/backup/s3-store.ts';
-import { BackupError } from '../../../../src/backup/store.ts';
 import { delay } from '../../../../src/env/abortable.ts';
 import { NodeRandom } from '../../../../src/env/node-random.ts';
+import { S3Store } from '../../../../src/store/s3-store.ts';
+import { StoreError } from '../../../../src/store/store.ts';
 import { backupWorld } from '../backup-world.ts';
 
 /** The error of a read to which S3 always gives this answer. */
@@ -69,7 +69,7 @@ test.for([
 });
 
 test('a broken connection for one other backup stops no restore', async () => {
-  const error = new BackupError('it does not answer', { cause: new Error('aborted') });
+  const error = new StoreError('it does not answer', { cause: new Error('aborted') });
   const { world, ids } = await withBackups(2);
   world.store.before = (_, name) => name === manifestName(ids[0]!) && Promise.reject(error);
   const { plan } = await world.restore({ topic: 't', as: 'u', backup: ids[1]! });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { manifestName } from '../../../../src/backup/archive.ts';
-import { BackupError } from '../../../../src/backup/store.ts';
 import { FileError } from '../../../../src/env/ports.ts';
+import { StoreError } from '../../../../src/store/store.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
 import { drain, moment, offsetsOf } from './readers.ts';
 
@@ -230,7 +230,7 @@ test('more dead letters of a key that was erased and used again cost no more rea
   expect(reads).toBeLessThan(20);
 });
 
-test.for([new BackupError('it is archived'), new FileError('EIO', 'a file', 'read')])(
+test.for([new StoreError('it is archived'), new FileError('EIO', 'a file', 'read')])(
   'an older backup that cannot be read stops no restore, and is named: %s',
   async (error) => {
     const { world, backup } = await passedOver(['t']);

@@ -1,14 +1,17 @@
-import { lchown, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { lchown, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { FileError, type Random } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
-import type { Store, StoredObject } from './store.ts';
+import type { GetOptions, Store, StoredObject } from './store.ts';
 
-/** A backup has all records and the hashes of passwords, so only its owner may read it. */
+/** Objects have records and the hashes of passwords, so only their owner may read them. */
 const FILE_MODE = 0o600;
 const FOLDER_MODE = 0o700;
 
-/** Keeps each object as a file. It does without the port of `env/`, which has no file modes. */
+/**
+ * Keeps each object as a file. It does without the port of `env/`, which has no file modes. A call
+ * uses one thread of the pool at a time, and heeds no signal: see `SharedFolderStore`.
+ */
 export class FolderStore implements Store {
   readonly location: string;
   readonly #random: Random;
@@ -42,13 +45,15 @@ export class FolderStore implements Store {
     }
   }
 
-  get(name: string): Promise<Uint8Array | undefined> {
+  get(name: string, { range }: GetOptions = {}): Promise<Uint8Array | undefined> {
     return ifThere(join(this.location, name), async (path) => {
       const file = await open(path, 'r');
       try {
-        const bytes = Buffer.allocUnsafeSlow((await file.stat()).size);
+        const { size } = await file.stat();
+        const { start = 0, length = size } = range ?? {};
+        const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, size - start)));
         for (let at = 0; at < bytes.length; ) {
-          const { bytesRead } = await file.read(bytes, at, bytes.length - at, at);
+          const { bytesRead } = await file.read(bytes, at, bytes.length - at, start + at);
           if (bytesRead === 0) return bytes.subarray(0, at);
           at += bytesRead;
         }
@@ -76,6 +81,16 @@ export class FolderStore implements Store {
       if (name.includes('.json')) await ifThere(dirname(path), syncFolder);
     } catch (error) {
       throw fileError(error, path, 'remove');
+    }
+  }
+
+  /** Removes the empty folders on the way to an object. The store's own folder stays. */
+  async removeEmptyFolders(name: string): Promise<void> {
+    for (const parts = name.split('/').slice(0, -1); parts.length > 0; parts.pop()) {
+      const path = resolve(this.location, ...parts);
+      const failure = await rmdir(path).catch(codeOf);
+      if (failure !== undefined && failure !== 'ENOENT') return;
+      this.#made.delete(path);
     }
   }
 

@@ -2,7 +2,7 @@ import fs from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { relative } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { FolderStore } from '../../../src/backup/folder-store.ts';
+import { FolderStore } from '../../../src/store/folder-store.ts';
 import { SimulatedRandom } from '../../simulation/env/simulated-random.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
 

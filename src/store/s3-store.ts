@@ -1,12 +1,18 @@
-import { hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';
-import { delay } from '../env/abortable.ts';
+import { delay, nextTurn, orAbort } from '../env/abortable.ts';
 import { backoffMs } from '../env/backoff.ts';
 import type { Http, HttpAnswer } from '../env/http-request.ts';
 import type { Random, Timers } from '../env/ports.ts';
 import { mapLimited } from '../env/serial-lane.ts';
 import { type CredentialSource, credentialSource } from './s3-credentials.ts';
-import { BackupError, RefusedError, type Store, type StoredObject } from './store.ts';
+import {
+  type GetOptions,
+  RefusedError,
+  type Store,
+  type StoredObject,
+  StoreError,
+} from './store.ts';
 
 const ATTEMPTS = 8;
 const BETWEEN_ATTEMPTS = { firstMs: 100, maxMs: 10_000 };
@@ -23,12 +29,16 @@ const REFUSING_CODES = [
 ];
 /** GLACIER_IR is not among them, as it is read at once. */
 const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
-/** After so long the operator hears what the command waits for. All attempts may take 8 minutes. */
+/** After so long the operator hears of the wait. All attempts may take 8 minutes. */
 const SILENCE_MS = 30_000;
 const DAY_MS = 86_400_000;
 /** Intelligent-Tiering archives no object that is younger. */
 const TIERING_MS = 90 * DAY_MS;
 const HEADS_AT_A_TIME = 16;
+/** About a millisecond of MD5. */
+const HASHED_BYTES_PER_TURN = 512 * 1024;
+/** Each day and each renewal of the credentials brings a new one. */
+const MAX_SIGNING_KEYS = 8;
 
 export interface S3Parts {
   readonly http: Http;
@@ -36,8 +46,17 @@ export interface S3Parts {
   readonly random: Random;
   /** The environment variables. */
   readonly variables: Readonly<Record<string, string | undefined>>;
+  /** Aborts the calls that have no signal of their own. */
   readonly signal?: AbortSignal | undefined;
   readonly warn?: (text: string) => void;
+}
+
+interface S3Request {
+  readonly method: string;
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  readonly signal: AbortSignal | undefined;
 }
 
 /** What this file uses of aws4fetch. */
@@ -57,6 +76,7 @@ export class S3Store implements Store {
   readonly #prefix: string;
   readonly #region: string;
   readonly #credentials: CredentialSource;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
   /** Which old objects of Intelligent-Tiering are archived. A continuous backup asks once a day. */
   #tiers = { day: 0, isArchived: new Map<string, boolean>() };
   #hasWarned = false;
@@ -66,16 +86,14 @@ export class S3Store implements Store {
     const [, bucket, path = ''] = /^s3:\/\/([a-zA-Z0-9][\w.-]+)(?:\/(.*))?$/.exec(location) ?? [];
     const folders = path.split('/').filter((each) => each !== '');
     if (bucket === undefined || folders.some((each) => /^\.\.?$/.test(each)))
-      throw new BackupError(`${location} must be s3://BUCKET or s3://BUCKET/PREFIX`);
+      throw new StoreError(`${location} must be s3://BUCKET or s3://BUCKET/PREFIX`);
     const variable = (name: string): string | undefined => parts.variables[name] || undefined;
     const region = variable('AWS_REGION') ?? variable('AWS_DEFAULT_REGION') ?? 'us-east-1';
     const endpoint = variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL');
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
-      throw new BackupError(
-        `AWS_ENDPOINT_URL must begin with https:// or http://, not ${endpoint}`,
-      );
+      throw new StoreError(`AWS_ENDPOINT_URL must begin with https:// or http://, not ${endpoint}`);
     if (endpoint === undefined && !/^[a-z0-9-]+$/.test(region))
-      throw new BackupError(`AWS_REGION must be a name such as eu-west-1, not ${region}`);
+      throw new StoreError(`AWS_REGION must be a name such as eu-west-1, not ${region}`);
     this.location = location;
     this.#parts = parts;
     this.#prefix = folders.map((each) => `${each}/`).join('');
@@ -84,59 +102,76 @@ export class S3Store implements Store {
     this.#credentials = credentialSource(location, region, variable);
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<void> {
+  async put(name: string, body: Uint8Array, signal?: AbortSignal): Promise<void> {
     // Object Lock demands a checksum. Other stores know this one better than the newer ones.
-    const checksum = { 'content-md5': hash('md5', bytes, 'base64') };
-    this.#check(await this.#send('PUT', this.#pathOf(name), checksum, bytes), 'write', name);
+    const headers = { 'content-md5': await md5Of(body, this.#parts.timers) };
+    const path = this.#pathOf(name);
+    this.#check(await this.#send({ method: 'PUT', path, headers, body, signal }), 'write', name);
   }
 
-  async get(name: string): Promise<Uint8Array | undefined> {
-    const answer = await this.#send('GET', this.#pathOf(name));
-    return isMissing(answer) ? undefined : this.#check(answer, 'read', name);
+  async get(name: string, { range, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
+    const { start = 0, length = 0 } = range ?? {};
+    // HTTP has no empty range.
+    const headers = range ? { range: `bytes=${start}-${start + Math.max(1, length) - 1}` } : {};
+    const answer = await this.#send({ method: 'GET', path: this.#pathOf(name), headers, signal });
+    if (isMissing(answer)) return undefined;
+    if (range === undefined) return this.#check(answer, 'read', name);
+    if (answer.status === 416) return new Uint8Array(0);
+    const body = this.#check(answer, 'read', name);
+    // The server has ignored the range. A view would keep the whole object in memory.
+    if (answer.status !== 206) return new Uint8Array(body.subarray(start, start + length));
+    if (!answer.headers['content-range']?.startsWith(`bytes ${start}-`))
+      throw new StoreError(
+        `cannot read ${name} in ${this.location}: the server sent another range`,
+      );
+    return body.subarray(0, length);
   }
 
-  async *list(folder: string): AsyncIterable<StoredObject> {
+  async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
     const query = `?list-type=2&prefix=${encodeURIComponent(this.#prefix + folder)}`;
     for (let more: string | undefined = ''; more !== undefined; ) {
-      const answer = await this.#listPage(query + more);
+      const answer = await this.#listPage(query + more, signal);
       const page = textOf(this.#check(answer, 'list', folder));
-      // Any web server answers with 200, and an empty list would say that there is no backup.
+      // Any web server answers with 200, and an empty list would say that there are no objects.
       if (!page.includes('<ListBucketResult'))
-        throw new BackupError(`cannot list ${this.location}: ${this.#bucket} is no bucket of S3`);
+        throw new StoreError(`cannot list ${this.location}: ${this.#bucket} is no bucket of S3`);
       const nowMs = Date.parse(answer.headers.date ?? '');
       const entries: string[] = page.match(/<Contents>.*?<\/Contents>/gs) ?? [];
-      yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) => this.#objectOf(entry, nowMs));
+      yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) =>
+        this.#objectOf(entry, nowMs, signal),
+      );
       const token = field(page, 'NextContinuationToken');
       // A prune would remove the files of the backups that it has not seen.
       if (!token && field(page, 'IsTruncated') === 'true')
-        throw new BackupError(
+        throw new StoreError(
           `cannot list all of ${this.location}: use a server that supports ListObjectsV2`,
         );
       more = token ? `&continuation-token=${encodeURIComponent(token)}` : undefined;
     }
   }
 
-  async remove(name: string): Promise<void> {
-    const answer = await this.#send('DELETE', this.#pathOf(name));
+  async remove(name: string, signal?: AbortSignal): Promise<void> {
+    const answer = await this.#send({ method: 'DELETE', path: this.#pathOf(name), signal });
     if (!isMissing(answer)) this.#check(answer, 'remove', name);
   }
 
   /** Asks for the status of restores only where there are archives, as not every store knows it. */
-  async #listPage(query: string): Promise<HttpAnswer> {
-    const answer = await this.#send('GET', query);
+  async #listPage(path: string, signal?: AbortSignal): Promise<HttpAnswer> {
+    const answer = await this.#send({ method: 'GET', path, signal });
     const page = textOf(answer.body);
     if (!ARCHIVE_CLASSES.some((each) => page.includes(`<StorageClass>${each}<`))) return answer;
-    return await this.#send('GET', query, { 'x-amz-optional-object-attributes': 'RestoreStatus' });
+    const headers = { 'x-amz-optional-object-attributes': 'RestoreStatus' };
+    return await this.#send({ method: 'GET', path, headers, signal });
   }
 
-  async #objectOf(entry: string, nowMs: number): Promise<StoredObject> {
+  async #objectOf(entry: string, nowMs: number, signal?: AbortSignal): Promise<StoredObject> {
     const name = field(entry, 'Key')!.slice(this.#prefix.length);
     const modifiedMs = Date.parse(field(entry, 'LastModified')!);
     const storageClass = field(entry, 'StorageClass') ?? '';
     const isTemporary = field(entry, 'RestoreExpiryDate') !== undefined;
     const isArchived =
       storageClass === 'INTELLIGENT_TIERING' && nowMs - modifiedMs >= TIERING_MS
-        ? await this.#isInArchiveTier(name, Math.floor(nowMs / DAY_MS))
+        ? await this.#isInArchiveTier(name, Math.floor(nowMs / DAY_MS), signal)
         : ARCHIVE_CLASSES.includes(storageClass) && !isTemporary;
     return {
       name,
@@ -148,11 +183,11 @@ export class S3Store implements Store {
   }
 
   /** A list does not tell the tier. */
-  async #isInArchiveTier(name: string, day: number): Promise<boolean> {
+  async #isInArchiveTier(name: string, day: number, signal?: AbortSignal): Promise<boolean> {
     if (this.#tiers.day !== day) this.#tiers = { day, isArchived: new Map() };
     const { isArchived } = this.#tiers;
     if (!isArchived.has(name)) {
-      const answer = await this.#send('HEAD', this.#pathOf(name));
+      const answer = await this.#send({ method: 'HEAD', path: this.#pathOf(name), signal });
       if (answer.status !== 404) this.#check(answer, 'read', name);
       isArchived.set(name, 'x-amz-archive-status' in answer.headers);
     }
@@ -163,40 +198,30 @@ export class S3Store implements Store {
     return (this.#prefix + name).split('/').map(encodeURIComponent).join('/');
   }
 
-  async #send(method: string, path: string, own = {}, body?: Uint8Array): Promise<HttpAnswer> {
+  async #send(request: S3Request): Promise<HttpAnswer> {
     const { timers, warn } = this.#parts;
     let isLate = false;
     const timer =
       warn &&
       timers.after(SILENCE_MS, () => {
         if (!this.#hasWarned)
-          warn(
-            `${this.location} has not answered a request for ${SILENCE_MS / 1000} s; the command keeps trying`,
-          );
+          warn(`${this.location} has not answered a request for ${SILENCE_MS / 1000} s`);
         this.#hasWarned = true;
         isLate = true;
       });
-    const answer = await this.#retry(method, path, own, body).finally(() => timer?.cancel());
+    const answer = await this.#retry(request).finally(() => timer?.cancel());
     this.#hasWarned &&= isLate;
     return answer;
   }
 
   /** Every request may be repeated: it writes or removes a whole object, or only reads. */
-  async #retry(method: string, path: string, own: object, body?: Uint8Array): Promise<HttpAnswer> {
-    const { http, timers, random, signal } = this.#parts;
-    const request = {
-      method,
-      url: this.#bucket + path,
-      headers: own,
-      region: this.#region,
-      service: 's3',
-    };
+  async #retry(request: S3Request): Promise<HttpAnswer> {
+    const { http, timers, random } = this.#parts;
+    const { method, body, signal = this.#parts.signal } = request;
     for (let attempt = 1; ; attempt++) {
       let lastError = `cannot get credentials for ${this.location}`;
       try {
-        const credentials = await this.#credentials.get();
-        const signer = new this.#library.AwsV4Signer({ ...credentials, ...request });
-        const { url, headers } = await signer.sign();
+        const { url, headers } = await orAbort(this.#sign(request), signal);
         lastError = `${url.origin} does not answer`;
         const answer = await http({
           method,
@@ -213,22 +238,44 @@ export class S3Store implements Store {
         if (!isPassing || attempt === ATTEMPTS) return answer;
       } catch (cause) {
         signal?.throwIfAborted();
-        if (cause instanceof BackupError) throw cause;
+        if (cause instanceof StoreError) throw cause;
         const { message, code } = cause as Error & { code?: string };
         if (attempt === ATTEMPTS)
-          throw new BackupError(`${lastError}: ${message || code}`, { cause });
+          throw new StoreError(`${lastError}: ${message || code}`, { cause });
       }
       await delay(backoffMs(BETWEEN_ATTEMPTS, attempt - 1, random), timers, signal);
     }
+  }
+
+  async #sign({ method, path, headers }: S3Request): Promise<{ url: URL; headers: Headers }> {
+    if (this.#signingKeys.size > MAX_SIGNING_KEYS) this.#signingKeys.clear();
+    return await new this.#library.AwsV4Signer({
+      ...(await this.#credentials.get()),
+      method,
+      url: this.#bucket + path,
+      headers,
+      region: this.#region,
+      service: 's3',
+      cache: this.#signingKeys,
+    }).sign();
   }
 
   #check(answer: HttpAnswer, action: string, name: string): Uint8Array {
     if (answer.status < 300) return answer.body;
     const message = field(textOf(answer.body), 'Message') ?? '';
     const reason = `${codeOf(answer) ?? `status ${answer.status}`} ${message}`.trim();
-    const Failure = REFUSING_CODES.includes(codeOf(answer) ?? '') ? RefusedError : BackupError;
+    const Failure = REFUSING_CODES.includes(codeOf(answer) ?? '') ? RefusedError : StoreError;
     throw new Failure(`cannot ${action} ${name} in ${this.location}: ${reason}${adviceOn(answer)}`);
   }
+}
+
+async function md5Of(bytes: Uint8Array, timers: Timers): Promise<string> {
+  const hash = createHash('md5');
+  for (let at = 0; at < bytes.length; at += HASHED_BYTES_PER_TURN) {
+    if (at > 0) await nextTurn(timers);
+    hash.update(bytes.subarray(at, at + HASHED_BYTES_PER_TURN));
+  }
+  return hash.digest('base64');
 }
 
 function adviceOn(answer: HttpAnswer): string {

@@ -1,4 +1,4 @@
-import { BackupError } from './store.ts';
+import { StoreError } from './store.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -7,7 +7,7 @@ export interface Credentials {
 }
 
 export interface CredentialSource {
-  /** Renews them in time. @throws BackupError if another attempt is of no use */
+  /** Renews them in time. @throws StoreError if another attempt is of no use */
   get(): Promise<Credentials>;
   /** Makes `get` fetch new ones. Missing for fixed keys. */
   forget?(): void;
@@ -23,7 +23,7 @@ const SOURCES = [
 
 /**
  * The keys in the variables, or else Amazon's provider if a variable names a source for it. So a
- * command whose keys were forgotten does not act with the role of the machine that it runs on.
+ * process whose keys were forgotten does not act with the role of the machine that it runs on.
  */
 export function credentialSource(
   location: string,
@@ -37,9 +37,9 @@ export function credentialSource(
     return { get: async () => ({ accessKeyId, secretAccessKey, sessionToken }) };
   const needsKeys = `${location} needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`;
   if (accessKeyId !== undefined || secretAccessKey !== undefined)
-    throw new BackupError(`${needsKeys}, and only one is set`);
+    throw new StoreError(`${needsKeys}, and only one is set`);
   if (!SOURCES.some(variable) && variable('AWS_EC2_METADATA_DISABLED') !== 'false')
-    throw new BackupError(
+    throw new StoreError(
       `${needsKeys}, AWS_PROFILE, the role of a pod, or AWS_EC2_METADATA_DISABLED=false for the role of this instance`,
     );
   let provider: Promise<() => Promise<Credentials>> | undefined;
@@ -56,7 +56,7 @@ export function credentialSource(
 
 async function loadProvider(location: string, region: string): Promise<() => Promise<Credentials>> {
   const library = await import('@aws-sdk/credential-provider-node').catch((cause: unknown) => {
-    throw new BackupError(
+    throw new StoreError(
       `a role or profile for ${location} needs Amazon's provider; run "npm install ${PACKAGE}" where varve is installed`,
       { cause },
     );

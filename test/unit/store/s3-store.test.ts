@@ -1,11 +1,12 @@
+import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { S3Store } from '../../../src/backup/s3-store.ts';
 import type { HttpRequest } from '../../../src/env/http-request.ts';
 import { NodeRandom } from '../../../src/env/node-random.ts';
+import { S3Store } from '../../../src/store/s3-store.ts';
 import { TemporaryFolder } from '../../support/processes.ts';
 
 /**
@@ -19,7 +20,7 @@ const timers = {
     setImmediate(fire);
     return { cancel() {}, unref() {} };
   },
-  nextTurn() {},
+  nextTurn: (run: () => void) => void setImmediate(run),
 };
 
 type Answer = readonly [status: number, body?: string, headers?: Record<string, string>] | Error;
@@ -220,7 +221,7 @@ test('a wrong location, endpoint or missing credentials are refused by name', ()
 test.for([
   [404, 'NoSuchBucket', 'RefusedError'],
   [403, 'SignatureDoesNotMatch', 'RefusedError'],
-  [503, 'SlowDown', 'BackupError'],
+  [503, 'SlowDown', 'StoreError'],
 ] as const)('%i %s is a %s', async ([status, code, name]) => {
   const { store } = storeAt('s3://bucket', [error(status, code)]);
   await expect(store.get('x')).rejects.toMatchObject({ name });
@@ -240,4 +241,29 @@ test('a list that cannot be continued is an error, and does not pass for all obj
   const page = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>';
   const { store } = storeAt('s3://bucket', [[200, page]]);
   await expect(Array.fromAsync(store.list('backups/'))).rejects.toThrow('ListObjectsV2');
+});
+
+test('a range is right whether the server heeds it, ignores it, or has no such bytes', async () => {
+  const get = async (answer: Answer) => {
+    const { store, requests } = storeAt('s3://bucket', [answer]);
+    const bytes = await store.get('x', { range: { start: 2, length: 3 } });
+    expect(requests[0]!.headers['range']).toBe('bytes=2-4');
+    return bytes && Buffer.from(bytes).toString();
+  };
+  expect(await get([206, '234', { 'content-range': 'bytes 2-4/7' }])).toBe('234');
+  expect(await get([206, '2', { 'content-range': 'bytes 2-2/3' }])).toBe('2');
+  expect(await get([200, '0123456'])).toBe('234');
+  expect(await get([200, '0'])).toBe('');
+  expect(await get(error(416, 'InvalidRange'))).toBe('');
+  expect(await get(error(404, 'NoSuchKey'))).toBeUndefined();
+  await expect(get([206, '012', { 'content-range': 'bytes 0-2/7' }])).rejects.toThrow(
+    'another range',
+  );
+});
+
+test('the checksum covers all of a large object', async () => {
+  const { store, requests } = storeAt('s3://bucket', [[200]]);
+  const bytes = randomBytes(1_200_000);
+  await store.put('x', bytes);
+  expect(requests[0]!.headers['content-md5']).toBe(hash('md5', bytes, 'base64'));
 });

@@ -1,0 +1,9 @@
+/** A failure whose message tells the operator what is wrong and what to do. */
+export class BackupError extends Error {
+  override readonly name: string = 'BackupError';
+}
+
+/** The destination belongs to another cluster, key or version, so another attempt cannot help. */
+export class MismatchError extends BackupError {
+  override readonly name = 'MismatchError';
+}

@@ -1,0 +1,70 @@
+export interface ByteRange {
+  readonly start: number;
+  readonly length: number;
+}
+
+export interface GetOptions {
+  readonly range?: ByteRange | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Named objects, each written as a whole. Names have `/` between their parts. An aborted call
+ * rejects with the signal's reason, and may still take effect.
+ */
+export interface Store {
+  /** As the user named it. */
+  readonly location: string;
+  /** Replaces the object at once, and durably when this resolves. */
+  put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
+  /**
+   * Undefined if there is no such object. Fewer bytes, or none, if it ends before the range does.
+   * The caller may change the bytes.
+   */
+  get(name: string, options?: GetOptions): Promise<Uint8Array | undefined>;
+  /** All objects below a folder, which ends with `/`, in any order. */
+  list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject>;
+  /** Does nothing if there is no such object. */
+  remove(name: string, signal?: AbortSignal): Promise<void>;
+}
+
+/** The end of the name under which an encrypted object is stored. */
+export const ENCRYPTED = '.age';
+
+export interface StoredObject {
+  readonly name: string;
+  readonly bytes: number;
+  readonly modifiedMs: number;
+  /** It cannot be read at once, as it is in an archive class of S3. */
+  readonly isArchived?: boolean;
+  /** It was restored from an archive class. It can be read, but only for some days. */
+  readonly isTemporary?: boolean;
+}
+
+/** A failure whose message tells the operator what is wrong and what to do. */
+export class StoreError extends Error {
+  override readonly name: string = 'StoreError';
+}
+
+/** An object is missing, or is not what was written. */
+export class DamageError extends StoreError {
+  override readonly name = 'DamageError';
+  readonly file: string;
+  readonly problem: string;
+
+  constructor(file: string, problem: string) {
+    super(`${file} ${problem}`);
+    this.file = file;
+    this.problem = problem;
+  }
+}
+
+/** An object is encrypted with another key. Damage to its header can look the same. */
+export class WrongKeyError extends StoreError {
+  override readonly name = 'WrongKeyError';
+}
+
+/** The store has answered that the bucket, the credentials or their rights are wrong. */
+export class RefusedError extends StoreError {
+  override readonly name = 'RefusedError';
+}

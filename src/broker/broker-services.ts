@@ -20,6 +20,8 @@ import type { AuditLog } from '../telemetry/audit-log.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
+import type { TierParts } from '../tier/tier-parts.ts';
+import { Tiers } from '../tier/tiers.ts';
 import { AccessControl } from './access/access-control.ts';
 import { CommitHold } from './backup/commit-hold.ts';
 import { Cuts } from './backup/cuts.ts';
@@ -28,6 +30,7 @@ import { BrokerMeters } from './broker-meters.ts';
 import { DeadLetters } from './dead-letters/dead-letters.ts';
 import { Departures } from './departures.ts';
 import { Dependants } from './dependants/dependants.ts';
+import { remoteObjects } from './dependants/remote-objects.ts';
 import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './end-offsets.ts';
 import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
 import { Erasures } from './erasures/erasures.ts';
@@ -42,6 +45,7 @@ import { RecordCache } from './keys/record-cache.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { PartitionMeters } from './partition-meters.ts';
 import { PeerChannels } from './peer-channels.ts';
+import { Peers, seedPeerMethods } from './peer-services.ts';
 import { Produce } from './produce.ts';
 import { ProducerIds } from './producer-ids.ts';
 import { Queues } from './queues/queues.ts';
@@ -54,7 +58,7 @@ import { Transactions } from './transactions/transactions.ts';
 import { UncleanElections } from './unclean-elections.ts';
 
 /** What the server gives to its broker. */
-export interface BrokerParts {
+export interface BrokerParts extends Pick<TierParts, 'tierConfig' | 'remoteStore'> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -100,6 +104,8 @@ export interface BrokerSettings {
 
 /** What the services need to know of the broker's life cycle. */
 interface Life {
+  /** Fires when the broker leaves service. */
+  readonly ending: AbortSignal;
   brokerEpoch(): BrokerEpoch;
   /** When the controller last answered a heartbeat, on the monotonic clock. */
   controllerHeardMs(): number;
@@ -122,6 +128,7 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly schedules: Schedules;
   readonly transactions: Transactions;
   readonly erasures: Erasures;
+  readonly tiers: Tiers;
   readonly dependants: Dependants;
   readonly commitHold: CommitHold;
   readonly cuts: Cuts;
@@ -167,6 +174,8 @@ export function makeServices(
       },
       handOver: (handOvers) => controller.handOver(nodeId, handOvers),
       catchUp,
+      seedsOf: (leader) =>
+        new Peers(seedPeerMethods, replicas.seeds, { ...parts, nodeId }).at(leader),
       controllerHeardMs: life.controllerHeardMs,
       onLeaderEpoch: () => dependants.leadershipBegan(),
     },
@@ -260,11 +269,29 @@ export function makeServices(
     producerIds,
     memory,
   });
+  const isActive = () => metadata.leaderId === nodeId;
+  const tiers = new Tiers({
+    ...parts,
+    replicas,
+    changeTiers: (request) => controller.changeTiers(request),
+    catchUp: () => catchUp(life.ending),
+    isController: isActive,
+    retainedFrom: (partition) => dependants.retainedFrom(partition),
+  });
+  parts.logs.remote = tiers.remoteLogs;
   const dependants: Dependants = new Dependants(
-    [groups, queues, deadLetters, deadLetterEraser, snapshotEraser, schedules, transactions],
+    [
+      groups,
+      queues,
+      deadLetters,
+      deadLetterEraser,
+      snapshotEraser,
+      schedules,
+      transactions,
+      remoteObjects(tiers),
+    ],
     parts,
   );
-  const isActive = () => metadata.leaderId === nodeId;
   return {
     ...parts,
     ...settings,
@@ -280,6 +307,7 @@ export function makeServices(
     deadLetters,
     schedules,
     transactions,
+    tiers,
     erasures,
     dependants,
     commitHold,

@@ -1,7 +1,7 @@
 import type { BrokerRegistration } from '../controller/brokers/register-broker.ts';
 import type { Log } from '../log/log.ts';
 import type { MetadataImage } from '../metadata/image.ts';
-import { Errors, type ProtocolError } from '../model/errors.ts';
+import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId, type Offset } from '../model/ids.ts';
 import { type BrokerApi, brokerApi } from './broker-api.ts';
 import { BrokerLifecycle } from './broker-lifecycle.ts';
@@ -35,6 +35,7 @@ export class Broker {
 
   constructor(settings: BrokerSettings, parts: BrokerParts) {
     this.services = makeServices(settings, parts, {
+      ending: this.#ending.signal,
       brokerEpoch: () => this.#brokerEpoch,
       controllerHeardMs: () => this.#controllerHeardMs,
     });
@@ -153,7 +154,7 @@ export class Broker {
    */
   #leaveService(error: ProtocolError): void {
     this.#hasLeftService = true;
-    this.#ending.abort();
+    this.#ending.abort(new ApiError(Errors.BROKER_STOPPING));
     this.#lifecycle?.stop();
     this.services.uncleanElections.stop();
     this.services.topicPurges.stop();

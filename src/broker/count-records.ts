@@ -104,7 +104,13 @@ async function countSome(
     const { abortedBatches } = partition.log;
     // Empty batches in the place of aborted ones would hide how many bytes were read.
     const options = { maxBytes: left, isolation, keepsAborted: true } as const;
-    const read = await partition.read(at as Offset, options);
+    const reading = partition.read(at as Offset, options);
+    if (reading instanceof Promise && partition.log.isEvicted(at)) {
+      // A look at the lag must not wait for the bucket. The next one finds the records at hand.
+      reading.catch(() => {});
+      break;
+    }
+    const read = await reading;
     if (!read.ok) break;
     for (const batch of read.batches.flatMap(splitBatches)) {
       if (batch.isControl || abortedBatches?.has(batch) || isOpen(batch, partition.log)) continue;

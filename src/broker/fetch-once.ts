@@ -19,6 +19,7 @@ import {
   type PartitionRefusal,
   readerError,
 } from '../replication/partition-lookup.ts';
+import { COLD_READS_MAX } from './cold-turns.ts';
 import { FetchWait, type PartitionEnd } from './fetch-wait.ts';
 
 /** One partition that a reader asks for. */
@@ -70,6 +71,8 @@ interface Reading {
   readonly hasMore: boolean;
   /** A batch was read in vain, as the answer had no room for it. */
   readonly isWasted?: boolean;
+  /** Its records are in the bucket, and not at hand yet. */
+  readonly isCold?: boolean;
 }
 
 /**
@@ -88,6 +91,9 @@ type Step = Reading | FetchQuestion;
  * Partitions are read in the order of the questions. The first one with records returns its first
  * batch, however large. All other batches keep to both limits, and one that does not fit is left
  * for the next request.
+ *
+ * A partition whose records are in the bucket holds up no other. Its read only begins a load, and a
+ * later read finds the records at hand.
  */
 export class FetchOnce {
   /**
@@ -103,6 +109,8 @@ export class FetchOnce {
   readonly #beganMs: number;
   #wait: FetchWait | null = null;
   #isCancelled = false;
+  /** The loads from the bucket that the last round of reads has met. */
+  #loads: Promise<unknown>[] = [];
 
   constructor(
     timers: Timers,
@@ -131,8 +139,9 @@ export class FetchOnce {
     const missingBytes = this.#missingBytes(readings);
     if (missingBytes > 0 && !this.#isCancelled) {
       release(readings);
-      const ends = readings.flatMap(({ end }) => end ?? []);
+      const ends = readings.flatMap(({ end, isCold }) => (isCold ? [] : (end ?? [])));
       this.#wait = new FetchWait(this.#timers, ends, missingBytes, this.#restMs);
+      for (const load of this.#loads) void load.then(() => this.#wait!.stop());
       await this.#wait.ended;
       if (this.#isCancelled) return [];
       readings = await this.#readAll();
@@ -169,6 +178,7 @@ export class FetchOnce {
     const readings: Reading[] = [];
     let bytes = 0;
     let wasted = 0;
+    this.#loads = [];
     try {
       for (const question of this.#questions) {
         let step: Step = wasted < MAX_WASTED_READS ? question : { ...question, maxBytes: 0 };
@@ -212,9 +222,20 @@ export class FetchOnce {
     if (maxBytes === 0 && isInside && !mayExceed) return nothing(partition, from, isolation);
     const endOffset = partition.readableEnd(isolation);
     const aborted = isolation === 'read_committed' ? partition.log.abortedBatches : undefined;
+    const cold = partition.log.isEvicted(from) && {
+      ...nothing(partition, from, isolation),
+      isCold: true,
+    };
+    if (cold && this.#loads.length >= COLD_READS_MAX) return cold;
     const outcome = partition.read(from, { maxBytes, isolation, keepsAborted: true });
+    if (cold && outcome instanceof Promise) {
+      // The next read of the partition reports a failure.
+      this.#loads.push(outcome.catch(() => {}));
+      return cold;
+    }
     const take = (read: Awaited<typeof outcome>): Step => {
-      if (!read.ok) return this.#refuse(question, read);
+      // After an error some clients drop the other partitions of the answer, too.
+      if (!read.ok) return (read.isOutage && cold) || this.#refuse(question, read);
       const { batches, bytes, nextOffset, release: giveBack } = read;
       const hasMore = nextOffset < endOffset;
       if (hasMore && nextOffset > from && !hasRecordFrom(batches, from)) {

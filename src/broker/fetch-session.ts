@@ -13,6 +13,7 @@ import type { Refusal } from '../model/refusal.ts';
 import type { OffsetWaiter } from '../replication/offset-waiters.ts';
 import type { Isolation, Partition, PartitionOffsets } from '../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../replication/partition-lookup.ts';
+import { ColdTurns } from './cold-turns.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 
 /** Records of one partition on their way to a reader, or why there are none. */
@@ -122,6 +123,7 @@ export class FetchSession {
   readonly #ready = new Set<Reader>();
   /** Readers before their first answer, which is sent at once, also when it is empty. */
   readonly #unanswered = new Set<Reader>();
+  readonly #coldTurns = new ColdTurns<Reader>((reader) => this.#readOnLater(reader));
   #creditBytes = 0;
   /** Taken off the credit for the reads that are under way; 0 if none is. */
   #reservedBytes = 0;
@@ -332,10 +334,20 @@ export class FetchSession {
     // smallest read returns a whole batch.
     const largestBytes = Math.max(maxBytes, partition.log.config.maxMessageBytes);
     const reservedBytes = Math.min(largestBytes, this.#creditBytes);
+    const isCold = partition.log.isEvicted(reader.nextOffset);
+    if (isCold && !this.#coldTurns.take(reader)) {
+      this.#memory.give(heldBytes);
+      return;
+    }
     const outcome = partition.read(reader.nextOffset, { maxBytes, isolation: start.isolation });
     if (!(outcome instanceof Promise)) {
       this.#memory.give(heldBytes);
       this.#deliver(reader, outcome);
+      return;
+    }
+    if (isCold) {
+      this.#memory.give(heldBytes);
+      this.#awaitBucket(reader, outcome);
       return;
     }
     this.#creditBytes -= reservedBytes;
@@ -354,14 +366,34 @@ export class FetchSession {
       },
       (error: unknown) => {
         giveBack();
-        if (reader.closed) return;
-        this.#drop(reader);
-        this.#sink.failed(error);
+        this.#fail(reader, error);
       },
     );
   }
 
+  /** The bucket may hang, so this wait holds neither credit nor memory that other readers need. */
+  #awaitBucket(reader: Reader, outcome: Promise<LogReadOutcome>): void {
+    outcome.then(
+      (read) => {
+        if (reader.closed) return;
+        // Without credit it reads again later, and then finds the records at hand.
+        if (read.ok && (read.bytes > this.#creditBytes || this.#sinkIsFull))
+          this.#ready.add(reader);
+        else this.#deliver(reader, read);
+        this.#pumpSoon();
+      },
+      (error: unknown) => this.#fail(reader, error),
+    );
+  }
+
+  #fail(reader: Reader, error: unknown): void {
+    if (reader.closed) return;
+    this.#drop(reader);
+    this.#sink.failed(error);
+  }
+
   #deliver(reader: Reader, outcome: LogReadOutcome): void {
+    this.#coldTurns.end(reader);
     if (!outcome.ok) {
       this.#drop(reader);
       this.#gather(refused(reader.start, outcome.error, outcome.detail));
@@ -453,6 +485,7 @@ export class FetchSession {
 
   #drop(reader: Reader): void {
     reader.closed = true;
+    this.#coldTurns.end(reader);
     this.#unanswered.delete(reader);
     this.#ready.delete(reader);
     if (reader.waiter !== null) reader.partition.stopWaiting(reader.waiter);

@@ -19,6 +19,8 @@ export const PARTITIONS_AT_A_TIME = 8;
  */
 export type OffsetSpec =
   | 'earliest'
+  | 'earliest-local'
+  | 'latest-tiered'
   | 'latest'
   | 'confirmed-latest'
   | 'max-timestamp'
@@ -97,6 +99,15 @@ export async function listOffset(
   const found = lookup(claim(topic, partition, known));
   if ('refusal' in found) return refusedOffset(found.refusal.error, found.refusal.detail);
   const { log, offsets } = found.partition;
+  const success = { error: Errors.NONE, detail: '', ...noOffset };
+  if (spec === 'earliest-local' || spec === 'latest-tiered') {
+    const at =
+      spec === 'earliest-local'
+        ? log.localStartOffset
+        : (found.partition.tierPointer()?.endOffset ?? 0) - 1;
+    if (at < log.logStartOffset) return success;
+    return { ...success, offset: at, leaderEpoch: log.leaderEpochs.epochAt(offset(at)) };
+  }
   if (spec !== 'earliest' && !found.partition.knowsSafeRecords) return unknownEnd(topic, partition);
   if (spec === 'confirmed-latest') {
     const isCurrent = await found.partition.isCurrent();
@@ -106,7 +117,6 @@ export async function listOffset(
     const detail = `the broker cannot confirm that it still leads ${topic}-${partition}`;
     return refusedOffset(Errors.OFFSET_NOT_AVAILABLE, detail);
   }
-  const success = { error: Errors.NONE, detail: '', ...noOffset };
   const end = found.partition.readableEnd(known.isolation ?? 'read_uncommitted');
   if (spec === 'earliest') {
     const { logStartOffset: start } = offsets;

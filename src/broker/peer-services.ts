@@ -6,6 +6,7 @@ import type { DeadLetterService } from '../rpc/generated/varve/internal/v1/dead_
 import type { ErasureService } from '../rpc/generated/varve/internal/v1/erasure.ts';
 import type { QueueStateService } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { SchedulerService } from '../rpc/generated/varve/internal/v1/scheduler.ts';
+import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { TransactionPeerService } from '../rpc/generated/varve/internal/v1/transaction_peer.ts';
 import type { HandlerTable, Method } from '../rpc/method.ts';
 import {
@@ -59,6 +60,10 @@ export const erasurePeerMethods: MethodsOf<ErasureService> = reflectedMethods(
 
 export const cutPeerMethods: MethodsOf<CutService> = reflectedMethods(
   'varve/internal/v1/cut.proto',
+);
+
+export const seedPeerMethods: MethodsOf<SeedService> = reflectedMethods(
+  'varve/internal/v1/tier.proto',
 );
 
 type Calls = Record<string, (request: unknown) => Promise<unknown>>;

@@ -7,7 +7,9 @@ import {
   topicLogSettings,
 } from '../log/topic-config.ts';
 import type { MetadataImage, TopicImage } from '../metadata/image.ts';
+import { isTiered } from '../metadata/tiers.ts';
 import { MIN_IN_SYNC, minInSyncOf } from '../metadata/topic-safety.ts';
+import { logConfigOf } from '../replication/dynamic-settings.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
 
 /**
@@ -30,6 +32,11 @@ export function describeConfigs(
   return names
     .filter((name) => isWanted(topicLogSettings[name]))
     .map((name) => describe(topicLogSettings[name], topic, defaultsOf(name, image, own)))
+    .map((entry) =>
+      entry.name === topicLogSettings.segmentBytes.key && isTiered(topic)
+        ? { ...entry, value: `${logConfigOf(image, topic.configs, own).config.segmentBytes}` }
+        : entry,
+    )
     .concat(withoutDefault)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -80,10 +80,7 @@ export interface NumberSetting extends Declared<number> {
   readonly inUnits?: { readonly [key: string]: string };
 }
 
-export interface BooleanSetting extends Declared<boolean> {
-  /** If given, the default is the only valid value, and this says why. */
-  readonly only?: string;
-}
+export type BooleanSetting = Declared<boolean>;
 
 export interface TextSetting extends Declared<string> {
   /** The least number of characters; 0 by default. */
@@ -147,12 +144,8 @@ export const setting: {
   boolean: (options) =>
     declare(options, {
       type: 'boolean',
-      valid: options.only === undefined ? 'true or false' : `only ${options.default}`,
-      ...(options.only === undefined ? {} : { expected: `${options.default}: ${options.only}` }),
-      read(text) {
-        const value = booleans.get(text.toLowerCase());
-        return options.only === undefined || value === options.default ? value : undefined;
-      },
+      valid: 'true or false',
+      read: (text) => booleans.get(text.toLowerCase()),
       format: String,
     }),
 

@@ -5,7 +5,6 @@ const FOR_EVER = Number.MAX_SAFE_INTEGER;
 
 const NO_FLUSH = 'No effect: `durability` says when records are fsynced.';
 const NO_LEVEL = 'No effect: a broker never compresses.';
-const NO_TIERS = 'No effect: there is no tiered storage.';
 
 const throttledReplicas = (key: string) =>
   setting.list({
@@ -50,33 +49,10 @@ export const inertTopicSettings: AnySettingGroup = {
   flushMs: setting.ms({ key: 'flush.ms', default: FOR_EVER, doc: NO_FLUSH }),
   followerThrottledReplicas: throttledReplicas('follower.replication.throttled.replicas'),
   leaderThrottledReplicas: throttledReplicas('leader.replication.throttled.replicas'),
-  localRetentionBytes: setting.bytes({
-    key: 'local.retention.bytes',
-    default: -2,
-    min: -2,
-    doc: NO_TIERS,
-  }),
-  localRetentionMs: setting.ms({ key: 'local.retention.ms', default: -2, min: -2, doc: NO_TIERS }),
   preallocate: setting.boolean({
     key: 'preallocate',
     default: false,
     doc: 'No effect: a segment grows as it is written.',
-  }),
-  remoteCopyDisable: setting.boolean({
-    key: 'remote.log.copy.disable',
-    default: false,
-    doc: NO_TIERS,
-  }),
-  remoteDeleteOnDisable: setting.boolean({
-    key: 'remote.log.delete.on.disable',
-    default: false,
-    doc: NO_TIERS,
-  }),
-  remoteStorageEnable: setting.boolean({
-    key: 'remote.storage.enable',
-    default: false,
-    only: 'there is no tiered storage',
-    doc: NO_TIERS,
   }),
   segmentJitterMs: setting.ms({
     key: 'segment.jitter.ms',

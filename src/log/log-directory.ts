@@ -34,6 +34,7 @@ import { TailCache } from './read/tail-cache.ts';
 import { type LoaderOwner, LogLoader } from './recovery/log-loader.ts';
 import { Scrubber } from './recovery/scrubber.ts';
 import type { TruncatedTails } from './recovery/truncated-tails.ts';
+import { noRemoteLogs, type RemoteLogs } from './remote-logs.ts';
 import { RenamedLog } from './renamed-log.ts';
 import { SegmentReaders } from './segment/segment-readers.ts';
 import type { TopicLogConfig } from './topic-config.ts';
@@ -194,6 +195,7 @@ export class LogDirectory {
       readAhead: new ReadAhead(clock, timers),
       writers: new WriteHandles(config.openWritersMax),
       cache: new TailCache(config.tailCacheBytes),
+      remote: noRemoteLogs,
       unsynced: new UnsyncedTopics(() => this.#checkpointFile.save()),
       checkpoints: {
         changed: (log) => {
@@ -310,6 +312,10 @@ export class LogDirectory {
     return this.#shared.stalls.isStalled;
   }
 
+  set remote(remote: RemoteLogs) {
+    this.#shared.remote = remote;
+  }
+
   get path(): string {
     return this.#settings.path;
   }
@@ -354,6 +360,12 @@ export class LogDirectory {
     await this.#retired.settled();
     await this.#shared.space.look();
     return this.#shared.space.missingBytes;
+  }
+
+  /** See `DiskSpace.bytesToEvict`. */
+  async bytesToEvict(): Promise<number> {
+    await this.#shared.space.look();
+    return this.#shared.space.bytesToEvict;
   }
 
   /** Returns or creates the log of a partition. A new one has no folder before an append. */

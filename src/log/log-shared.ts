@@ -8,6 +8,7 @@ import type { LogReports } from './log-reports.ts';
 import type { ReadAhead } from './read/read-ahead.ts';
 import type { ReadBuffers } from './read/read-buffers.ts';
 import type { TailCache } from './read/tail-cache.ts';
+import type { RemoteLogs } from './remote-logs.ts';
 import type { SegmentReaders } from './segment/segment-readers.ts';
 import type { CommitJournal } from './write/commit-journal.ts';
 import type { Flusher } from './write/flusher.ts';
@@ -43,6 +44,7 @@ export interface LogShared {
   readonly readAhead: ReadAhead;
   readonly writers: WriteHandles;
   readonly cache: TailCache;
+  remote: RemoteLogs;
   readonly reporter: LogReports;
   readonly unsynced: UnsyncedTopics;
   readonly checkpoints: {

@@ -4,7 +4,8 @@ import { DerivedStates } from './derived/derived-states.ts';
 import { DerivedProducers } from './derived/producers/derived-producers.ts';
 import type { ProducerStates } from './derived/producers/producer-states.ts';
 import type { TransactionIndex } from './derived/producers/transaction-index.ts';
-import type { DurablePoint, LogCheckpoint } from './format/checkpoints.ts';
+import { type DurablePoint, type LogCheckpoint, localStartOf } from './format/checkpoints.ts';
+import type { EvictedPart } from './format/evicted-part.ts';
 import { LeaderEpochs } from './format/leader-epochs.ts';
 import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
@@ -47,6 +48,8 @@ export class LogState {
   logStartOffset: Offset;
   /** The log start for the next checkpoints. `logStartOffset` follows when they are durable. */
   checkpointedStartOffset: Offset;
+  /** See `LogCheckpoint`; 0 if the log has evicted nothing. */
+  evictedTo: Offset;
   logEndOffset: Offset;
   flushedOffset: Offset;
   /** `null` while the log has no folder. */
@@ -87,6 +90,7 @@ export class LogState {
     this.tail = new LogTail(cache, endOffset);
     this.logStartOffset = recovered.logStartOffset;
     this.checkpointedStartOffset = recovered.logStartOffset;
+    this.evictedTo = recovered.evictedTo;
     this.logEndOffset = endOffset;
     this.flushedOffset = endOffset;
     this.durable = recovered.durable;
@@ -99,6 +103,23 @@ export class LogState {
 
   get active(): Segment | undefined {
     return this.segments.at(-1);
+  }
+
+  get localStartOffset(): Offset {
+    return localStartOf(this);
+  }
+
+  /** Whether the log has this record only in the bucket. */
+  isEvicted(at: number): boolean {
+    return at < this.evictedTo && at >= this.logStartOffset;
+  }
+
+  partBefore(evictedTo: Offset): EvictedPart {
+    return {
+      logStartOffset: this.logStartOffset,
+      evictedTo,
+      epochs: this.epochs.before(evictedTo),
+    };
   }
 
   get producers(): ProducerStates {
@@ -179,6 +200,7 @@ export class LogState {
     return {
       ...durable,
       logStartOffset: this.checkpointedStartOffset,
+      ...(this.evictedTo > 0 && { evictedTo: this.evictedTo }),
       finishedBefore: unfinished.baseOffset,
       index: this.segmentOf(durable.segmentBase).indexCheckpoint,
       uncheckedBefore: this.uncheckedBefore,
@@ -212,6 +234,7 @@ export const newDerived = (
 export const emptyLog = (derived: DerivedStates): RecoveredLog => ({
   segments: [],
   logStartOffset: offset(0),
+  evictedTo: offset(0),
   epochs: new LeaderEpochs(),
   derived,
   durable: null,

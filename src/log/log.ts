@@ -1,4 +1,5 @@
 import { CorruptError } from '../codec/reader.ts';
+import { FileError } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import {
@@ -40,10 +41,12 @@ import type { AbortedBatches } from './read/aborted-batches.ts';
 import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
+import type { Segment } from './segment/segment.ts';
 import { hasVersions, isCompacted, type TopicLogConfig } from './topic-config.ts';
 import { type AppendOrigin, type AppendOutcome, LogAppender } from './write/log-appender.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
 import { LogWriter } from './write/log-writer.ts';
+import { type Seed, SeedFiles } from './write/seed-files.ts';
 
 export type { AppendOrigin, AppendOutcome } from './write/log-appender.ts';
 
@@ -52,7 +55,7 @@ export type { AppendOrigin, AppendOutcome } from './write/log-appender.ts';
  *
  * Appends change the state in memory synchronously. The `LogWriter` takes the bytes to disk.
  *
- *     logStartOffset <= flushedOffset <= logEndOffset
+ *     logStartOffset <= localStartOffset <= flushedOffset <= logEndOffset
  */
 export class Log {
   readonly topicPartition: TopicPartition;
@@ -100,7 +103,7 @@ export class Log {
       onFlushed: (flushedOffset) => this.onFlushed(flushedOffset),
     });
     this.#appender = new LogAppender(folder, shared, this.#state);
-    this.#reader = new LogReader(topicPartition, shared, this.#state);
+    this.#reader = new LogReader(this, shared, this.#state);
     this.#trimmer = new LogTrimmer(
       { topicPartition, folder },
       shared,
@@ -117,6 +120,16 @@ export class Log {
   /** The first offset of the log. */
   get logStartOffset(): Offset {
     return this.#state.logStartOffset;
+  }
+
+  /** The first offset on the disk. Only the bucket has the records before it. */
+  get localStartOffset(): Offset {
+    return this.#state.localStartOffset;
+  }
+
+  /** Whether a read of this offset needs the bucket. */
+  isEvicted(at: number): boolean {
+    return this.#state.isEvicted(at);
   }
 
   /** Exclusive. */
@@ -256,6 +269,14 @@ export class Log {
     return this.#state.sizeInBytes;
   }
 
+  /** In order; the last one is active. */
+  get segments(): readonly Pick<
+    Segment,
+    'baseOffset' | 'endOffset' | 'sizeInBytes' | 'isFinished'
+  >[] {
+    return this.#state.segments;
+  }
+
   get segmentCount(): number {
     return this.#state.segments.length;
   }
@@ -388,6 +409,7 @@ export class Log {
   async applyRetention(nowMs: number | null, highWatermark: Offset): Promise<void> {
     if (this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null) return;
     if (nowMs !== null) this.#state.derived.expire(nowMs);
+    if (this.isEvicted(this.logStartOffset)) this.#shared.remote.checkRetention(this, nowMs);
     await this.writer.run(async () => {
       const before = await this.#trimmer.expiredBefore(this.#state.config, nowMs, highWatermark);
       const { active, logStartOffset } = this.#state;
@@ -401,6 +423,54 @@ export class Log {
       // The active segment is next, but its times came from headers. They can be rebuilt only once
       // it is closed.
       if (this.#state.hasOpenClaims && before >= active!.baseOffset) this.roll();
+    });
+  }
+
+  /**
+   * Where the segments end that may leave the disk: those beyond the local retention, and as many
+   * more as free `neededBytes`.
+   *
+   * @param uploadedTo the bucket has the records of this log before it
+   */
+  async evictableEnd(uploadedTo: number, nowMs: number, neededBytes: number): Promise<Offset> {
+    const stable = Math.min(uploadedTo, this.lastStableOffset);
+    const limit = this.keyIndex?.savedBefore(stable) ?? stable;
+    let endOffset = this.localStartOffset;
+    await this.writer.run(async () => {
+      if (this.#state.isIdle) return;
+      try {
+        endOffset = await this.#trimmer.evictableEnd(limit, nowMs, neededBytes);
+      } catch (err) {
+        if (!(err instanceof LogCorruptError || err instanceof FileError)) throw err;
+        const partition = partitionName(this.topicPartition);
+        this.#shared.reporter.error({ partition, err }, 'retention cannot read a log');
+      }
+    });
+    return endOffset;
+  }
+
+  /** Removes the segments before an `evictableEnd`, unless the `revision` has changed since. */
+  evict(endOffset: Offset, revision: number): Promise<void> {
+    return this.writer.run(async () => {
+      await this.writer.flushDurably();
+      if (!this.#state.isIdle && revision === this.revision) await this.#trimmer.evict(endOffset);
+    });
+  }
+
+  seedFiles(): SeedFiles {
+    return new SeedFiles(this.#folder, this.#shared, this.#state, this.writer);
+  }
+
+  /**
+   * Lets the log go on behind records that only the bucket has. First empty it at the seed's log
+   * start, and write the `seedFiles`. Otherwise it is like `truncateFullyAndStartAt`.
+   */
+  async installSeed(seed: Seed): Promise<void> {
+    assert(this.logEndOffset === seed.logStartOffset, 'a log is emptied before it takes a seed');
+    if (seed.evictedTo === seed.logStartOffset) return;
+    await this.#restart(async () => {
+      await this.seedFiles().adopt(seed);
+      await this.#trimmer.installSeed(seed);
     });
   }
 
@@ -487,7 +557,7 @@ export class Log {
       await this.#dropUnwrittenEpochs();
       return;
     }
-    assert(target >= state.logStartOffset, 'a log is not truncated before its start');
+    assert(target >= state.localStartOffset, 'a log is not truncated before its start');
     this.#state.isTruncating = true;
     state.generation++;
     this.#endAt(target);
@@ -505,7 +575,11 @@ export class Log {
    * empty log too. Nothing may be appended until this resolves. Throws `StorageError` if the log is
    * out of service.
    */
-  async truncateFullyAndStartAt(startOffset: Offset): Promise<void> {
+  truncateFullyAndStartAt(startOffset: Offset): Promise<void> {
+    return this.#restart(() => this.#trimmer.truncateFullyAndStartAt(startOffset));
+  }
+
+  async #restart(change: () => Promise<void>): Promise<void> {
     const refusal = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (refusal !== null) throw new StorageError(refusal.detail);
     const state = this.#state;
@@ -515,7 +589,7 @@ export class Log {
       // None of the queued batches stays, but the flusher and the journal must forget them.
       await this.writer.drain();
       await state.derived.stop();
-      await this.#trimmer.truncateFullyAndStartAt(startOffset);
+      await change();
       if (!this.#isClosed) state.derived.start(this);
       await this.writer.flushDurably();
       this.#state.isTruncating = false;

@@ -1,4 +1,5 @@
 import { type Setting, SettingError, type SettingGroup, setting } from '../config/setting.ts';
+import { type TopicTierConfig, topicTierSettings } from './tier-settings.ts';
 
 /**
  * When a broker acknowledges a record. `durable`: after an fsync. `replicated`: when it is in the
@@ -16,7 +17,7 @@ export type TimestampType = 'CreateTime' | 'LogAppendTime';
 export type CleanupPolicy = 'delete' | 'compact';
 
 /** The settings of a topic. Names, types and defaults are Kafka's where Kafka has the setting. */
-export interface TopicLogConfig {
+export interface TopicLogConfig extends Partial<TopicTierConfig> {
   readonly cleanupPolicy: readonly CleanupPolicy[];
   readonly compressionType: string;
   readonly durability: Durability;
@@ -63,6 +64,7 @@ export const hasVersions = ({ keyIndex }: TopicLogConfig): boolean =>
 export type TopicDefaults = Omit<TopicLogConfig, OwnSetting>;
 
 type OwnSetting =
+  | keyof TopicTierConfig
   | 'keyIndex'
   | 'deletionProtection'
   | 'hasDeadLetters'
@@ -251,6 +253,7 @@ const brokerUnitKeys: UnitKeys = {
 
 /** The settings that have no default for all topics. */
 const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>> = {
+  ...topicTierSettings,
   hasDeadLetters: setting.boolean({
     key: 'errors.deadletterqueue.group.enable',
     default: false,

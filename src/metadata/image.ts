@@ -42,6 +42,7 @@ import type {
 import { QUEUE_STATE_TOPIC, type QueueImage } from './queues.ts';
 import { RemovedTopics } from './removed-topics.ts';
 import { type SnapshotTableRecord, withSnapshotTable } from './snapshot-tables.ts';
+import { afterPurge, noTiers, replayTier, type TierImage, tierRecords } from './tiers.ts';
 
 /** The last registration of a broker, with its current state. */
 export type BrokerImage = Omit<RegisterBrokerRecord, 'type'>;
@@ -124,6 +125,7 @@ export interface MetadataImage {
   /** By name. */
   readonly queues: PersistentMap<string, QueueImage>;
   readonly access: AccessImage;
+  readonly tiers: TierImage;
   /** The moment that the last complete backup shows; missing if there was none. */
   readonly backupMs?: number;
   /** All producer ids below this one are given out. */
@@ -152,6 +154,7 @@ export const emptyImage: MetadataImage = {
   groupConfigs: new PersistentMap(),
   queues: new PersistentMap(),
   access: noAccess,
+  tiers: noTiers,
   nextProducerId: producerId(0),
 };
 
@@ -349,6 +352,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
     if (topic.nameAtUpgrade !== undefined)
       yield { type: 'name-at-upgrade', topicId, name: topic.nameAtUpgrade };
   }
+  yield* tierRecords(image.tiers);
 }
 
 function changes(
@@ -409,6 +413,10 @@ function changes(
     case 'access-file':
     case 'access-seeds':
       return { access: replayAccess(image.access, record) };
+    case 'bucket-claim':
+    case 'tier-pointer':
+    case 'tier-purge':
+      return { tiers: replayTier(image.tiers, record) };
     case 'rename-topic':
       return withTopicName(image, record);
     case 'remove-topic':
@@ -613,6 +621,7 @@ function withoutTopic(image: MetadataImage, id: TopicId): Partial<MetadataImage>
   return {
     removedTopics,
     topics: image.topics.delete(id),
+    tiers: afterPurge(image.tiers, id),
     topicIds: image.topicIds.delete(collisionKey(topic.name)),
   };
 }

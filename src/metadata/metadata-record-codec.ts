@@ -64,6 +64,12 @@ import {
   writeText,
 } from './record-fields.ts';
 import { readRenameTopic, writeRenameTopic } from './rename-record-codec.ts';
+import {
+  readBucketClaim,
+  readTierPointer,
+  readTierPurge,
+  writeTierRecord,
+} from './tier-record-codec.ts';
 
 /** A newer version of the program has written the metadata. */
 export class NewerFormatError extends Error {
@@ -104,6 +110,9 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'snapshot-table': 28,
   'name-at-upgrade': 29,
   'access-seeds': 30,
+  'bucket-claim': 31,
+  'tier-pointer': 32,
+  'tier-purge': 33,
 };
 
 /**
@@ -228,6 +237,13 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     28 snapshot-table   topic id | name text | is expected int8
  *     29 name-at-upgrade  topic id | name text
  *     30 access-seeds     users count int32, and of each text | acls count int32, and each as in 17
+ *     31 bucket-claim     generation int64 | token text | previous token text | first generation int64 |
+ *                         cluster id text | places count int32, and of each text
+ *     32 tier-pointer     topic id | partition int32 | revision int64 | root text | start int64 | end int64 |
+ *                         last epoch int32 | bytes int64 | largest timestamp int64 | erasure since int64 |
+ *                         evicted to int64 | 0 int8, or 1 int8 and the sweep's revision int64 | root text |
+ *                         generation int64
+ *     33 tier-purge       topic id | generation int64
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -308,6 +324,11 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       break;
     case 'topic-restore':
       writeTopicRestore(out, record);
+      break;
+    case 'bucket-claim':
+    case 'tier-pointer':
+    case 'tier-purge':
+      writeTierRecord(out, record);
       break;
     case 'backup':
       out.int64(record.timeMs);
@@ -404,6 +425,9 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['broker-config'], readBrokerConfig],
   [typeNumbers['group-config'], readGroupConfig],
   [typeNumbers.queue, readQueue],
+  [typeNumbers['bucket-claim'], readBucketClaim],
+  [typeNumbers['tier-pointer'], readTierPointer],
+  [typeNumbers['tier-purge'], readTierPurge],
   [typeNumbers['topic-restore'], readTopicRestore],
   [typeNumbers.backup, (reader) => ({ type: 'backup', timeMs: readLong(reader) })],
   [typeNumbers['remove-queue'], (reader) => ({ type: 'remove-queue', name: readText(reader) })],

@@ -3,6 +3,7 @@ import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../m
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
+import type { TierRecord } from './tiers.ts';
 
 /** The newest metadata format that this program reads and writes. */
 export const METADATA_FORMAT = 1;
@@ -348,5 +349,6 @@ export type MetadataRecord =
   | TopicRestoreRecord
   | NameAtUpgradeRecord
   | BackupRecord
+  | TierRecord
   | RemoveTopicRecord
   | ProducerIdsRecord;

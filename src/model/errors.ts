@@ -126,6 +126,7 @@ const table = {
   INCONSISTENT_TOPIC_ID: [103, RETRY, 'FAILED_PRECONDITION', 'the topic was deleted and made anew'] as Row,
   TRANSACTIONAL_ID_NOT_FOUND: [105, FINAL, 'NOT_FOUND', 'there is no transactional id of that name'] as Row,
   INELIGIBLE_REPLICA: [107, RETRY, 'FAILED_PRECONDITION', 'a replica cannot be in sync: its broker is not in service'] as Row,
+  OFFSET_MOVED_TO_TIERED_STORAGE: [109, FINAL, 'OUT_OF_RANGE', 'a follower asks for records that only the bucket has'] as Row,
   FENCED_MEMBER_EPOCH: [110, FINAL, 'FAILED_PRECONDITION', 'the coordinator has fenced the member; join again'] as Row,
   UNRELEASED_INSTANCE_ID: [111, FINAL, 'ALREADY_EXISTS', 'a member that is still there uses this group instance id'] as Row,
   UNSUPPORTED_ASSIGNOR: [112, FINAL, 'INVALID_ARGUMENT', 'the broker does not have that assignor'] as Row,

@@ -20,7 +20,8 @@ export interface FeatureRange {
  *    queues, scheduled records, users, ACLs, quotas and transactions. Deleted topics are kept for a
  *    while.
  * 6. What depends on a topic follows it through erasure, deletion and purge. Topics can forbid
- * their deletion. Queues can be paused, and have limits and priorities.
+ * their deletion. Queues can be paused, and have limits and priorities. Old records can move to a
+ * bucket.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -78,6 +79,9 @@ export const REPEAT_LEVEL = 6;
 
 /** From this level on, the state of a queue has locks, last errors and dropped records. */
 export const JOB_DETAILS_LEVEL = 6;
+
+/** From this level on, every broker reads the records that have moved to a bucket. */
+export const TIERS_LEVEL = 6;
 
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;

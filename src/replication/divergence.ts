@@ -73,3 +73,13 @@ export function truncationOffset(
   const target = Math.min(endOffset, own?.endOffset ?? logStartOffset, logEndOffset);
   return target < logStartOffset ? undefined : offset(target);
 }
+
+/** Whether a log has come as far as the bucket, and with the same records. */
+export function reaches(
+  log: EpochLog,
+  { endOffset, lastEpoch }: { readonly endOffset: number; readonly lastEpoch: number },
+): boolean {
+  if (log.logEndOffset < endOffset) return false;
+  if (log.logStartOffset >= endOffset || lastEpoch === NO_LEADER_EPOCH) return true;
+  return log.leaderEpochs.epochAt(offset(endOffset - 1)) === lastEpoch;
+}

@@ -1,5 +1,6 @@
 import type { AnySettingGroup } from '../config/parse-settings.ts';
 import { readSetting, type Setting, setting } from '../config/setting.ts';
+import { tieredSegmentBytes } from '../log/tier-settings.ts';
 import {
   type TopicLogConfig,
   topicLogConfig,
@@ -59,9 +60,11 @@ export function logConfigOf(
   }
   for (const [key, text] of configs) texts.set(key, text);
   const problems: string[] = [];
-  const config = topicLogConfig(own, texts, ({ key, message }) => {
+  let config = topicLogConfig(own, texts, ({ key, message }) => {
     problems.push(configs.has(key) ? message : `the cluster's default for ${message}`);
   });
+  if (config.isTiered && !configs.has(topicLogSettings.segmentBytes.key))
+    config = Object.freeze({ ...config, segmentBytes: tieredSegmentBytes(config) });
   if (problems.length === 0) return { config, problems };
   return { config: Object.freeze({ ...config, ...KEEP_ALL }), problems };
 }

@@ -1,13 +1,15 @@
 import type { AppendOutcome } from '../log/write/log-appender.ts';
-import { Errors } from '../model/errors.ts';
+import { ApiError, Errors } from '../model/errors.ts';
 import { type LeaderEpoch, type Offset, offset, partitionName } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
 import { BatchView } from '../records/batch-view.ts';
 import { batchesFrom } from '../records/compacted-batches.ts';
+import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { endOf, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
 import type { Divergence, ReplicaPosition, ReplicaPush } from './replicate-messages.ts';
+import { SeedCopy } from './seeds.ts';
 
 /**
  * What the link does after a push: it continues the session, calls `beginWith` for that push and
@@ -34,6 +36,7 @@ export class FollowedPartition {
   #leaderLogStart: Offset = offset(0);
   #isRaisingStart = false;
   #isOver = false;
+  #seedCopy: SeedCopy | undefined;
 
   constructor(partition: Partition, leaderEpoch: LeaderEpoch, logger: Logger) {
     this.partition = partition;
@@ -137,6 +140,18 @@ export class FollowedPartition {
     for (const bytes of records) partition.follower.append(bytes, hasClaimedTimes);
   }
 
+  /** Tries to restart the log at the local start of the leader's. */
+  async seed(leader: SeedService): Promise<void> {
+    const { partition } = this;
+    this.#seedCopy ??= new SeedCopy(partition, this.leaderEpoch, () => this.#isOver);
+    try {
+      await partition.follower.truncate(() => this.#seedCopy!.run(leader));
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.#refused({ ok: false, error: error.error, detail: error.message });
+    }
+  }
+
   /** Truncates the log so that it can be a prefix of the leader's. */
   async mend(divergence: Divergence): Promise<void> {
     const { partition } = this;
@@ -161,7 +176,11 @@ export class FollowedPartition {
     if (keepsSafeRecords)
       this.#logger.info(fields, 'a replica cuts off records that were never safe');
     else this.#logger.warn(fields, 'a replica cuts off records that its leader does not have');
-    await partition.follower.truncate(() => log.truncateTo(target));
+    await partition.follower.truncate(() =>
+      log.isEvicted(target)
+        ? log.truncateFullyAndStartAt(log.logStartOffset)
+        : log.truncateTo(target),
+    );
   }
 
   /** The bytes of records that were flushed since the last call. */

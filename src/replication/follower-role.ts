@@ -129,6 +129,6 @@ export class FollowerRole {
   /** Keeps the high watermark between the start and the end of the log. */
   #setHighWatermark(wanted: Offset): void {
     const { log } = this.#host;
-    log.highWatermark = offset(Math.max(log.logStartOffset, Math.min(wanted, log.logEndOffset)));
+    log.highWatermark = offset(Math.max(log.localStartOffset, Math.min(wanted, log.logEndOffset)));
   }
 }

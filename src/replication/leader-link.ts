@@ -4,6 +4,7 @@ import type { Random, Timer, Timers } from '../env/ports.ts';
 import { Errors } from '../model/errors.ts';
 import type { LeaderEpoch, NodeId } from '../model/ids.ts';
 import { CreditWindow } from '../rpc/credit.ts';
+import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import { openStream, type TypedStream } from '../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -45,6 +46,7 @@ export interface LinkParts {
   readonly background: Background;
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
+  seedsOf(leader: NodeId): SeedService;
   /** How this broker identifies itself to a leader. */
   subscriber(leader: NodeId): Subscriber;
 }
@@ -251,8 +253,17 @@ export class LeaderLink {
     if (after === 'goes on') return;
     this.#endSession(followed, errorCode === Errors.NONE.code);
     connection.window.taken(totalLength(push.records) + followed.forgetUnflushed());
-    if (after === 'try later') this.#beginLater(followed);
+    if (errorCode === Errors.OFFSET_MOVED_TO_TIERED_STORAGE.code) this.#seed(followed);
+    else if (after === 'try later') this.#beginLater(followed);
     else this.#beginAfter('begin a replica', followed, followed.beginWith(push));
+  }
+
+  #seed(followed: FollowedPartition): void {
+    const seeded = followed.seed(this.#parts.seedsOf(this.#leader));
+    this.#parts.background(
+      'seed a replica',
+      seeded.finally(() => this.#beginLater(followed)),
+    );
   }
 
   /** @param isToBeTold the leader does not know yet that the session has ended */

@@ -48,6 +48,8 @@ export class LeaderRole {
   readonly epochStartOffset: Offset;
   readonly inSync: InSyncReplicas;
   readonly subscriptions: Set<Subscription> = new Set();
+  /** When a follower last asked for a part of a seed, in monotonic ms. */
+  seededAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #log: Log;
   readonly #waiters: PartitionWaiters;
   /** For each follower that began with an empty log, the log's `tombstoneDrops` at that time. */

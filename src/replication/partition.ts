@@ -1,5 +1,6 @@
 import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
 import type { LogReadOutcome } from '../log/read/log-reader.ts';
+import type { TierPointer } from '../metadata/tiers.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
 import {
@@ -11,6 +12,7 @@ import {
   type TopicPartition,
 } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
+import { reaches } from './divergence.ts';
 import { FollowerRole } from './follower-role.ts';
 import type { InSyncReplicas } from './in-sync-replicas.ts';
 import {
@@ -57,6 +59,12 @@ export const UNCONFIRMED: Refused = {
     'the offset is beyond the end of this replica, which cannot confirm that it is up to date',
 };
 
+const EVICTED: Refused = {
+  ok: false,
+  error: Errors.OFFSET_MOVED_TO_TIERED_STORAGE,
+  detail: Errors.OFFSET_MOVED_TO_TIERED_STORAGE.message,
+};
+
 const ignore = (): void => {};
 
 /**
@@ -77,6 +85,8 @@ export class Partition {
   onLeaderEpoch: () => void = ignore;
   /** Called when `isIdle` may have become false. */
   onBusy: () => void = ignore;
+  /** What the bucket has of the partition, as far as this broker knows. */
+  tierPointer: () => TierPointer | undefined = () => undefined;
   /** The first leader epoch under the present name of the topic. */
   namedFrom = 0;
   readonly #self: NodeId;
@@ -126,6 +136,17 @@ export class Partition {
 
   get isLed(): boolean {
     return this.#leader !== null;
+  }
+
+  /** Whether the bucket has records that the log lacks, as it may after an unclean election. */
+  get isBehindBucket(): boolean {
+    const pointer = this.tierPointer();
+    return pointer !== undefined && !reaches(this.log, pointer);
+  }
+
+  /** Whether it leads as soon as a truncation has restarted its log at the end of the bucket. */
+  get mustResumeAtBucket(): boolean {
+    return this.#granted !== null && !this.follower.isTruncating;
   }
 
   /** The in-sync set and the progress of the followers; null while this broker does not lead. */
@@ -197,8 +218,9 @@ export class Partition {
       this.resign(Errors.KAFKA_STORAGE_ERROR);
       return;
     }
-    if (this.follower.isTruncating) {
-      // The end of the log is not known until the truncation is done.
+    if (this.follower.isTruncating || this.isBehindBucket) {
+      // The end of the log is not known until the truncation is done. And a log that is behind
+      // would give offsets of uploaded records to others.
       this.resign(Errors.LEADER_NOT_AVAILABLE);
       this.#granted = leadership;
       return;
@@ -255,7 +277,15 @@ export class Partition {
 
   /** Reads up to the end of the log: records become safe only after the followers have them. */
   readForFollower(from: Offset, maxBytes: number): LogReadOutcome | Promise<LogReadOutcome> {
-    return this.#read(from, maxBytes, this.log.logEndOffset);
+    // The bucket lacks aborted batches, from which a follower derives the state of producers.
+    if (this.log.isEvicted(from)) return EVICTED;
+    const outcome = this.#read(from, maxBytes, this.log.logEndOffset);
+    if (!(outcome instanceof Promise) || !this.log.config.isTiered) return outcome;
+    return outcome.then((read) => {
+      if (from >= this.log.localStartOffset) return read;
+      if (read.ok) read.release?.();
+      return EVICTED;
+    });
   }
 
   /**

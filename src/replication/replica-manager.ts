@@ -12,6 +12,7 @@ import {
   type TopicImage,
 } from '../metadata/image.ts';
 import { changedTopics } from '../metadata/image-delta.ts';
+import { pointerOf } from '../metadata/tiers.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { hiddenName, isHiddenName } from '../model/hidden-name.ts';
@@ -27,6 +28,7 @@ import {
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
+import type { SeedService, SeedSource } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
@@ -47,7 +49,7 @@ import {
   type PartitionClaim,
 } from './partition-lookup.ts';
 import { ReplicaNetwork } from './replica-network.ts';
-import type { ReplicaPosition } from './replicate-messages.ts';
+import { seedService } from './seeds.ts';
 import {
   type LogEndQuestion,
   type ReplicaEnd,
@@ -95,6 +97,7 @@ export interface ReplicaManagerParts
   readonly onLeaderEpoch?: () => void;
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
+  seedsOf(leader: NodeId): SeedService;
 }
 
 /** A topic whose logs have another name than it has. */
@@ -121,6 +124,8 @@ const NOT_STARTED = Errors.LEADER_NOT_AVAILABLE;
  */
 export class ReplicaManager implements LookupState {
   readonly nodeId: NodeId;
+  /** For the followers of the partitions that this broker leads. */
+  readonly seeds: SeedService;
   readonly #settings: ReplicaManagerSettings;
   readonly #parts: ReplicaManagerParts;
   readonly #isrChanges: IsrChanges;
@@ -148,6 +153,7 @@ export class ReplicaManager implements LookupState {
     this.nodeId = settings.nodeId;
     this.#settings = settings;
     this.#parts = parts;
+    this.seeds = seedService(parts.clock, (source) => this.#findForFollower(source));
     this.#backlog = new Backlog(parts.timers);
     this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, parts.clock, parts.timers);
     this.#moveThrottle = new CopyThrottle(0, parts.clock, parts.timers);
@@ -199,6 +205,7 @@ export class ReplicaManager implements LookupState {
         background,
         throttleOf: (partition, follower) => this.#throttleOf(partition, follower),
         connect: (to) => this.#parts.connect(to),
+        seedsOf: (leader) => this.#parts.seedsOf(leader),
         find: (position) => this.#findForFollower(position),
         incarnationOf: (nodeId) => this.#image.brokers.get(nodeId),
         reported: (partition) => {
@@ -706,6 +713,7 @@ export class ReplicaManager implements LookupState {
     );
     partition.onLeaderEpoch = this.#parts.onLeaderEpoch ?? partition.onLeaderEpoch;
     partition.onBusy = () => this.#busy.add(partition);
+    partition.tierPointer = () => pointerOf(this.#image, log.topicId, log.topicPartition.partition);
     log.diskUseOf = (records) => diskUseOf(records, log, this.image);
     this.#tailChecks.add(partition);
     const { topic, partition: index } = log.topicPartition;
@@ -727,7 +735,7 @@ export class ReplicaManager implements LookupState {
     topicId,
     partition: index,
     leaderEpoch,
-  }: ReplicaPosition): Partition | ProtocolError {
+  }: SeedSource): Partition | ProtocolError {
     const topic = this.#image.topics.get(Buffer.from(topicId).toString('base64url') as TopicId);
     if (topic === undefined) return Errors.UNKNOWN_TOPIC_ID;
     const partition = this.partition(topic.name, index);

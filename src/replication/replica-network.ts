@@ -2,6 +2,7 @@ import type { Random, Timers } from '../env/ports.ts';
 import type { BrokerImage } from '../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId } from '../model/ids.ts';
+import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { HandlerTable, TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -39,6 +40,7 @@ export interface ReplicaNetworkParts {
   readonly throttleOf?: FeedParts['throttleOf'];
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
+  seedsOf(leader: NodeId): SeedService;
   /** The partition, or why this broker does not lead it in that epoch. */
   find(position: ReplicaPosition): Partition | ProtocolError;
   /** The incarnation id that this broker's metadata have for a node. */

@@ -12,6 +12,7 @@ import { logSettings } from '../log/log-config.ts';
 import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { loginSettings } from '../login/login-config.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
+import { tierSettings } from '../tier/tier-config.ts';
 import { serverSettings } from './server-config.ts';
 
 /** Every setting of a node, by the module that declares it. */
@@ -29,5 +30,6 @@ export const allSettings: { readonly [module: string]: AnySettingGroup } = {
   controller: controllerSettings,
   quorum: quorumSettings,
   log: logSettings,
+  'tiered storage': tierSettings,
   'topic defaults': topicLogDefaultSettings,
 };

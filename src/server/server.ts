@@ -18,9 +18,11 @@ import { nodeId, partitionName } from '../model/ids.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { parseAddress } from '../rpc/address.ts';
 import type { OnRefused, Transport } from '../rpc/transport.ts';
+import type { Store } from '../store/store.ts';
 import { makeBackground } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
+import { tierSettings } from '../tier/tier-config.ts';
 import { allSettings } from './all-settings.ts';
 import type { ServingNode } from './listeners/console-client.ts';
 import type { Readiness } from './listeners/http.ts';
@@ -43,6 +45,7 @@ import { checkTogether, sharedSettings } from './setting-rules.ts';
 import { DataDirectory } from './storage/data-directory.ts';
 import { describeLog } from './storage/describe-log.ts';
 import { checkMetadataAge } from './storage/metadata-age.ts';
+import { openBucket } from './storage/remote-store.ts';
 
 export interface ServerOptions {
   /** The folder for all data of the node, as an absolute path. It is made if it is missing. */
@@ -67,6 +70,8 @@ export interface ServerParts {
   readonly transport: Transport;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  /** The bucket of tiered storage, in place of `remote.storage.url`. */
+  readonly remoteStore?: Store | undefined;
   /**
    * Called once, when the disk has failed and its content is unknown. The node serves nothing any
    * more, and the process must end.
@@ -250,6 +255,10 @@ export class Server {
     const { env, logger, metrics } = this.#parts;
     const config = this.#config;
     const plan = await planListeners(config, options.settings, env.files, logger);
+    const tierConfig = parseSettings(tierSettings, options.settings);
+    const remoteStore =
+      this.#parts.remoteStore ??
+      (tierConfig.url === '' ? undefined : await openBucket(tierConfig, env));
     const access = new NodeAccess(options.settings, this.#parts);
     this.#access = access;
     await access.open(options.firstAccess);
@@ -319,6 +328,8 @@ export class Server {
         whyNotEnforce: () => this.#peers?.gate.whyNotEnforce,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
+        tierConfig,
+        remoteStore,
         groupConfig: parseSettings(groupSettings, options.settings),
         settings: lazySettingValues(Object.values(allSettings), options.settings),
         connect: (to) => this.#peers?.channels.connect(to),

@@ -10,6 +10,7 @@ import type { Metrics } from '../../src/telemetry/metrics.ts';
 import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import type { DiskState } from '../simulation/env/disk-state.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';
+import type { SimulatedBucket } from '../simulation/env/simulated-bucket.ts';
 import { SimulatedMachine } from '../simulation/env/simulated-env.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { SimulatedNetwork } from '../simulation/simulated-network.ts';
@@ -53,6 +54,8 @@ export class ServerCluster {
   metricsOf: (id: number) => Metrics = () => noMetrics;
   /** If set, nodes enforce rights, and the calls of this class log in as this super user. */
   admin: Login | undefined;
+  /** If set, nodes start with it as their `remote.storage.url`. */
+  bucket: SimulatedBucket | undefined;
   readonly #seed: number;
   #machines = 0;
   readonly wires: Wires;
@@ -125,6 +128,7 @@ export class ServerCluster {
         transport,
         logger,
         metrics: this.metricsOf(id),
+        remoteStore: this.bucket?.storeOf(id, this.scheduler, env),
         onFatal: (error) => {
           node.fatal.push(error);
           this.onFatal(node, error);

@@ -1,5 +1,6 @@
 import { producerCommand } from '../../access/wording.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
+import { RemoteReadError } from '../../log/remote-logs.ts';
 import { GROUPS_TOPIC, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { Errors } from '../../model/errors.ts';
@@ -254,6 +255,8 @@ async function orRefused(
   try {
     return await result;
   } catch (err) {
+    if (err instanceof RemoteReadError)
+      return refusedOffset(Errors.KAFKA_STORAGE_ERROR, err.message);
     if (!isStorageFailure(err)) throw err;
     logger.error({ err, what }, 'the disk could not do what was asked');
     const error = Errors.KAFKA_STORAGE_ERROR;

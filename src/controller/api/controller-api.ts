@@ -11,6 +11,10 @@ import type {
   NoteSettledLettersRequest,
   NoteSettledLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/controller.ts';
+import type {
+  ChangeTiersRequest,
+  ChangeTiersResponse,
+} from '../../rpc/generated/varve/internal/v1/tier.ts';
 import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Method } from '../../rpc/method.ts';
 import { applyAccessFile } from '../access/access-file.ts';
@@ -36,6 +40,7 @@ import {
   reassignPartitions,
 } from '../partitions/reassign-partitions.ts';
 import { recreatePartition } from '../partitions/recreate-partition.ts';
+import { changeTiers } from '../partitions/tiers.ts';
 import { alterQueue } from '../queues/alter-queue.ts';
 import { createQueue, deleteQueue, resetQueue } from '../queues/queues.ts';
 import { noteSettledLetters } from '../queues/settle-letters.ts';
@@ -172,6 +177,7 @@ export interface ControllerApi extends QuorumApi {
     caller: Caller,
   ): Promise<ChangeShareGroupResponse>;
   noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
+  changeTiers(request: ChangeTiersRequest): Promise<ChangeTiersResponse>;
   readonly createAcls: AdminCall<'createAcls'>;
   readonly deleteAcls: AdminCall<'deleteAcls'>;
   readonly alterUsers: AdminCall<'alterUsers'>;
@@ -439,6 +445,13 @@ export const operations: {
         noteSettledLetters(plan, request);
         return {};
       }),
+  },
+  changeTiers: {
+    isRepeatable: always,
+    isReadBack: true,
+    timeoutMs: 5_000,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => changeTiers(plan, request)).then(() => ({})),
   },
   // A late repeat of these could undo a revocation, or the other way round.
   createAcls: {

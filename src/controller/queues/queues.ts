@@ -10,6 +10,7 @@ import {
   redriveTopicOf,
 } from '../../metadata/queues.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
 import { KAFKA_SETTINGS_LEVEL, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
 import { orThrow } from '../../model/refusal.ts';
@@ -249,7 +250,12 @@ function checkTopics(image: MetadataImage, { name, topics, deadLetters }: QueueS
     if (other.name !== name && other.deadLetters === deadLetters)
       throw invalid(`cannot share the dead letters "${deadLetters}" with another queue`);
   }
-  const configs = topicByName(image, deadLetters)?.configs ?? new Map<string, string>();
+  const letters = topicByName(image, deadLetters);
+  if (letters !== undefined && (isTiered(letters) || hasRemoteRecords(image, letters.topicId)))
+    throw invalid(
+      `needs a topic without tiered storage for dead letters, but "${deadLetters}" has it`,
+    );
+  const configs = letters?.configs ?? new Map<string, string>();
   if (hasVersions(configs) || configs.get('cleanup.policy')?.includes('compact'))
     throw invalid(
       `needs an ordinary topic for dead letters, but "${deadLetters}" is compacted or an event store`,

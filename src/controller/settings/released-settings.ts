@@ -1,8 +1,14 @@
 import { hasNoEffect } from '../../log/inert-settings.ts';
+import { topicTierSettings } from '../../log/tier-settings.ts';
 import { topicLogSettings } from '../../log/topic-config.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
-import { COMPACTION_LEVEL, KAFKA_SETTINGS_LEVEL, LIFE_CYCLE_LEVEL } from '../../model/features.ts';
+import {
+  COMPACTION_LEVEL,
+  KAFKA_SETTINGS_LEVEL,
+  LIFE_CYCLE_LEVEL,
+  TIERS_LEVEL,
+} from '../../model/features.ts';
 import type { Refusal } from '../../model/refusal.ts';
 
 const KEYS_OF_LEVEL_6 = [
@@ -41,6 +47,7 @@ export function checkOlderNodes(
 
 function levelOf(key: string, value: string): number {
   if (KEYS_OF_LEVEL_6.includes(key)) return LIFE_CYCLE_LEVEL;
+  if (key === topicTierSettings.isTiered.key && value === 'true') return TIERS_LEVEL;
   if (needsLevel5(key, value)) return KAFKA_SETTINGS_LEVEL;
   return key === 'cleanup.policy' && value.includes('compact') ? COMPACTION_LEVEL : 0;
 }
@@ -61,6 +68,8 @@ function needsLevel5(key: string, value: string): boolean {
     case 'follower.replication.throttled.rate':
       return true;
     default:
-      return hasNoEffect(key, value);
+      return (
+        hasNoEffect(key, value) || Object.values(topicTierSettings).some((each) => each.key === key)
+      );
   }
 }

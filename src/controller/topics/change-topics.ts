@@ -19,6 +19,7 @@ import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
 import { checkReplicas } from './manual-assignment.ts';
 import { checkPlaces, placePartitions } from './replication-factor.ts';
 import { remember, rememberedTable, tableOfStore } from './snapshot-tables.ts';
+import { checkTieredConfigs } from './tiered-topics.ts';
 import type { TopicConfigRules } from './topic-configs.ts';
 import { followMinimum } from './topic-defaults.ts';
 
@@ -182,7 +183,10 @@ export function alterTopicConfigs(
       const detail = `${name} needs durability=durable: otherwise a power cut would lose what ${kept} have committed`;
       return refuse('INVALID_CONFIG', detail);
     }
-    const refusal = checkKeyedConfigs(configs, wanted) ?? checkOlderNodes(wanted, plan.image);
+    const refusal =
+      checkKeyedConfigs(configs, wanted) ??
+      checkOlderNodes(wanted, plan.image) ??
+      checkTieredConfigs(plan.image, { name, topicId, configs }, wanted);
     if (refusal !== null) return refusal;
     return [...wanted]
       .filter(([key, value]) => (configs.get(key) ?? null) !== value)

@@ -14,6 +14,7 @@ import {
   defaultReplicationFactor,
   placePartitions,
 } from './replication-factor.ts';
+import { checkTieredConfigs } from './tiered-topics.ts';
 import type { ConfigTexts } from './topic-configs.ts';
 import { drawTopicId } from './topic-ids.ts';
 import { checkTopicName } from './topic-name.ts';
@@ -81,8 +82,8 @@ function createTopic(
       : placeByRule(image, isOne ? { ...topic, partitionCount: 1 } : topic, context);
   if ('error' in place) return place;
   if ('error' in configs) return configs;
-  const tooEarly = checkOlderNodes(configs, image);
-  if (tooEarly !== null) return tooEarly;
+  const unfit = checkOlderNodes(configs, image) ?? checkTieredConfigs(image, { name, configs });
+  if (unfit !== null) return unfit;
 
   const full = plan.checkCapacity(1 + place.partitionCount + configs.size);
   if (full !== null) return full;

@@ -41,9 +41,9 @@ type PartitionAnswer = MessageOf<typeof response>['topics'][number]['partitions'
 const LATEST = -1;
 const EARLIEST = -2;
 const MAX_TIMESTAMP = -3;
-/** The first offset on the broker's own disks, which hold all records. */
+/** The first offset on the broker's own disk. */
 const EARLIEST_LOCAL = -4;
-/** The last offset in tiered storage, which Varve does not have. */
+/** The last offset in tiered storage. */
 const LATEST_TIERED = -5;
 
 /** The first version that knows each special timestamp. */
@@ -90,7 +90,6 @@ async function answer(
     isolation: isolationLevel === 1 ? 'read_committed' : 'read_uncommitted',
   });
   const { offset, timestampMs, leaderEpoch } = result;
-  if (timestamp === LATEST_TIERED) return { ...none, errorCode: codeOf(errorOf(result, version)) };
   return {
     ...none,
     errorCode: codeOf(errorOf(result, version)),
@@ -102,7 +101,9 @@ async function answer(
 
 function specOf(timestamp: number): OffsetSpec {
   if (timestamp === LATEST) return 'latest';
-  if (timestamp === EARLIEST || timestamp === EARLIEST_LOCAL) return 'earliest';
+  if (timestamp === EARLIEST) return 'earliest';
+  if (timestamp === EARLIEST_LOCAL) return 'earliest-local';
+  if (timestamp === LATEST_TIERED) return 'latest-tiered';
   return timestamp === MAX_TIMESTAMP ? 'max-timestamp' : { timestampMs: timestamp };
 }
 

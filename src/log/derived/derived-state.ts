@@ -50,6 +50,7 @@ export interface DerivedState {
 export interface LiveLog {
   readonly config: TopicLogConfig;
   readonly logStartOffset: Offset;
+  readonly localStartOffset: Offset;
   readonly logEndOffset: Offset;
   readonly highWatermark: Offset;
   readonly durableOffset: Offset;

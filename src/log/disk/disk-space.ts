@@ -95,6 +95,11 @@ export class DiskSpace {
     return Math.max(2 * this.#reserveBytes - this.#freeBytes, this.#isShort ? 1 : 0);
   }
 
+  /** The same for four times the reserve, so that tiered topics give way before a purge is due. */
+  get bytesToEvict(): number {
+    return Math.max(4 * this.#reserveBytes - this.#freeBytes, this.missingBytes);
+  }
+
   /** Reserves bytes for an append. Returns an error text if there is no space for them. */
   // Hot path: called once for each append.
   take(bytes: number): string | null {

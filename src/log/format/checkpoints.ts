@@ -1,7 +1,6 @@
 import { type ByteReader, corruptIfBroken } from '../../codec/reader.ts';
 import { ByteWriter } from '../../codec/writer.ts';
 import {
-  leaderEpoch,
   type Offset,
   offset,
   partitionName,
@@ -11,7 +10,7 @@ import {
 } from '../../model/ids.ts';
 import { decodeChecked, encodeChecked } from './checked-file.ts';
 import type { JournalPoint } from './journal-format.ts';
-import type { EpochStart } from './leader-epochs.ts';
+import { decodeEpochs, type EpochStart, encodeEpochs } from './leader-epochs.ts';
 
 /** Everything of a log before this point is durable. */
 export interface DurablePoint {
@@ -51,6 +50,8 @@ export interface LogCheckpoint extends DurablePoint {
   readonly topicPartition: TopicPartition;
   readonly topicId: TopicId;
   readonly logStartOffset: Offset;
+  /** Only the bucket has the records before this offset. Missing if the log has evicted none. */
+  readonly evictedTo?: Offset | undefined;
   /** The indexes and snapshots of all segments that begin before this offset are durable. */
   readonly finishedBefore: Offset;
   readonly index: IndexCheckpoint;
@@ -78,6 +79,11 @@ export interface LogCheckpoint extends DurablePoint {
   readonly epochs: readonly EpochStart[];
 }
 
+/** The first offset that the segments must have. */
+export const localStartOf = (
+  log: Pick<LogCheckpoint, 'logStartOffset' | 'evictedTo'> | undefined,
+): Offset => offset(Math.max(log?.logStartOffset ?? 0, log?.evictedTo ?? 0));
+
 /** The content of `durable-marks`. */
 export interface Checkpoints {
   /** By partition name. */
@@ -98,6 +104,7 @@ export interface Checkpoints {
  *     | optional, for each log: first dirty offset i64, tombstones from i64
  *     | optional, 1 i8: the journal's part stays while this file names it
  *     | optional, parts of the journal that must exist i32, their numbers i64
+ *     | optional, for each log: evicted to i64
  *     a log: topic length i16, topic, partition i32, topic id (22 characters),
  *     log start i64, end offset i64, segment base i64, position i32, finished before i64,
  *     offset entries i32, their CRC-32C u32, time entries i32, their CRC-32C u32,
@@ -135,6 +142,8 @@ export function encodeCheckpoints(
   out.int8(1);
   out.int32(journal.parts.length);
   for (const number of journal.parts) out.int64(number);
+  if (checkpoints.some(({ evictedTo }) => evictedTo !== undefined))
+    for (const { evictedTo = 0 } of checkpoints) out.int64(evictedTo);
   return encodeChecked(MAGIC, VERSION, out.toBytes());
 }
 
@@ -156,11 +165,7 @@ function encodeCheckpoint(out: ByteWriter, checkpoint: LogCheckpoint): void {
   out.int8(checkpoint.isClean ? 1 : 0);
   out.int32(checkpoint.segmentCount);
   out.int64(checkpoint.totalBytes);
-  out.int32(checkpoint.epochs.length);
-  for (const { epoch, startOffset } of checkpoint.epochs) {
-    out.int32(epoch);
-    out.int64(startOffset);
-  }
+  encodeEpochs(out, checkpoint.epochs);
 }
 
 /** Throws `CorruptError`. */
@@ -189,7 +194,12 @@ export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
       ...compaction,
     });
   }
-  return { logs, journal: { ...point, parts: decodeParts(reader, point) }, unsyncedTopics };
+  const parts = decodeParts(reader, point);
+  for (const [name, log] of reader.remaining === 0 ? [] : logs) {
+    const evictedTo = corruptIfBroken(() => offset(reader.int64()));
+    if (evictedTo > 0) logs.set(name, { ...log, evictedTo });
+  }
+  return { logs, journal: { ...point, parts }, unsyncedTopics };
 }
 
 function decodeParts(reader: ByteReader, point: Omit<JournalPoint, 'parts'>): number[] {
@@ -249,13 +259,4 @@ function decodeCheckpoint(
     totalBytes: reader.int64(),
     epochs: decodeEpochs(reader),
   };
-}
-
-function decodeEpochs(reader: ByteReader): EpochStart[] {
-  const count = reader.count(reader.int32(), 12);
-  const epochs: EpochStart[] = [];
-  for (let i = 0; i < count; i++) {
-    epochs.push({ epoch: leaderEpoch(reader.int32()), startOffset: offset(reader.int64()) });
-  }
-  return epochs;
 }

@@ -1,5 +1,13 @@
+import type { ByteReader } from '../../codec/reader.ts';
+import type { ByteWriter } from '../../codec/writer.ts';
 import { assert } from '../../model/assert.ts';
-import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset } from '../../model/ids.ts';
+import {
+  type LeaderEpoch,
+  leaderEpoch,
+  NO_LEADER_EPOCH,
+  type Offset,
+  offset,
+} from '../../model/ids.ts';
 
 /** Records from `startOffset` up to the next entry were appended under `epoch`. */
 export interface EpochStart {
@@ -64,6 +72,11 @@ export class LeaderEpochs {
     return { epoch: found, endOffset: this.#entries[next]!.startOffset };
   }
 
+  /** The epochs of the records before `endOffset`. */
+  before(endOffset: number): EpochStart[] {
+    return this.#entries.filter(({ startOffset }) => startOffset < endOffset);
+  }
+
   /** Removes epochs that begin at or after `endOffset`. */
   truncateFromEnd(endOffset: Offset): void {
     this.#entries = this.#entries.filter((entry) => entry.startOffset < endOffset);
@@ -86,3 +99,18 @@ export class LeaderEpochs {
     return `0\n${lines.length}\n${lines.join('')}`;
   }
 }
+
+/** count i32 | of each: epoch i32, start offset i64 */
+export function encodeEpochs(out: ByteWriter, epochs: readonly EpochStart[]): void {
+  out.int32(epochs.length);
+  for (const { epoch, startOffset } of epochs) {
+    out.int32(epoch);
+    out.int64(startOffset);
+  }
+}
+
+export const decodeEpochs = (reader: ByteReader): EpochStart[] =>
+  Array.from({ length: reader.count(reader.int32(), 12) }, () => ({
+    epoch: leaderEpoch(reader.int32()),
+    startOffset: offset(reader.int64()),
+  }));

@@ -1,7 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { FileError } from '../../env/ports.ts';
 import { Errors } from '../../model/errors.ts';
-import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
+import { type Offset, offset, partitionName } from '../../model/ids.ts';
 import type { Refused } from '../../model/refusal.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { BatchRange } from '../format/batch-slice.ts';
@@ -9,6 +9,7 @@ import { DamagedError } from '../format/segment-survey.ts';
 import type { TimedOffset } from '../format/time-lookup.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
+import type { LogName, RemoteRefusal } from '../remote-logs.ts';
 import {
   chunkBytes,
   type LentSegmentRead,
@@ -32,17 +33,17 @@ export interface LogRead {
   readonly release?: () => void;
 }
 
-export type LogReadOutcome = LogRead | Refused;
+export type LogReadOutcome = LogRead | RemoteRefusal;
 
-/** Reads a log: recent batches from memory, others from the segments. */
+/** Reads a log: recent batches from memory, others from the segments or the bucket. */
 export class LogReader {
-  readonly #topicPartition: TopicPartition;
+  readonly #name: LogName;
   readonly #shared: LogShared;
   readonly #state: LogState;
   readonly #times: TimeSearch;
 
-  constructor(topicPartition: TopicPartition, shared: LogShared, state: LogState) {
-    this.#topicPartition = topicPartition;
+  constructor(name: LogName, shared: LogShared, state: LogState) {
+    this.#name = name;
     this.#shared = shared;
     this.#state = state;
     this.#times = new TimeSearch(shared, state, (range, intervalBytes) =>
@@ -55,12 +56,14 @@ export class LogReader {
     const { logStartOffset, logEndOffset, tail } = this.#state;
     const { from, maxBytes } = range;
     if (from < logStartOffset || from > logEndOffset) {
-      const name = partitionName(this.#topicPartition);
+      const name = partitionName(this.#name.topicPartition);
       const detail = `${name} has offsets ${logStartOffset} to ${logEndOffset}, not ${from}`;
       return { ok: false, error: Errors.OFFSET_OUT_OF_RANGE, detail };
     }
     const endOffset = offset(Math.min(range.endOffset, logEndOffset));
     if (from >= endOffset) return { ok: true, batches: [], bytes: 0, nextOffset: from };
+    if (from < this.#state.evictedTo)
+      return this.#shared.remote.read(this.#name, { from, maxBytes, endOffset });
     const recent = tail.read(from, maxBytes, endOffset);
     if (recent !== null) {
       const { batches, bytes, nextOffset } = recent;
@@ -70,14 +73,26 @@ export class LogReader {
   }
 
   /** See `Log.offsetForTime`. */
-  offsetForTime(
+  async offsetForTime(
     time: number | 'largest',
     endOffset: Offset,
     intervalBytes: number,
   ): Promise<TimedOffset | undefined> {
-    return time === 'largest'
-      ? this.#times.largest(endOffset, intervalBytes)
-      : this.#times.firstFrom(time, endOffset, intervalBytes);
+    const { evictedTo } = this.#state;
+    // The disk comes first: an eviction is unlikely during that short search, and harmless later.
+    const onDisk =
+      time === 'largest'
+        ? this.#times.largest(endOffset, intervalBytes)
+        : this.#times.firstFrom(time, endOffset, intervalBytes);
+    await Promise.allSettled([onDisk]);
+    if (evictedTo !== this.#state.evictedTo)
+      return await this.offsetForTime(time, endOffset, intervalBytes);
+    const local = await onDisk;
+    const range = { from: this.#state.logStartOffset, to: offset(Math.min(evictedTo, endOffset)) };
+    if (range.from >= range.to) return local;
+    const remote = await this.#shared.remote.offsetForTime(this.#name, time, range);
+    if (remote === undefined || local === undefined) return remote ?? local;
+    return time === 'largest' && local.timestampMs > remote.timestampMs ? local : remote;
   }
 
   async #readFromDisk(range: BatchRange, intervalBytes: number): Promise<LogReadOutcome> {
@@ -92,7 +107,7 @@ export class LogReader {
       if (read.isContinued) this.#readNextAhead(range, read, intervalBytes);
       return { ok: true, ...read };
     } catch (error) {
-      if (generation !== this.#state.generation || range.from < this.#state.logStartOffset) {
+      if (generation !== this.#state.generation || range.from < this.#state.localStartOffset) {
         return await this.read(range, intervalBytes);
       }
       return this.#refuse(error);
@@ -141,7 +156,7 @@ export class LogReader {
   #refuse(error: unknown): Refused {
     const isCorrupt = error instanceof CorruptError || error instanceof LogCorruptError;
     if (!isCorrupt && !(error instanceof FileError)) throw error;
-    const partition = partitionName(this.#topicPartition);
+    const partition = partitionName(this.#name.topicPartition);
     const { reporter } = this.#shared;
     if (error instanceof DamagedError) reporter.damaged(error.path, error.damage, 'read');
     else reporter.error({ partition, err: error }, 'cannot read a log');

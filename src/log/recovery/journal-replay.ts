@@ -267,6 +267,7 @@ export function raisedCheckpoint(
     segmentBase,
     position: position + bytes,
     logStartOffset: checkpoint?.logStartOffset ?? offset(0),
+    evictedTo: checkpoint?.evictedTo,
     finishedBefore: checkpoint?.finishedBefore ?? offset(0),
     index: NO_INDEX,
     claimedTimes: checkpoint === null ? [] : checkpoint.claimedTimes,

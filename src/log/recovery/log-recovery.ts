@@ -1,3 +1,4 @@
+import { CorruptError } from '../../codec/reader.ts';
 import type { File, FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import {
@@ -8,7 +9,8 @@ import {
 } from '../derived/derived-states.ts';
 import { saveSnapshot } from '../derived/snapshot-files.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
-import type { DurablePoint, LogCheckpoint } from '../format/checkpoints.ts';
+import { type DurablePoint, type LogCheckpoint, localStartOf } from '../format/checkpoints.ts';
+import { decodeEvictedPart, EVICTED_FILE } from '../format/evicted-part.ts';
 import { offsetFile, offsetsOf, parseOffsetFile } from '../format/file-names.ts';
 import type { JournalWrite } from '../format/journal-format.ts';
 import { LeaderEpochs } from '../format/leader-epochs.ts';
@@ -26,6 +28,8 @@ export interface RecoveredLog {
   /** In order of offsets; the last one is active. Empty if nothing was ever appended. */
   readonly segments: Segment[];
   readonly logStartOffset: Offset;
+  /** See `LogCheckpoint`; 0 if the log has evicted nothing. */
+  readonly evictedTo: Offset;
   readonly epochs: LeaderEpochs;
   readonly derived: DerivedStates;
   /** `null` if there are no segments. */
@@ -100,6 +104,7 @@ class Recovery {
   readonly #epochs: LeaderEpochs;
   #segments: Segment[] = [];
   #logStartOffset: Offset = offset(0);
+  #evictedTo: Offset = offset(0);
   /** Set when the snapshots of the derived states are loaded. */
   #replay!: Replay;
   #journaledEnd: JournaledEnd | null = null;
@@ -127,7 +132,7 @@ class Recovery {
     const checkpoint = this.#checkpoint;
     const { folder, journaled, indexIntervalBytes } = this.#settings;
     await recoverSwaps(this.#files, folder, indexIntervalBytes);
-    const log = { writes: journaled, logStartOffset: checkpoint?.logStartOffset ?? offset(0) };
+    const log = { writes: journaled, logStartOffset: localStartOf(checkpoint) };
     this.#journaledEnd = await replayJournal(this.#files, folder, log);
     const names = await this.#files.list(folder);
     await this.#findSegments(names);
@@ -166,10 +171,13 @@ class Recovery {
     const { folder } = this.#settings;
     const bases = offsetsOf(names, '.log');
     this.#logStartOffset = checkpoint?.logStartOffset ?? bases[0] ?? offset(0);
+    this.#evictedTo = checkpoint?.evictedTo ?? offset(0);
+    if (checkpoint === undefined && names.includes(EVICTED_FILE)) await this.#readEvicted(bases);
+    const localStart = Math.max(this.#logStartOffset, this.#evictedTo);
     // Segments wholly before the log start were being deleted when the process died. A segment that
     // is not finished stays, as its derived state is saved nowhere else.
     const isLeftOver = (base: Offset, next: Offset): boolean =>
-      next <= this.#logStartOffset &&
+      next <= localStart &&
       base !== checkpoint?.segmentBase &&
       base < (checkpoint?.finishedBefore ?? offset(0));
     while (bases.length > 1 && isLeftOver(bases[0]!, bases[1]!)) bases.shift();
@@ -187,12 +195,29 @@ class Recovery {
         `${folder}: segment ${offsetFile(checkpoint.segmentBase, '.log')} is missing, it was durable up to offset ${checkpoint.endOffset}`,
       );
     }
-    if (bases.length > 0 && bases[0]! > this.#logStartOffset) {
+    if (bases.length > 0 && bases[0]! > localStart) {
       throw new LogCorruptError(
-        `${folder}: the log starts at offset ${this.#logStartOffset}, but the first segment at ${bases[0]}`,
+        `${folder}: the log starts at offset ${localStart}, but the first segment at ${bases[0]}`,
       );
     }
     for (const base of bases) await this.#addSegment(base, bases.at(-1)!);
+  }
+
+  /** Stands in for a lost checkpoint, and takes the evicted segments out of `bases`. */
+  async #readEvicted(bases: Offset[]): Promise<void> {
+    const path = `${this.#settings.folder}/${EVICTED_FILE}`;
+    try {
+      const part = decodeEvictedPart(await this.#files.readFile(path));
+      // Retention has passed the evicted records, or a seed was not finished.
+      if (!bases.includes(part.evictedTo)) return;
+      bases.splice(0, bases.indexOf(part.evictedTo));
+      this.#logStartOffset = part.logStartOffset;
+      this.#evictedTo = part.evictedTo;
+      for (const { epoch, startOffset } of part.epochs) this.#epochs.learn(epoch, startOffset);
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      throw new LogCorruptError(`${path}: ${error.message}`);
+    }
   }
 
   async #makeSegment(base: Offset): Promise<void> {
@@ -397,7 +422,7 @@ class Recovery {
   async #removeSuperfluous(): Promise<void> {
     const names = await this.#files.list(this.#settings.folder);
     const bases = new Set(this.#segments.map((segment) => segment.baseOffset));
-    const trustedEnd = this.#checkpoint?.endOffset ?? offset(0);
+    const trustedEnd = this.#checkpoint?.endOffset ?? this.#evictedTo;
     const newest = newestSnapshots(names, trustedEnd);
     let hasRemoved = false;
     for (const name of names) {
@@ -422,6 +447,7 @@ class Recovery {
     const endOffset = durable?.endOffset ?? this.#logStartOffset;
     return {
       segments: this.#segments,
+      evictedTo: this.#evictedTo,
       logStartOffset: this.#logStartOffset,
       epochs: this.#epochs,
       derived: this.#settings.derived,
@@ -443,5 +469,5 @@ class Recovery {
 /**
  * Whether the log had no records when its checkpoint was made. Then only its start offset matters.
  */
-const isEmpty = ({ endOffset, logStartOffset, segmentBase, position }: LogCheckpoint): boolean =>
-  endOffset === logStartOffset && endOffset === segmentBase && position === 0;
+const isEmpty = ({ endOffset, segmentBase, position, ...start }: LogCheckpoint): boolean =>
+  endOffset === localStartOf(start) && endOffset === segmentBase && position === 0;

@@ -1,9 +1,11 @@
 import { FileError } from '../../env/ports.ts';
+import { replaceFile } from '../../env/replace-file.ts';
 import { type Offset, offset, partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { DerivedState } from '../derived/derived-state.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { NO_INDEX } from '../format/checkpoints.ts';
+import { EVICTED_FILE, type EvictedPart, encodeEvictedPart } from '../format/evicted-part.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import { addBatches } from '../segment/index-files.ts';
@@ -13,11 +15,12 @@ import { maxTimestampOf } from '../segment/time-proof.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
 import type { LogDisk } from './log-disk.ts';
 import { type Expiry, expiryOf } from './retention.ts';
+import type { Seed } from './seed-files.ts';
 
 /**
- * Removes records from a log: at its start (retention, DeleteRecords) and at its end (a follower
- * that has diverged from its leader). It runs in the lane of the log, so nothing else changes the
- * files meanwhile.
+ * Removes records from a log: at its start (retention, DeleteRecords, eviction) and at its end (a
+ * follower that has diverged from its leader). It runs in the lane of the log, so nothing else
+ * changes the files meanwhile.
  */
 export class LogTrimmer {
   readonly #topicPartition: TopicPartition;
@@ -57,6 +60,63 @@ export class LogTrimmer {
     await this.#removeBeforeStart();
   }
 
+  /** See `Log.evictableEnd`. Throws `LogCorruptError` or `FileError`. */
+  async evictableEnd(limit: number, nowMs: number, neededBytes: number): Promise<Offset> {
+    const state = this.#state;
+    const { localRetentionMs = -1, localRetentionBytes = -1, indexIntervalBytes } = state.config;
+    const limits = { retentionMs: localRetentionMs, retentionBytes: localRetentionBytes };
+    const totalBytes = state.sizeInBytes;
+    let endOffset = state.localStartOffset;
+    let freedBytes = 0;
+    for (const segment of [...state.segments]) {
+      if (!segment.isFinished || segment.endOffset > limit) break;
+      const maxTimestampMs =
+        localRetentionMs < 0
+          ? -1
+          : await this.#maxTimestamp(segment, indexIntervalBytes, nowMs - localRetentionMs);
+      const candidate = { sizeInBytes: segment.sizeInBytes, maxTimestampMs };
+      const isExpired = expiryOf(candidate, totalBytes - freedBytes, limits, nowMs) !== null;
+      if (!isExpired && freedBytes >= neededBytes) break;
+      freedBytes += segment.sizeInBytes;
+      endOffset = segment.endOffset;
+    }
+    return endOffset;
+  }
+
+  /** Removes the segments before `endOffset` from the disk. Their records stay in the log. */
+  async evict(endOffset: Offset): Promise<void> {
+    const state = this.#state;
+    // An erasure may have joined segments since the caller chose the offset.
+    const isBoundary = state.segments.some((each) => each.baseOffset === endOffset && each.isNamed);
+    if (!isBoundary || endOffset <= state.localStartOffset) return;
+    await this.#saveEvicted(state.partBefore(endOffset));
+    // A truncation may have begun, and needs the segments.
+    if (state.isTruncating) return;
+    this.#setEvictedTo(endOffset);
+    state.tail.dropBefore(endOffset);
+    await this.#removeBeforeStart();
+  }
+
+  /**
+   * Moves the end of an empty log behind evicted records. The derived state is durable before the
+   * checkpoints change, so a crash leaves either the empty log or the whole seed.
+   */
+  async installSeed(seed: Seed): Promise<void> {
+    const state = this.#state;
+    const { evictedTo } = seed;
+    // This also makes the names of the seed's files durable.
+    await this.#saveEvicted(seed);
+    const derived = state.derived.empty();
+    await derived.load({ from: evictedTo, to: evictedTo });
+    const removed = this.#emptyAt(evictedTo);
+    state.derived = derived;
+    state.uncheckedBefore = offset(Math.min(seed.uncheckedBefore, evictedTo));
+    for (const { epoch, startOffset } of seed.epochs) state.epochs.learn(epoch, startOffset);
+    this.#setEvictedTo(evictedTo);
+    await this.#removeAll(removed);
+    await this.#makeActive();
+  }
+
   /**
    * Returns the log start that the retention settings demand. Never throws for an unreadable log.
    */
@@ -70,7 +130,9 @@ export class LogTrimmer {
     const { retentionMs, retentionBytes } = config.cleanupPolicy.includes('delete')
       ? config
       : { retentionMs: -1, retentionBytes: -1 };
-    const limits = { retentionMs: nowMs === null ? -1 : retentionMs, retentionBytes };
+    // An old segment says nothing about the age of the evicted records before it.
+    const knowsAge = nowMs !== null && !state.isEvicted(state.logStartOffset);
+    const limits = { retentionMs: knowsAge ? retentionMs : -1, retentionBytes };
     const oldestMs = (nowMs ?? 0) - limits.retentionMs;
     let totalBytes = state.sizeInBytes;
     let startOffset = state.logStartOffset;
@@ -165,36 +227,65 @@ export class LogTrimmer {
    * crash after that leaves either the old log or an empty one at the new offset.
    */
   async truncateFullyAndStartAt(startOffset: Offset): Promise<void> {
-    const { checkpoints, readers } = this.#shared;
     const state = this.#state;
-    const fresh = new Segment(this.#folder, startOffset);
-    const removed = state.segments.splice(0, state.segments.length, fresh);
+    const hadEvicted = state.evictedTo > 0;
+    const removed = this.#emptyAt(startOffset);
     state.epochs.truncateFromEnd(offset(0));
     state.derived = state.derived.empty();
     state.checkpointedStartOffset = startOffset;
     state.logStartOffset = startOffset;
-    state.logEndOffset = startOffset;
-    state.flushedOffset = startOffset;
-    state.journaledOffset = startOffset;
-    state.highWatermark = startOffset;
+    state.evictedTo = offset(0);
     state.uncheckedBefore = offset(0);
     state.firstDirtyOffset = startOffset;
     state.tombstonesFrom = startOffset;
     state.compactingTo = 0;
-    state.tail.clear();
-    state.tail.written(startOffset);
     if (state.durable === null) return;
-    state.durable = { endOffset: startOffset, segmentBase: startOffset, position: 0 };
+    await this.#removeAll(removed);
+    if (hadEvicted) await this.#saveEvicted(state.partBefore(startOffset));
+    // Removes any other files that are named after the offset. All are gone durably before the new
+    // file is made.
+    await this.#disk.remove(state.active!, { sync: true });
+    await this.#makeActive();
+  }
+
+  /** In memory, replaces all segments by an empty one. Returns the old ones. */
+  #emptyAt(endOffset: Offset): Segment[] {
+    const state = this.#state;
+    state.logEndOffset = endOffset;
+    state.flushedOffset = endOffset;
+    state.journaledOffset = endOffset;
+    state.highWatermark = endOffset;
+    state.tail.clear();
+    state.tail.written(endOffset);
+    state.durable &&= { endOffset, segmentBase: endOffset, position: 0 };
+    return state.segments.splice(0, state.segments.length, new Segment(this.#folder, endOffset));
+  }
+
+  async #removeAll(removed: readonly Segment[]): Promise<void> {
+    const { checkpoints, readers } = this.#shared;
     await checkpoints.save();
     for (const segment of removed) {
       await readers.forget(segment);
       await this.#disk.remove(segment, { sync: false });
     }
-    // Removes any other files that are named after the offset. All are gone durably before the new
-    // file is made.
-    await this.#disk.remove(fresh, { sync: true });
-    await this.#disk.truncate(fresh, 0, startOffset);
+  }
+
+  async #makeActive(): Promise<void> {
+    const fresh = this.#state.active!;
+    await this.#disk.truncate(fresh, 0, fresh.baseOffset);
     fresh.isNamed = true;
+  }
+
+  #saveEvicted(part: EvictedPart): Promise<void> {
+    return replaceFile(this.#shared.files, this.#folder, EVICTED_FILE, encodeEvictedPart(part));
+  }
+
+  #setEvictedTo(evictedTo: Offset): void {
+    const state = this.#state;
+    state.evictedTo = evictedTo;
+    // The cleaner counts offsets from there, and the disk has nothing before to erase.
+    if (state.config.keyIndex === 'events' && state.firstDirtyOffset < evictedTo)
+      state.firstDirtyOffset = evictedTo;
   }
 
   #reportExpiry({ baseOffset, endOffset }: Segment, reason: Expiry, latestMs: number): void {
@@ -228,19 +319,20 @@ export class LogTrimmer {
       await this.#disk.remove(segment, { sync: false });
       const { baseOffset, endOffset, sizeInBytes: bytes } = segment;
       const partition = partitionName(this.#topicPartition);
-      reporter.info({ partition, baseOffset, endOffset, bytes }, 'deleted a segment');
+      const message = endOffset > state.logStartOffset ? 'evicted a segment' : 'deleted a segment';
+      reporter.info({ partition, baseOffset, endOffset, bytes }, message);
     }
   }
 
-  /** Takes the segments that end before the log start off the list, oldest first. */
+  /** Takes the segments that end before the local start off the list, oldest first. */
   #takeBeforeStart(): Segment[] {
-    const { segments, logStartOffset } = this.#state;
+    const { segments, localStartOffset } = this.#state;
     let count = 0;
     // Segments that are not finished, or whose successor has no durable name, are deleted next
     // time.
     while (
       count + 1 < segments.length &&
-      segments[count + 1]!.baseOffset <= logStartOffset &&
+      segments[count + 1]!.baseOffset <= localStartOffset &&
       segments[count]!.isFinished &&
       segments[count + 1]!.isNamed
     ) {

@@ -7,6 +7,7 @@ import {
   erasurePeerMethods,
   queuePeerMethods,
   schedulePeerMethods,
+  seedPeerMethods,
   servePeers,
   transactionPeerMethods,
 } from '../../broker/peer-services.ts';
@@ -211,6 +212,7 @@ export class PeerServer {
     serveEndOffsets(table, () => broker()?.services.replicas);
     servePeers(table, queuePeerMethods, () => broker()?.services.queues.service);
     servePeers(table, deadLetterPeerMethods, () => broker()?.services.deadLetters.service);
+    servePeers(table, seedPeerMethods, () => broker()?.services.replicas.seeds);
     servePeers(table, cutPeerMethods, () => broker()?.services.cuts.service);
     servePeers(table, erasurePeerMethods, () => broker()?.services.erasures.service);
     servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);

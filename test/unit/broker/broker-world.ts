@@ -27,6 +27,7 @@ import { describeLog } from '../../../src/server/storage/describe-log.ts';
 import type { AuditEvent } from '../../../src/telemetry/audit-log.ts';
 import { makeBackground } from '../../../src/telemetry/background.ts';
 import { noMetrics } from '../../../src/telemetry/no-metrics.ts';
+import { tierSettings } from '../../../src/tier/tier-config.ts';
 import { type SimulatedMachine, simulatedEnv } from '../../simulation/env/simulated-env.ts';
 import { type AskedController, asked } from '../../support/asked-controller.ts';
 import { registrationOf } from '../../support/broker-registration.ts';
@@ -111,6 +112,7 @@ export class BrokerWorld {
       metrics: noMetrics,
       background,
       events: new EventLog(env.clock, logger),
+      tierConfig: parseSettings(tierSettings, settings),
       groupConfig: parseSettings(groupSettings, settings),
       settings: () => settingValues(Object.values(allSettings), settings),
       onReplaced: fail,

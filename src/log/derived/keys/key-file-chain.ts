@@ -3,7 +3,7 @@ import { FileError } from '../../../env/ports.ts';
 import { offset } from '../../../model/ids.ts';
 import type { DerivedContext, LiveLog } from '../derived-state.ts';
 import { KeyFile } from './key-file.ts';
-import { isKeyFileName, type KeyFileRange, keyFileName } from './key-file-format.ts';
+import { isKeyFileName, type KeyFileRange, keyFileName, offsetsIn } from './key-file-format.ts';
 
 /**
  * Opens the key files that cover a log from its start without a gap, and removes all others. This
@@ -22,12 +22,12 @@ export async function loadChain(
   // Of the files that begin at one offset, the longest comes first.
   const names = (await files.list(folder))
     .filter(isKeyFileName)
-    .sort((a, b) => Number(a.slice(0, 20)) - Number(b.slice(0, 20)) || (a < b ? 1 : -1));
+    .sort((a, b) => offsetsIn(a).from - offsetsIn(b).from || (a < b ? 1 : -1));
   const chain: KeyFile[] = [];
   try {
     for (const name of names) {
       const path = `${folder}/${name}`;
-      const [from, to] = [Number(name.slice(0, 20)), Number(name.slice(21, 41))];
+      const { from, to } = offsetsIn(name);
       const last = chain.at(-1)?.footer;
       const isNext =
         last === undefined
@@ -53,6 +53,22 @@ export async function loadChain(
   }
   await closeAll(chain);
   return [];
+}
+
+/** The longest file that has evicted records and reaches beyond the end of the log. */
+export async function lastSeededFile(
+  context: DerivedContext,
+  log: LiveLog,
+): Promise<KeyFileRange | undefined> {
+  const { files, folder } = context;
+  const [name] = (await files.list(folder))
+    .filter(isKeyFileName)
+    .filter((each) => offsetsIn(each).from < log.localStartOffset)
+    .sort((a, b) => offsetsIn(b).to - offsetsIn(a).to);
+  if (name === undefined || offsetsIn(name).to <= log.logEndOffset) return undefined;
+  const file = await openIfSound(context, `${folder}/${name}`);
+  await file?.close();
+  return file?.footer;
 }
 
 export async function removeKeyFiles({ files, folder }: DerivedContext): Promise<void> {

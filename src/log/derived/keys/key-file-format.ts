@@ -62,6 +62,12 @@ export const keyFileName = (range: Pick<KeyFileRange, 'baseOffset' | 'endOffset'
 
 export const isKeyFileName = (name: string): boolean => /^\d{20}-\d{20}\.keys$/.test(name);
 
+/** The range in the name of a key file. */
+export const offsetsIn = (name: string): { readonly from: number; readonly to: number } => ({
+  from: Number(name.slice(0, 20)),
+  to: Number(name.slice(21, 41)),
+});
+
 const checksumOf = (block: Uint8Array, salt: number, index: number): number =>
   crc32c(block.subarray(0, CRC_POSITION), (salt + index) >>> 0);
 

@@ -1,11 +1,11 @@
 import { CorruptError } from '../../../codec/reader.ts';
-import { delay, nextTurn } from '../../../env/abortable.ts';
+import { delay, nextTurn, orAbort } from '../../../env/abortable.ts';
 import { partitionName } from '../../../model/ids.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { splitBatches } from '../../../records/validate-batch.ts';
 import type { DerivedContext, LiveLog } from '../derived-state.ts';
 import type { KeyFile } from './key-file.ts';
-import { closeAll, loadChain } from './key-file-chain.ts';
+import { closeAll, lastSeededFile, loadChain } from './key-file-chain.ts';
 import { writeKeyFile } from './key-file-writer.ts';
 import { KeyTables } from './key-tables.ts';
 import { findRemovedBatches } from './removed-batches.ts';
@@ -76,6 +76,21 @@ export class KeyIndex {
     if (this.#tables?.seal()) this.wake();
   }
 
+  /**
+   * How far, up to `wanted`, records can be evicted without a restart having to read them again
+   * from the bucket. It hastens the files for the rest.
+   */
+  savedBefore(wanted: number): number {
+    const tables = this.#tables;
+    const { logStartOffset, localStartOffset } = this.#log;
+    if (tables === undefined) return localStartOffset;
+    const saved = Math.max(tables.files.at(-1)?.footer.endOffset ?? 0, logStartOffset);
+    // An index that is rebuilt from the bucket may take hours, in which the disk would fill.
+    if (saved >= wanted || tables.endOffset < localStartOffset) return wanted;
+    if (tables.sealed.length === 0) this.seal();
+    return saved;
+  }
+
   /** Drops the tables. Their files are checked against the log again. */
   reload(reason?: unknown): void {
     this.#tables?.retire();
@@ -115,6 +130,7 @@ export class KeyIndex {
   /** Loads the tables, and works for them until `signal` fires. */
   async #live(signal: AbortSignal): Promise<void> {
     const { config, random, reporter } = this.#context;
+    if (this.#log.localStartOffset > this.#log.logStartOffset) await this.#awaitSeeded(signal);
     const { tombstoneDrops } = this.#log;
     const files = await loadChain(this.#context, this.#log, this.#damaged);
     this.#damaged.clear();
@@ -144,6 +160,21 @@ export class KeyIndex {
     await closeAll(tables.files);
   }
 
+  /**
+   * The last file of a seed may reach beyond the log. It would be removed as one that does not fit,
+   * so the index waits until the log has those records, or can no longer get them.
+   */
+  async #awaitSeeded(signal: AbortSignal): Promise<void> {
+    const log = this.#log;
+    const last = await lastSeededFile(this.#context, log);
+    while (
+      last &&
+      log.logEndOffset < last.endOffset &&
+      log.leaderEpochs.latestEpoch <= last.lastEpoch
+    )
+      await delay(SAFE_CHECK_MS, this.#context.timers, signal);
+  }
+
   /** Reads the batches that `apply` has not taken. */
   async #catchUp(tables: KeyTables, dropsAtLoad: number, signal: AbortSignal): Promise<void> {
     const log = this.#log;
@@ -154,7 +185,11 @@ export class KeyIndex {
         continue;
       }
       const from = tables.endOffset;
-      const read = await log.read(from, READ_BYTES, log.logEndOffset);
+      const reading = log.read(from, READ_BYTES, log.logEndOffset);
+      // A stop must not wait for the bucket.
+      const read = await (from < log.localStartOffset
+        ? orAbort(Promise.resolve(reading), signal)
+        : reading);
       if (signal.aborted) return;
       // Retention has overtaken the index.
       if (from < log.logStartOffset) return this.reload();

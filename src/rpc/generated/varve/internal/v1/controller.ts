@@ -6,6 +6,7 @@ import type { Acl, UserChange } from "../../v1/access.ts";
 import type { ListClusterEventsResponse, QueueStart } from "../../v1/admin.ts";
 import type { Error } from "../../v1/error.ts";
 import type { LetterRange } from "./dead_letters.ts";
+import type { ChangeTiersRequest, ChangeTiersResponse } from "./tier.ts";
 
 export const ConfigOperationKind = {
   CONFIG_OPERATION_KIND_UNSPECIFIED: "CONFIG_OPERATION_KIND_UNSPECIFIED",
@@ -365,6 +366,7 @@ export interface ControllerService {
   alterGroupConfigs(request: AlterGroupConfigsRequest): Promise<AlterGroupConfigsResponse>;
   changeShareGroup(request: ChangeShareGroupRequest): Promise<ChangeShareGroupResponse>;
   noteSettledLetters(request: NoteSettledLettersRequest): Promise<NoteSettledLettersResponse>;
+  changeTiers(request: ChangeTiersRequest): Promise<ChangeTiersResponse>;
   applyAccessFile(request: ApplyAccessFileRequest): Promise<ApplyAccessFileResponse>;
   registerBroker(request: RegisterBrokerRequest): Promise<RegisterBrokerResponse>;
   heartbeat(request: HeartbeatRequest): Promise<HeartbeatResponse>;

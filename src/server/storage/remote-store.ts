@@ -1,0 +1,30 @@
+import process from 'node:process';
+import { SettingError } from '../../config/setting.ts';
+import { type Env, FileError } from '../../env/ports.ts';
+import { systemFiles } from '../../env/system-files.ts';
+import { type Store, StoreError } from '../../store/store.ts';
+import { type TierConfig, tierSettings } from '../../tier/tier-config.ts';
+
+/**
+ * Opens the bucket of tiered storage without asking it, so a node starts while it is away.
+ *
+ * @throws SettingError
+ */
+export async function openBucket(
+  { url: location, keyFile: file }: TierConfig,
+  env: Env,
+): Promise<Store> {
+  const { openRemoteStore } = await import('../../store/open-store.ts');
+  try {
+    // A node in a test has its data in memory, but the key and the folder are real.
+    const key =
+      file === ''
+        ? undefined
+        : { file, text: Buffer.from(await systemFiles().readFile(file)).toString() };
+    return await openRemoteStore({ location, key }, { ...env, variables: process.env });
+  } catch (error) {
+    if (error instanceof FileError) throw new SettingError(tierSettings.keyFile.key, error.message);
+    if (error instanceof StoreError) throw new SettingError(tierSettings.url.key, error.message);
+    throw error;
+  }
+}

@@ -1,0 +1,171 @@
+import { SerialLane } from '../../env/serial-lane.ts';
+import type { PendingSweep, TierPointer } from '../../metadata/tiers.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { partitionName } from '../../model/ids.ts';
+import type { Partition } from '../../replication/partition.ts';
+import { DamageError, StoreError } from '../../store/store.ts';
+import { emptyRoot, type Root } from '../format/manifest.ts';
+import type { Ownership } from '../ownership.ts';
+import type { PartitionObjects } from '../partition-objects.ts';
+import type { TierParts } from '../tier-parts.ts';
+import { findOtherRoot } from './other-root.ts';
+import { Revision, type RootSummary } from './revision.ts';
+
+/** The manifest of a partition in one leader epoch. Its changes are committed one at a time. */
+export class LedManifest {
+  /** How often the manifest was replaced as a whole. Work that spans commits then begins again. */
+  resets = 0;
+  readonly #partition: Partition;
+  readonly #leaderEpoch: number;
+  readonly #objects: PartitionObjects;
+  readonly #ownership: Ownership;
+  readonly #parts: TierParts;
+  readonly #lane = new SerialLane();
+
+  constructor(
+    partition: Partition,
+    objects: PartitionObjects,
+    ownership: Ownership,
+    parts: TierParts,
+  ) {
+    this.#partition = partition;
+    this.#leaderEpoch = partition.leaderEpoch;
+    this.#objects = objects;
+    this.#ownership = ownership;
+    this.#parts = parts;
+  }
+
+  get isLed(): boolean {
+    return this.#partition.leaderEpoch === this.#leaderEpoch;
+  }
+
+  get pointer(): TierPointer | undefined {
+    return this.#partition.tierPointer();
+  }
+
+  /** Commits a manifest without records, at the log start. It needs no bucket. */
+  clear(): Promise<void> {
+    return this.#inTurn(async (known) => {
+      this.resets++;
+      const root = emptyRoot(Math.max(this.#partition.log.logStartOffset, known?.startOffset ?? 0));
+      await this.#commit(
+        known,
+        await this.#after(known?.revision ?? 0, root).finish([]),
+        known?.sweep,
+      );
+    });
+  }
+
+  /** Commits what `edit` does. It also drops the chunks before the log start. */
+  change(edit: (revision: Revision) => Promise<void>): Promise<void> {
+    return this.#inTurn(async (known) => {
+      const revision = this.#after(known!.revision, await this.#objects.rootOf(known!));
+      await edit(revision);
+      await this.#commit(known, await this.#finish(revision), known!.sweep);
+    });
+  }
+
+  /** Replaces a manifest that cannot be continued, or that lacks evicted records. */
+  mend(): Promise<void> {
+    return this.#inTurn(async (pointer) => {
+      const known = pointer!;
+      const { log, topicPartition } = this.#partition;
+      const reason = await this.#whyBroken(known);
+      if (reason === undefined) return;
+      // The disk has the rest, and is the better witness.
+      const evictedTo = Math.max(log.localStartOffset, known.evictedTo);
+      const found =
+        evictedTo > log.logStartOffset
+          ? await findOtherRoot(this.#objects, known, log, evictedTo)
+          : { root: emptyRoot(log.logStartOffset), revision: 0 };
+      if (found === undefined)
+        throw new StoreError(
+          `${reason}; put the objects back, or delete the records before offset ${evictedTo}`,
+        );
+      this.resets++;
+      const revision = this.#after(Math.max(known.revision, found.revision), found.root);
+      await revision.keep(Math.max(found.root.startOffset, known.startOffset), evictedTo);
+      await this.#commit({ ...known, evictedTo }, await this.#finish(revision), undefined);
+      this.#parts.logger.warn(
+        { partition: partitionName(topicPartition), reason },
+        'a manifest was replaced',
+      );
+    });
+  }
+
+  /** Begins the delete delay for all that has become garbage since this sweep was planned. */
+  swept(done: PendingSweep): Promise<void> {
+    return this.#inTurn(async (known) => {
+      if (known?.sweep?.revision !== done.revision) return;
+      const next = { ...known, revision: known.revision + 1 };
+      // Otherwise sweeps go on, as a deposed leader may leave objects at any time.
+      const isLast =
+        known.revision === done.revision &&
+        known.root === '' &&
+        !this.#partition.log.config.isTiered;
+      await (isLast
+        ? this.#send(known, { ...next, sweep: undefined })
+        : this.#commit(known, next, undefined));
+    });
+  }
+
+  async #whyBroken(pointer: TierPointer): Promise<string | undefined> {
+    const { log } = this.#partition;
+    if (log.isEvicted(pointer.endOffset))
+      return `the manifest lacks offsets ${pointer.endOffset} to ${log.localStartOffset - 1}`;
+    try {
+      const last = (await this.#objects.rootOf(pointer)).pages.at(-1);
+      if (last !== undefined) await this.#objects.page(last);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      return error.message;
+    }
+  }
+
+  #inTurn(work: (known: TierPointer | undefined) => Promise<void>): Promise<void> {
+    return this.#lane.run(async () => {
+      const isKnown = this.#parts.replicas.image.topics.has(this.#partition.topicId);
+      if (!this.isLed || !isKnown) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
+      await work(this.pointer);
+    });
+  }
+
+  #after(revision: number, root: Root): Revision {
+    return new Revision(revision + 1, root, this.#objects, this.#parts.random);
+  }
+
+  async #finish(revision: Revision): Promise<RootSummary> {
+    const { logStartOffset, leaderEpochs } = this.#partition.log;
+    // Taken together, as the log forgets the epochs before its start.
+    const epochs = [...leaderEpochs.entries];
+    if (logStartOffset > revision.root.startOffset) await revision.keep(logStartOffset);
+    const summary = await revision.finish(epochs);
+    // The objects may have gone to a folder that is no longer mounted, or to another owner.
+    await this.#ownership.confirm();
+    return summary;
+  }
+
+  /** @param pending without one, the delete delay begins with this commit */
+  #commit(
+    known: TierPointer | undefined,
+    summary: RootSummary,
+    pending: PendingSweep | undefined,
+  ): Promise<void> {
+    const { revision, root } = summary;
+    const { generation } = this.#parts.replicas.image.tiers.claim!;
+    const sweep = pending ?? { revision, root, generation };
+    return this.#send(known, { ...summary, evictedTo: known?.evictedTo ?? 0, sweep });
+  }
+
+  async #send(known: TierPointer | undefined, pointer: TierPointer): Promise<void> {
+    const {
+      topicId,
+      topicPartition: { partition },
+    } = this.#partition;
+    const knownRevision = known?.revision ?? 0;
+    await this.#parts.changeTiers({
+      pointer: { topicId, partition, leaderEpoch: this.#leaderEpoch, knownRevision, pointer },
+    });
+  }
+}

@@ -1,0 +1,46 @@
+import { expiryOf, type RetentionLimits } from '../../log/write/retention.ts';
+import { bytesOf, indexAt, type Root } from '../format/manifest.ts';
+import type { PartitionObjects } from '../partition-objects.ts';
+
+/** A log at one moment. */
+export interface LocalPart {
+  readonly logStartOffset: number;
+  readonly localStartOffset: number;
+  readonly sizeInBytes: number;
+}
+
+/**
+ * The log start that retention demands among the evicted records. Bytes that both the disk and the
+ * bucket have count once.
+ */
+export async function expiredBefore(
+  objects: PartitionObjects,
+  root: Root,
+  { logStartOffset, localStartOffset, sizeInBytes }: LocalPart,
+  limits: RetentionLimits,
+  nowMs: number,
+): Promise<number> {
+  // It leaves out a chunk that reaches beyond the offset, so the log never seems larger than it is.
+  const bytesBefore = async (end: number): Promise<number> => {
+    const at = indexAt(root.pages, end);
+    const chunks = at < root.pages.length ? await objects.page(root.pages[at]!) : [];
+    return bytesOf(root.pages.slice(0, at)) + bytesOf(chunks.slice(0, indexAt(chunks, end)));
+  };
+  let totalBytes =
+    sizeInBytes + (await bytesBefore(localStartOffset)) - (await bytesBefore(logStartOffset));
+  let startOffset = logStartOffset;
+  const evicted = objects.chunks(
+    root,
+    ({ baseOffset, endOffset }) => endOffset > logStartOffset && baseOffset < localStartOffset,
+  );
+  for await (const { endOffset, bytes, maxTimestampMs, uploadedMs } of evicted) {
+    const candidate = {
+      sizeInBytes: endOffset <= localStartOffset ? bytes : 0,
+      maxTimestampMs: maxTimestampMs < 0 ? uploadedMs : maxTimestampMs,
+    };
+    if (expiryOf(candidate, totalBytes, limits, nowMs) === null) break;
+    totalBytes -= candidate.sizeInBytes;
+    startOffset = Math.min(endOffset, localStartOffset);
+  }
+  return startOffset;
+}

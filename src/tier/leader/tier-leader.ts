@@ -1,0 +1,242 @@
+import type { Lanes } from '../../env/serial-lane.ts';
+import type { PendingSweep } from '../../metadata/tiers.ts';
+import { offset, partitionName } from '../../model/ids.ts';
+import type { Partition } from '../../replication/partition.ts';
+import { DamageError, StoreError } from '../../store/store.ts';
+import type { Ownership } from '../ownership.ts';
+import type { PartitionObjects } from '../partition-objects.ts';
+import { sweepPartition } from '../sweep.ts';
+import { Task } from '../task.ts';
+import type { TierParts } from '../tier-parts.ts';
+import { ErasurePass, erasureDelayMs, markedMs } from './erasure-pass.ts';
+import { LedManifest } from './led-manifest.ts';
+import { expiredBefore } from './remote-retention.ts';
+import type { Uploader } from './uploader.ts';
+
+/** What the tiered partitions of a broker share. */
+export interface SharedParts extends TierParts {
+  readonly ownership: Ownership;
+  readonly uploader: Uploader;
+  /** How many partitions do each kind of work at a time. */
+  readonly turns: Readonly<Record<'upload' | 'erase' | 'sweep', Lanes>>;
+}
+
+/** What the leader of a tiered partition does in one epoch: it uploads, expires, erases and sweeps. */
+export class TierLeader {
+  readonly #partition: Partition;
+  readonly #objects: PartitionObjects;
+  readonly #parts: SharedParts;
+  readonly #manifest: LedManifest;
+  readonly #tasks: Readonly<Record<'start' | 'upload' | 'expire' | 'erase' | 'sweep', Task>>;
+  /** Whether the manifest was read since the cluster last came to own the bucket. */
+  #isChecked = false;
+  /** It outlasts a failure, as a pass over a long history may meet many. */
+  #erasure: { readonly pass: ErasurePass; readonly resets: number } | undefined;
+  /** Since when the records before this offset have waited for their upload. */
+  #awaited = { endOffset: 0, sinceMs: 0 };
+
+  constructor(partition: Partition, objects: PartitionObjects, parts: SharedParts) {
+    this.#partition = partition;
+    this.#objects = objects;
+    this.#parts = parts;
+    this.#manifest = new LedManifest(partition, objects, parts.ownership, parts);
+    const task = (what: string) =>
+      new Task(what, parts, { partition: partitionName(partition.topicPartition) });
+    this.#tasks = {
+      start: task('raise the log start'),
+      upload: task('upload records'),
+      expire: task('apply retention in the bucket'),
+      erase: task('erase events in the bucket'),
+      sweep: task('remove objects'),
+    };
+  }
+
+  get isLed(): boolean {
+    return this.#manifest.isLed;
+  }
+
+  get problems(): string[] {
+    return Object.values(this.#tasks).flatMap(({ problem }) => problem ?? []);
+  }
+
+  /** The size of the segments that wait for their upload. */
+  get backlogBytes(): number {
+    const [from, to] = [this.#uploadedTo, this.#uploadableTo];
+    return this.#partition.log.segments.reduce(
+      (sum, { endOffset, sizeInBytes }) =>
+        sum + (endOffset > from && endOffset <= to ? sizeInBytes : 0),
+      0,
+    );
+  }
+
+  /** How long the oldest of them has waited, at least. */
+  get lagMs(): number {
+    return this.#isBehind ? this.#parts.clock.monotonicMs() - this.#awaited.sinceMs : 0;
+  }
+
+  tick(): void {
+    const { ownership, clock } = this.#parts;
+    const tasks = this.#tasks;
+    if (!this.#isBehind || this.#uploadedTo >= this.#awaited.endOffset)
+      this.#awaited = { endOffset: this.#uploadableTo, sinceMs: clock.monotonicMs() };
+    tasks.start.start(() => this.#raiseStart());
+    this.#isChecked &&= ownership.isOwner;
+    if (!ownership.isOwner) return;
+    tasks.upload.start(() => this.#upload());
+    tasks.erase.start(() => this.#erase());
+    tasks.sweep.start(() => this.#sweepIfDue());
+  }
+
+  /** @param nowMs null if the clock cannot be trusted */
+  checkRetention(nowMs: number | null): void {
+    this.#tasks.expire.start(async () => {
+      const { log, topicPartition } = this.#partition;
+      const { config, logStartOffset, localStartOffset, sizeInBytes } = log;
+      const { pointer } = this.#manifest;
+      const limits = { ...config, retentionMs: nowMs === null ? -1 : config.retentionMs };
+      if (pointer === undefined || !config.cleanupPolicy.includes('delete')) return;
+      if (limits.retentionMs < 0 && limits.retentionBytes < 0) return;
+      const root = await this.#objects.rootOf(pointer);
+      const local = { logStartOffset, localStartOffset, sizeInBytes };
+      const expired = await expiredBefore(this.#objects, root, local, limits, nowMs ?? 0);
+      // Meanwhile the retention may have been raised, and a queue may have come to hold records.
+      if (!this.isLed || log.config !== config) return;
+      const endOffset = Math.min(expired, this.#parts.retainedFrom(this.#partition));
+      if (endOffset <= log.logStartOffset) return;
+      this.#parts.logger.info(
+        { partition: partitionName(topicPartition), endOffset },
+        'retention deletes records in the bucket',
+      );
+      await log.advanceLogStart(offset(endOffset));
+    });
+  }
+
+  get #uploadedTo(): number {
+    return Math.max(this.#manifest.pointer?.endOffset ?? 0, this.#partition.log.logStartOffset);
+  }
+
+  /** No election takes these records back, and their transactions have ended. */
+  get #uploadableTo(): number {
+    const { config, segments, lastStableOffset } = this.#partition.log;
+    if (!config.isTiered || config.isCopyDisabled) return 0;
+    return (
+      segments.findLast(({ isFinished, endOffset }) => isFinished && endOffset <= lastStableOffset)
+        ?.endOffset ?? 0
+    );
+  }
+
+  get #isBehind(): boolean {
+    return this.#uploadedTo < this.#uploadableTo;
+  }
+
+  /** An earlier leader may have deleted more. And without tiers, all evicted records are deleted. */
+  async #raiseStart(): Promise<void> {
+    const { log, highWatermark } = this.#partition;
+    const { pointer } = this.#manifest;
+    if (pointer === undefined) return;
+    const { isTiered } = log.config;
+    const wanted = Math.max(pointer.startOffset, isTiered ? 0 : pointer.evictedTo);
+    const startOffset = offset(Math.min(wanted, highWatermark, log.flushedOffset));
+    if (startOffset > log.logStartOffset) await log.advanceLogStart(startOffset);
+    if (!isTiered && pointer.root !== '' && log.logStartOffset >= wanted)
+      await this.#manifest.clear();
+  }
+
+  async #upload(): Promise<void> {
+    const { log } = this.#partition;
+    const isDue = (): boolean =>
+      !this.#isChecked ||
+      this.#isBehind ||
+      log.logStartOffset > (this.#manifest.pointer?.startOffset ?? -1);
+    while (this.#mayWrite && isDue()) await this.#parts.turns.upload.run(() => this.#uploadSome());
+  }
+
+  get #mayWrite(): boolean {
+    return (
+      this.isLed && this.#parts.ownership.isOwner && this.#partition.log.config.isTiered === true
+    );
+  }
+
+  async #uploadSome(): Promise<void> {
+    const manifest = this.#manifest;
+    const { log } = this.#partition;
+    if (!this.#mayWrite) return;
+    const { startOffset = -1, endOffset = -1 } = manifest.pointer ?? {};
+    if (log.logStartOffset > startOffset && log.logStartOffset >= endOffset)
+      return await manifest.clear();
+    this.#isChecked = false;
+    await manifest.mend();
+    this.#isChecked = true;
+    if (!this.#isBehind && log.logStartOffset <= startOffset) return;
+    await manifest.change(async (revision) => {
+      const chunks = await this.#parts.uploader.upload(
+        this.#partition,
+        revision,
+        this.#uploadableTo,
+      );
+      if (chunks.length > 0) await revision.append(chunks);
+      const marked = chunks.find(({ markers }) => markers > 0);
+      if (marked !== undefined && revision.root.erasureSinceMs === 0)
+        revision.root = { ...revision.root, erasureSinceMs: markedMs(marked) };
+    });
+  }
+
+  get #isErasureDue(): boolean {
+    const sinceMs = this.#manifest.pointer?.erasureSinceMs ?? 0;
+    const waitedMs = this.#parts.clock.wallMs() - sinceMs;
+    return this.#mayWrite && sinceMs > 0 && waitedMs >= erasureDelayMs(this.#partition.log.config);
+  }
+
+  async #erase(): Promise<void> {
+    if (!this.#isErasureDue) return;
+    await this.#parts.turns.erase.run(async () => {
+      while (this.#isErasureDue) await this.#eraseSome();
+    });
+  }
+
+  /** Each step has a commit of its own, so uploads go on between them. */
+  async #eraseSome(): Promise<void> {
+    const { uploader, clock } = this.#parts;
+    const manifest = this.#manifest;
+    const { resets } = manifest;
+    const root = await this.#objects.rootOf(manifest.pointer!);
+    if (this.#erasure?.resets !== resets) {
+      const fresh = new ErasurePass(this.#objects, uploader, this.#parts);
+      await fresh.readMarkers(root, clock.wallMs() - this.#partition.log.config.minCompactionLagMs);
+      this.#erasure = { pass: fresh, resets };
+    }
+    const { pass } = this.#erasure;
+    const { isDone } = pass;
+    if (!isDone && pass.suspects.length === 0) return await pass.search(root);
+    await manifest.change((revision) => {
+      if (manifest.resets !== resets) throw new StoreError('the manifest was replaced');
+      return isDone ? pass.finish(revision) : pass.rewrite(revision);
+    });
+    pass.suspects = [];
+    if (isDone) this.#erasure = undefined;
+  }
+
+  async #sweepIfDue(): Promise<void> {
+    const { ownership, turns } = this.#parts;
+    const { sweep } = this.#manifest.pointer ?? {};
+    // What looks like garbage may be needed to mend the manifest.
+    const isSound = this.#isChecked || !this.#partition.log.config.isTiered;
+    if (sweep !== undefined && isSound && ownership.hasWaitedSince(sweep.generation))
+      await turns.sweep.run(() => this.#sweep(sweep));
+  }
+
+  async #sweep(sweep: PendingSweep): Promise<void> {
+    const { ownership, logger } = this.#parts;
+    if (!this.isLed) return;
+    const partition = partitionName(this.#partition.topicPartition);
+    try {
+      const objects = await sweepPartition(this.#objects, sweep, ownership);
+      if (objects > 0) logger.info({ partition, objects }, 'removed objects from the bucket');
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      // A later root may do without that object.
+      logger.error({ partition, reason: error.message }, 'a sweep was skipped');
+    }
+    await this.#manifest.swept(sweep);
+  }
+}

@@ -1,0 +1,119 @@
+import { nextTurn } from '../../env/abortable.ts';
+import { Lanes } from '../../env/serial-lane.ts';
+import { latestTimestampOf } from '../../log/format/latest-timestamp.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { offset } from '../../model/ids.ts';
+import { errorOf } from '../../model/refusal.ts';
+import { BatchView } from '../../records/batch-view.ts';
+import { emptyBatch } from '../../records/rebuild-batch.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import { CopyThrottle } from '../../replication/copy-throttle.ts';
+import type { Partition } from '../../replication/partition.ts';
+import { ChunkWriter } from '../format/chunk.ts';
+import { type ChunkEntry, endOf } from '../format/manifest.ts';
+import type { TierParts } from '../tier-parts.ts';
+import type { Revision } from './revision.ts';
+
+/** Small enough for one request, and for an erasure to rewrite. */
+const CHUNK_BYTES = 8 * 1024 * 1024;
+const CHUNKS_AT_A_TIME = 4;
+/** A change of the leader wastes at most so many. */
+const CHUNKS_PER_COMMIT = 16;
+const READ_BYTES = 1024 * 1024;
+
+/** Writes the chunks of all partitions of a broker, within one limit of memory and rate. */
+export class Uploader {
+  /** Whoever has a chunk in memory runs here. */
+  readonly lanes: Lanes = new Lanes(CHUNKS_AT_A_TIME);
+  readonly #throttle: CopyThrottle;
+  readonly #parts: TierParts;
+
+  constructor(parts: TierParts) {
+    this.#parts = parts;
+    this.#throttle = new CopyThrottle(
+      parts.tierConfig.copyBytesPerSecond,
+      parts.clock,
+      parts.timers,
+    );
+  }
+
+  /** Uploads the first records between the end of a revision and `to`. */
+  async upload(partition: Partition, revision: Revision, to: number): Promise<ChunkEntry[]> {
+    const puts: Promise<ChunkEntry>[] = [];
+    let hasFailed = false;
+    for (
+      let from = endOf(revision.root);
+      from < to && !hasFailed && puts.length < CHUNKS_PER_COMMIT;
+    ) {
+      // The next chunk is read while this one travels.
+      const isRead = Promise.withResolvers<void>();
+      const put = this.lanes.run(async () => {
+        const { writer, endOffset } = await this.#read(partition, from, to);
+        from = endOffset;
+        isRead.resolve();
+        return await this.put(revision, writer);
+      });
+      puts.push(put);
+      await Promise.race([
+        isRead.promise,
+        put.catch(() => {
+          hasFailed = true;
+        }),
+      ]);
+    }
+    // What came before a failure counts, or a bucket that often fails would never take a backlog.
+    const failedAt = (await Promise.allSettled(puts)).findIndex(
+      ({ status }) => status === 'rejected',
+    );
+    return await Promise.all(failedAt > 0 ? puts.slice(0, failedAt) : puts);
+  }
+
+  async put(revision: Revision, writer: ChunkWriter): Promise<ChunkEntry> {
+    if (this.#throttle.hasLimit)
+      await new Promise<void>((resolve) =>
+        this.#throttle.queue(() => {
+          resolve();
+          return writer.bytes;
+        }),
+      );
+    return await revision.putChunk(writer, this.#parts.clock.wallMs());
+  }
+
+  async #read(
+    partition: Partition,
+    from: number,
+    to: number,
+  ): Promise<{ readonly writer: ChunkWriter; readonly endOffset: number }> {
+    const { log, leader } = partition;
+    const chunkBytes = Math.min(CHUNK_BYTES, log.config.segmentBytes);
+    const writer = new ChunkWriter(chunkBytes, log.config.keyIndex === 'events');
+    let at = offset(from);
+    const wantsMore = (): boolean => at < to && writer.bytes < chunkBytes;
+    while (wantsMore()) {
+      // Aborted batches become empty ones, so the bucket needs no list of aborts.
+      const read = await partition.read(at, { maxBytes: READ_BYTES, isolation: 'read_committed' });
+      if (!read.ok) throw errorOf(read);
+      // The log of a follower may have other batches by now.
+      if (leader === null || partition.leader !== leader)
+        throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
+      if (read.nextOffset <= at) throw new ApiError(Errors.OFFSET_NOT_AVAILABLE);
+      for (const batch of read.batches.flatMap(splitBatches)) {
+        if (!wantsMore()) break;
+        const latestMs = at < log.uncheckedBefore ? latestTimestampOf(batch) : batch.maxTimestamp;
+        writer.add(
+          batch.baseOffset < at && batch.recordCount === 0 ? emptyFrom(batch, at) : batch,
+          latestMs,
+        );
+        at = batch.nextOffset;
+      }
+      read.release?.();
+      // Recent batches come from memory, without a turn of the event loop.
+      await nextTurn(this.#parts.timers);
+    }
+    return { writer, endOffset: at };
+  }
+}
+
+/** The cleaner joins removed batches into an empty one, of which the bucket may have a part. */
+const emptyFrom = ({ lastOffset, leaderEpoch }: BatchView, from: number): BatchView =>
+  new BatchView(emptyBatch({ baseOffset: offset(from), lastOffset, leaderEpoch }), 0);

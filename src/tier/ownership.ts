@@ -1,0 +1,175 @@
+import { randomId } from '../env/random-id.ts';
+import { listedBrokers } from '../metadata/image.ts';
+import type { BucketClaim } from '../metadata/tiers.ts';
+import { ApiError, Errors } from '../model/errors.ts';
+import { StoreError } from '../store/store.ts';
+import type { Bucket } from './bucket.ts';
+import { type Claimant, claimName, judge, newestClaims, type Verdict } from './claim-rules.ts';
+import { CLAIMS, numberIn } from './format/object-names.ts';
+import type { TierParts } from './tier-parts.ts';
+
+const RENEWAL_MS = 60_000;
+/** A cluster that runs renews its claim well within this many periods. */
+const QUIET_PERIODS = 3;
+
+export const NOT_CLAIMED = 'the cluster has not claimed the bucket yet';
+
+/**
+ * Tells whether this cluster owns its bucket. Only the owner writes, evicts and removes. The node of
+ * the active controller renews the claim: first in the metadata, and then in the bucket.
+ */
+export class Ownership {
+  /** What the bucket said when it last answered. */
+  verdict: Verdict = { state: 'unclaimed' };
+  /** Whether it has answered the last check. */
+  #isReached = false;
+  readonly #bucket: Bucket;
+  readonly #parts: TierParts;
+  readonly #periodMs: number;
+  #checkAtMs = 0;
+  #renewAtMs = 0;
+  #seenToken: string | undefined;
+
+  constructor(bucket: Bucket, parts: TierParts) {
+    const { deleteDelayMs, taskIntervalMs } = parts.tierConfig;
+    this.#bucket = bucket;
+    this.#parts = parts;
+    this.#periodMs = Math.max(taskIntervalMs, Math.min(RENEWAL_MS, deleteDelayMs / 8));
+  }
+
+  get isOwner(): boolean {
+    return this.#isReached && this.verdict.state === 'owned';
+  }
+
+  /**
+   * Whether the delete delay has passed since the claim had this generation. Renewals measure it,
+   * so it survives restarts, needs no wall clock, and stands still for a copy of the cluster.
+   */
+  hasWaitedSince(generation: number): boolean {
+    if (!this.#isReached || this.verdict.state !== 'owned') return false;
+    const renewals =
+      numberIn(this.verdict.name) - Math.max(generation, this.#claim!.firstGeneration);
+    return (renewals - 1) * this.#periodMs >= this.#parts.tierConfig.deleteDelayMs;
+  }
+
+  /** Call it regularly, one call at a time. Throws as `confirm` does, unless a claim is to come. */
+  async keep(): Promise<void> {
+    const { clock, isController } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const claim = this.#claim;
+    if (claim?.token !== this.#seenToken) {
+      // A node that has just started may be a copy, so it lets the original renew first.
+      const periods = this.#seenToken === undefined ? QUIET_PERIODS : 1;
+      this.#renewAtMs = nowMs + periods * this.#periodMs;
+      this.#seenToken = claim?.token;
+    }
+    const isDue = isController() && nowMs >= this.#renewAtMs;
+    if (this.isOwner && !isDue && nowMs < this.#checkAtMs) return;
+    this.#checkAtMs = nowMs + this.#periodMs;
+    const verdict = await this.#check();
+    if (!isController() || claim?.token !== this.#claim?.token) return;
+    if (claim === undefined) await this.#replace(claim, 1);
+    else if (verdict.state !== 'owned' || verdict.name !== claimName(claim))
+      await this.#publish(claim);
+    else if (isDue) await this.#replace(claim);
+  }
+
+  /** Asks the bucket now. @throws StoreError unless this cluster owns it */
+  async confirm(): Promise<void> {
+    if ((await this.#check()).state !== 'owned') throw new StoreError(NOT_CLAIMED);
+  }
+
+  /**
+   * Takes the bucket from whichever cluster owns it. Returns false if this one does.
+   *
+   * @throws ApiError without `force`, if the owner seems to be running
+   */
+  async adopt(force: boolean): Promise<boolean> {
+    const claims = await this.#bucket.list(CLAIMS);
+    await this.#parts.catchUp();
+    const claim = this.#claim;
+    if (judge(claim, this.#claimant, claims.keys()).state !== 'foreign') return false;
+    const [newest] = newestClaims(claims.keys());
+    const quietMs = this.#parts.clock.wallMs() - (claims.get(newest ?? '')?.modifiedMs ?? 0);
+    const waitMs = QUIET_PERIODS * this.#periodMs - quietMs;
+    if (!force && newest === undefined)
+      throw new ApiError(
+        Errors.POLICY_VIOLATION,
+        'the bucket has no claim, so it is not the one that this cluster has used; check remote.storage.url and the key, or force the adoption if that bucket is lost',
+      );
+    if (!force && waitMs > 0)
+      throw new ApiError(
+        Errors.POLICY_VIOLATION,
+        `the owner of the bucket was running ${Math.max(0, Math.round(quietMs / 1000))} s ago, and would lose records; stop it for good and wait ${Math.ceil(waitMs / 1000)} s, or force the adoption`,
+      );
+    // The gap outdoes a renewal that is on its way.
+    const highest = Math.max(claim?.generation ?? 0, newest === undefined ? 0 : numberIn(newest));
+    await this.#replace(claim, highest + QUIET_PERIODS);
+    return true;
+  }
+
+  get #claim(): BucketClaim | undefined {
+    return this.#parts.replicas.image.tiers.claim;
+  }
+
+  get #claimant(): Claimant {
+    const {
+      replicas: { image },
+      logs,
+    } = this.#parts;
+    const places = listedBrokers(image).map(({ peerAddress }) => peerAddress || logs.path);
+    return { clusterId: image.cluster!.clusterId, places };
+  }
+
+  /** @throws StoreError also if the bucket is another cluster's */
+  async #check(): Promise<Verdict> {
+    const verdict = await this.#ask().catch((error: unknown) => {
+      this.#isReached = false;
+      throw error;
+    });
+    this.verdict = verdict;
+    this.#isReached = true;
+    if (verdict.state === 'foreign') throw new StoreError(verdict.reason);
+    return verdict;
+  }
+
+  async #ask(): Promise<Verdict> {
+    const before = this.#claim?.token;
+    const names = [...(await this.#bucket.list(CLAIMS)).keys()];
+    const verdict = judge(this.#claim, this.#claimant, names);
+    // A node with another key must write no object.
+    if (verdict.state === 'owned' && this.verdict.state !== 'owned')
+      await this.#bucket.read(CLAIMS + verdict.name, () => {});
+    if (verdict.state !== 'foreign') return verdict;
+    // The metadata of this node may be older or newer than the list.
+    await this.#parts.catchUp();
+    return before === this.#claim?.token ? verdict : await this.#ask();
+  }
+
+  /** @param firstGeneration missing for a renewal */
+  async #replace(known: BucketClaim | undefined, firstGeneration?: number): Promise<void> {
+    const { random, changeTiers } = this.#parts;
+    const line =
+      firstGeneration === undefined
+        ? { ...known!, generation: known!.generation + 1, previousToken: known!.token }
+        : { generation: firstGeneration, firstGeneration, previousToken: '' };
+    const claim = { ...line, ...this.#claimant, token: randomId(random) };
+    // No broker is in service yet, and a claim without places would never count.
+    if (claim.places.length === 0) throw new StoreError(NOT_CLAIMED);
+    await changeTiers({ claim: { knownToken: known?.token ?? '', claim } });
+    await this.#publish(claim);
+  }
+
+  async #publish(claim: BucketClaim): Promise<void> {
+    const { clusterId, places, generation } = claim;
+    // The content is for people. Only the name counts.
+    await this.#bucket.put(
+      CLAIMS + claimName(claim),
+      Buffer.from(`${JSON.stringify({ clusterId, places })}\n`),
+    );
+    await this.confirm();
+    // A list that runs beside a renewal may miss the newest claim, so some older ones stay.
+    for (const name of (await this.#bucket.list(CLAIMS)).keys())
+      if (numberIn(name) < generation - QUIET_PERIODS) await this.#bucket.remove(CLAIMS + name);
+  }
+}

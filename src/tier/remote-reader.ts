@@ -1,0 +1,189 @@
+import type { Clock } from '../env/ports.ts';
+import { type BatchRange, sliceBatches } from '../log/format/batch-slice.ts';
+import type { TimedOffset } from '../log/format/time-lookup.ts';
+import {
+  type LogName,
+  type OffsetRange,
+  type RemoteRead,
+  RemoteReadError,
+  type RemoteRefusal,
+} from '../log/remote-logs.ts';
+import type { MetadataImage } from '../metadata/image.ts';
+import { pointerOf, type TierPointer } from '../metadata/tiers.ts';
+import { Errors } from '../model/errors.ts';
+import { partitionName } from '../model/ids.ts';
+import { RecentMap } from '../model/recent-map.ts';
+import { DamageError, StoreError } from '../store/store.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import type { Bucket } from './bucket.ts';
+import { BLOCK_BYTES, type Block } from './format/chunk.ts';
+import { bytesOf, type ChunkEntry, endOf, indexAt, type Root } from './format/manifest.ts';
+import { LoadCache, type Loaded, when } from './load-cache.ts';
+import { PartitionObjects } from './partition-objects.ts';
+import { firstFrom, largestIn } from './time-search.ts';
+
+/** A reader of many records loads the blocks that begin in the same stretch of this size. */
+const RANGE_BYTES = 2 * 1024 * 1024;
+const RANGES_AHEAD = 8;
+const READERS_MAX = 4_096;
+const LOGGED_EVERY_MS = 60_000;
+
+export interface RemoteReaderParts {
+  readonly bucket: Bucket;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  image(): MetadataImage;
+}
+
+/** Serves evicted records from the bucket, through one cache for all partitions. */
+export class RemoteReader {
+  readonly #parts: RemoteReaderParts;
+  /** Apart from the records, so that those never push out the way to themselves. */
+  readonly #indexes: LoadCache;
+  readonly #records: LoadCache;
+  /** Where recent reads have ended. A read that begins there belongs to a replay. */
+  readonly #ends = new RecentMap<string, true>(READERS_MAX);
+  readonly #loggedMs = new RecentMap<string, number>(READERS_MAX);
+
+  constructor(cacheBytes: number, parts: RemoteReaderParts) {
+    this.#parts = parts;
+    this.#indexes = new LoadCache(cacheBytes / 4, parts.clock);
+    this.#records = new LoadCache((cacheBytes * 3) / 4, parts.clock);
+  }
+
+  get cachedBytes(): number {
+    return this.#indexes.bytes + this.#records.bytes;
+  }
+
+  expire(): void {
+    this.#indexes.expire();
+    this.#records.expire();
+  }
+
+  objectsOf({ topicId, topicPartition: { partition } }: LogName): PartitionObjects {
+    return new PartitionObjects({ topicId, partition }, this.#parts.bucket, this.#indexes);
+  }
+
+  read(log: LogName, range: BatchRange): Loaded<RemoteRead> {
+    try {
+      const pointer = this.#covering(log, range.from, range.from + 1);
+      const objects = this.objectsOf(log);
+      const read = when(objects.rootOf(pointer), (root) => this.#readUnder(objects, root, range));
+      return read instanceof Promise ? read.catch((error) => this.#refusal(log, error)) : read;
+    } catch (error) {
+      return this.#refusal(log, error);
+    }
+  }
+
+  async offsetForTime(
+    log: LogName,
+    time: number | 'largest',
+    range: OffsetRange,
+  ): Promise<TimedOffset | undefined> {
+    try {
+      const pointer = this.#covering(log, range.from, range.to);
+      // So a search for a recent time works while the bucket is away.
+      if (time !== 'largest' && pointer.maxTimestampMs < time) return undefined;
+      const objects = this.objectsOf(log);
+      const root = await objects.rootOf(pointer);
+      return await (time === 'largest'
+        ? largestIn(objects, root, range)
+        : firstFrom(objects, root, time, range));
+    } catch (error) {
+      throw new RemoteReadError(this.#refusal(log, error).detail);
+    }
+  }
+
+  /** The metadata of this node may lag, or a recovery of the quorum may have set them back. */
+  #covering({ topicId, topicPartition }: LogName, from: number, to: number): TierPointer {
+    const pointer = pointerOf(this.#parts.image(), topicId, topicPartition.partition);
+    if (pointer !== undefined && pointer.startOffset <= from && to <= pointer.endOffset)
+      return pointer;
+    throw new StoreError(`the manifest does not cover offsets ${from} to ${to - 1}`);
+  }
+
+  #readUnder(objects: PartitionObjects, root: Root, range: BatchRange): Loaded<RemoteRead> {
+    const { from, maxBytes } = range;
+    // Look-ups by key ask for one batch, and may meet neighbours by chance.
+    const isReplay = maxBytes > 1 && this.#ends.get(objects.folder + from) === true;
+    return when(objects.chunkAt(root, from), (chunk) =>
+      when(objects.index(chunk), (index) => {
+        const wide = blocksAround(index, from);
+        const isWide = isReplay || maxBytes > BLOCK_BYTES || this.#records.has(keyOf(chunk, wide));
+        const block = index[indexAt(index, from)]!;
+        const blocks = isWide ? wide : [block];
+        const key = keyOf(chunk, blocks);
+        const { endOffset } = blocks.at(-1)!;
+        const loaded = this.#records.get(
+          key,
+          () => objects.batches(chunk, blocks),
+          ({ length }) => length,
+        );
+        // The reader's own request reports a failure.
+        if (isReplay) this.#readAhead(objects, root, endOffset).catch(() => {});
+        return when(loaded, (bytes): RemoteRead => {
+          const { start, end, nextOffset } = sliceBatches(
+            bytes,
+            block.position - blocks[0]!.position,
+            range,
+          );
+          this.#ends.set(objects.folder + nextOffset, true);
+          // A fetch that had to wait comes back for what it has loaded.
+          if (nextOffset === endOffset && loaded === bytes) this.#records.passed(key);
+          // A small view that waits for a slow client would keep the whole range in memory.
+          const batches =
+            (end - start) * 4 < bytes.length ? bytes.slice(start, end) : bytes.subarray(start, end);
+          return {
+            ok: true,
+            batches: start === end ? [] : [batches],
+            bytes: end - start,
+            nextOffset,
+          };
+        });
+      }),
+    );
+  }
+
+  async #readAhead(objects: PartitionObjects, root: Root, from: number): Promise<void> {
+    for (let at = from, count = 0; count < RANGES_AHEAD && at < endOf(root); count++) {
+      const chunk = await objects.chunkAt(root, at);
+      const blocks = blocksAround(await objects.index(chunk), at);
+      this.#records.readAhead(
+        keyOf(chunk, blocks),
+        () => objects.batches(chunk, blocks),
+        bytesOf(blocks),
+      );
+      at = blocks.at(-1)!.endOffset;
+    }
+  }
+
+  /** Clients retry this error. So they go on by themselves when an object is put back. */
+  #refusal({ topicPartition }: LogName, error: unknown): RemoteRefusal {
+    if (!(error instanceof StoreError)) throw error;
+    const { clock, logger } = this.#parts;
+    const partition = partitionName(topicPartition);
+    const isOutage = !(error instanceof DamageError);
+    const subject = isOutage ? partition : error.message;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - (this.#loggedMs.get(subject) ?? Number.NEGATIVE_INFINITY) >= LOGGED_EVERY_MS) {
+      this.#loggedMs.set(subject, nowMs);
+      logger[isOutage ? 'warn' : 'error'](
+        { partition, reason: error.message },
+        'cannot read from the bucket',
+      );
+    }
+    // Other messages name the address of the bucket, which clients need not know.
+    const why = isOutage ? 'the log of the broker says why' : error.message;
+    const detail = `the bucket cannot give these records of ${partition} now: ${why}`;
+    return { ok: false, error: Errors.KAFKA_STORAGE_ERROR, detail, isOutage };
+  }
+}
+
+const keyOf = ({ name }: ChunkEntry, blocks: readonly Block[]): string =>
+  `${name}:${blocks[0]!.position}:${blocks.length}`;
+
+function blocksAround(index: readonly Block[], at: number): Block[] {
+  const rangeOf = ({ position }: Block): number => Math.floor(position / RANGE_BYTES);
+  const wanted = rangeOf(index[indexAt(index, at)]!);
+  return index.filter((block) => rangeOf(block) === wanted);
+}

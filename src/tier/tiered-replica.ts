@@ -1,0 +1,151 @@
+import type { TierPointer } from '../metadata/tiers.ts';
+import { offset, partitionName } from '../model/ids.ts';
+import type { Partition } from '../replication/partition.ts';
+import { emptyRoot, type Root } from './format/manifest.ts';
+import { agreesWith } from './leader/other-root.ts';
+import { type SharedParts, TierLeader } from './leader/tier-leader.ts';
+import type { PartitionObjects } from './partition-objects.ts';
+import { Task } from './task.ts';
+
+/** A segment of a tiered topic is closed after this time, also if no record follows. */
+const SEGMENT_MS = 3_600_000;
+/** A short disk closes a segment of this size early. */
+const SHORT_SEGMENT_BYTES = 1024 * 1024;
+/** A follower that copies a seed asks more often. */
+const SEEDING_MS = 10_000;
+/** Without news only time makes a segment due, so the log is seldom asked. */
+const QUIET_TICKS = 10;
+
+/** What each replica of a tiered partition does: it closes segments, and evicts uploaded ones. */
+export class TieredReplica {
+  readonly partition: Partition;
+  /** Undefined while this broker does not lead. */
+  leader: TierLeader | undefined;
+  readonly #objects: PartitionObjects;
+  readonly #parts: SharedParts;
+  readonly #tasks: Readonly<Record<'look' | 'evict' | 'resume', Task>>;
+  /** The last root that this node has read itself, which shows that it has the leader's bucket. */
+  #seen: (Pick<TierPointer, 'root' | 'endOffset'> & Pick<Root, 'epochs'>) | undefined;
+  #active = { baseOffset: -1, sinceMs: 0 };
+  #ticksToEviction = 0;
+
+  constructor(partition: Partition, objects: PartitionObjects, parts: SharedParts) {
+    this.partition = partition;
+    this.#objects = objects;
+    this.#parts = parts;
+    const task = (what: string) =>
+      new Task(what, parts, { partition: partitionName(partition.topicPartition) });
+    this.#tasks = {
+      look: task('read a manifest'),
+      evict: task('evict segments'),
+      resume: task('lead behind the uploaded records'),
+    };
+  }
+
+  get pointer(): TierPointer | undefined {
+    return this.partition.tierPointer();
+  }
+
+  get problems(): string[] {
+    const own = Object.values(this.#tasks).flatMap(({ problem }) => problem ?? []);
+    return [...(this.leader?.problems ?? []), ...own];
+  }
+
+  /** @param neededBytes its share of the space that the disk lacks */
+  tick(neededBytes: number): void {
+    const { partition } = this;
+    if (!this.leader?.isLed)
+      this.leader = partition.isLed
+        ? new TierLeader(partition, this.#objects, this.#parts)
+        : undefined;
+    this.leader?.tick();
+    this.#tasks.resume.start(() => this.#resume());
+    this.#tasks.look.start(() => this.#look());
+    this.#tasks.evict.start(() => this.#evict(neededBytes));
+    this.#rollIfDue(neededBytes > 0);
+  }
+
+  /** It goes by this node's clock, as records with old timestamps would close a segment each. */
+  #rollIfDue(isShort: boolean): void {
+    const { log } = this.partition;
+    const { isTiered, isCopyDisabled, segmentMs } = log.config;
+    const { baseOffset = 0, sizeInBytes = 0 } = log.segments.at(-1) ?? {};
+    if (sizeInBytes === 0 || !isTiered || isCopyDisabled) return;
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (baseOffset !== this.#active.baseOffset) this.#active = { baseOffset, sinceMs: nowMs };
+    const isOld = nowMs - this.#active.sinceMs >= Math.min(segmentMs, SEGMENT_MS);
+    const isInTheWay = isShort && log.segmentCount === 1 && sizeInBytes >= SHORT_SEGMENT_BYTES;
+    if (this.#parts.ownership.isOwner && (isOld || isInTheWay)) log.roll();
+  }
+
+  async #look(): Promise<void> {
+    const { pointer } = this;
+    if (
+      pointer === undefined ||
+      pointer.root === this.#seen?.root ||
+      !this.#parts.ownership.isOwner
+    )
+      return;
+    const { epochs } = await this.#objects.rootOf(pointer);
+    this.#seen = { ...pointer, epochs };
+    this.#ticksToEviction = 0;
+  }
+
+  async #evict(neededBytes: number): Promise<void> {
+    const { ownership, clock, changeTiers } = this.#parts;
+    const { log, topicId, topicPartition } = this.partition;
+    const isShort = neededBytes > 0;
+    // While the bucket is away, records stay readable on the disk as long as it has room.
+    const mayEvict = (): boolean =>
+      isShort ? ownership.verdict.state === 'owned' : ownership.isOwner;
+    const seen = this.#seen;
+    if (!seen?.root || !log.config.isTiered || !mayEvict()) return;
+    const limit = isShort ? seen.endOffset : Math.min(seen.endOffset, this.#neededByFollowers);
+    if (limit <= log.localStartOffset || (!isShort && this.#ticksToEviction-- > 0)) return;
+    this.#ticksToEviction = QUIET_TICKS;
+    const { revision } = log;
+    const endOffset = await log.evictableEnd(limit, clock.wallMs(), neededBytes);
+    if (endOffset <= log.localStartOffset || !agreesWith(log, seen, endOffset)) return;
+    // From then on the controller takes no manifest without these records.
+    if (endOffset > (this.pointer?.evictedTo ?? 0))
+      await changeTiers({ eviction: { topicId, partition: topicPartition.partition, endOffset } });
+    if (mayEvict()) await log.evict(endOffset, revision);
+  }
+
+  /** A follower that evictions overtake would have to begin again and again. */
+  get #neededByFollowers(): number {
+    const { leader } = this.partition;
+    if (leader === null) return Number.POSITIVE_INFINITY;
+    if (this.#parts.clock.monotonicMs() - leader.seededAtMs < SEEDING_MS) return 0;
+    return Math.min(...Array.from(leader.subscriptions, ({ nextOffset }) => nextOffset));
+  }
+
+  /** Readers have seen the uploaded records, so they win over those of an unclean leader. */
+  async #resume(): Promise<void> {
+    const { partition, pointer } = this;
+    const { log, follower, topicPartition } = partition;
+    if (pointer === undefined || !partition.mustResumeAtBucket) return;
+    const { endOffset } = pointer;
+    const { startOffset, epochs } = log.config.isTiered
+      ? await this.#objects.rootOf(pointer)
+      : emptyRoot(endOffset);
+    if (!partition.mustResumeAtBucket || this.pointer?.revision !== pointer.revision) return;
+    const fields = { partition: partitionName(topicPartition), from: log.logEndOffset, endOffset };
+    const [logStartOffset, evictedTo] = [offset(startOffset), offset(endOffset)];
+    if (log.config.isTiered)
+      await this.#parts.changeTiers({
+        eviction: { topicId: log.topicId, partition: topicPartition.partition, endOffset },
+      });
+    if (!partition.mustResumeAtBucket) return;
+    await follower.truncate(async () => {
+      if (!partition.isBehindBucket || this.pointer?.revision !== pointer.revision) return;
+      this.#parts.logger.warn(
+        fields,
+        'a new leader lacks uploaded records, and goes on behind them',
+      );
+      const { uncheckedBefore } = log;
+      await log.truncateFullyAndStartAt(logStartOffset);
+      await log.installSeed({ logStartOffset, evictedTo, epochs, uncheckedBefore, files: [] });
+    });
+  }
+}

@@ -1,0 +1,175 @@
+import type { Timer } from '../env/ports.ts';
+import { Lanes } from '../env/serial-lane.ts';
+import { TimeSlices } from '../env/time-slices.ts';
+import type { RemoteLogs } from '../log/remote-logs.ts';
+import { emptyImage, type MetadataImage } from '../metadata/image.ts';
+import { isTiered } from '../metadata/tiers.ts';
+import type { TopicId } from '../model/ids.ts';
+import type { Partition } from '../replication/partition.ts';
+import { Bucket } from './bucket.ts';
+import type { SharedParts } from './leader/tier-leader.ts';
+import { Uploader } from './leader/uploader.ts';
+import { NOT_CLAIMED, Ownership } from './ownership.ts';
+import { RemoteReader } from './remote-reader.ts';
+import { sweepTopic } from './sweep.ts';
+import { Task } from './task.ts';
+import { meterTiers } from './tier-meters.ts';
+import type { TierParts } from './tier-parts.ts';
+import { TieredReplica } from './tiered-replica.ts';
+
+/** The tiered storage of a broker. It does nothing until a topic asks for it. */
+export class Tiers {
+  readonly bucket: Bucket;
+  readonly ownership: Ownership;
+  /** For the data directory. */
+  readonly remoteLogs: RemoteLogs;
+  readonly #parts: SharedParts;
+  readonly #reader: RemoteReader;
+  readonly #slices: TimeSlices;
+  readonly #claiming: Task;
+  readonly #purging: Task;
+  /** The topics that have `remote.storage.enable=true`. */
+  readonly #enabled = new Set<TopicId>();
+  #replicas = new Map<Partition, TieredReplica>();
+  #image: MetadataImage = emptyImage;
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(parts: TierParts) {
+    const { remoteStore, clock, timers, metrics, replicas, tierConfig } = parts;
+    const bucket = new Bucket(remoteStore, timers, metrics);
+    const ownership = new Ownership(bucket, parts);
+    const reader = new RemoteReader(tierConfig.cacheBytes, {
+      ...parts,
+      bucket,
+      image: () => replicas.image,
+    });
+    const turns = { upload: new Lanes(8), erase: new Lanes(1), sweep: new Lanes(2) };
+    this.bucket = bucket;
+    this.ownership = ownership;
+    this.#reader = reader;
+    this.#parts = { ...parts, ownership, uploader: new Uploader(parts), turns };
+    this.#slices = new TimeSlices(clock, timers);
+    this.#claiming = new Task('use the bucket', parts);
+    this.#purging = new Task('remove the objects of a purged topic', parts);
+    this.remoteLogs = {
+      read: (log, range) => reader.read(log, range),
+      offsetForTime: (log, time, range) => reader.offsetForTime(log, time, range),
+      checkRetention: ({ topicPartition: { topic, partition } }, nowMs) =>
+        this.replicaOf(replicas.partition(topic, partition))?.leader?.checkRetention(nowMs),
+    };
+    meterTiers(parts, {
+      replicas: () => [...this.#replicas.values()],
+      cachedBytes: () => reader.cachedBytes,
+      isBlocked: () => this.problem !== undefined,
+    });
+  }
+
+  /** Why this node cannot use the bucket although it has work there. */
+  get problem(): string | undefined {
+    if (!this.#needsBucket) return undefined;
+    return this.#claiming.problem ?? (this.ownership.isOwner ? this.#purging.problem : NOT_CLAIMED);
+  }
+
+  replicaOf(partition: Partition | undefined): TieredReplica | undefined {
+    return partition && this.#replicas.get(partition);
+  }
+
+  /** Call it when the replicas have carried out a change of the metadata. */
+  follow(): void {
+    const {
+      replicas: { image },
+      logger,
+      remoteStore,
+    } = this.#parts;
+    const topics: string[] = [];
+    image.topics.forEachChange(this.#image.topics, (topicId, _, topic) => {
+      if (topic === undefined || !isTiered(topic)) this.#enabled.delete(topicId);
+      else if (!this.#enabled.has(topicId)) {
+        this.#enabled.add(topicId);
+        topics.push(topic.name);
+      }
+    });
+    this.#image = image;
+    if (topics.length > 0 && remoteStore === undefined)
+      logger.warn(
+        { topics },
+        'topics have remote.storage.enable=true, but nothing moves until the nodes have remote.storage.url',
+      );
+    else if (topics.length > 0)
+      logger.info(
+        { topics, url: remoteStore!.location },
+        'old records of topics move to the bucket',
+      );
+    this.#tickLater();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.bucket.close();
+  }
+
+  get #needsBucket(): boolean {
+    const { pointers, purged } = this.#image.tiers;
+    if (this.#enabled.size > 0 || purged.size > 0) return true;
+    return [...pointers.values()].some((ofTopic) =>
+      [...ofTopic.values()].some(({ sweep }) => sweep),
+    );
+  }
+
+  #tickLater(): void {
+    const { timers, tierConfig, background } = this.#parts;
+    const isUsed =
+      this.#enabled.size > 0 || this.#replicas.size > 0 || this.#image.tiers.claim !== undefined;
+    if (this.#timer !== undefined || this.#isStopped || !isUsed) return;
+    this.#timer = timers.after(tierConfig.taskIntervalMs, () => {
+      const ticked = this.#tick().finally(() => {
+        this.#timer = undefined;
+        this.#tickLater();
+      });
+      background('look after tiered topics', ticked);
+    });
+  }
+
+  async #tick(): Promise<void> {
+    this.#reader.expire();
+    if (this.#needsBucket) this.#claiming.start(() => this.ownership.keep());
+    this.#purging.start(() => this.#sweepPurged());
+    const neededBytes = await this.#parts.logs.bytesToEvict();
+    this.#replicas = new Map(this.#findReplicas());
+    const sizeOf = ({ log }: Partition): number =>
+      neededBytes > 0 && log.config.isTiered ? log.sizeInBytes : 0;
+    const totalBytes = this.#replicas.keys().reduce((sum, each) => sum + sizeOf(each), 1);
+    for (const [partition, replica] of this.#replicas)
+      await this.#slices.run(() => {
+        if (!this.#isStopped) replica.tick((neededBytes * sizeOf(partition)) / totalBytes);
+      });
+  }
+
+  *#findReplicas(): Generator<[Partition, TieredReplica]> {
+    const { topics, tiers } = this.#image;
+    for (const topicId of new Set([...this.#enabled, ...tiers.pointers.keys()])) {
+      const { name, partitions } = topics.get(topicId)!;
+      for (const index of partitions.keys()) {
+        const partition = this.#parts.replicas.partition(name, index);
+        if (partition?.topicId !== topicId) continue;
+        const known = this.#replicas.get(partition);
+        yield [
+          partition,
+          known ?? new TieredReplica(partition, this.#reader.objectsOf(partition), this.#parts),
+        ];
+      }
+    }
+  }
+
+  async #sweepPurged(): Promise<void> {
+    const { isController, changeTiers, logger } = this.#parts;
+    for (const [topicId, generation] of this.#image.tiers.purged) {
+      if (!isController() || !this.ownership.hasWaitedSince(generation)) continue;
+      await sweepTopic(this.bucket, topicId, this.ownership);
+      await changeTiers({ sweptTopicId: topicId });
+      logger.info({ topicId }, 'removed the objects of a purged topic');
+    }
+  }
+}

@@ -1,0 +1,73 @@
+import type { Timers } from '../../../src/env/ports.ts';
+import { type Store, StoreError } from '../../../src/store/store.ts';
+import type { Scheduler } from './scheduler.ts';
+
+export interface BucketRequest {
+  readonly nodeId: number;
+  readonly operation: 'get' | 'put' | 'list' | 'remove';
+  readonly name: string;
+}
+
+export interface BucketFate {
+  /** When the request takes effect, also if its sender has died. Infinite for one that hangs. */
+  readonly afterMs?: number;
+  /** `request`: it fails without effect. `answer`: it takes effect, and fails. */
+  readonly loses?: 'request' | 'answer';
+}
+
+const ONE_WAY_MS = 5;
+
+/** A bucket on virtual time that many nodes share. */
+export class SimulatedBucket {
+  readonly objects = new Map<string, { bytes: Uint8Array; modifiedMs: number }>();
+  /** Asked at each request. */
+  fateOf: (request: BucketRequest) => BucketFate | undefined = () => undefined;
+
+  /** As one process sees it. */
+  storeOf(
+    nodeId: number,
+    scheduler: Scheduler,
+    { timers, clock }: { timers: Timers; clock: { wallMs(): number } },
+  ): Store {
+    const { objects } = this;
+    const send = <T>(operation: BucketRequest['operation'], name: string, effect: () => T) =>
+      new Promise<T>((resolve, reject) => {
+        const { afterMs = ONE_WAY_MS, loses } = this.fateOf({ nodeId, operation, name }) ?? {};
+        if (afterMs === Number.POSITIVE_INFINITY) return;
+        scheduler.after(afterMs, () => {
+          const result = loses === 'request' ? undefined : effect();
+          timers.after(ONE_WAY_MS, () =>
+            loses ? reject(new StoreError('the bucket does not answer')) : resolve(result!),
+          );
+        });
+      });
+    return {
+      location: 'the simulated bucket',
+      put(name, bytes) {
+        const object = { bytes: Uint8Array.from(bytes), modifiedMs: clock.wallMs() };
+        return send('put', name, () => void objects.set(name, object));
+      },
+      get: (name, { range } = {}) =>
+        send('get', name, () =>
+          objects.get(name)?.bytes.slice(range?.start, range && range.start + range.length),
+        ),
+      async *list(folder) {
+        yield* await send('list', folder, () =>
+          [...objects.keys()]
+            .filter((name) => name.startsWith(folder))
+            .map((name) => ({
+              ...objects.get(name)!,
+              name,
+              bytes: objects.get(name)!.bytes.length,
+            })),
+        );
+      },
+      remove: (name) => send('remove', name, () => void objects.delete(name)),
+    };
+  }
+
+  /** The names that have this text, in order. */
+  names(part = ''): string[] {
+    return [...this.objects.keys()].filter((name) => name.includes(part)).sort();
+  }
+}

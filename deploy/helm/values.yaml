@@ -98,6 +98,15 @@ clusterDomain: cluster.local
 # true starts the pods without their nodes, for commands that need a stopped node.
 maintenance: false
 
+# Tiered storage: where topics with remote.storage.enable keep their old records.
+tiers:
+  # s3://BUCKET/PREFIX. Empty: all records stay on the disks.
+  url: ""
+  # These three are as for the backup below.
+  keySecret: ""
+  envSecret: ""
+  serviceAccountName: ""
+
 # A continuous backup, in a pod of its own. It logs in with the certificate of serverSecret.
 backup:
   # s3://BUCKET/PREFIX, or a folder below /backups with claimName. Empty: no backup.

@@ -235,6 +235,33 @@ groups:
         annotations:
           summary: "The last complete backup is {{ $value | humanizeDuration }} old."
 
+      - alert: VarveBucketBlocked
+        expr: max by (varve_cluster) (varve_tier_blocked) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Nodes cannot reach the bucket of tiered storage, or the cluster does not own it."
+
+      - alert: VarveUploadsBehind
+        expr: varve_tier_upload_lag_seconds > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A segment on {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for its upload."
+
+      - alert: VarveTierWorkFailing
+        expr: varve_tier_failing_partitions + varve_tier_overdue_erasures > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot upload, evict, erase or remove records of a tiered topic."
+
+      - alert: VarveObjectsDamaged
+        expr: increase(varve_tier_damaged_reads_total[15m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has found an object in the bucket missing or damaged."
+
       - alert: VarveLoginsFailing
         expr: sum by (varve_cluster) (rate(varve_audit_events_total{event="login", ok="false"}[5m])) > 0
         for: 15m

@@ -19,6 +19,7 @@ import { type QueueUseCases, queueUseCases } from './use-cases/queues.ts';
 import { type RecordUseCases, recordUseCases } from './use-cases/records.ts';
 import { type ScheduleUseCases, scheduleUseCases } from './use-cases/schedules.ts';
 import { type ShareUseCases, shareUseCases } from './use-cases/share-groups.ts';
+import { type TierUseCases, tierUseCases } from './use-cases/tiers.ts';
 import { type TopicUseCases, topicUseCases } from './use-cases/topics.ts';
 import { type TransactionUseCases, transactionUseCases } from './use-cases/transactions.ts';
 import { authorizing, type UseCaseTable } from './use-cases/use-case.ts';
@@ -39,6 +40,7 @@ export interface UseCases
     TransactionUseCases,
     AccessUseCases,
     IncidentUseCases,
+    TierUseCases,
     BackupUseCases,
     CopyUseCases,
     ClusterUseCases {}
@@ -59,6 +61,7 @@ export const useCaseTable: UseCaseTable<UseCases> = {
   ...transactionUseCases,
   ...accessUseCases,
   ...incidentUseCases,
+  ...tierUseCases,
   ...backupUseCases,
   ...copyUseCases,
   ...clusterUseCases,

@@ -9,6 +9,8 @@ export interface ReplicasAnswer {
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
   readonly sizeBytes: number;
+  /** Missing unless the topic is tiered. */
+  readonly remoteBytes?: number;
   /** The followers. Empty after an error. */
   readonly replicas: readonly ReplicaProgress[];
 }
@@ -33,5 +35,14 @@ export function describeReplicas(
   const { log, inSync } = found.partition;
   const { logStartOffset, logEndOffset, sizeInBytes: sizeBytes } = log;
   const replicas = inSync?.progress ?? [];
-  return { error: Errors.NONE, detail: '', logStartOffset, logEndOffset, sizeBytes, replicas };
+  const remote = log.config.isTiered && { remoteBytes: found.partition.tierPointer()?.bytes ?? 0 };
+  return {
+    error: Errors.NONE,
+    detail: '',
+    logStartOffset,
+    logEndOffset,
+    sizeBytes,
+    ...remote,
+    replicas,
+  };
 }

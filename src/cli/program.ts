@@ -22,6 +22,7 @@ import { addSchedule } from './commands/schedule.ts';
 import { addSnapshot } from './commands/snapshot.ts';
 import { addStart } from './commands/start.ts';
 import { addTable } from './commands/table.ts';
+import { addTier } from './commands/tier.ts';
 import { addTopic } from './commands/topic.ts';
 import { addTransaction } from './commands/transaction.ts';
 import { addUser } from './commands/user.ts';
@@ -66,6 +67,7 @@ const commands = [
   addSchedule,
   addTransaction,
   addBackup,
+  addTier,
   addUser,
   addAcl,
   addQuota,

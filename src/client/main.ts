@@ -106,6 +106,7 @@ export type {
   ScheduleMethods,
   SchedulePage,
 } from './api/admin-schedules.ts';
+export type { DamagedObject, TieredPartition, TierMethods, TierStatus } from './api/admin-tiers.ts';
 export type {
   CreatedTopic,
   CreateTopicOptions,

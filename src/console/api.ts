@@ -266,6 +266,8 @@ export interface TopicView extends TopicSummary {
   /** The queues for whose unfinished jobs retention waits. */
   readonly heldBy: readonly string[];
   readonly partitions: readonly PartitionRow[];
+  /** Missing unless the topic has tiered storage. */
+  readonly tiers?: { readonly remoteBytes: number; readonly problems: readonly string[] };
   readonly rates: Series;
 }
 

@@ -6,6 +6,7 @@ import type { ConfigEntry } from '../client/api/admin-configs.ts';
 import type { TopicDescription } from '../client/api/admin-topics.ts';
 import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
+import { readSetting } from '../config/setting.ts';
 import { logSettings } from '../log/log-config.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS, usersFirst } from '../metadata/image.ts';
@@ -25,6 +26,7 @@ import {
   WATCHED_KEYS,
   weakeningOf,
 } from './harm.ts';
+import { harmsOfTiering, harmsOfUntiering } from './tier-harm.ts';
 
 // Asks the cluster for the facts that `harm.ts` needs. A failure becomes a warning: it must not
 // stop a change in an incident.
@@ -54,7 +56,38 @@ const TOPIC_KEYS: ReadonlyMap<string, string> = new Map(
     .filter(([, key]) => WATCHED_KEYS.includes(key)),
 );
 
-export const topicSettingHarms = (asking: Asking, topic: string, wanted: Wanted): Promise<Harm[]> =>
+export const topicSettingHarms = async (
+  asking: Asking,
+  topic: string,
+  wanted: Wanted,
+): Promise<Harm[]> => [
+  ...(await tierHarms(asking, topic, wanted)),
+  ...(await watchedHarms(asking, topic, wanted)),
+];
+
+/** Of a change of `remote.storage.enable`, in a topic that exists. */
+export const tierHarms = (asking: Asking, topic: string, wanted: Wanted): Promise<Harm[]> =>
+  orWarning(async () => {
+    const { isTiered, retentionMs } = topicLogSettings;
+    if (!keysOf(wanted).includes(isTiered.key)) return [];
+    const status = await asking.admin
+      .describeTiers({ ...limitsOf(asking), topics: [topic] })
+      .catch((error: unknown) => {
+        // A released broker takes `false`, and has no tiers.
+        if (!VarveError.is(error) || error.code !== 'UNSUPPORTED_VERSION') throw error;
+      });
+    if (status === undefined) return [];
+    if (!readSetting(isTiered, wanted.set?.[isTiered.key] ?? 'false'))
+      return harmsOfUntiering(topic, status);
+    const { entries } = (await settingsOf(asking, [topic]))[0]!;
+    const isChosen =
+      keysOf(wanted).includes(retentionMs.key) ||
+      !entries.some(({ name, source }) => name === retentionMs.key && source !== 'topic');
+    const { keptMs } = promisesOf(changed(entries, wanted, 'topic').after);
+    return harmsOfTiering(topic, status, isChosen ? undefined : keptMs);
+  });
+
+const watchedHarms = (asking: Asking, topic: string, wanted: Wanted): Promise<Harm[]> =>
   orWarning(async () => {
     if (!keysOf(wanted).some((key) => WATCHED_KEYS.includes(key))) return [];
     const { error, entries } = (await settingsOf(asking, [topic]))[0]!;
@@ -276,7 +309,8 @@ async function measure(
     // -1 says that no record is young enough.
     const expired =
       first === -1 ? records : first && Math.min(records, Math.max(0, first - log.logStartOffset));
-    sizes.set(name, { records, bytes: log.sizeBytes, expired });
+    // Some records may be on the disk and in the bucket, so this is an upper bound.
+    sizes.set(name, { records, bytes: log.sizeBytes + (log.remoteBytes ?? 0), expired });
   }
   return sizes;
 }

@@ -144,8 +144,15 @@ export class FollowedPartition {
   async seed(leader: SeedService): Promise<void> {
     const { partition } = this;
     this.#seedCopy ??= new SeedCopy(partition, this.leaderEpoch, () => this.#isOver);
+    const { log, topicPartition } = partition;
+    const from = log.logEndOffset;
     try {
       await partition.follower.truncate(() => this.#seedCopy!.run(leader));
+      if (log.localStartOffset > Math.max(from, log.logStartOffset))
+        this.#logger.info(
+          { partition: partitionName(topicPartition), from, to: log.localStartOffset },
+          'a replica begins behind the records that its leader has evicted',
+        );
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       this.#refused({ ok: false, error: error.error, detail: error.message });

@@ -16,7 +16,7 @@ const READ_MS = 20_000;
 const WRITE_MS = 60_000;
 const READS_AT_A_TIME = 32;
 
-export const NO_URL = 'this node has no remote.storage.url';
+export const NO_URL = 'remote.storage.url is not set';
 
 type Operation = 'get' | 'put' | 'list' | 'remove';
 

@@ -24,13 +24,20 @@ const ITEM_BYTES = 200;
 export class PartitionObjects {
   readonly folder: string;
   readonly bucket: Bucket;
+  readonly #id: PartitionId;
   readonly #cache: LoadCache | undefined;
 
   /** @param cache for roots, pages and indexes */
   constructor(id: PartitionId, bucket: Bucket, cache?: LoadCache) {
     this.folder = partitionFolder(id);
     this.bucket = bucket;
+    this.#id = id;
     this.#cache = cache;
+  }
+
+  /** For work that must notice a lost object, which the cache would hide. */
+  get uncached(): PartitionObjects {
+    return new PartitionObjects(this.#id, this.bucket);
   }
 
   rootOf({ root, startOffset }: TierPointer): Loaded<Root> {

@@ -10,16 +10,17 @@ const REMOVED_PER_CHECK = 1_000;
 
 /**
  * Removes the objects up to a committed revision that its root does not name. No later root can
- * name them, so even a deposed leader sweeps safely. Returns their number.
+ * name them, so even a deposed leader sweeps safely. It also tells what the root names in vain.
  */
 export async function sweepPartition(
   objects: PartitionObjects,
   { revision, root }: PendingSweep,
   ownership: Ownership,
-): Promise<number> {
+): Promise<{ readonly removed: number; readonly missing: readonly string[] }> {
   const { bucket, folder } = objects;
-  const kept = await objects.namesUnder(root);
-  const garbage = [...(await bucket.list(folder)).keys()].filter(
+  const kept = await objects.uncached.namesUnder(root);
+  const listed = await bucket.list(folder);
+  const garbage = [...listed.keys()].filter(
     (name) => numberIn(name) <= revision && !kept.has(name),
   );
   // Roots go first, so that a root which is there is whole.
@@ -27,7 +28,7 @@ export async function sweepPartition(
     isKind(name, 'root') ? 'roots' : 'rest',
   );
   for (const names of [roots, rest]) await removeAll(bucket, folder, names, ownership);
-  return garbage.length;
+  return { removed: garbage.length, missing: [...kept].filter((name) => !listed.has(name)) };
 }
 
 /** Removes all objects of a purged topic. */

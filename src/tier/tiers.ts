@@ -3,19 +3,24 @@ import { Lanes } from '../env/serial-lane.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import type { RemoteLogs } from '../log/remote-logs.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';
-import { isTiered } from '../metadata/tiers.ts';
-import type { TopicId } from '../model/ids.ts';
+import { isTiered, type TierPointer } from '../metadata/tiers.ts';
+import type { PartitionId, TopicId } from '../model/ids.ts';
 import type { Partition } from '../replication/partition.ts';
-import { Bucket } from './bucket.ts';
+import type { VerifyTierRequest, VerifyTierResponse } from '../rpc/generated/varve/v1/admin.ts';
+import { Bucket, NO_URL } from './bucket.ts';
 import type { SharedParts } from './leader/tier-leader.ts';
 import { Uploader } from './leader/uploader.ts';
 import { NOT_CLAIMED, Ownership } from './ownership.ts';
+import { PartitionObjects } from './partition-objects.ts';
 import { RemoteReader } from './remote-reader.ts';
 import { sweepTopic } from './sweep.ts';
 import { Task } from './task.ts';
 import { meterTiers } from './tier-meters.ts';
 import type { TierParts } from './tier-parts.ts';
 import { TieredReplica } from './tiered-replica.ts';
+import { verifyObjects } from './verify.ts';
+
+const VERIFYING_MS = 3_000;
 
 /** The tiered storage of a broker. It does nothing until a topic asks for it. */
 export class Tiers {
@@ -26,6 +31,7 @@ export class Tiers {
   readonly #parts: SharedParts;
   readonly #reader: RemoteReader;
   readonly #slices: TimeSlices;
+  readonly #verifying = new Lanes(1);
   readonly #claiming: Task;
   readonly #purging: Task;
   /** The topics that have `remote.storage.enable=true`. */
@@ -68,11 +74,26 @@ export class Tiers {
   /** Why this node cannot use the bucket although it has work there. */
   get problem(): string | undefined {
     if (!this.#needsBucket) return undefined;
+    if (this.#parts.remoteStore === undefined) return NO_URL;
     return this.#claiming.problem ?? (this.ownership.isOwner ? this.#purging.problem : NOT_CLAIMED);
   }
 
   replicaOf(partition: Partition | undefined): TieredReplica | undefined {
     return partition && this.#replicas.get(partition);
+  }
+
+  /** Checks objects for a few seconds. Calls take turns, as each holds some chunks in memory. */
+  verify(
+    id: PartitionId,
+    pointer: TierPointer,
+    range: Pick<VerifyTierRequest, 'fromOffset' | 'quick'>,
+  ): Promise<VerifyTierResponse> {
+    const { clock } = this.#parts;
+    const endMs = clock.monotonicMs() + VERIFYING_MS;
+    const objects = new PartitionObjects(id, this.bucket);
+    return this.#verifying.run(() =>
+      verifyObjects(objects, pointer, range, () => clock.monotonicMs() < endMs),
+    );
   }
 
   /** Call it when the replicas have carried out a change of the metadata. */

@@ -18,6 +18,7 @@ import {
   type LogCheckpoint,
   NO_INDEX,
 } from '../../src/log/format/checkpoints.ts';
+import { decodeEvictedPart, encodeEvictedPart } from '../../src/log/format/evicted-part.ts';
 import {
   IDENTITY_FILE,
   journalFile,
@@ -62,6 +63,8 @@ import { DamagedMetadataError } from '../../src/quorum/storage/damaged-metadata-
 import { INITIAL_HARD_STATE } from '../../src/quorum/storage/hard-state.ts';
 import { HardStateFile } from '../../src/quorum/storage/hard-state-file.ts';
 import type { Entry } from '../../src/raft/entry.ts';
+import { indexFormat, keysFormat } from '../../src/tier/format/chunk.ts';
+import { emptyRoot, pageFormat, rootFormat } from '../../src/tier/format/manifest.ts';
 import { registrationRecord } from '../support/broker-registration.ts';
 import type { Target } from './target.ts';
 
@@ -158,6 +161,7 @@ const logTargets: readonly Target[] = [
     weight: 2,
     corpus: [
       encodeCheckpoints([], NO_JOURNAL),
+      encodeCheckpoints([{ ...mark(0), evictedTo: 7 }, mark(1)], NO_JOURNAL),
       encodeCheckpoints([mark(0), mark(1)], { part: 2, position: 99, parts: [2, 3] }),
     ],
     run: (bytes) => void decodeCheckpoints(bytes),
@@ -387,4 +391,29 @@ async function hardState(): Promise<Uint8Array> {
   return await files.readFile('d/hard-state');
 }
 
-export const fileTargets: readonly Target[] = [...logTargets, ...metadataTargets];
+const epochs = [{ epoch: 1, startOffset: 0 }];
+const extents = [0, 10].map((baseOffset) => ({
+  ...{ baseOffset, endOffset: baseOffset + 10, bytes: 99, maxTimestampMs: 5, position: 0, crc: 1 },
+  ...{ name: 'a.chunk', markers: 1, indexBytes: 9, keyBytes: 9, uploadedMs: 6 },
+}));
+const evictedFormat = {
+  encode: (_, part) => encodeEvictedPart(part),
+  decode: (_, bytes) => decodeEvictedPart(bytes),
+};
+
+const tierTargets: readonly Target[] = [
+  ['root of a manifest', rootFormat, { ...emptyRoot(0), epochs, pages: extents }],
+  ['page of a manifest', pageFormat, extents],
+  ['index of a chunk', indexFormat, extents],
+  ['keys of a chunk', keysFormat, [1, -2]],
+  ['evicted part', evictedFormat, { logStartOffset: 0, evictedTo: 9, epochs }],
+].map(([name, { encode, decode }, value]) => ({
+  name,
+  weight: 1,
+  corpus: [encode('n', value)],
+  run: (bytes) => void decode('n', bytes),
+  refuses: isCorrupt,
+  mend: mendChecked,
+}));
+
+export const fileTargets: readonly Target[] = [...logTargets, ...metadataTargets, ...tierTargets];

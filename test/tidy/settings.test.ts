@@ -43,9 +43,11 @@ test('a key means one thing, whichever groups declare it', () => {
   expect(torn).toEqual([]);
 });
 
-test('every group is one of a node or of a topic', () => {
+test('every setting is one of a node or of a topic', () => {
   const known: AnySettingGroup[] = [...Object.values(allSettings), topicLogSettings];
-  expect([...groups.values()].filter((group) => !known.includes(group))).toEqual([]);
+  const declared = known.flatMap((group) => Object.values(group));
+  const all = [...groups.values()].flatMap((group) => Object.values(group));
+  expect(all.filter((setting) => !declared.includes(setting))).toEqual([]);
 });
 
 /** `npm run api-report` rewrites the tables. */

@@ -9,6 +9,9 @@
 {{- end }}
 {{- $scheme := ternary ", scheme: HTTPS" "" .Values.access.console }}
 {{- $settings := include "varve.settings" . | fromYaml }}
+{{- $tiers := .Values.tiers | default dict }}
+{{- with $tiers.url }}{{ $_ := set $settings "remote.storage.url" . }}{{ end }}
+{{- if $tiers.keySecret }}{{ $_ := set $settings "remote.storage.key.file" "/etc/varve/tiers/backup.key" }}{{ end }}
 {{- range $key, $value := .Values.settings }}
 {{- if kindIs "map" $value }}
 {{- fail (printf "settings.%s is nested; write each key in one piece, and with --set escape its dots: settings.num\\.partitions=3" $key) }}
@@ -43,6 +46,9 @@ spec:
       {{- end }}
     spec:
       automountServiceAccountToken: {{ .Values.access.serviceAccountToken | default false }}
+      {{- with $tiers.serviceAccountName }}
+      serviceAccountName: {{ . }}
+      {{- end }}
       # The variables of a service named varve would look like settings.
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ ternary 1 60 .Values.maintenance }}
@@ -103,6 +109,9 @@ spec:
             - {name: api, containerPort: 9096}
             {{- end }}
             - {name: http, containerPort: 9644}
+          {{- with $tiers.envSecret }}
+          envFrom: [{secretRef: {name: {{ . }}}}]
+          {{- end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -126,14 +135,25 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/varve}
+            {{- if $tiers.keySecret }}
+            - {name: tiers, mountPath: /etc/varve/tiers, readOnly: true}
+            {{- end }}
       {{- if .Values.tls.enabled }}
             - {name: peer, mountPath: /etc/varve/peer, readOnly: true}
             - {name: server, mountPath: /etc/varve/server, readOnly: true}
             {{- if .Values.access.secret }}
             - {name: access, mountPath: /etc/varve/access, readOnly: true}
             {{- end }}
+      {{- end }}
+      {{- if or .Values.tls.enabled $tiers.keySecret }}
       # The mode is 0440.
       volumes:
+      {{- end }}
+      {{- with $tiers.keySecret }}
+        - name: tiers
+          secret: {secretName: {{ . }}, defaultMode: 288}
+      {{- end }}
+      {{- if .Values.tls.enabled }}
         - name: peer
           secret: {secretName: {{ .Values.tls.peerSecret }}, defaultMode: 288}
         - name: server

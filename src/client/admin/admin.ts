@@ -13,6 +13,7 @@ import { quorumMethods } from './quorum-methods.ts';
 import { recordMethods } from './record-methods.ts';
 import { replicaMethods } from './replica-methods.ts';
 import { scheduleMethods } from './schedule-methods.ts';
+import { tierMethods } from './tier-methods.ts';
 import { topicMethods } from './topic-methods.ts';
 import { TransactionAdmin } from './transaction-admin.ts';
 import { transactionMethods } from './transaction-methods.ts';
@@ -34,6 +35,7 @@ export function createAdmin(calls: AdminCalls, queues: QueueAdmin): Admin {
     ...recordMethods(calls),
     ...replicaMethods(calls, admin),
     ...scheduleMethods(calls),
+    ...tierMethods(calls, admin),
     ...topicMethods(calls, admin),
     ...transactionMethods(calls, transactions),
   });

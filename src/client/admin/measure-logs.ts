@@ -12,7 +12,7 @@ export const PAGE_PARTITIONS = 500;
 
 export type LogExtent = Pick<
   PartitionReplicas,
-  'logStartOffset' | 'logEndOffset' | 'sizeBytes' | 'replicas'
+  'logStartOffset' | 'logEndOffset' | 'sizeBytes' | 'remoteBytes' | 'replicas'
 >;
 
 /**

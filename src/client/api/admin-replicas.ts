@@ -80,6 +80,8 @@ export interface PartitionReplicas {
   readonly replicas: readonly ReplicaProgress[];
   /** Size of the leader's segments, without indexes; 0 from a broker of an older version. */
   readonly sizeBytes: number;
+  /** The size of the records in the bucket; missing unless the topic has tiered storage. */
+  readonly remoteBytes?: number | undefined;
 }
 
 /** The methods of `Admin` for the replicas and leaders of partitions. */

@@ -8,6 +8,7 @@ import type { QuorumMethods } from './admin-quorum.ts';
 import type { RecordMethods } from './admin-records.ts';
 import type { ReplicaMethods } from './admin-replicas.ts';
 import type { ScheduleMethods } from './admin-schedules.ts';
+import type { TierMethods } from './admin-tiers.ts';
 import type { TopicMethods } from './admin-topics.ts';
 import type { TransactionMethods } from './admin-transactions.ts';
 
@@ -28,4 +29,5 @@ export interface Admin
     AccessMethods,
     ClusterMethods,
     ReplicaMethods,
+    TierMethods,
     QuorumMethods {}

@@ -13,7 +13,7 @@ import {
   usageStats,
 } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
-import { count, rate, timeInSeconds, UNKNOWN } from './format.ts';
+import { count, rate, size, timeInSeconds, UNKNOWN } from './format.ts';
 import {
   createTopic,
   deletedTopicActions,
@@ -127,6 +127,11 @@ const TABS = {
 const holdText = (queue: string): string =>
   `Retention waits for the unfinished jobs of queue ${queue}. The setting retention.ignored.queues lifts that.`;
 
+function tieredStats(topic: TopicView, remoteBytes: number): Record<string, string> {
+  const { Size: local, ...rest } = usageStats(topic);
+  return { ...rest, 'On disk': local!, 'In the bucket': size(remoteBytes) };
+}
+
 export function TopicPage({ name, params }: { name: string; params: Params }): VNode {
   const loaded = useCall('topic', { topic: name });
   const { data, error } = loaded;
@@ -141,9 +146,10 @@ export function TopicPage({ name, params }: { name: string; params: Params }): V
         {(topic) => (
           <>
             <Missing count={topic.missing} />
+            <Warnings of={topic.tiers?.problems.map((text) => `Tiered storage, ${text}`) ?? []} />
             <Stats
               of={{
-                ...usageStats(topic),
+                ...(topic.tiers ? tieredStats(topic, topic.tiers.remoteBytes) : usageStats(topic)),
                 Partitions: count(topic.partitionCount),
                 Replicas: count(topic.replicationFactor),
               }}

@@ -62,7 +62,17 @@ export async function topicView(session: Session, name: string): Promise<TopicVi
   });
   const holds = await orNothing(admin.listRetentionHolds({ ...BRIEFLY, topics: [name] }));
   const heldBy = holds?.map(({ queue }) => queue) ?? [];
-  return { ...summaryOf(topic, partitions), heldBy, partitions, rates: monitor.rates.of(name) };
+  const view = {
+    ...summaryOf(topic, partitions),
+    heldBy,
+    partitions,
+    rates: monitor.rates.of(name),
+  };
+  const remote = [...logs.values()].flatMap(({ remoteBytes }) => remoteBytes ?? []);
+  if (remote.length === 0) return view;
+  const { problems = [] } =
+    (await orNothing(admin.describeTiers({ ...BRIEFLY, topics: [name] }))) ?? {};
+  return { ...view, tiers: { remoteBytes: remote.reduce((a, b) => a + b), problems } };
 }
 
 export async function groupsView({

@@ -66,11 +66,14 @@ export class LedManifest {
   }
 
   /** Replaces a manifest that cannot be continued, or that lacks evicted records. */
-  mend(): Promise<void> {
+  mend({ trustsCache }: { readonly trustsCache: boolean }): Promise<void> {
     return this.#inTurn(async (pointer) => {
       const known = pointer!;
       const { log, topicPartition } = this.#partition;
-      const reason = await this.#whyBroken(known);
+      const reason = await this.#whyBroken(
+        known,
+        trustsCache ? this.#objects : this.#objects.uncached,
+      );
       if (reason === undefined) return;
       // The disk has the rest, and is the better witness.
       const evictedTo = Math.max(log.localStartOffset, known.evictedTo);
@@ -109,13 +112,13 @@ export class LedManifest {
     });
   }
 
-  async #whyBroken(pointer: TierPointer): Promise<string | undefined> {
+  async #whyBroken(pointer: TierPointer, objects: PartitionObjects): Promise<string | undefined> {
     const { log } = this.#partition;
     if (log.isEvicted(pointer.endOffset))
       return `the manifest lacks offsets ${pointer.endOffset} to ${log.localStartOffset - 1}`;
     try {
-      const last = (await this.#objects.rootOf(pointer)).pages.at(-1);
-      if (last !== undefined) await this.#objects.page(last);
+      const last = (await objects.rootOf(pointer)).pages.at(-1);
+      if (last !== undefined) await objects.page(last);
       return undefined;
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;

@@ -30,6 +30,8 @@ export class TierLeader {
   readonly #tasks: Readonly<Record<'start' | 'upload' | 'expire' | 'erase' | 'sweep', Task>>;
   /** Whether the manifest was read since the cluster last came to own the bucket. */
   #isChecked = false;
+  /** What the last sweep has found. */
+  #damage: string | undefined;
   /** It outlasts a failure, as a pass over a long history may meet many. */
   #erasure: { readonly pass: ErasurePass; readonly resets: number } | undefined;
   /** Since when the records before this offset have waited for their upload. */
@@ -56,7 +58,9 @@ export class TierLeader {
   }
 
   get problems(): string[] {
-    return Object.values(this.#tasks).flatMap(({ problem }) => problem ?? []);
+    return Object.values(this.#tasks)
+      .flatMap(({ problem }) => problem ?? [])
+      .concat(this.#damage ?? []);
   }
 
   /** The size of the segments that wait for their upload. */
@@ -164,8 +168,9 @@ export class TierLeader {
     const { startOffset = -1, endOffset = -1 } = manifest.pointer ?? {};
     if (log.logStartOffset > startOffset && log.logStartOffset >= endOffset)
       return await manifest.clear();
+    const trustsCache = this.#isChecked;
     this.#isChecked = false;
-    await manifest.mend();
+    await manifest.mend({ trustsCache });
     this.#isChecked = true;
     if (!this.#isBehind && log.logStartOffset <= startOffset) return;
     await manifest.change(async (revision) => {
@@ -230,13 +235,18 @@ export class TierLeader {
     if (!this.isLed) return;
     const partition = partitionName(this.#partition.topicPartition);
     try {
-      const objects = await sweepPartition(this.#objects, sweep, ownership);
-      if (objects > 0) logger.info({ partition, objects }, 'removed objects from the bucket');
+      const { removed, missing } = await sweepPartition(this.#objects, sweep, ownership);
+      if (removed > 0) logger.info({ partition, removed }, 'removed objects from the bucket');
+      if (missing.length > 0)
+        throw new DamageError(this.#objects.folder + missing[0], 'is missing in the bucket');
+      this.#damage = undefined;
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
-      // A later root may do without that object.
-      logger.error({ partition, reason: error.message }, 'a sweep was skipped');
+      logger.error({ partition, reason: error.message }, 'the bucket has lost an object');
+      this.#damage = `at the last sweep, ${error.message}; "varve tier verify" names all such objects`;
+      this.#isChecked = false;
     }
+    // Also after damage, as a later root may do without that object.
     await this.#manifest.swept(sweep);
   }
 }

@@ -3,6 +3,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statfsSync,
   truncateSync,
@@ -64,6 +65,8 @@ async function prepare(folder: string): Promise<Scene> {
     ...['log.flush.stall.ms=3000', 'log.tail.cache.bytes=0', 'group.lag.interval.ms=100'],
     ...['offsets.topic.num.partitions=1', `peer.tls.ca.file=${folder}/peer/ca.crt`],
     'transaction.max.timeout.ms=10000',
+    ...[`remote.storage.url=${folder}/bucket`, 'remote.storage.delete.delay.ms=1s'],
+    'remote.log.manager.task.interval.ms=100',
     `access.audit.file=${folder}/audit/log`,
     ...[`peer.tls.cert.file=${folder}/peer/tls.crt`, `peer.tls.key.file=${folder}/peer/tls.key`],
   ].flatMap((setting) => ['--set', setting]);
@@ -100,6 +103,26 @@ async function expectAlerts(
   });
   for (const name of names) scene.proven.add(name);
   return recording;
+}
+
+/** For an alert that takes too long to fire in a real cluster. */
+async function expectTimelines(
+  folder: string,
+  name: string,
+  timelines: readonly { series: string; values: string; firesByMinute: Record<number, boolean> }[],
+): Promise<void> {
+  const tests = timelines.map(({ series, values, firesByMinute }) => ({
+    interval: '1m',
+    input_series: [{ series, values }],
+    promql_expr_test: Object.entries(firesByMinute).map(([minute, fires]) => ({
+      expr: `count(ALERTS{alertname="${name}",alertstate="firing"})`,
+      eval_time: `${minute}m`,
+      exp_samples: fires ? [{ labels: '{}', value: 1 }] : [],
+    })),
+  }));
+  const rules = [deployPath('prometheus/alerts.yaml')];
+  writeFileSync(`${folder}/${name}.json`, JSON.stringify({ rule_files: rules, tests }));
+  await promtool('test', 'rules', `${folder}/${name}.json`);
 }
 
 /** Leaves this share of the disk free. */
@@ -193,25 +216,47 @@ export const alertSuite: Suite<Scene> = {
       deepStrictEqual((await recording.fired()).includes('VarveBackupTooOld'), false);
     },
     'frequent backups that stop, but not a few by hand': async ({ folder }) => {
-      const expr = 'count(ALERTS{alertname="VarveBackupTooOld",alertstate="firing"})';
-      const timeline = (values: string, firesByMinute: Record<number, boolean>) => ({
-        interval: '1m',
-        input_series: [
-          { series: 'varve_backup_last_timestamp_seconds{varve_cluster="main"}', values },
-        ],
-        promql_expr_test: Object.entries(firesByMinute).map(([minute, fires]) => ({
-          expr,
-          eval_time: `${minute}m`,
-          exp_samples: fires ? [{ labels: '{}', value: 1 }] : [],
-        })),
-      });
-      const tests = [
-        timeline('0+60x70 4200x1600', { 73: false, 76: true, 1500: true, 1632: true }),
-        timeline('0+60x5 300x1600', { 1500: false, 1570: true }),
-      ];
-      const rules = [deployPath('prometheus/alerts.yaml')];
-      writeFileSync(`${folder}/backups.json`, JSON.stringify({ rule_files: rules, tests }));
-      await promtool('test', 'rules', `${folder}/backups.json`);
+      const series = 'varve_backup_last_timestamp_seconds{varve_cluster="main"}';
+      await expectTimelines(folder, 'VarveBackupTooOld', [
+        {
+          series,
+          values: '0+60x70 4200x1600',
+          firesByMinute: { 73: false, 76: true, 1500: true, 1632: true },
+        },
+        { series, values: '0+60x5 300x1600', firesByMinute: { 1500: false, 1570: true } },
+      ]);
+    },
+    'a bucket that has lost objects, refuses uploads, or has another owner': async (scene) => {
+      const admin = scene.client.admin();
+      const bucket = `${scene.folder}/bucket`;
+      const configs = { 'remote.storage.enable': true, 'segment.ms': 100, 'local.retention.ms': 0 };
+      const { topicId } = await admin.createTopic({ name: 'old', configs });
+      await scene.send('old');
+      await until('the record is evicted', async () =>
+        (await admin.describeTiers()).partitions.some(({ evictedTo }) => evictedTo > 0),
+      );
+      renameSync(`${bucket}/tiers/${topicId}`, `${bucket}/lost`);
+      await expectAlerts(scene, ['VarveObjectsDamaged'], () =>
+        admin.verifyTier({ topic: 'old', partition: 0 }),
+      );
+      // A file in the place of the topic's folder refuses its uploads.
+      writeFileSync(`${bucket}/tiers/${topicId}`, '');
+      await scene.send('old');
+      await expectAlerts(scene, ['VarveTierWorkFailing']);
+      rmSync(`${bucket}/tiers/${topicId}`);
+      writeFileSync(`${bucket}/tiers/owner/000001000000-${'x'.repeat(22)}.claim`, '');
+      await expectAlerts(scene, ['VarveBucketBlocked']);
+      await admin.adoptBucket({ force: true });
+      await admin.deleteTopic('old', { purge: true });
+    },
+    'an upload that waits for 20 minutes': async ({ folder, proven }) => {
+      const timeline = {
+        series: 'varve_tier_upload_lag_seconds',
+        values: '0+60x30 0x5',
+        firesByMinute: { 19: false, 22: true, 33: false },
+      };
+      await expectTimelines(folder, 'VarveUploadsBehind', [timeline]);
+      proven.add('VarveUploadsBehind');
     },
     'a transaction whose coordinator has lost its state': async (scene) => {
       const admin = scene.client.admin();

@@ -142,6 +142,16 @@ export const kubernetesSuite: Suite<ApiServer> = {
       const folder = { destination: '/backups/a', claimName: 'far', keySecret: 'key' };
       await api.validate(await renderChart({ backup: folder }), 5);
     },
+    'it accepts the chart with tiered storage': async (api) => {
+      const tiers = {
+        url: 's3://b/c',
+        keySecret: 'key',
+        envSecret: 'aws',
+        serviceAccountName: 'a',
+      };
+      for (const enabled of [true, false])
+        await api.validate(await renderChart({ tiers, tls: { enabled } }), 4);
+    },
     'it accepts the chart with an address for outsiders': async (api) => {
       const service = {
         type: 'LoadBalancer',

@@ -60,8 +60,7 @@ test.for([
   expect(told(await world.produce([item('t', 0, makeBatch())]))).toEqual(['1 NONE']);
 });
 
-test('a promise that cannot be kept is refused, and so is an invalid value without effect', async () => {
-  await expect(described({ 'remote.storage.enable': 'true' })).rejects.toThrow('no tiered storage');
+test('an invalid value is refused, also of a setting without effect', async () => {
   await expect(described({ 'flush.ms': 'soon' })).rejects.toThrow('flush.ms');
   const replicas = { 'leader.replication.throttled.replicas': 'all' };
   await expect(described(replicas)).rejects.toThrow('PARTITION:BROKER');

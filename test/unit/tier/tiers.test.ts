@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { numbers, padded, SWEPT_MS, tierWorld } from '../../support/tier-world.ts';
+import { emptyImage, imageRecords, replayAll } from '../../../src/metadata/image.ts';
+import {
+  decodeMetadataRecord,
+  encodeMetadataRecord,
+} from '../../../src/metadata/metadata-record-codec.ts';
+import { tierRecords } from '../../../src/metadata/tiers.ts';
+import { numbers, padded, SWEPT_MS, TIERED, tierWorld } from '../../support/tier-world.ts';
 
 test('old records leave all disks, and are replayed at their offsets', async () => {
   const { fill, replay, replica, run, servers } = await tierWorld({ nodes: 3 });
@@ -71,4 +77,87 @@ test('a deleted topic keeps its objects until it is purged', async () => {
   await pass(SWEPT_MS);
   expect(bucket.names()).toEqual(bucket.names('.claim'));
   expect(services().replicas.image.tiers.purged.size).toBe(0);
+});
+
+test('a topic that exists can be tiered, and turning that off deletes only what has left a disk', async () => {
+  const configs = { 'remote.storage.enable': 'false', 'local.retention.bytes': '40000' };
+  const { fill, admin, run, pass, bucket, replay } = await tierWorld({ nodes: 3, configs });
+  const alter = async (set) =>
+    (await run(admin.alterConfigs([{ name: 't', set }])))[0].error?.message;
+  await fill(100);
+  expect(bucket.names()).toEqual([]);
+  await alter({ 'remote.storage.enable': true });
+  await pass(3_000);
+  expect((await run(admin.describeTiers())).partitions).toMatchObject([
+    { evictedTo: 60, uploadedTo: 90, backlogBytes: 0 },
+  ]);
+  const off = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };
+  expect(await alter({ 'remote.storage.enable': false })).toMatch(
+    'add remote.log.delete.on.disable',
+  );
+  expect(await alter({ ...off, 'deletion.protection': true })).toMatch('deletion.protection');
+  expect(await alter({ ...off, 'cleanup.policy': 'compact' })).toMatch('still has records');
+  expect(await alter(off)).toBeUndefined();
+  await pass(2 * SWEPT_MS);
+  expect(await run(replay())).toEqual(numbers(60, 100));
+  expect(bucket.names()).toEqual(bucket.names('.claim'));
+  // The bucket may be given up now.
+  const requests = [];
+  bucket.fateOf = (request) => void requests.push(request);
+  await pass(SWEPT_MS);
+  expect(requests).toEqual([]);
+  await alter({ 'remote.storage.enable': true });
+  await fill(100);
+  expect(await run(replay())).toEqual(numbers(60, 200));
+});
+
+test.for([
+  ['u', { 'cleanup.policy': 'compact,delete' }, 'compaction does not reach'],
+  ['u', { 'key.index': 'table' }, 'compaction does not reach'],
+  ['u', { 'key.index': 'events', 'remote.log.copy.disable': true }, 'markers'],
+  ['u', { 'errors.deadletterqueue.group.enable': true }, 'dead letters'],
+  ['__u', {}, 'internal topic'],
+])('topic %s with %o cannot be tiered', async ([name, configs, reason]) => {
+  const { admin, run } = await tierWorld();
+  await expect(
+    run(admin.createTopic({ name, configs: { ...TIERED, ...configs } })),
+  ).rejects.toThrow(reason);
+});
+
+test('a tiered topic takes no dead letters, and a store that has evicted stays tiered', async () => {
+  const { admin, run, fill } = await tierWorld({ configs: { 'key.index': 'events' } });
+  await run(admin.createTopic({ name: 'jobs' }));
+  await expect(run(admin.createQueue('q', { topics: ['jobs'], deadLetters: 't' }))).rejects.toThrow(
+    'without tiered storage',
+  );
+  await fill(20, () => ({ key: 'k' }));
+  const set = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };
+  expect((await run(admin.alterConfigs([{ name: 't', set }])))[0].error.message).toMatch(
+    'a part of a history',
+  );
+});
+
+test('a start without the checkpoints does not take the evicted records for deleted', async () => {
+  const { fill, servers, run, start, pass, replay } = await tierWorld();
+  await fill(50);
+  await servers.stop(1);
+  const { machine } = servers.node(1);
+  machine.restart();
+  await run(machine.env.files.removeFile('/data/durable-marks'));
+  await start(1);
+  await pass(SWEPT_MS);
+  expect(await run(replay())).toEqual(numbers(0, 50));
+});
+
+test('the metadata of tiers survive a snapshot', async () => {
+  const { fill, admin, run, pass, services } = await tierWorld();
+  await run(admin.createTopic({ name: 'u', configs: TIERED }));
+  await fill(20);
+  await run(admin.deleteTopic('u', { purge: true }));
+  await pass(100);
+  const { image } = services().replicas;
+  const records = [...imageRecords(image)].map(encodeMetadataRecord).map(decodeMetadataRecord);
+  const copied = [...tierRecords(replayAll(emptyImage, records, image.position - 1).tiers)];
+  expect(copied.map(({ type }) => type)).toEqual(['bucket-claim', 'tier-purge', 'tier-pointer']);
+  expect(copied).toEqual([...tierRecords(image.tiers)]);
 });

@@ -1,10 +1,12 @@
 import type { Command } from 'commander';
-import type { CreatedTopic } from '../../../client/main.ts';
+import type { Admin, CreatedTopic } from '../../../client/main.ts';
+import { tierHarms } from '../../../operations/harm-survey.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { addAdminOptions, type OptionsOf } from '../../declare.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import type { KeyIndex } from '../../keyed-topics.ts';
 import { addKeyValue, wholeNumber } from '../../option-values.ts';
+import { askingOf, warnOfHarm } from '../../warn-of-harm.ts';
 import { type CommandResult, withAdmin } from '../../with-admin.ts';
 
 const createCommand = (noun: Command, description: string, partitionsHelp: string) =>
@@ -27,6 +29,7 @@ export function addCreate(noun: Command, context: CommandContext): void {
   addAdminOptions(create).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       const topic = await admin.createTopic({ name, ...specOf(options) }, call);
+      await warnOfTiers(admin, name, options, context);
       return resultOf(`created topic ${name}`, topic);
     }),
   );
@@ -55,9 +58,24 @@ export function addKeyedCreate(
       const topic = await (kind === 'events'
         ? admin.createEventStore(name, { ...spec, snapshots })
         : admin.createTable(name, spec));
+      await warnOfTiers(admin, name, options, context);
       return resultOf(`topic ${name} is ready`, topic);
     });
   });
+}
+
+async function warnOfTiers(
+  admin: Admin,
+  name: string,
+  { config }: CreateOptions,
+  context: CommandContext,
+): Promise<void> {
+  const harms = await tierHarms(askingOf(admin, context), name, { set: config });
+  await warnOfHarm(
+    harms.filter(({ deletes }) => !deletes),
+    { yes: true },
+    context,
+  );
 }
 
 const specOf = ({ partitions, replicationFactor, config = {} }: CreateOptions) => ({

@@ -1,7 +1,14 @@
 import type { Command } from 'commander';
 import { orNothing } from '../../../client/admin/briefly.ts';
-import type { Admin, ConfigEntry, TopicDescription } from '../../../client/main.ts';
+import type {
+  Admin,
+  ConfigEntry,
+  TieredPartition,
+  TopicDescription,
+} from '../../../client/main.ts';
 import { hasNoEffect } from '../../../log/inert-settings.ts';
+import { printable } from '../../../model/printable.ts';
+import { sizeText } from '../../../model/quantities.ts';
 import { formatColumns } from '../../columns.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { addAdminOptions } from '../../declare.ts';
@@ -38,9 +45,21 @@ export function addDescribe(noun: Command, context: CommandContext): void {
       // An older broker does not know this call.
       const holds = await orNothing(admin.listRetentionHolds({ topics: readable, signal }));
       const holdsOf = Map.groupBy(holds ?? [], ({ topic }) => topic);
+      const tiered = readable.filter((topic) =>
+        entriesOf
+          .get(topic)
+          ?.some(({ name, value }) => name === 'remote.storage.enable' && value === 'true'),
+      );
+      const tiers =
+        tiered.length === 0
+          ? undefined
+          : await orNothing(admin.describeTiers({ topics: tiered, signal }));
+      for (const problem of tiers?.problems ?? []) errors.tell(`warning: ${printable(problem)}\n`);
+      const sizesOf = Map.groupBy(tiers?.partitions ?? [], ({ topic }) => topic);
       const described = found.map((topic) => ({
         topic,
         entries: entriesOf.get(topic.name) ?? [],
+        sizes: new Map(sizesOf.get(topic.name)?.map((each) => [each.partition, each])),
         heldBy: holdsOf.get(topic.name)?.map(({ queue }) => queue),
       }));
       return {
@@ -72,11 +91,13 @@ async function withReadableSettings(
 interface Described {
   readonly topic: TopicDescription;
   readonly entries: readonly ConfigEntry[];
+  /** By partition; empty unless the topic is tiered. */
+  readonly sizes: ReadonlyMap<number, TieredPartition>;
   /** The queues for whose jobs retention waits. */
   readonly heldBy: readonly string[] | undefined;
 }
 
-const topicJson = ({ topic, entries, heldBy }: Described) => ({
+const topicJson = ({ topic, entries, sizes, heldBy }: Described) => ({
   name: topic.name,
   topicId: topic.topicId,
   internal: topic.internal,
@@ -90,6 +111,8 @@ const topicJson = ({ topic, entries, heldBy }: Described) => ({
       replicaIds,
       isrIds,
       offlineIds,
+      localBytes: sizes.get(partition)?.localBytes,
+      remoteBytes: sizes.get(partition)?.remoteBytes,
     }),
   ),
   configs: entries.map(({ name, value, source }) => ({
@@ -100,7 +123,10 @@ const topicJson = ({ topic, entries, heldBy }: Described) => ({
   })),
 });
 
-function topicText({ topic, entries, heldBy }: Described): string {
+const sizeCells = (sizes: TieredPartition | undefined): string[] =>
+  sizes === undefined ? ['-', '-'] : [sizes.localBytes, sizes.remoteBytes].map(sizeText);
+
+function topicText({ topic, entries, sizes, heldBy }: Described): string {
   const settings = entries
     .filter(({ source }) => source !== 'default')
     .map(({ name, value, source }) => [
@@ -116,6 +142,7 @@ function topicText({ topic, entries, heldBy }: Described): string {
       replicaIds.join(','),
       isrIds.join(','),
       offlineIds.join(','),
+      ...(sizes.size === 0 ? [] : sizeCells(sizes.get(partition))),
     ],
   );
   return [
@@ -126,7 +153,18 @@ function topicText({ topic, entries, heldBy }: Described): string {
     heldBy
       ? `retention waits for the unfinished jobs of queue ${heldBy.join(', ')}; the setting retention.ignored.queues lifts that\n`
       : '',
-    formatColumns(['PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'IN-SYNC', 'OFFLINE'], partitions),
+    formatColumns(
+      [
+        'PARTITION',
+        'LEADER',
+        'EPOCH',
+        'REPLICAS',
+        'IN-SYNC',
+        'OFFLINE',
+        ...(sizes.size === 0 ? [] : ['LOCAL', 'REMOTE']),
+      ],
+      partitions,
+    ),
     settings.length === 0 ? '' : formatColumns(['SETTING', 'VALUE', 'SOURCE'], settings),
   ].join('');
 }

@@ -39,7 +39,7 @@ const COMMANDS = [
   'kafka-configs --alter --topic none --add-config retention.ms=1',
   'kafka-configs --alter --topic same --add-config colour=red',
   'kafka-configs --alter --topic same --add-config retention.ms=soon',
-  'kafka-configs --alter --topic same --add-config remote.storage.enable=true',
+  'kafka-configs --alter --topic same --add-config remote.storage.enable=true,cleanup.policy=compact',
   'kafka-configs --alter --topic same --add-config min.cleanable.dirty.ratio=1,compression.type=zstd',
   'kafka-configs --alter --topic same --delete-config colour,flush.ms',
   'kafka-configs --describe --topic same',

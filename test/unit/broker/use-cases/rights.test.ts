@@ -140,6 +140,7 @@ test('few use cases begin without a right', () => {
     'allowedOperations',
     'may',
     'confirmMetadata',
+    'describeTiers',
     'describeCluster',
   ]);
 });

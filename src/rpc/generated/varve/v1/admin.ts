@@ -571,6 +571,7 @@ export interface PartitionReplicas {
   readonly logEndOffset: number;
   readonly replicas: readonly ReplicaProgress[];
   readonly sizeBytes: number;
+  readonly remoteBytes?: number | undefined;
 }
 
 export interface ReplicaProgress {
@@ -835,6 +836,60 @@ export interface QueuePartition {
   readonly holdsRetention: boolean;
 }
 
+export interface DescribeTiersRequest {
+  readonly topics: readonly string[];
+}
+
+export interface DescribeTiersResponse {
+  readonly hasUrl: boolean;
+  readonly url: string;
+  readonly problem: string;
+  readonly purgedTopics: number;
+  readonly replicas: readonly TieredReplica[];
+}
+
+export interface TieredReplica {
+  readonly topic: string;
+  readonly partition: number;
+  readonly isLeader: boolean;
+  readonly logStartOffset: number;
+  readonly evictedTo: number;
+  readonly uploadedTo: number;
+  readonly localBytes: number;
+  readonly remoteBytes: number;
+  readonly backlogBytes: number;
+  readonly erasureSinceMs: number;
+  readonly problems: readonly string[];
+}
+
+export interface VerifyTierRequest {
+  readonly topic: string;
+  readonly partition: number;
+  readonly fromOffset: number;
+  readonly quick: boolean;
+}
+
+export interface VerifyTierResponse {
+  readonly nextOffset?: number | undefined;
+  readonly bytes: number;
+  readonly damaged: readonly DamagedObject[];
+}
+
+export interface DamagedObject {
+  readonly name: string;
+  readonly problem: string;
+  readonly fromOffset: number;
+  readonly endOffset: number;
+}
+
+export interface AdoptBucketRequest {
+  readonly force: boolean;
+}
+
+export interface AdoptBucketResponse {
+  readonly adopted: boolean;
+}
+
 export interface AdminService {
   getCapabilities(request: GetCapabilitiesRequest): Promise<GetCapabilitiesResponse>;
   describeCluster(request: DescribeClusterRequest): Promise<DescribeClusterResponse>;
@@ -861,6 +916,9 @@ export interface AdminService {
   transferLeadership(request: TransferLeadershipRequest): Promise<TransferLeadershipResponse>;
   replaceBroker(request: ReplaceBrokerRequest): Promise<ReplaceBrokerResponse>;
   beginPartitionAnew(request: BeginPartitionAnewRequest): Promise<BeginPartitionAnewResponse>;
+  describeTiers(request: DescribeTiersRequest): Promise<DescribeTiersResponse>;
+  verifyTier(request: VerifyTierRequest): Promise<VerifyTierResponse>;
+  adoptBucket(request: AdoptBucketRequest): Promise<AdoptBucketResponse>;
   upgradeCluster(request: UpgradeClusterRequest): Promise<UpgradeClusterResponse>;
   reassignPartitions(request: ReassignPartitionsRequest): Promise<ReassignPartitionsResponse>;
   describeReplicas(request: DescribeReplicasRequest): Promise<DescribeReplicasResponse>;

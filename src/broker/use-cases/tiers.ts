@@ -1,0 +1,117 @@
+import { type TopicImage, topicByName, topicsByName } from '../../metadata/image.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
+import { hasRemoteRecords, isTiered, pointerOf } from '../../metadata/tiers.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { TIERS_LEVEL } from '../../model/features.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type {
+  AdoptBucketRequest,
+  AdoptBucketResponse,
+  DescribeTiersRequest,
+  DescribeTiersResponse,
+  TieredReplica,
+  VerifyTierRequest,
+  VerifyTierResponse,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import { StoreError } from '../../store/store.ts';
+import { NO_URL } from '../../tier/bucket.ts';
+import { onCluster, onTopic } from './rights.ts';
+import type { Context, UseCaseTable } from './use-case.ts';
+
+/** The reasons name the bucket, and quote its answers. */
+const HIDDEN = 'the bucket has a problem, which only those see who may describe the cluster';
+
+export interface TierUseCases {
+  describeTiers(request: DescribeTiersRequest): DescribeTiersResponse;
+  verifyTier(request: VerifyTierRequest): Promise<VerifyTierResponse>;
+  adoptBucket(request: AdoptBucketRequest): Promise<AdoptBucketResponse>;
+}
+
+export const tierUseCases: UseCaseTable<TierUseCases> = {
+  describeTiers: {
+    isSync: true,
+    needs: () => [],
+    run(context, request) {
+      const { replicas, tiers, remoteStore, access, caller } = context;
+      const { image } = replicas;
+      const seesAll = access.shows(caller, onCluster('Describe'));
+      const shown = (problem: string): string => (seesAll ? problem : HIDDEN);
+      const topics: TopicImage[] =
+        request.topics.length === 0
+          ? topicsByName(image)
+          : [...new Set(request.topics)].flatMap((name) => topicByName(image, name) ?? []);
+      return {
+        hasUrl: remoteStore !== undefined,
+        url: (seesAll && remoteStore?.location) || '',
+        problem: tiers.problem === undefined ? '' : shown(tiers.problem),
+        purgedTopics: seesAll ? image.tiers.purged.size : 0,
+        replicas: topics
+          .filter((topic) => isTiered(topic) || hasRemoteRecords(image, topic.topicId))
+          .filter(({ name }) => access.shows(caller, onTopic('Describe', name)))
+          .flatMap(({ name, partitions }) =>
+            partitions.flatMap((_, index) => replicas.partition(name, index) ?? []),
+          )
+          .map((partition) => describeReplica(context, partition, shown)),
+      };
+    },
+  },
+  verifyTier: {
+    needs: ({ topic }) => [onCluster('Describe'), onTopic('Read', topic)],
+    async run(context, { topic: name, partition, ...range }) {
+      const { image } = context.replicas;
+      const topic = topicByName(image, name);
+      if (topic?.partitions[partition] === undefined)
+        throw new ApiError(
+          Errors.UNKNOWN_TOPIC_OR_PARTITION,
+          `the topic has no partition ${partition}`,
+        );
+      const { topicId } = topic;
+      const pointer = pointerOf(image, topicId, partition);
+      if (!pointer?.root) return { bytes: 0, damaged: [] };
+      return await withBucket(context, () =>
+        context.tiers.verify({ topicId, partition }, pointer, range),
+      );
+    },
+  },
+  adoptBucket: {
+    needs: () => [onCluster('Alter')],
+    changes: ({ force }) => [{ force }],
+    async run(context, { force }) {
+      requireFeature(context.replicas.image, TIERS_LEVEL, 'tiered storage needs');
+      return { adopted: await withBucket(context, () => context.tiers.ownership.adopt(force)) };
+    },
+  },
+};
+
+function describeReplica(
+  { tiers }: Context,
+  partition: Partition,
+  shown: (problem: string) => string,
+): TieredReplica {
+  const { logStartOffset, localStartOffset, sizeInBytes } = partition.log;
+  const pointer = partition.tierPointer();
+  const replica = tiers.replicaOf(partition);
+  return {
+    ...partition.topicPartition,
+    isLeader: partition.isLed,
+    logStartOffset,
+    evictedTo: Math.max(localStartOffset, pointer?.evictedTo ?? 0),
+    uploadedTo: Math.max(logStartOffset, pointer?.endOffset ?? 0),
+    localBytes: sizeInBytes,
+    remoteBytes: pointer?.bytes ?? 0,
+    backlogBytes: replica?.leader?.backlogBytes ?? 0,
+    erasureSinceMs: pointer?.erasureSinceMs ?? 0,
+    problems: replica?.problems.map(shown) ?? [],
+  };
+}
+
+async function withBucket<T>({ remoteStore }: Context, work: () => Promise<T>): Promise<T> {
+  if (remoteStore === undefined) throw new ApiError(Errors.INVALID_CONFIG, NO_URL);
+  try {
+    return await work();
+  } catch (error) {
+    throw error instanceof StoreError
+      ? new ApiError(Errors.KAFKA_STORAGE_ERROR, error.message)
+      : error;
+  }
+}

@@ -1,0 +1,136 @@
+import type { Command } from 'commander';
+import type { Admin, CallOptions, DamagedObject, TierStatus } from '../../client/main.ts';
+import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { printable } from '../../model/printable.ts';
+import { counted, sizeText, utcText } from '../../model/quantities.ts';
+import { ADOPTION } from '../../operations/tier-harm.ts';
+import { formatColumns } from '../columns.ts';
+import type { CommandContext } from '../command-context.ts';
+import { withClient } from '../connection.ts';
+import { addAdminOptions, addNoun } from '../declare.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { successes, throwIfAnyFailed } from '../outcomes.ts';
+import { warnOfHarm } from '../warn-of-harm.ts';
+import { printResult, withAdmin } from '../with-admin.ts';
+
+const HEAD = [
+  'TOPIC',
+  'PARTITION',
+  'LOCAL',
+  'REMOTE',
+  'BACKLOG',
+  'FIRST-OFFSET',
+  'EVICTED-TO',
+  'UPLOADED-TO',
+  'ERASING-SINCE',
+];
+
+export function addTier(program: Command, context: CommandContext): void {
+  const { signal } = context;
+  const noun = addNoun(program, 'tier', 'look after the old records in the bucket');
+
+  /** Fails for a name that no topic has. */
+  async function partitionsOf(admin: Admin, names: readonly string[]): Promise<TopicPartition[]> {
+    if (names.length === 0) return [];
+    const topics = await admin.describeTopics(names, { signal });
+    throwIfAnyFailed(topics, context.errors);
+    return successes(topics).flatMap(({ name: topic, partitions }) =>
+      partitions.map(({ partition }) => ({ topic, partition })),
+    );
+  }
+
+  const status = noun
+    .command('status')
+    .description('show what has moved to the bucket, and fail if brokers have a problem there')
+    .argument('[TOPIC...]');
+  addAdminOptions(status).action((topics, options) =>
+    withClient(context, options, async (client) => {
+      const admin = client.admin();
+      await partitionsOf(admin, topics);
+      const found = await admin.describeTiers({ topics, signal });
+      await printResult(context, options, { json: found, text: statusText(found) });
+      if (found.problems.length > 0)
+        throw new CommandError(
+          ExitCode.failure,
+          `tiered storage has ${counted(found.problems.length, 'problem')}`,
+        );
+    }),
+  );
+
+  const verify = noun
+    .command('verify')
+    .description('read all objects in the bucket, and name those that are missing or damaged')
+    .argument('[TOPIC...]')
+    .option('--quick', 'read only the index of each object');
+  addAdminOptions(verify).action((names, options) =>
+    withClient(context, options, async (client) => {
+      const admin = client.admin();
+      const topics = names.length > 0 ? names : await tieredTopics(admin, { signal });
+      const partitions = await partitionsOf(admin, topics);
+      const damaged: (DamagedObject & TopicPartition)[] = [];
+      let bytes = 0;
+      for (const partition of partitions) {
+        const found = await admin.verifyTier(partition, { signal, quick: options.quick ?? false });
+        for (const each of found.damaged) damaged.push({ ...partition, ...each });
+        bytes += found.bytes;
+      }
+      const lines = damaged.map(
+        (each) =>
+          `${partitionName(each)}, offsets ${each.fromOffset} to ${each.endOffset - 1}: ${each.name} ${each.problem}\n`,
+      );
+      const text = `${lines.join('')}${sizeText(bytes)} of ${counted(partitions.length, 'partition')} are ${options.quick ? 'there' : 'whole'}\n`;
+      await printResult(context, options, { json: { bytes, damaged }, text });
+      if (damaged.length > 0)
+        throw new CommandError(
+          ExitCode.failure,
+          `${counted(damaged.length, 'object')} cannot be read; put back an earlier version or a copy, or restore the topic from a backup`,
+        );
+    }),
+  );
+
+  const adopt = noun
+    .command('adopt')
+    .description('make a recovered or moved cluster the owner of the bucket')
+    .option('--force', 'also if its owner seems to be running, or it has never had one')
+    .option('--yes', 'do not wait after the warning');
+  addAdminOptions(adopt).action((options) =>
+    withAdmin(context, options, async (admin) => {
+      const warned = await warnOfHarm([ADOPTION], options, context);
+      const adopted = await admin.adoptBucket({ signal, force: options.force ?? false });
+      const text = adopted
+        ? 'this cluster owns the bucket now\n'
+        : 'no other cluster owns the bucket, so nothing was changed\n';
+      return { json: { adopted, ...warned }, text };
+    }),
+  );
+}
+
+async function tieredTopics(admin: Admin, call: CallOptions): Promise<string[]> {
+  const { partitions } = await admin.describeTiers(call);
+  return [...new Set(partitions.map(({ topic }) => topic))];
+}
+
+function statusText({ hasUrl, urls, partitions, purgedTopics, problems }: TierStatus): string {
+  const rows = partitions.map((each) => [
+    each.topic,
+    each.partition,
+    ...[each.localBytes, each.remoteBytes, each.backlogBytes].map(sizeText),
+    each.logStartOffset,
+    each.evictedTo,
+    each.uploadedTo,
+    each.erasureSinceMs === 0 ? '-' : utcText(each.erasureSinceMs),
+  ]);
+  const owner = rows.length > 0 && problems.length === 0 ? ', owned by this cluster' : '';
+  return [
+    hasUrl
+      ? `bucket ${printable(urls.join(', ') || '(hidden)')}${owner}\n`
+      : 'no node has remote.storage.url, so nothing moves\n',
+    rows.length === 0
+      ? 'found no topic with remote.storage.enable=true\n'
+      : formatColumns(HEAD, rows),
+    purgedTopics === 0
+      ? ''
+      : `the objects of ${counted(purgedTopics, 'purged topic')} wait for the delete delay\n`,
+    ...problems.map((problem) => `${printable(problem)}\n`),
+  ].join('');
+}

@@ -1,0 +1,106 @@
+import { partitionName } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
+import type {
+  DescribeTiersResponse,
+  VerifyTierResponse,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import type { Admin } from '../api/admin.ts';
+import type { DamagedObject, TierMethods, TierStatus } from '../api/admin-tiers.ts';
+import { errorText } from '../error-text.ts';
+import { argumentError, VarveError } from '../errors.ts';
+import { topicName, wholeNumber } from '../options.ts';
+import type { AdminCalls } from './admin-calls.ts';
+import { BRIEFLY } from './briefly.ts';
+
+type Answer = DescribeTiersResponse & { readonly nodeId: number };
+
+export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
+  return {
+    async describeTiers({ topics = [], ...options } = {}) {
+      calls.check('describeTiers', options, 'topics');
+      if (!Array.isArray(topics)) throw argumentError('`topics` is a list of names');
+      const { brokers } = await admin.describeCluster(options);
+      calls.channels.learn(brokers);
+      const failures: VarveError[] = [];
+      const ask = async ({ nodeId }: { readonly nodeId: number }): Promise<Answer> => {
+        try {
+          const limits = { ...BRIEFLY, ...options };
+          return {
+            nodeId,
+            ...(await calls.channels.callNode(
+              nodeId,
+              adminMethods.describeTiers,
+              { topics },
+              limits,
+            )),
+          };
+        } catch (error) {
+          if (!VarveError.is(error) || options.signal?.aborted) throw error;
+          failures.push(error);
+          const problem = `no answer: ${errorText(error)}`;
+          return { nodeId, hasUrl: false, url: '', problem, purgedTopics: 0, replicas: [] };
+        }
+      };
+      const answers = await Promise.all(brokers.map(ask));
+      if (failures.length > 0 && failures.length === answers.length) throw failures[0];
+      return statusOf(answers);
+    },
+
+    async verifyTier({ topic, partition }, { quick = false, ...options } = {}) {
+      calls.check('verifyTier', options, 'quick');
+      topicName(topic);
+      wholeNumber('partition', partition, { min: 0 });
+      const damaged: DamagedObject[] = [];
+      let bytes = 0;
+      for (let fromOffset: number | undefined = 0; fromOffset !== undefined; ) {
+        const found: VerifyTierResponse = await calls.call(
+          adminMethods.verifyTier,
+          { topic, partition, fromOffset, quick },
+          options,
+        );
+        damaged.push(...found.damaged);
+        bytes += found.bytes;
+        fromOffset = found.nextOffset;
+      }
+      return { bytes, damaged: damaged.sort((a, b) => a.fromOffset - b.fromOffset) };
+    },
+
+    async adoptBucket({ force, ...options } = {}) {
+      calls.check('adoptBucket', options, 'force');
+      return (await calls.call(adminMethods.adoptBucket, { force: force === true }, options))
+        .adopted;
+    },
+  };
+}
+
+function statusOf(answers: readonly Answer[]): TierStatus {
+  const replicas = answers.flatMap((answer) => answer.replicas);
+  const chosen = Array.from(
+    Map.groupBy(replicas, partitionName).values(),
+    (all) => all.find(({ isLeader }) => isLeader) ?? all[0]!,
+  );
+  const troubles = [
+    ...answers.flatMap(({ nodeId, problem }) =>
+      problem === '' ? [] : { who: `node ${nodeId}`, problem },
+    ),
+    ...replicas.flatMap((each) =>
+      each.problems.map((problem) => ({ who: partitionName(each), problem })),
+    ),
+    ...chosen.flatMap((each) =>
+      each.isLeader ? [] : { who: partitionName(each), problem: 'no leader has answered' },
+    ),
+  ];
+  return {
+    hasUrl: answers.some(({ hasUrl }) => hasUrl),
+    urls: [...new Set(answers.flatMap(({ url }) => url || []))],
+    partitions: chosen
+      .map(({ isLeader: _, problems: __, ...partition }) => partition)
+      .sort((a, b) => a.topic.localeCompare(b.topic, 'en') || a.partition - b.partition),
+    purgedTopics: Math.max(0, ...answers.map(({ purgedTopics }) => purgedTopics)),
+    problems: Array.from(
+      Map.groupBy(troubles, ({ problem }) => problem),
+      ([problem, alike]) => `${nameList([...new Set(alike.map(({ who }) => who))])}: ${problem}`,
+    ),
+  };
+}

@@ -1,0 +1,57 @@
+import type { TierPointer } from '../metadata/tiers.ts';
+import type {
+  DamagedObject,
+  VerifyTierRequest,
+  VerifyTierResponse,
+} from '../rpc/generated/varve/v1/admin.ts';
+import { DamageError } from '../store/store.ts';
+import { type ChunkEntry, indexAt } from './format/manifest.ts';
+import type { PartitionObjects } from './partition-objects.ts';
+
+const CHUNKS_AT_A_TIME = 4;
+
+/**
+ * Checks the objects of a manifest, until they end or the time is up.
+ *
+ * @param objects without a cache
+ * @throws StoreError if the bucket does not answer
+ */
+export async function verifyObjects(
+  objects: PartitionObjects,
+  pointer: TierPointer,
+  { fromOffset, quick }: Pick<VerifyTierRequest, 'fromOffset' | 'quick'>,
+  hasTime: () => boolean,
+): Promise<VerifyTierResponse> {
+  const damaged: DamagedObject[] = [];
+  let bytes = 0;
+  async function ifWhole<T>(
+    { baseOffset, endOffset }: Pick<ChunkEntry, 'baseOffset' | 'endOffset'>,
+    read: T | Promise<T>,
+  ): Promise<T | undefined> {
+    try {
+      return await read;
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      damaged.push({ name: error.file, problem: error.problem, fromOffset: baseOffset, endOffset });
+      return undefined;
+    }
+  }
+  async function check(chunk: ChunkEntry): Promise<void> {
+    const blocks = await objects.index(chunk);
+    if (!quick) await Promise.all([objects.batches(chunk, blocks), objects.keyHashes(chunk)]);
+    bytes += chunk.bytes;
+  }
+  const { pages = [] } =
+    (await ifWhole({ ...pointer, baseOffset: pointer.startOffset }, objects.rootOf(pointer))) ?? {};
+  for (const page of pages.slice(indexAt(pages, fromOffset))) {
+    const chunks = (await ifWhole(page, objects.page(page))) ?? [];
+    let at = indexAt(chunks, fromOffset);
+    do {
+      const some = chunks.slice(at, at + CHUNKS_AT_A_TIME);
+      await Promise.all(some.map((chunk) => ifWhole(chunk, check(chunk))));
+      if (!hasTime()) return { nextOffset: (some.at(-1) ?? page).endOffset, bytes, damaged };
+      at += CHUNKS_AT_A_TIME;
+    } while (at < chunks.length);
+  }
+  return { bytes, damaged };
+}

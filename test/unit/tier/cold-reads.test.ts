@@ -1,0 +1,111 @@
+import { expect, test } from 'vitest';
+import { numbers, padded, TIERED, tierWorld } from '../../support/tier-world.ts';
+
+const HANGS = { afterMs: Number.POSITIVE_INFINITY };
+
+test('a search by time finds the first record of that time, in the bucket or on the disk', async () => {
+  const { fill, admin, run, replica, bucket } = await tierWorld({
+    configs: { 'retention.ms': -1 },
+  });
+  const timeOf = (n) => ({ 20: 9_000, 50: 8_000, 70: 8_000 })[n] ?? 10 * n + ((n * 37) % 200);
+  await fill(100, (n) => ({ timestampMs: timeOf(n) }));
+  const find = async (time) => (await run(replica().log.offsetForTime(time, 100)))?.offset;
+  for (const [start, largest] of [
+    [0, 20],
+    [21, 50],
+    [71, 97],
+  ]) {
+    await run(admin.deleteRecords([{ topic: 't', partition: 0, beforeOffset: start }]));
+    const kept = numbers(start, 100).map(Number);
+    for (let time = 0; time < 1_300; time += 13)
+      expect(await find(time)).toBe(kept.find((n) => timeOf(n) >= time));
+    expect(await find('largest')).toBe(largest);
+  }
+  bucket.fateOf = () => HANGS;
+  expect(await find(10_000)).toBeUndefined();
+  await expect(find(0)).rejects.toThrow('the bucket cannot give');
+});
+
+test('a reader waits while the bucket hangs, gets its other topics meanwhile, and skips nothing', async () => {
+  const { client, admin, producer, bucket, run, pass } = await tierWorld();
+  await run(
+    admin.createTopic({
+      name: 'cold',
+      partitionCount: 40,
+      configs: { ...TIERED, 'segment.ms': 100 },
+    }),
+  );
+  await run(
+    producer.sendBatch(
+      numbers(0, 40).map((value) => ({ topic: 'cold', partition: Number(value), value })),
+    ),
+  );
+  await pass(5_000);
+  bucket.fateOf = () => HANGS;
+  const seen = [];
+  const consumer = client.consumer({ topics: ['cold', 't'], from: 'earliest', value: 'string' });
+  void Array.fromAsync(consumer, ({ value }) => void seen.push(value));
+  await pass(1_000);
+  await run(producer.send({ topic: 't', value: 'hot' }));
+  await pass(500);
+  expect(seen).toEqual(['hot']);
+  await pass(600_000);
+  bucket.fateOf = () => undefined;
+  await pass(30_000);
+  expect(seen.slice(1).sort()).toEqual(numbers(0, 40).sort());
+});
+
+test('a replay is whole although its partitions do not fit into the cache', async () => {
+  const { admin, producer, run, pass, replay } = await tierWorld({
+    settings: { 'remote.storage.cache.bytes': '1MiB' },
+  });
+  const configs = { ...TIERED, 'segment.bytes': '4MiB', 'segment.ms': 1_000 };
+  await run(admin.createTopic({ name: 'u', partitionCount: 10, configs }));
+  await run(
+    producer.sendBatch(
+      numbers(0, 12_000).map((n) => ({ topic: 'u', partition: n % 10, value: padded(n) })),
+    ),
+  );
+  await pass(6_000);
+  expect(
+    (await run(admin.describeTiers())).partitions.filter(({ localBytes }) => localBytes > 0),
+  ).toEqual([]);
+  expect((await run(replay('u'))).sort()).toEqual(numbers(0, 12_000).sort());
+});
+
+test.for([
+  ['is missing', () => undefined],
+  ['has a wrong leader epoch', (bytes) => bytes.with(15, 9)],
+  ['has a damaged index', (bytes) => bytes.with(-80, bytes.at(-80) ^ 1)],
+  ['is cut short', (bytes) => bytes.subarray(0, 5_000)],
+  ['has the content of another', (_, other) => other],
+])('a chunk that %s is named, and readers go on when it is back', async ([, damage]) => {
+  const { fill, bucket, admin, run, pass, replica, replay } = await tierWorld();
+  await fill(50);
+  const [name, other] = bucket.names('.chunk');
+  const whole = bucket.objects.get(name);
+  const bytes = damage(whole.bytes, bucket.objects.get(other).bytes);
+  if (bytes === undefined) bucket.objects.delete(name);
+  else bucket.objects.set(name, { ...whole, bytes });
+  const { damaged } = await run(admin.verifyTier({ topic: 't', partition: 0 }));
+  expect(damaged).toMatchObject([{ name }]);
+  const read = await run(replica().log.read(damaged[0].fromOffset, 1, 50));
+  expect(read).toMatchObject({
+    error: { name: 'KAFKA_STORAGE_ERROR' },
+    detail: expect.stringContaining(name),
+  });
+  const replayed = replay();
+  await pass(5_000);
+  bucket.objects.set(name, whole);
+  expect(await run(replayed)).toEqual(numbers(0, 50));
+});
+
+test('a verification of a slow bucket goes on over many requests', async () => {
+  const { fill, bucket, admin, run, replica } = await tierWorld();
+  await fill(200);
+  bucket.fateOf = () => ({ afterMs: 1_000 });
+  expect(await run(admin.verifyTier({ topic: 't', partition: 0 }))).toEqual({
+    bytes: replica().tierPointer().bytes,
+    damaged: [],
+  });
+});

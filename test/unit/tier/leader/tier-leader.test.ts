@@ -1,0 +1,100 @@
+import { expect, test } from 'vitest';
+import { numbers, padded, SWEPT_MS, tierWorld } from '../../../support/tier-world.ts';
+
+test('an open transaction holds the uploads back, and aborted records never reach the bucket', async () => {
+  const { client, fill, run, pass, replica, objectsWith, replay } = await tierWorld();
+  const end = Promise.withResolvers();
+  const aborted = client
+    .producer({ transactionalId: 'x', value: 'string' })
+    .transaction(async (tx) => {
+      await tx.send({ topic: 't', value: padded('ABORTED') });
+      await end.promise;
+    });
+  await pass(2_000);
+  await fill(50);
+  expect(replica().tierPointer().endOffset).toBe(0);
+  end.reject(new Error('no'));
+  await expect(run(aborted)).rejects.toThrow('no');
+  await pass(3_000);
+  expect([replica().log.localStartOffset, objectsWith('ABORTED')]).toEqual([45, []]);
+  expect(await run(replay())).toEqual(numbers(0, 50));
+});
+
+test('retention by time stops at a young record in the bucket, whatever the age of the disk', async () => {
+  const world = await tierWorld({ configs: { 'retention.ms': -1, 'segment.ms': '36500d' } });
+  const { fill, admin, run, pass, replica, objectsWith } = world;
+  await fill(100, (n) => (n === 40 ? {} : { timestampMs: 1, key: `old-${n}-` }));
+  await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': '1h' } }]));
+  await pass(SWEPT_MS);
+  expect(replica().log.logStartOffset).toSatisfy((start) => start > 20 && start <= 40);
+  expect(objectsWith('old-0-')).toEqual([]);
+});
+
+test('unfinished jobs leave the disk, but not the bucket', async () => {
+  const { admin, client, run, pass, fill, replica } = await tierWorld({
+    configs: { 'retention.bytes': 1 },
+  });
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  await fill(50);
+  await pass(SWEPT_MS);
+  expect(replica().log).toMatchObject({ logStartOffset: 0, localStartOffset: 45 });
+  const seen = [];
+  void client.queue('q', { value: 'string' }).run(({ value }) => void seen.push(value.trim()));
+  await pass(SWEPT_MS);
+  expect([seen, replica().tierPointer().startOffset]).toEqual([numbers(0, 50), 45]);
+});
+
+test('remote.log.copy.disable keeps new records on the disk, and old ones readable', async () => {
+  const { admin, run, fill, replica, replay } = await tierWorld();
+  await fill(50);
+  await run(admin.alterConfigs([{ name: 't', set: { 'remote.log.copy.disable': true } }]));
+  await fill(50);
+  expect(replica().tierPointer().endOffset).toBe(45);
+  expect(await run(replay())).toEqual(numbers(0, 100));
+});
+
+test('uploads keep to their rate, and the leader tells how far they are behind', async () => {
+  const settings = { 'remote.log.manager.copy.max.bytes.per.second': '10000' };
+  const { fill, pass, bucket, services, replica } = await tierWorld({ settings });
+  await fill(200);
+  await pass(5_000);
+  const { leader } = services().tiers.replicaOf(replica());
+  expect(bucket.names('.chunk').length).toBeLessThan(8);
+  expect([leader.backlogBytes > 100_000, leader.lagMs > 1_000]).toEqual([true, true]);
+  await pass(20_000);
+  expect([leader.backlogBytes, leader.lagMs]).toEqual([0, 0]);
+});
+
+test.for([
+  ['uploaded again from the disk', -1, 0],
+  ['named until its records are deleted', 0, 45],
+])('a manifest that is lost is %s', async ([, localBytes, start]) => {
+  const { admin, run, pass, fill, bucket, replica, replay } = await tierWorld({
+    configs: { 'local.retention.bytes': localBytes },
+  });
+  await fill(50);
+  await pass(SWEPT_MS);
+  for (const name of bucket.names('.root')) bucket.objects.delete(name);
+  const chunks = bucket.names('.chunk');
+  await pass(60_000);
+  if (start > 0) {
+    expect(bucket.names('.chunk')).toEqual(chunks);
+    expect(`${(await run(admin.describeTiers())).problems}`).toMatch(
+      /\.root is missing.*before offset 45/,
+    );
+    await run(admin.deleteRecords([{ topic: 't', partition: 0, beforeOffset: start }]));
+  }
+  await fill(50);
+  expect(replica().tierPointer()).toMatchObject({ startOffset: start, endOffset: 90 });
+  expect((await run(admin.verifyTier({ topic: 't', partition: 0 }))).damaged).toEqual([]);
+  expect(await run(replay())).toEqual(numbers(start, 100));
+});
+
+test('a sweep notices a lost chunk that nobody reads', async () => {
+  const { admin, run, pass, fill, bucket } = await tierWorld();
+  await fill(50);
+  const [name] = bucket.names('.chunk');
+  bucket.objects.delete(name);
+  await pass(SWEPT_MS);
+  expect(`${(await run(admin.describeTiers())).problems}`).toContain(`${name} is missing`);
+});

@@ -66,8 +66,12 @@ export async function threeNodes(topic: string, extent: Extent): Promise<Subject
   const wires = NamespaceWires.isPossible
     ? stack.adopt(new NamespaceWires(IDS, 'varve-stress', '10.77.75'), (made) => made.close())
     : undefined;
+  const bucket = {
+    VARVE_REMOTE_STORAGE_URL: stack.use(new TemporaryFolder()).path,
+    VARVE_REMOTE_STORAGE_DELETE_DELAY_MS: '30s',
+  };
   const cluster = stack.use(wires ? clusterOn(wires) : await ClusterProcesses.prepared());
-  for (const node of cluster.nodes.values()) node.variables = SMALL_CACHE;
+  for (const node of cluster.nodes.values()) node.variables = { ...SMALL_CACHE, ...bucket };
   const start = (id: number) => cluster.start(id);
   const faults: Fault[] = [
     { ...lasting((id) => cluster.node(id).kill(), start), ends: 'one' },

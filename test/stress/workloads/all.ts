@@ -2,6 +2,7 @@ import { backups } from './backups.ts';
 import { events } from './events.ts';
 import { jobs } from './jobs.ts';
 import { kafka } from './kafka.ts';
+import { tiers } from './tiers.ts';
 import { topicChanges } from './topic-changes.ts';
 import { transactions } from './transactions.ts';
 import type { Run, Workload } from './workload.ts';
@@ -12,6 +13,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   events,
   'topic changes': topicChanges,
   backups,
+  'tiered storage': tiers,
   "Kafka's protocol": kafka,
 };
 

@@ -14,6 +14,7 @@ import { runSeed, type SeedResult } from './run-seed.ts';
 import { runScale } from './scale/run-scale.ts';
 import { schedulesSuite } from './schedules/schedules-suite.ts';
 import { runSuite, SUITE_USAGE } from './seed-suite.ts';
+import { tiersSuite } from './tiers/tiers-suite.ts';
 import { addTo, describeTotals, noTotals, voidReason } from './totals.ts';
 import { transactionsSuite } from './transactions/transactions-suite.ts';
 import { wholeSuite } from './whole/whole-suite.ts';
@@ -110,11 +111,12 @@ try {
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
   else if (suite === 'copies') process.exitCode = await runSuite(copySuite, args);
   else if (suite === 'restores') process.exitCode = await runSuite(restoreSuite, args);
+  else if (suite === 'tiers') process.exitCode = await runSuite(tiersSuite, args);
   else if (suite === 'whole') process.exitCode = await runSuite(wholeSuite, args);
   else if (suite === 'scale') process.exitCode = await runScale(args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, whole, restores, copies and scale`,
+      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, tiers, whole, restores, copies and scale`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

@@ -1,5 +1,9 @@
 import { MemoryFiles } from '../../../src/env/memory-files.ts';
-import { decodeCheckpoints, type LogCheckpoint } from '../../../src/log/format/checkpoints.ts';
+import {
+  decodeCheckpoints,
+  type LogCheckpoint,
+  localStartOf,
+} from '../../../src/log/format/checkpoints.ts';
 import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
 import { readBatches } from '../../../src/log/recovery/inspect.ts';
 import { isInternalTopic } from '../../../src/metadata/image.ts';
@@ -95,7 +99,7 @@ function difference(one: Copy, other: Copy): string | undefined {
   const [a, b] = [one.mark.endOffset, other.mark.endOffset];
   const mayGrow = isInternalTopic(one.mark.topicPartition.topic);
   if (a > b || (a < b && !mayGrow)) return `one ends at offset ${a}, the other at ${b}`;
-  const start = Math.max(one.mark.logStartOffset, other.mark.logStartOffset);
+  const start = Math.max(localStartOf(one.mark), localStartOf(other.mark));
   const offsets = new Set([...one.batches.keys(), ...other.batches.keys()]);
   const wrong = [...offsets].find(
     (offset) =>

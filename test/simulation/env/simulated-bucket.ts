@@ -11,8 +11,11 @@ export interface BucketRequest {
 export interface BucketFate {
   /** When the request takes effect, also if its sender has died. Infinite for one that hangs. */
   readonly afterMs?: number;
-  /** `request`: it fails without effect. `answer`: it takes effect, and fails. */
-  readonly loses?: 'request' | 'answer';
+  /**
+   * `request`: it fails without effect. `answer`: it takes effect, and fails. `connection`: it fails
+   * at once, and takes effect later.
+   */
+  readonly loses?: 'request' | 'answer' | 'connection';
 }
 
 const ONE_WAY_MS = 5;
@@ -22,6 +25,8 @@ export class SimulatedBucket {
   readonly objects = new Map<string, { bytes: Uint8Array; modifiedMs: number }>();
   /** Asked at each request. */
   fateOf: (request: BucketRequest) => BucketFate | undefined = () => undefined;
+  /** Told when a write or a removal has taken effect. */
+  onChanged: (request: BucketRequest) => void = () => {};
 
   /** As one process sees it. */
   storeOf(
@@ -34,11 +39,13 @@ export class SimulatedBucket {
       new Promise<T>((resolve, reject) => {
         const { afterMs = ONE_WAY_MS, loses } = this.fateOf({ nodeId, operation, name }) ?? {};
         if (afterMs === Number.POSITIVE_INFINITY) return;
+        const fail = () => reject(new StoreError('the bucket does not answer'));
+        if (loses === 'connection') timers.after(ONE_WAY_MS, fail);
         scheduler.after(afterMs, () => {
           const result = loses === 'request' ? undefined : effect();
-          timers.after(ONE_WAY_MS, () =>
-            loses ? reject(new StoreError('the bucket does not answer')) : resolve(result!),
-          );
+          if (loses !== 'request' && (operation === 'put' || operation === 'remove'))
+            this.onChanged({ nodeId, operation, name });
+          timers.after(ONE_WAY_MS, loses ? fail : () => resolve(result!));
         });
       });
     return {

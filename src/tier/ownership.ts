@@ -1,5 +1,5 @@
 import { randomId } from '../env/random-id.ts';
-import { listedBrokers } from '../metadata/image.ts';
+import { type BrokerImage, listedBrokers, sortedBrokers } from '../metadata/image.ts';
 import type { BucketClaim } from '../metadata/tiers.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { StoreError } from '../store/store.ts';
@@ -113,12 +113,12 @@ export class Ownership {
   }
 
   get #claimant(): Claimant {
-    const {
-      replicas: { image },
-      logs,
-    } = this.#parts;
-    const places = listedBrokers(image).map(({ peerAddress }) => peerAddress || logs.path);
-    return { clusterId: image.cluster!.clusterId, places };
+    const { image } = this.#parts.replicas;
+    return { clusterId: image.cluster!.clusterId, places: this.#placesOf(listedBrokers(image)) };
+  }
+
+  #placesOf(brokers: readonly BrokerImage[]): string[] {
+    return brokers.map(({ peerAddress }) => peerAddress || this.#parts.logs.path);
   }
 
   /** @throws StoreError also if the bucket is another cluster's */
@@ -148,13 +148,15 @@ export class Ownership {
 
   /** @param firstGeneration missing for a renewal */
   async #replace(known: BucketClaim | undefined, firstGeneration?: number): Promise<void> {
-    const { random, changeTiers } = this.#parts;
+    const { random, changeTiers, replicas } = this.#parts;
     const line =
       firstGeneration === undefined
         ? { ...known!, generation: known!.generation + 1, previousToken: known!.token }
         : { generation: firstGeneration, firstGeneration, previousToken: '' };
-    const claim = { ...line, ...this.#claimant, token: randomId(random) };
-    // No broker is in service yet, and a claim without places would never count.
+    // A node that is out of service now may be the only one that keeps its address.
+    const places = this.#placesOf(sortedBrokers(replicas.image));
+    const claim = { ...line, ...this.#claimant, places, token: randomId(random) };
+    // No broker has registered yet, and a claim without places would never count.
     if (claim.places.length === 0) throw new StoreError(NOT_CLAIMED);
     await changeTiers({ claim: { knownToken: known?.token ?? '', claim } });
     await this.#publish(claim);

@@ -9,6 +9,7 @@ import { keyScripts } from './key-scripts.ts';
 import { logScripts } from './log-scripts.ts';
 import { metadataScripts } from './metadata-scripts.ts';
 import { mixedLogScript, mixedMetadataScript } from './mixed-scripts.ts';
+import { tierScripts } from './tier-scripts.ts';
 
 export interface CrashStatesOptions {
   readonly firstSeed: number;
@@ -79,6 +80,7 @@ const shortScripts: readonly Play[] = [
   ...logScripts.map(playOf),
   ...metadataScripts.map(playOf),
   ...keyScripts.map(playOf),
+  ...tierScripts.map(playOf),
 ];
 
 async function attempt(

@@ -22,6 +22,7 @@ import {
 } from '../../unit/log/log-world.ts';
 import { KeyedLog } from '../crash-states/key-scripts.ts';
 import { MetadataSession } from '../crash-states/metadata-session.ts';
+import { TieredLog } from '../crash-states/tiered-log.ts';
 import type { DiskFault } from '../env/disk-faults.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { type SyncTrigger, SyncWatch } from '../sync-watch.ts';
@@ -482,6 +483,38 @@ export const syncScenarios: readonly SyncScenario[] = [
       world.crash('power');
       const reopened = await world.run(KeyedLog.open(world.machine));
       await world.run(reopened.check());
+      return undefined;
+    },
+  },
+  {
+    name: 'an eviction, after which the checkpoints are lost',
+    async play({ world }) {
+      const log = await world.run(TieredLog.open(world.machine));
+      await world.run(log.appendTo(5));
+      await world.run(log.evict(4));
+      world.crash('power');
+      const reopened = await world.run(TieredLog.openWithoutCheckpoints(world.machine));
+      await world.run(reopened.check(['4 to 5']));
+      return undefined;
+    },
+  },
+  {
+    name: 'a seed',
+    async play(stage) {
+      const { world, random } = stage;
+      const log = await world.run(TieredLog.open(world.machine));
+      const leader = await world.run(TieredLog.leaderBeside(world.machine));
+      const isWhole = random.chance(0.5);
+      const trigger = {
+        path: logFolder,
+        count: isWhole ? Number.POSITIVE_INFINITY : random.between(1, 5),
+      };
+      await stage.crashAt('power', trigger, () => log.seedFrom(leader));
+      const torn = isWhole && (await world.run(verifyFolder(world.env.files, FOLDER).next())).value;
+      if (torn) return `${torn.file}: ${torn.problem}`;
+      const open = isWhole ? TieredLog.openWithoutCheckpoints : TieredLog.open;
+      const reopened = await world.run(open(world.machine));
+      await world.run(reopened.check(isWhole ? ['4 to 4'] : ['0 to 0', '4 to 4']));
       return undefined;
     },
   },

@@ -29,6 +29,7 @@ export class Ownership {
   #checkAtMs = 0;
   #renewAtMs = 0;
   #seenToken: string | undefined;
+  #firstAskedMs: number | undefined;
 
   constructor(bucket: Bucket, parts: TierParts) {
     const { deleteDelayMs, taskIntervalMs } = parts.tierConfig;
@@ -140,10 +141,26 @@ export class Ownership {
     // A node with another key must write no object.
     if (verdict.state === 'owned' && this.verdict.state !== 'owned')
       await this.#bucket.read(CLAIMS + verdict.name, () => {});
-    if (verdict.state !== 'foreign') return verdict;
+    if (verdict.state !== 'foreign') {
+      this.#checkOwnPlace();
+      return verdict;
+    }
     // The metadata of this node may be older or newer than the list.
     await this.#parts.catchUp();
     return before === this.#claim?.token ? verdict : await this.#ask();
+  }
+
+  /**
+   * A copy lists the nodes of its original as in service until their sessions end. So a node that
+   * the claim does not name cannot tell before then whether another one has stayed.
+   */
+  #checkOwnPlace(): void {
+    const { clock, replicas, sessionTimeoutMs } = this.#parts;
+    this.#firstAskedMs ??= clock.monotonicMs();
+    if (clock.monotonicMs() - this.#firstAskedMs >= 2 * sessionTimeoutMs) return;
+    const own = replicas.image.brokers.get(replicas.nodeId);
+    if (own && this.#claim?.places.includes(this.#placesOf([own])[0]!) === false)
+      throw new StoreError('this node has a new address, and waits to see that it is no copy');
   }
 
   /** @param firstGeneration missing for a renewal */

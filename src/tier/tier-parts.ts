@@ -21,7 +21,9 @@ export interface TierParts {
   readonly metrics: Metrics;
   readonly background: Background;
   readonly logs: Pick<LogDirectory, 'path' | 'bytesToEvict'>;
-  readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
+  readonly replicas: Pick<ReplicaManager, 'nodeId' | 'image' | 'partition'>;
+  /** After so long the controller takes a silent broker out of service. */
+  readonly sessionTimeoutMs: number;
   /** Asks the active controller. Rejects with `ApiError`, also if the outcome is unknown. */
   changeTiers(request: ChangeTiersRequest): Promise<unknown>;
   /** Resolves when this node has all metadata that were committed before. */

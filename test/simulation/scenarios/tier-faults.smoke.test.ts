@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { hostOf } from '../../support/server-cluster.ts';
 import { TIER_SETTINGS } from '../../support/tier-world.ts';
-import { tierCluster } from '../tiers/tier-cluster.ts';
+import { NODES, tierCluster } from '../tiers/tier-cluster.ts';
 
 test('a cluster keeps its bucket if the node that stays was down at the last renewal', async () => {
-  const { servers, run, pass, fill, pointer } = await tierCluster();
+  const { servers, run, pass, fill, pointer, until } = await tierCluster();
   servers.crash(3);
   await pass(5_000);
   for (const id of [1, 2]) servers.crash(id);
@@ -19,5 +19,16 @@ test('a cluster keeps its bucket if the node that stays was down at the last ren
     ),
   );
   await fill(20);
-  expect(pointer().endOffset).toBe(15);
+  await until(() => pointer().endOffset === 15);
+});
+
+test('a copy of two nodes does not take the third of the original for one that has stayed', async () => {
+  const { servers, fill, pass, bucket, startCopies } = await tierCluster();
+  await fill(20);
+  for (const id of NODES) servers.crash(id);
+  await pass(100);
+  const objects = bucket.names();
+  await startCopies([1, 2], { 'broker.session.timeout.ms': '9s' });
+  await pass(25_000);
+  expect(bucket.names()).toEqual(objects);
 });

@@ -62,7 +62,7 @@ test('a new leader counts bytes in both tiers once, and failed uploads never', a
   await lead(2);
   heal();
   await pass(5_000);
-  expect(replica(2).log).toMatchObject({ logStartOffset: 0, localStartOffset: 45 });
+  expect([replica(2).log.logStartOffset, replica(2).log.localStartOffset]).toEqual([0, 45]);
   await fill(30);
   // A chunk that reaches into the local part is not counted, so one more may stay.
   const { logStartOffset } = replica(2).log;
@@ -188,7 +188,7 @@ test.each([
   await pass(5_000);
   await run(admin.electLeaders([PLACE], { unclean: true }));
   await until(() => replica().isLed);
-  expect(replica().log).toMatchObject({ logStartOffset: 0, logEndOffset: 45 });
+  expect([replica().log.logStartOffset, replica().log.logEndOffset]).toEqual([0, 45]);
   await fill(20);
   await start(2);
   for (const id of [1, 2]) {
@@ -200,17 +200,10 @@ test.each([
 test.each(['runs', 'has stopped'])(
   'a copy of a cluster that %s neither sweeps nor purges',
   async (original) => {
-    const { servers, fill, run, pass, replay, start } = await tierCluster();
+    const { servers, fill, run, pass, replay, start, startCopies } = await tierCluster();
     await fill(50);
     if (original === 'has stopped') for (const id of NODES) servers.crash(id);
-    const voters = NODES.map((id) => `${id}@${hostOf(10 + id)}:9093`).join();
-    const copies = NODES.map((id) => {
-      for (const other of NODES) servers.wires.cut(hostOf(10 + id), hostOf(other));
-      servers.add(10 + id, servers.node(id).machine.disk.state.clone());
-      const place = { 'node.id': `${id}`, 'controller.quorum.voters': voters };
-      return servers.start(10 + id, { ...TIER_SETTINGS, ...place });
-    });
-    await run(Promise.all(copies));
+    await startCopies(NODES);
     if (original === 'runs') await fill(50);
     await pass(SWEPT_MS);
     const parts = { env: servers.clients.env, transport: servers.transport };

@@ -46,7 +46,10 @@ export function bucketFaults(
   };
   return ({ nodeId, operation, name }) => {
     if (operation === 'get' && name.endsWith('.chunk')) count('reads of chunks');
-    if (world.isHealed || !world.ids.includes(nodeId)) return undefined;
+    if (world.isHealed) return undefined;
+    // An empty bucket belongs to whoever comes first, even to a copy.
+    if (!world.ids.includes(nodeId))
+      return world.cluster.bucket!.objects.size === 0 ? fates.fails() : undefined;
     if (operation === 'put' && random.chance(0.02) && crashes-- > 0) {
       scheduler.after(random.below(40), () => crash(nodeId));
       return random.chance(0.5) ? { afterMs: lateMs() } : undefined;

@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from 'vitest';
 import { nodeCaller } from '../../../src/model/caller.ts';
 import { hostOf } from '../../support/server-cluster.ts';
-import { SWEPT_MS, tierWorld } from '../../support/tier-world.ts';
+import { SWEPT_MS, TIER_SETTINGS, tierWorld } from '../../support/tier-world.ts';
 import type { BucketFate, BucketRequest } from '../env/simulated-bucket.ts';
 import type { Call } from '../transactions/broker-calls.ts';
 import { garbageIn } from './bucket-contents.ts';
@@ -57,8 +57,6 @@ export async function tierCluster(configs = {}, isWatched = true) {
     until,
     lead,
     pointer: (id = 1) => replica(id).tierPointer()!,
-    said: (id: number, text: string) =>
-      servers.node(id).log.filter(({ message }) => message.includes(text)),
 
     call: <T>(id: number, call: Call<T>): Promise<T> =>
       run(Promise.resolve(call(servers.node(id).server!.broker!.api.as(nodeCaller), services(id)))),
@@ -78,6 +76,18 @@ export async function tierCluster(configs = {}, isWatched = true) {
         return fate;
       };
       return met;
+    },
+
+    /** Starts copies of these nodes on machines from 11 on, which reach only the bucket. */
+    async startCopies(ids: readonly number[], settings = {}): Promise<void> {
+      const voters = NODES.map((id) => `${id}@${hostOf(10 + id)}:9093`).join();
+      const copies = ids.map((id) => {
+        for (const other of NODES) servers.wires.cut(hostOf(10 + id), hostOf(other));
+        servers.add(10 + id, servers.node(id).machine.disk.state.clone());
+        const place = { 'node.id': `${id}`, 'controller.quorum.voters': voters };
+        return servers.start(10 + id, { ...TIER_SETTINGS, ...place, ...settings });
+      });
+      await run(Promise.all(copies));
     },
 
     heal(): void {

@@ -1,9 +1,14 @@
-import type { Clock } from '../env/ports.ts';
+import { type Clock, FileError } from '../env/ports.ts';
 import { isSeedFile, type Seed, type SeedFile } from '../log/write/seed-files.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { LeaderEpoch } from '../model/ids.ts';
 import type { SeedService, SeedSource } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Partition } from './partition.ts';
+
+function refuseUnreadable(error: unknown): never {
+  if (!(error instanceof FileError)) throw error;
+  throw new ApiError(Errors.KAFKA_STORAGE_ERROR, `the leader's disk fails: ${error.message}`);
+}
 
 /** The leader's side. `find` gives the partition, or why this broker does not lead it. */
 export function seedService(
@@ -22,13 +27,14 @@ export function seedService(
       const seed = await led(source)
         .log.seedFiles()
         .describe()
+        .catch(refuseUnreadable)
         .finally(() => led(source));
       if (seed === undefined) throw new ApiError(Errors.OFFSET_NOT_AVAILABLE);
       return seed;
     },
     async readSeedFile({ source, name, position }) {
-      const files = led(source).log.seedFiles();
-      return { content: await files.read(name, position).finally(() => led(source)) };
+      const reading = led(source).log.seedFiles().read(name, position).catch(refuseUnreadable);
+      return { content: await reading.finally(() => led(source)) };
     },
   };
 }

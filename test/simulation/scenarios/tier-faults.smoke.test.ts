@@ -32,3 +32,13 @@ test('a copy of two nodes does not take the third of the original for one that h
   await pass(25_000);
   expect(bucket.names()).toEqual(objects);
 });
+
+test('a leader that cannot read a file of its seed says so, and the follower asks again', async () => {
+  const { servers, fill, start, until, replica } = await tierCluster();
+  servers.crash(3);
+  await fill(20);
+  servers.node(1).machine.disk.plan({ operation: 'read', path: /\.producers$/, code: 'EIO' });
+  await start(3);
+  await until(() => replica(3).log.logEndOffset === 20);
+  expect(servers.errors).toEqual([]);
+});

@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts';
-import { isEmpty, type LogEnd, newestFirst } from './divergence.ts';
+import { continues, type EpochLog, endOf, type LogEnd, newestFirst } from './divergence.ts';
 
 /** What another replica says of its log, compared with the log of the elected leader. */
 export interface TailReport extends LogEnd {
@@ -12,8 +12,9 @@ export interface TailReport extends LogEnd {
   readonly unchecked: boolean;
 }
 
-/** Where the leader's log ends, and what it knows of the others. */
-export interface TailCheck extends LogEnd {
+/** The leader's log, and what it knows of the others. */
+export interface TailCheck {
+  readonly log: EpochLog;
   /** All other replicas. */
   readonly others: readonly NodeId[];
   /** The other replicas that are in sync or eligible. */
@@ -31,20 +32,23 @@ export interface TailVerdict {
 }
 
 /**
- * Decides whether a replica that has truncated its tail may lead. If it has lost safe records, its
- * log is a proper prefix of every log that has them. A replica with a longer log of that prefix has
- * all its records, so that one can lead even if it is not in sync.
+ * Decides whether a replica that has truncated its tail, or may be an older copy, may lead. A longer
+ * log that continues its own has all its records, so that one can lead even if it is not in sync.
+ * A log that has diverged from its own can lead only if it is in sync or eligible.
  */
-export function findSuccessor({ others, safe, active, reports, ...own }: TailCheck): TailVerdict {
+export function findSuccessor({ log, others, safe, active, reports }: TailCheck): TailVerdict {
+  const own = endOf(log);
   const sound = reports.filter(({ damaged }) => !damaged);
   const ofSafe = sound.filter(({ nodeId }) => safe.includes(nodeId));
   const isLonger = (report: TailReport): boolean =>
     report.continues && report.nextOffset > own.nextOffset;
-  // An unchecked replica proves nothing. If it is longer, it takes over and asks the others itself.
-  const isProven = ofSafe.some((report) => !report.unchecked || isLonger(report));
-  // An older copy may end with records that were never safe, so that no log continues it.
+  // An older copy may end with records that were never safe, of any epoch. A checked replica has
+  // all safe records. Between two unchecked ones, the newer epoch is the best guess.
   const isAhead = (report: TailReport): boolean =>
-    isLonger(report) || (!report.unchecked && !isEmpty(own) && report.lastEpoch > own.lastEpoch);
+    isLonger(report) ||
+    (!continues(log, report) && (!report.unchecked || report.lastEpoch > own.lastEpoch));
+  // An unchecked replica proves nothing. If it is ahead, it takes over and asks the others itself.
+  const isProven = ofSafe.some((report) => !report.unchecked || isAhead(report));
   // Safe replicas come first, as the other logs may continue with records that were never safe.
   const ahead = isProven ? ofSafe.filter(isAhead) : sound.filter(isLonger);
   const [newest] = ahead.toSorted(newestFirst(ahead));

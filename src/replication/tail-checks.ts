@@ -233,10 +233,10 @@ export class TailChecks {
       return isActive(broker) && broker?.brokerEpoch === brokerEpoch && others.includes(nodeId);
     });
     const safe = [...state.isr, ...state.eligible].filter(isOther);
-    const end = endOf(partition.log);
+    const { log, topicId, topicPartition } = partition;
     const active = others.filter((node) => isActive(brokers.get(node)));
-    const { successor, isCertain } = findSuccessor({ ...end, others, safe, active, reports });
-    const fields = { partition: partitionName(partition.topicPartition), ...end, successor };
+    const { successor, isCertain } = findSuccessor({ log, others, safe, active, reports });
+    const fields = { partition: partitionName(topicPartition), ...endOf(log), successor };
     if (!isCertain) {
       if (clock.monotonicMs() - sinceMs < MAX_WAIT_MS) return;
       logger.warn(
@@ -250,7 +250,6 @@ export class TailChecks {
       return;
     }
     logger.info(fields, 'a replica that has cut its tail lets a longer one lead');
-    const { topicId, topicPartition } = partition;
     candidate.handOver = {
       topicId,
       partition: topicPartition.partition,

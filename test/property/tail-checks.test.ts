@@ -4,6 +4,7 @@ import { TailChecks } from '../../src/replication/tail-checks.ts';
 import { silentLogger } from '../../src/telemetry/logger.ts';
 import { Scheduler } from '../simulation/env/scheduler.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
+import { epochLog } from '../support/epoch-log.ts';
 import { firstSeed } from '../support/property-seed.ts';
 
 const SEEDS = 300;
@@ -59,12 +60,7 @@ class Election {
       topicId: 'id',
       topicPartition: { topic: 't', partition },
       follower: {},
-      log: {
-        corruption: null,
-        leaderEpochs: { epochAt: () => 0 },
-        logStartOffset: 0,
-        logEndOffset: random.below(8),
-      },
+      log: { corruption: null, ...epochLog('0'.repeat(random.below(8))) },
       ends: new Map(OTHERS.map((nodeId) => [nodeId, random.below(8)])),
       state: {
         leader: SELF,
@@ -142,7 +138,8 @@ class Election {
     if (!this.#isActive(nodeId) || !questions.every(isCurrent)) return [];
     return questions.map(({ partition, end }) => {
       const nextOffset = this.#partitions[partition].ends.get(nodeId);
-      return { nextOffset, damaged: false, continues: nextOffset >= end.nextOffset };
+      const lastEpoch = nextOffset === 0 ? -1 : 0;
+      return { nextOffset, lastEpoch, damaged: false, continues: nextOffset >= end.nextOffset };
     });
   }
 

@@ -1,16 +1,18 @@
 import { expect, test } from 'vitest';
 import { findSuccessor } from '../../../src/replication/successor.ts';
+import { epochLog } from '../../support/epoch-log.ts';
 
 /** The leader ends at offset 10, and replicas 2 and 3 report `[end, continues, unchecked]`. */
 const verdict = (safe, ends, active = Object.keys(ends)) =>
   findSuccessor({
-    nextOffset: 10,
+    log: epochLog('1111111111'),
     others: [2, 3],
     safe,
     active,
     reports: Object.entries(ends).map(([id, [nextOffset, continues, unchecked]]) => ({
       nodeId: Number(id),
       nextOffset,
+      lastEpoch: 1,
       continues,
       unchecked,
     })),
@@ -20,7 +22,7 @@ test.for([
   ['nobody has reported', [2], {}, undefined, false],
   ['an eligible replica has more', [2], { 2: [12, true] }, 2, true],
   ['an eligible replica has the same', [2], { 2: [10, true], 3: [15, true] }, undefined, true],
-  ['an eligible replica has other records', [2], { 2: [12, false] }, undefined, true],
+  ['an eligible replica has other records', [2], { 2: [12, false] }, 2, true],
   ['an unchecked eligible replica has the same', [2], { 2: [10, true, true] }, undefined, false],
   ['a third has more than the unchecked one', [2], { 2: [10, true, true], 3: [15, true] }, 3, true],
   ['an unchecked eligible replica has more', [2], { 2: [12, true, true], 3: [15, true] }, 2, true],
@@ -50,12 +52,16 @@ test('the first answer decides nothing while a better one may follow', () => {
 });
 
 test.for([
-  ['a log of an older epoch gives way to an eligible replica', 1, [2], false, 2],
-  ['it does not give way to a replica outside the sets', 1, [], false, undefined],
-  ['it does not give way to an unchecked replica', 1, [2], true, undefined],
-  ['an empty log does not give way to a shorter one', -1, [2], false, undefined],
-])('%s', ([, lastEpoch, safe, unchecked, successor]) => {
+  ['a log of an older epoch gives way to an eligible replica', epochLog('1'), [2], false, 2],
+  ['it gives way to an unchecked one, too', epochLog('1'), [2], true, 2],
+  ['it does not give way to a replica outside the sets', epochLog('1'), [], false, undefined],
+  ['a log of a newer epoch gives way to an eligible replica', epochLog('23'), [2], false, 2],
+  ['it does not give way to an unchecked one', epochLog('23'), [2], true, undefined],
+  ['a log does not give way to its own prefix', epochLog('222222223'), [2], false, undefined],
+  ['a log does not give way to deleted records', epochLog('1', 10), [2], true, undefined],
+  ['an empty log does not give way to a shorter one', epochLog('', 10), [2], false, undefined],
+])('%s', ([, log, safe, unchecked, successor]) => {
   const reports = [{ nodeId: 2, nextOffset: 8, lastEpoch: 2, continues: false, unchecked }];
-  const check = { nextOffset: 10, lastEpoch, others: [2], safe, active: [2], reports };
+  const check = { log, others: [2], safe, active: [2], reports };
   expect(findSuccessor(check).successor).toBe(successor);
 });

@@ -215,24 +215,30 @@ test('an older copy that takes the place of its node at another address loses no
   expect(await send()).toBe(4);
 });
 
-test('an older copy with records that were never safe lets an eligible replica lead', async () => {
-  const { cluster, client, start, send, leader, others } = await written('2');
-  for (const id of others) cluster.wires.cut(hostOf(leader), hostOf(id));
-  const hasty = client.producer({ value: 'string', idempotent: false, acks: 'leader' });
-  for (let count = 0; count < 5; count++) await cluster.run(hasty.send({ topic: 't', value: 'v' }));
-  await cluster.pass(5_000);
-  const disk = cluster.node(leader).machine.disk.state;
-  const copy = disk.clone();
-  cluster.wires.mend();
-  await cluster.pass(5_000);
-  expect(await send()).toBe(3);
-  // The node of the copy is the last in sync.
-  for (const id of others) await cluster.stop(id);
-  cluster.crash(leader);
-  rotFile(disk, SEGMENT, { type: 'old', content: copy.tree.find(SEGMENT, 'test').content });
-  const started = cluster.start(leader, movedSettings(leader));
-  await start([others[0]]);
-  await cluster.run(started);
-  await start([others[1]]);
-  expect(await send()).toBe(4);
-});
+test.for(['stayed', 'moved'])(
+  'an older copy with unsafe records gives way to a replica that has %s',
+  async (how) => {
+    const { cluster, client, start, send, leader, others } = await written('2');
+    for (const id of others) cluster.wires.cut(hostOf(leader), hostOf(id));
+    const hasty = client.producer({ value: 'string', idempotent: false, acks: 'leader' });
+    for (let count = 0; count < 5; count++)
+      await cluster.run(hasty.send({ topic: 't', value: 'v' }));
+    await cluster.pass(5_000);
+    const disk = cluster.node(leader).machine.disk.state;
+    const copy = disk.clone();
+    cluster.wires.mend();
+    await cluster.pass(5_000);
+    expect(await send()).toBe(3);
+    // The node of the copy is the last in sync.
+    for (const id of others) await cluster.stop(id);
+    cluster.crash(leader);
+    rotFile(disk, SEGMENT, { type: 'old', content: copy.tree.find(SEGMENT, 'test').content });
+    const started = cluster.start(leader, movedSettings(leader));
+    await start([others[0]]);
+    await cluster.run(started);
+    await cluster.run(
+      cluster.start(others[1], how === 'moved' ? movedSettings(others[1]) : SETTINGS),
+    );
+    expect(await send()).toBe(4);
+  },
+);

@@ -40,7 +40,8 @@ export type JournalEntry = JournalWrite | JournalVoid;
 
 /**
  * A part of the commit journal, a file `commit-journal.NUMBER`: a header, then one frame for each
- * commit, then an end mark and any number of zeros. The next frame overwrites the mark.
+ * commit, then an end mark and any number of zeros. The next frame overwrites the mark. Before its
+ * first commit, a part has only an end mark with the chain 0.
  *
  *     header: magic u32 | version i16 | number i64 | chain of the part before, or 0, u32 | crc u32
  *     frame:  length i32 | crc u32 | content (length bytes)
@@ -129,7 +130,6 @@ export function encodeEnd(out: ByteWriter, chain: number): void {
 
 /** Whether `rest`, all that follows the frame with this checksum, shows that no frame was lost. */
 export function isCleanEnd(rest: Uint8Array, chain: number): boolean {
-  if (rest.length === 0) return true;
   if (rest.length < FRAME_HEADER_BYTES) return false;
   const mark = new ByteReader(rest);
   if (mark.int32() !== END || mark.uint32() !== chain) return false;

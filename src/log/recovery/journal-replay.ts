@@ -95,7 +95,9 @@ export async function readJournal(
     const rest = bytes.subarray(part.end);
     // Only a part with a frame vouches for the end of the part before.
     if (hasFrame) torn = null;
-    if (!isCleanEnd(rest, part.chain)) {
+    // A part has an end mark before the checkpoints name it. Versions without marks name no parts.
+    const needsMark = rest.length > 0 || checkpointed.parts.includes(number);
+    if (needsMark && !isCleanEnd(rest, part.chain)) {
       torn = { where: `${path} at byte ${part.end}`, bytes: rest.length };
     }
   }

@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../codec/writer.ts';
+import { ByteWriter } from '../../codec/writer.ts';
 import type { File, FileSystem } from '../../env/ports.ts';
 import { journalFile } from '../format/file-names.ts';
 import {
@@ -37,7 +37,8 @@ export class JournalPart {
   }
 
   /**
-   * Makes an empty part with a durable name.
+   * Makes a part with a durable name. It has only an end mark, which tells it from a file that has
+   * lost its frames.
    *
    * @param maxBytes no zeros are written beyond this
    */
@@ -49,6 +50,9 @@ export class JournalPart {
   ): Promise<JournalPart> {
     const file = await files.open(`${directory}/${journalFile(number)}`, 'write-through');
     try {
+      const mark = new ByteWriter();
+      encodeEnd(mark, 0);
+      await file.write(0, [mark.toBytes()]);
       await files.syncDirectory(directory);
     } catch (error) {
       await file.close();

@@ -265,6 +265,18 @@ export const syncScenarios: readonly SyncScenario[] = [
     },
   },
   {
+    name: 'a part of the journal that has no commit yet',
+    async play({ world }) {
+      world.config = { ...world.config, ...JOURNAL };
+      await world.start();
+      for (let tag = 0; tag < 2; tag++) await world.appendDurably(makeBatch({ tag }));
+      await world.run(world.directory.emptyJournal());
+      await world.crashAndOpen('power');
+      const isCut = world.directory.hasTruncatedTail({ topic: 'orders', partition: 0 });
+      return isCut ? 'the part counts as emptied' : undefined;
+    },
+  },
+  {
     name: 'a journal that an orderly stop has removed',
     async play({ world }) {
       world.config = { ...world.config, ...JOURNAL };

@@ -75,7 +75,8 @@ test.each([10_000, 20_000])(
     await pass(50_000);
     await cluster.startNode(1);
     await repeat({ everyMs });
-    await pass(20_000);
+    // If the owed tick has left before that call, the next is due a whole period after it.
+    await pass(21_000);
     expect((await ticks()).slice(0, 2)).toEqual([10, 20]);
     expect((await ticks())[2]).toBeGreaterThanOrEqual(70);
   },

@@ -182,12 +182,7 @@ describe('a damaged journal', () => {
   it.each<[string, (part: Uint8Array, lastFrame: number) => Uint8Array, number, boolean]>([
     ['its end mark and zeros', (part) => part, 5, false],
     ['fewer zeros', (part) => part.subarray(0, endOf(part) + 9), 5, false],
-    [
-      'its last frame, as earlier versions write it',
-      (part) => part.subarray(0, endOf(part)),
-      5,
-      false,
-    ],
+    ['a whole frame and no end mark', (part, lastFrame) => part.subarray(0, lastFrame), 4, true],
     ['zeros in place of its last frame', (part, lastFrame) => part.fill(0, lastFrame), 4, true],
     ['a byte among its zeros', (part) => part.fill(1, -1), 5, true],
     ['half an end mark', (part) => part.subarray(0, endOf(part) + 4), 5, true],
@@ -206,6 +201,29 @@ describe('a damaged journal', () => {
     await world.open();
     expect(world.log.logEndOffset).toBe(endOffset);
     expect(world.directory.hasTruncatedTail(topicPartition)).toBe(isCut);
+  });
+
+  it('notes a cut at any byte of the first commits', { tags: ['slow'] }, async () => {
+    for (let size = 0, isWhole = false; !isWhole; size++) {
+      const world = new LogWorld(1);
+      world.config = { ...world.config, ...JOURNAL, checkpointIntervalMs: 3_600_000 };
+      await world.start();
+      for (const tag of [0, 1, 2]) await world.appendDurably(makeBatch({ tag }));
+      world.crash('power');
+      await change(world, PART, (part) => {
+        isWhole = size === endOf(part) + 8;
+        return part.subarray(0, size);
+      });
+      await world.open();
+      expect.soft(world.directory.hasTruncatedTail(topicPartition), `${size} bytes`).toBe(!isWhole);
+    }
+  });
+
+  it('needs no end mark if the checkpoints name no part, as in earlier versions', async () => {
+    const world = await journaled();
+    world.crash('power');
+    await change(world, PART, (part) => part.subarray(0, endOf(part)));
+    expect((await world.run(readJournal(world.env.files, ROOT, NO_JOURNAL))).torn).toBeNull();
   });
 
   it('notes a cut although an empty part follows', async () => {

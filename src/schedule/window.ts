@@ -57,6 +57,8 @@ const MIN_BUFFER_BYTES = 64 * 1024;
 /** So many entries are sorted to place a cut. Sorting all would pause the event loop. */
 const SAMPLE = 2_000;
 const NEVER = Number.POSITIVE_INFINITY;
+/** When the entries of a purged topic are due. They leave at once, but are not late. */
+export const PURGED_MS = 0;
 
 /**
  * What a leader knows of its shard: all outboxes, the rules of all repeating entries, an index of
@@ -182,7 +184,7 @@ export class Window {
     for (const target of this.#lanes.keys())
       if (placeOf(target).topicId === topicId) this.#unload(target);
     for (const stretch of this.stretches.all)
-      if (mayHold(stretch, topicBits(topic))) this.#leaveIn(stretch, 0);
+      if (mayHold(stretch, topicBits(topic))) this.#leaveIn(stretch, PURGED_MS);
   }
 
   /**
@@ -241,7 +243,7 @@ export class Window {
   #dueOf(value: Uint8Array): number {
     const topic = shortTopicIdIn(value);
     if (topic !== this.#lastKept && !this.#kept.has(topic)) {
-      if (this.#limits.isRemoved?.(targetIn(value))) return 0;
+      if (this.#limits.isRemoved?.(targetIn(value))) return PURGED_MS;
       this.#kept.add(topic);
     }
     this.#lastKept = topic;

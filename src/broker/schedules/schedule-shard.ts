@@ -34,7 +34,7 @@ import {
   type Target,
   textOf,
 } from '../../schedule/stored-records.ts';
-import { Window } from '../../schedule/window.ts';
+import { PURGED_MS, Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ProducerIds } from '../producer-ids.ts';
@@ -131,14 +131,11 @@ export class ScheduleShard {
     const sent = [...window.outboxes].flatMap(([target, at]) =>
       this.#arrived.has(target) || this.#parts.targets.isSuspended(target) ? [] : at,
     );
-    const firsts = [...window.heads(), ...sent];
-    return (
-      this.#parts.now().earliestMs -
-      firsts.reduce(
-        (ms, { dueMs }) => Math.min(ms, dueMs),
-        Math.min(window.horizonMs, window.parkedMs),
-      )
-    );
+    const times = [...window.heads(), ...sent].map(({ dueMs }) => dueMs);
+    const firstMs = [...times, window.horizonMs, window.parkedMs]
+      .filter((ms) => ms !== PURGED_MS)
+      .reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
+    return this.#parts.now().earliestMs - firstMs;
   }
 
   end(): void {

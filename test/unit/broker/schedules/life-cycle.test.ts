@@ -38,6 +38,16 @@ test.each([false, true])(
   },
 );
 
+test('the records of a purged topic are not overdue while they are dropped', async () => {
+  const { schedule, cluster, metric, pass } = await scheduleWorld();
+  await schedule(named('r', 5), { delayMs: DAY_MS });
+  await cluster.removeTopic('t');
+  do {
+    expect(await metric('overdue_seconds')).toBe(0);
+    await pass(20);
+  } while ((await metric('waiting_records')) > 0);
+});
+
 test('topics that have filled the room leave some for another one', async () => {
   const world = await scheduleWorld({ settings: { 'schedule.partition.max.bytes': '1MiB' } });
   const taken = [];

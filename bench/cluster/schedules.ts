@@ -2,7 +2,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
 import { sleep, timedPart } from '../load/clock.ts';
-import { residentBytes } from '../run/resident.ts';
+import { watchResident } from '../run/resident.ts';
 import { ENTRY } from './nodes.ts';
 import { buildRevision } from './pauses.ts';
 import { ProbedNodes } from './probed-nodes.ts';
@@ -112,21 +112,13 @@ async function measure(nodes: ProbedNodes, records: number) {
 
 /** Each call of the result tells the most memory and the longest pause since the call before. */
 function watch(nodes: ProbedNodes, cleanup: AsyncDisposableStack): () => string {
-  let [part, mostBytes] = [timedPart(), 0];
-  const timer = setInterval(() => {
-    for (const id of nodes.ids) {
-      try {
-        if (nodes.isRunning(id)) mostBytes = Math.max(mostBytes, residentBytes(nodes.pid(id)));
-      } catch {
-        // The node is being killed.
-      }
-    }
-  }, 250);
-  cleanup.defer(() => clearInterval(timer));
+  let part = timedPart();
+  const resident = cleanup.use(watchResident(nodes.ids.map((id) => nodes.pid(id))));
   return () => {
     const { longestMs, mostCpuMs } = nodes.longestPauseSince(part().fromUs);
-    const text = `most memory of a node ${(mostBytes / 1e6).toFixed(0)} MB (aim: 300), longest pause ${longestMs.toFixed(0)} ms (aim: 100), most CPU in a pause ${mostCpuMs.toFixed(0)} ms`;
-    [part, mostBytes] = [timedPart(), 0];
+    const text = `most memory of a node ${(resident.mostBytes / 1e6).toFixed(0)} MB (aim: 300), longest pause ${longestMs.toFixed(0)} ms (aim: 100), most CPU in a pause ${mostCpuMs.toFixed(0)} ms`;
+    part = timedPart();
+    resident.mostBytes = 0;
     return text;
   };
 }

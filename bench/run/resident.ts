@@ -14,18 +14,24 @@ export function residentBytes(pid: number): number {
   return kib * 1024;
 }
 
+export interface ResidentWatch extends Disposable {
+  /** Set it to 0 to begin anew. */
+  mostBytes: number;
+}
+
 /** Follows the most resident memory that any one of the processes has, until it is disposed. */
-export function watchResident(
-  pids: readonly number[],
-): Disposable & { readonly mostBytes: number } {
-  const most = (): number => Math.max(...pids.map(residentBytes));
+export function watchResident(pids: readonly number[]): ResidentWatch {
+  const running = new Set(pids);
+  const mostBytes = Math.max(...pids.map(residentBytes));
   const timer = setInterval(() => {
-    try {
-      watch.mostBytes = Math.max(watch.mostBytes, most());
-    } catch {
-      // A process has ended, and its load will fail for that.
+    for (const pid of running) {
+      try {
+        watch.mostBytes = Math.max(watch.mostBytes, residentBytes(pid));
+      } catch {
+        running.delete(pid);
+      }
     }
   }, WATCH_MS);
-  const watch = { mostBytes: most(), [Symbol.dispose]: () => clearInterval(timer) };
+  const watch = { mostBytes, [Symbol.dispose]: () => clearInterval(timer) };
   return watch;
 }

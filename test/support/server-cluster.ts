@@ -28,6 +28,8 @@ export interface ClusterNode {
   /** Missing while it starts, and when it is down. */
   server: Server | undefined;
   isStarting?: boolean;
+  /** In place of that of the cluster. */
+  bucket?: SimulatedBucket;
 }
 
 /** Of every node. */
@@ -128,7 +130,7 @@ export class ServerCluster {
         transport,
         logger,
         metrics: this.metricsOf(id),
-        remoteStore: this.bucket?.storeOf(id, this.scheduler, env),
+        remoteStore: (node.bucket ?? this.bucket)?.storeOf(id, this.scheduler, env),
         onFatal: (error) => {
           node.fatal.push(error);
           this.onFatal(node, error);

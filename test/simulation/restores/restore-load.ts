@@ -6,6 +6,7 @@ import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
 import { Company, passing, Violated } from '../whole/company.ts';
+import { drawTiers } from '../whole/tiering.ts';
 import { UNKNOWN } from '../whole/topic-events.ts';
 import { crashSoon } from '../whole/world-events.ts';
 import { Ledger, LONG_MS, NEW_QUEUE, ORDERS, PRICES, QUEUE, TOPICS } from './ledger.ts';
@@ -41,6 +42,7 @@ export class RestoreLoad implements ClusterLoad {
     const { clock } = world.scene.env;
     const startMs = clock.wallMs();
     this.#company = new Company(world);
+    this.#company.tierConfigs = drawTiers(this.#company);
     this.#ledger = new Ledger(() => startMs + clock.monotonicMs());
     this.#operator = new Operator(this.#company, this.#ledger);
     this.#link = slowLink(world);

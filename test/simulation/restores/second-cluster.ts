@@ -1,5 +1,6 @@
 import { hostOf } from '../../support/server-cluster.ts';
 import type { Scene } from '../actors/scene.ts';
+import { SimulatedBucket } from '../env/simulated-bucket.ts';
 import type { Company } from '../whole/company.ts';
 import { OLD_ACCESS_FILE } from './users.ts';
 
@@ -18,8 +19,11 @@ export async function startSecondCluster({
     'controller.quorum.voters': ids.map((id) => `${id}@${hostOf(id)}:9093`).join(),
     'access.file': ACCESS_PATH,
   };
+  const bucket = new SimulatedBucket();
   const start = async (id: number) => {
-    const file = await cluster.add(id).machine.env.files.open(ACCESS_PATH, 'create');
+    const node = cluster.add(id);
+    node.bucket = bucket;
+    const file = await node.machine.env.files.open(ACCESS_PATH, 'create');
     await file.write(0, [Buffer.from(OLD_ACCESS_FILE)]);
     await file.close();
     const starting = cluster.start(id, settings);

@@ -47,7 +47,7 @@ export class Traffic {
       const spec = {
         name,
         partitionCount: PARTITIONS[name],
-        configs: name === PRICES ? COMPACTED : {},
+        configs: name === PRICES ? COMPACTED : this.#company.tierConfigs(),
       };
       await this.#company.change('operator', (client) => client.admin().createTopic(spec), EXISTS);
     }

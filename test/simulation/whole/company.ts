@@ -43,6 +43,8 @@ export class Company {
   readonly violations: Violation[] = [];
   readonly counts = new Map<string, number>();
   readonly storePartitions: number;
+  /** Draws the settings of tiered storage for a new topic. */
+  tierConfigs: () => object = () => ({});
   isDiskFull = false;
   readonly #hasCallers: boolean;
   #newest = emptyImage;

@@ -1,5 +1,6 @@
 import type { FolderNode } from '../../../src/env/file-tree.ts';
 import type { Violation } from '../checkers/all.ts';
+import { namedObjects, textsIn } from '../tiers/bucket-contents.ts';
 import type { Company } from './company.ts';
 import { describeEntry, type Entry, ORDERS, PRICES } from './model.ts';
 
@@ -11,37 +12,59 @@ const PLACES = [
   ['states of queues', /\/__queue_state-/],
   ['snapshots', /\.snapshots-/],
   ['journal', /commit-journal/],
+  ['bucket', /^tiers\//],
   ['logs', /./],
 ] as const;
 
 type Place = (typeof PLACES)[number][0];
 
-/** Finds the erased and purged values in all files of all nodes. Their time must have passed. */
+/** Finds the erased and purged values in all files and objects. Their time must have passed. */
 export function scanDisks({ world, model }: Company): Violation[] {
   const found: Violation[] = [];
-  for (const { id, machine } of world.cluster.nodes.values())
-    for (const [path, text] of filesOf(machine.disk.tree.root, '')) {
+  const { nodes, bucket } = world.cluster;
+  const holders = new Map(
+    nodes.values().map(({ id, machine }) => [`node ${id}`, filesOf(machine.disk.tree.root, '')]),
+  );
+  if (bucket !== undefined) holders.set('the bucket', textsIn(bucket));
+  for (const [holder, files] of holders)
+    for (const [path, text] of files) {
       const [place] = PLACES.find(([, pattern]) => pattern.test(path))!;
       for (const entry of new Set(model.entriesIn(text))) {
         const reason = whyForbidden(entry, place);
         if (reason === undefined) continue;
-        const problem = `node ${id} has ${describeEntry(entry)} in ${path}`;
+        const problem = `${holder} has ${describeEntry(entry)} in ${path}`;
         found.push({ checker: `${reason} bytes leave the ${place}`, problem });
       }
     }
   return found;
 }
 
+/** The objects that a pointer names. */
+function uploaded({
+  world: {
+    cluster: { bucket },
+  },
+  image,
+}: Company): [name: string, text: string][] {
+  if (bucket === undefined) return [];
+  const named = new Set(namedObjects(bucket, image));
+  return textsIn(bucket).filter(([name]) => named.has(name));
+}
+
+export const uploadedEntries = (company: Company): Entry[] =>
+  uploaded(company).flatMap(([, text]) => company.model.entriesIn(text));
+
 /**
- * The orders that share a segment with one that is not old yet. Retention deletes whole segments,
- * and a follower that catches up may put the records of weeks into one.
+ * The orders that share a segment or a chunk with one that is not old yet. Retention deletes whole
+ * ones, and a follower that catches up may put the records of weeks into one.
  */
-export const besideYoungOrders = ({ world, model }: Company): Entry[] =>
-  [...world.cluster.nodes.values()]
+export const besideYoungOrders = (company: Company): Entry[] =>
+  [...company.world.cluster.nodes.values()]
     .flatMap(({ machine }) => [...filesOf(machine.disk.tree.root, '')])
     .filter(([path]) => path.includes(`/${ORDERS}-`) && path.endsWith('.log'))
-    .map(([, text]) => model.entriesIn(text))
-    .filter((entries) => entries.some((entry) => !model.isOld(entry)))
+    .concat(uploaded(company))
+    .map(([, text]) => company.model.entriesIn(text))
+    .filter((entries) => entries.some((entry) => !company.model.isOld(entry)))
     .flat();
 
 function whyForbidden({ state, topic, trouble }: Entry, place: Place): string | undefined {

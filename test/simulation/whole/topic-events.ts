@@ -35,13 +35,14 @@ const idOf = ({ image }: Company, name: string): TopicId => topicByName(image, n
 
 /** What a service of the shop does at its start. */
 function ensure(company: Company, name: Name): Promise<void> {
+  const tiers = name === CUSTOMERS || name === ORDERS ? company.tierConfigs() : {};
   const create = (client: Client) => {
     const admin = client.admin();
     const partitionCount = company.storePartitions;
     if (name === CUSTOMERS)
-      return admin.createEventStore(name, { snapshots: true, partitionCount });
+      return admin.createEventStore(name, { snapshots: true, partitionCount, configs: tiers });
     if (name === PRICES) return admin.createTable(name);
-    return admin.createTopic({ name, configs: CONFIGS[name] });
+    return admin.createTopic({ name, configs: { ...CONFIGS[name], ...tiers } });
   };
   return company.change('shop', create, EXISTS);
 }

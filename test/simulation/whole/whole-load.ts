@@ -6,6 +6,7 @@ import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
 import { serveShareSessions } from '../queues/share-wire.ts';
 import { Company, Violated } from './company.ts';
+import { uploadedEntries } from './disk-scan.ts';
 import { checkJobs, dropJob, failJobs, pause, request } from './job-events.ts';
 import {
   CUSTOMERS,
@@ -29,6 +30,7 @@ import {
   revoke,
   setUp,
 } from './team-events.ts';
+import { drawTiers } from './tiering.ts';
 import { addPartition, create, erase, purge, remove, restore, undelete } from './topic-events.ts';
 import { crashSoon, fillDisks, passDays } from './world-events.ts';
 import { write } from './writers.ts';
@@ -100,6 +102,7 @@ export class WholeLoad implements ClusterLoad {
 
   constructor(world: ClusterWorld, hasCallers: boolean) {
     this.#company = new Company(world, hasCallers);
+    this.#company.tierConfigs = drawTiers(this.#company);
     serveShareSessions(world);
   }
 
@@ -160,6 +163,7 @@ export class WholeLoad implements ClusterLoad {
           );
         this.compacted.set(partitionName({ topic, partition }), (records) =>
           owed
+            .filter((one) => !uploadedEntries(this.#company).includes(one))
             .filter((one) => !records.some(({ value }) => value === valueFor(one)))
             .map(({ key }) => key),
         );

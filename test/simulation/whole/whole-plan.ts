@@ -6,6 +6,7 @@ import {
   stretched,
 } from '../cluster/cluster-plan.ts';
 import { DELETED_PARTITIONS_MAX } from './team-events.ts';
+import { DELETE_DELAY_MS } from './tiering.ts';
 import { DELETED_MS, RESERVE_BYTES } from './world-events.ts';
 
 /** The load itself moves clocks and fills disks. Copies and flipped bits would mislead the scan. */
@@ -28,6 +29,8 @@ const SETTINGS = {
   'log.scrub.bytes.per.second': '0',
   'offsets.retention.check.interval.ms': '500',
   'offsets.topic.num.partitions': '1',
+  'remote.log.manager.task.interval.ms': '250',
+  'remote.storage.delete.delay.ms': `${DELETE_DELAY_MS}`,
   // An idle quorum would take most of a seed's CPU time.
   'controller.quorum.heartbeat.interval.ms': '250',
 };

@@ -10,6 +10,7 @@ import { CALLER_COUNTS } from './caller.ts';
 import { JOB_COUNTS } from './job-events.ts';
 import { LEDGER_COUNTS, LedgerLoad } from './ledger-load.ts';
 import { ALL_PAIRS } from './pairs.ts';
+import { TIER_COUNTS } from './tiering.ts';
 import { STEPS, WholeLoad } from './whole-load.ts';
 import { drawWholePlan, KINDS } from './whole-plan.ts';
 
@@ -47,6 +48,7 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
       ...RESTORE_COUNTS,
       ...LEDGER_COUNTS,
       ...COPY_COUNTS,
+      ...TIER_COUNTS,
       ...KINDS.map((kind) => `fault ${kind}`),
     ]),
   drawPlan: drawWholePlan,

@@ -43,10 +43,13 @@ export function findSuccessor({ log, others, safe, active, reports }: TailCheck)
   const isLonger = (report: TailReport): boolean =>
     report.continues && report.nextOffset > own.nextOffset;
   // An older copy may end with records that were never safe, of any epoch. A checked replica has
-  // all safe records. Between two unchecked ones, the newer epoch is the best guess.
+  // all safe records. Without one, the newest log is the best guess. All replicas guess by the same
+  // order, so they do not hand over in a circle.
+  const order = newestFirst([own, ...sound]);
+  const mustGuess = ofSafe.every(({ unchecked }) => unchecked);
   const isAhead = (report: TailReport): boolean =>
     isLonger(report) ||
-    (!continues(log, report) && (!report.unchecked || report.lastEpoch > own.lastEpoch));
+    (!continues(log, report) && (!report.unchecked || (mustGuess && order(report, own) < 0)));
   // An unchecked replica proves nothing. If it is ahead, it takes over and asks the others itself.
   const isProven = ofSafe.some((report) => !report.unchecked || isAhead(report));
   // Safe replicas come first, as the other logs may continue with records that were never safe.

@@ -197,3 +197,41 @@ test.for([1, 2, 3])(
     expect(found.size).toBeGreaterThan(1_000);
   },
 );
+
+/** To whom a replica hands over if all three are safe and in service. */
+function successorOf(logs, self, checked = []) {
+  const others = minus(NODES, self);
+  const reports = others.map((nodeId) => ({
+    nodeId,
+    ...endOf(logs[nodeId]),
+    continues: continues(logs[nodeId], endOf(logs[self])),
+    unchecked: !checked.includes(nodeId),
+  }));
+  return findSuccessor({ log: logs[self], others, safe: others, active: others, reports })
+    .successor;
+}
+
+test('hand-overs end, also among logs that have deleted safe records', () => {
+  const circles = [];
+  for (const [safe, ...deposed] of [
+    ['1111', '12', '1122'],
+    ['1333', '111', '122'],
+    ['1114', '12', '1133'],
+  ]) {
+    const logs = deposed.map((epochs) => epochLog(epochs));
+    for (let end = 0; end <= safe.length; end++)
+      for (let start = 0; start <= end; start++) logs.push(epochLog(safe.slice(start, end), start));
+    for (const three of logs.flatMap((a) => logs.flatMap((b) => logs.map((c) => [a, b, c])))) {
+      let leader = 0;
+      for (let step = 0; step < NODES.length && leader !== undefined; step++)
+        leader = successorOf(three, leader);
+      if (leader !== undefined)
+        circles.push(three.map((log) => ({ ...endOf(log), from: log.logStartOffset })));
+    }
+  }
+  expect(circles.slice(0, 3)).toEqual([]);
+});
+
+test('a replica that a checked one confirms does not hand over to an older copy', () => {
+  expect(successorOf([epochLog('111'), epochLog('111'), epochLog('12')], 0, [1])).toBeUndefined();
+});

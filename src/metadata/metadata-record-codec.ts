@@ -241,8 +241,8 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         cluster id text | places count int32, and of each text
  *     32 tier-pointer     topic id | partition int32 | revision int64 | root text | start int64 | end int64 |
  *                         last epoch int32 | bytes int64 | largest timestamp int64 | erasure since int64 |
- *                         evicted to int64 | 0 int8, or 1 int8 and the sweep's revision int64 | root text |
- *                         generation int64
+ *                         evicted to int64 | largest evicted timestamp int64 |
+ *                         0 int8, or 1 int8 and the sweep's revision int64 | root text | generation int64
  *     33 tier-purge       topic id | generation int64
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each

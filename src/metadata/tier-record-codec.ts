@@ -57,6 +57,7 @@ function writePointer(out: ByteWriter, { sweep, ...pointer }: TierPointer): void
   out.int64(pointer.maxTimestampMs);
   out.int64(pointer.erasureSinceMs);
   out.int64(pointer.evictedTo);
+  out.int64(pointer.evictedTimestampMs);
   out.int8(Number(sweep !== undefined));
   if (sweep === undefined) return;
   out.int64(sweep.revision);
@@ -78,6 +79,7 @@ export const readTierPointer = (reader: ByteReader): TierRecord => ({
     maxTimestampMs: reader.int64(),
     erasureSinceMs: readLong(reader),
     evictedTo: readLong(reader),
+    evictedTimestampMs: reader.int64(),
     ...(readFlag(reader) && {
       sweep: { revision: readLong(reader), root: readText(reader), generation: readLong(reader) },
     }),

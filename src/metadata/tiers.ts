@@ -23,6 +23,8 @@ export interface TierPointer {
   readonly erasureSinceMs: number;
   /** No replica has evicted a record from this offset on. */
   readonly evictedTo: number;
+  /** No evicted record has a larger timestamp. */
+  readonly evictedTimestampMs: number;
   /** Missing if the bucket has nothing left to remove. */
   readonly sweep?: PendingSweep | undefined;
 }

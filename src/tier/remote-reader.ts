@@ -83,7 +83,9 @@ export class RemoteReader {
     try {
       const pointer = this.#covering(log, range.from, range.to);
       // So a search for a recent time works while the bucket is away.
-      if (time !== 'largest' && pointer.maxTimestampMs < time) return undefined;
+      const latestMs =
+        range.to <= pointer.evictedTo ? pointer.evictedTimestampMs : pointer.maxTimestampMs;
+      if (time !== 'largest' && latestMs < time) return undefined;
       const objects = this.objectsOf(log);
       const root = await objects.rootOf(pointer);
       return await (time === 'largest'

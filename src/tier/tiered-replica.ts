@@ -1,6 +1,8 @@
 import type { TierPointer } from '../metadata/tiers.ts';
 import { offset, partitionName } from '../model/ids.ts';
 import type { Partition } from '../replication/partition.ts';
+import { DamageError } from '../store/store.ts';
+import { EvictionCheck } from './eviction-check.ts';
 import { emptyRoot, type Root } from './format/manifest.ts';
 import { agreesWith } from './leader/other-root.ts';
 import { type SharedParts, TierLeader } from './leader/tier-leader.ts';
@@ -22,6 +24,7 @@ export class TieredReplica {
   /** Undefined while this broker does not lead. */
   leader: TierLeader | undefined;
   readonly #objects: PartitionObjects;
+  readonly #check: EvictionCheck;
   readonly #parts: SharedParts;
   readonly #tasks: Readonly<Record<'look' | 'evict' | 'resume', Task>>;
   /** The last root that this node has read itself, which shows that it has the leader's bucket. */
@@ -33,6 +36,7 @@ export class TieredReplica {
     this.partition = partition;
     this.#objects = objects;
     this.#parts = parts;
+    this.#check = new EvictionCheck(objects);
     const task = (what: string) =>
       new Task(what, parts, { partition: partitionName(partition.topicPartition) });
     this.#tasks = {
@@ -92,8 +96,8 @@ export class TieredReplica {
   }
 
   async #evict(neededBytes: number): Promise<void> {
-    const { ownership, clock, changeTiers } = this.#parts;
-    const { log, topicId, topicPartition } = this.partition;
+    const { ownership, clock } = this.#parts;
+    const { log } = this.partition;
     const isShort = neededBytes > 0;
     // While the bucket is away, records stay readable on the disk as long as it has room.
     const mayEvict = (): boolean =>
@@ -106,10 +110,29 @@ export class TieredReplica {
     const { revision } = log;
     const endOffset = await log.evictableEnd(limit, clock.wallMs(), neededBytes);
     if (endOffset <= log.localStartOffset || !agreesWith(log, seen, endOffset)) return;
-    // From then on the controller takes no manifest without these records.
-    if (endOffset > (this.pointer?.evictedTo ?? 0))
-      await changeTiers({ eviction: { topicId, partition: topicPartition.partition, endOffset } });
+    const { pointer } = this;
+    if (pointer === undefined || endOffset > pointer.endOffset) return;
+    if (endOffset > pointer.evictedTo) await this.#announce(pointer, endOffset, isShort);
     if (mayEvict()) await log.evict(endOffset, revision);
+  }
+
+  /** From then on the controller takes no manifest without these records. */
+  async #announce(pointer: TierPointer, endOffset: number, isShort: boolean): Promise<void> {
+    const { ownership, changeTiers } = this.#parts;
+    const {
+      topicId,
+      topicPartition: { partition },
+    } = this.partition;
+    let maxTimestampMs: number | undefined;
+    // A failure stays in sight, as the next run tries again.
+    this.#ticksToEviction = 0;
+    try {
+      if (!isShort || ownership.isOwner) maxTimestampMs = await this.#check.run(pointer, endOffset);
+    } catch (error) {
+      if (error instanceof DamageError) this.leader?.noteLost(error.file);
+      throw error;
+    }
+    await changeTiers({ eviction: { topicId, partition, endOffset, maxTimestampMs } });
   }
 
   /** A follower that evictions overtake would have to begin again and again. */

@@ -8,8 +8,10 @@ import type { PartitionId, TopicId } from '../model/ids.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { VerifyTierRequest, VerifyTierResponse } from '../rpc/generated/varve/v1/admin.ts';
 import { Bucket, NO_URL } from './bucket.ts';
+import { BLOCK_BYTES } from './format/chunk.ts';
 import type { SharedParts } from './leader/tier-leader.ts';
 import { Uploader } from './leader/uploader.ts';
+import { LookUps } from './look-ups.ts';
 import { NOT_CLAIMED, Ownership } from './ownership.ts';
 import { PartitionObjects } from './partition-objects.ts';
 import { RemoteReader } from './remote-reader.ts';
@@ -58,8 +60,12 @@ export class Tiers {
     this.#slices = new TimeSlices(clock, timers);
     this.#claiming = new Task('use the bucket', parts);
     this.#purging = new Task('remove the objects of a purged topic', parts);
+    const lookUps = new LookUps(timers);
     this.remoteLogs = {
-      read: (log, range) => reader.read(log, range),
+      read(log, range) {
+        const read = reader.read(log, range);
+        return range.maxBytes > BLOCK_BYTES ? read : lookUps.limit(read);
+      },
       offsetForTime: (log, time, range) => reader.offsetForTime(log, time, range),
       checkRetention: ({ topicPartition: { topic, partition } }, nowMs) =>
         this.replicaOf(replicas.partition(topic, partition))?.leader?.checkRetention(nowMs),

@@ -45,11 +45,12 @@ export class OldestJob {
     const { cleanupPolicy, retentionMs, retentionBytes } = config;
     const isHeld = this.#parts.holdsRetention(this.#queue, this.#partition.topicPartition.topic);
     if (!isHeld || !cleanupPolicy.includes('delete')) return false;
+    const bytes = Math.max(sizeInBytes, this.#partition.tierPointer()?.bytes ?? 0);
     // An estimate, which is good once retention has come close to the oldest job.
     const share = (logEndOffset - this.#jobs.startOffset) / (logEndOffset - logStartOffset);
     return (
       (retentionMs >= 0 && this.#parts.clock.wallMs() - oldestMs > retentionMs) ||
-      (retentionBytes >= 0 && share * sizeInBytes > retentionBytes)
+      (retentionBytes >= 0 && share * bytes > retentionBytes)
     );
   }
 }

@@ -48,10 +48,17 @@ function changePointer(plan: ChangePlan, change: PointerChange): Refusal | null 
     return outdated('the manifest');
   const evictedTo = Math.max(known?.evictedTo ?? 0, pointer.evictedTo);
   if (pointer.endOffset < evictedTo) return outdated('the evicted part');
+  const evictedTimestampMs =
+    known?.evictedTo === evictedTo ? known.evictedTimestampMs : pointer.maxTimestampMs;
   // The topic may be compacted by now.
   if (pointer.root !== '' && !isTiered(topic)) return outdated('remote.storage.enable');
   return plan.add([
-    { type: 'tier-pointer', topicId, partition, pointer: { ...pointer, evictedTo } },
+    {
+      type: 'tier-pointer',
+      topicId,
+      partition,
+      pointer: { ...pointer, evictedTo, evictedTimestampMs },
+    },
   ]);
 }
 
@@ -62,5 +69,16 @@ function allowEviction(plan: ChangePlan, eviction: Eviction): Refusal | null {
   if (known === undefined || evictedTo > known.endOffset) return outdated('the manifest');
   if (evictedTo <= known.evictedTo) return null;
   if (!isTiered(plan.image.topics.get(topicId)!)) return outdated('remote.storage.enable');
-  return plan.add([{ type: 'tier-pointer', topicId, partition, pointer: { ...known, evictedTo } }]);
+  const evictedTimestampMs = Math.max(
+    known.evictedTimestampMs,
+    eviction.maxTimestampMs ?? known.maxTimestampMs,
+  );
+  return plan.add([
+    {
+      type: 'tier-pointer',
+      topicId,
+      partition,
+      pointer: { ...known, evictedTo, evictedTimestampMs },
+    },
+  ]);
 }

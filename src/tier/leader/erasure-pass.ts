@@ -7,6 +7,7 @@ import { BatchView } from '../../records/batch-view.ts';
 import { markersIn } from '../../records/erase-marker.ts';
 import { emptyBatch } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
+import { DamageError } from '../../store/store.ts';
 import { ChunkWriter, hashOfKey } from '../format/chunk.ts';
 import { type ChunkEntry, indexAt, type Root } from '../format/manifest.ts';
 import type { PartitionObjects } from '../partition-objects.ts';
@@ -47,6 +48,8 @@ export class ErasurePass {
   #searchedTo = 0;
   /** Chunks of one page that may have erased events. The caller removes those that are done. */
   suspects: ChunkEntry[] = [];
+  /** Set if the pass had to leave out a lost object. */
+  damage: DamageError | undefined;
 
   constructor(objects: PartitionObjects, uploader: Uploader, { clock, timers }: TierParts) {
     this.#objects = objects;
@@ -63,7 +66,7 @@ export class ErasurePass {
     let bytes = 0;
     for await (const chunk of this.#marked(root, root.erasedTo)) {
       if (markedMs(chunk) > untilMs || bytes >= KEYS_BYTES) return;
-      await this.#uploader.lanes.run(() =>
+      const read = this.#uploader.lanes.run(() =>
         this.#visit(chunk, (batch) => {
           for (const { key, offset: at } of markersIn(batch)) {
             this.#markers.set(textOf(key), at);
@@ -72,20 +75,24 @@ export class ErasurePass {
           }
         }),
       );
+      await this.#ifWhole(() => read);
       this.#endOffset = chunk.endOffset;
     }
   }
 
   /** Looks for `suspects` in the next chunks. */
   async search({ pages }: Root): Promise<void> {
-    const page = await this.#objects.page(pages[indexAt(pages, this.#searchedTo)]!);
+    const entry = pages[indexAt(pages, this.#searchedTo)]!;
+    const page = (await this.#ifWhole(() => this.#objects.page(entry))) ?? [];
     const first = indexAt(page, this.#searchedTo);
     const chunks = page
       .slice(first, first + READS_AT_A_TIME)
       .filter(({ baseOffset }) => baseOffset < this.#endOffset);
-    const hashes = await Promise.all(chunks.map((chunk) => this.#objects.keyHashes(chunk)));
-    this.suspects = chunks.filter((_, at) => hashes[at]!.some((hash) => this.#hashes.has(hash)));
-    this.#searchedTo = chunks.at(-1)!.endOffset;
+    const hashes = await Promise.all(
+      chunks.map((chunk) => this.#ifWhole(() => this.#objects.keyHashes(chunk))),
+    );
+    this.suspects = chunks.filter((_, at) => hashes[at]?.some((hash) => this.#hashes.has(hash)));
+    this.#searchedTo = (chunks.at(-1) ?? entry).endOffset;
   }
 
   /** Writes the `suspects` again, without the erased events. */
@@ -93,7 +100,9 @@ export class ErasurePass {
     const rewritten = await mapLimited(this.suspects, 2, async ({ baseOffset }) => {
       // A commit whose answer was lost may have replaced the chunk.
       const chunk = await this.#objects.chunkAt(revision.root, baseOffset);
-      return await this.#uploader.lanes.run(() => this.#rewriteOne(revision, chunk));
+      return await this.#uploader.lanes.run(() =>
+        this.#ifWhole(() => this.#rewriteOne(revision, chunk)),
+      );
     });
     const changed = rewritten.filter((each) => each !== undefined);
     if (changed.length > 0) await revision.replace(changed);
@@ -104,6 +113,16 @@ export class ErasurePass {
     const erasedTo = Math.max(revision.root.erasedTo, this.#endOffset);
     const { value: next } = await this.#marked(revision.root, erasedTo).next();
     revision.root = { ...revision.root, erasedTo, erasureSinceMs: next ? markedMs(next) : 0 };
+  }
+
+  async #ifWhole<T>(read: () => T | Promise<T>): Promise<T | undefined> {
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof DamageError)) throw error;
+      this.damage = error;
+      return undefined;
+    }
   }
 
   #marked(root: Root, from: number): AsyncGenerator<ChunkEntry, undefined> {

@@ -4,7 +4,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { DamageError, StoreError } from '../../store/store.ts';
-import { emptyRoot, type Root } from '../format/manifest.ts';
+import { type Entry, emptyRoot, indexAt, type Root } from '../format/manifest.ts';
 import type { Ownership } from '../ownership.ts';
 import type { PartitionObjects } from '../partition-objects.ts';
 import type { TierParts } from '../tier-parts.ts';
@@ -81,10 +81,12 @@ export class LedManifest {
         evictedTo > log.logStartOffset
           ? await findOtherRoot(this.#objects, known, log, evictedTo)
           : { root: emptyRoot(log.logStartOffset), revision: 0 };
+      const wayOut =
+        log.config.keyIndex === 'events'
+          ? 'restore the store from a backup'
+          : `delete the records before offset ${evictedTo}`;
       if (found === undefined)
-        throw new StoreError(
-          `${reason}; put the objects back, or delete the records before offset ${evictedTo}`,
-        );
+        throw new StoreError(`${reason}; put the objects back, or ${wayOut}`);
       this.resets++;
       const revision = this.#after(Math.max(known.revision, found.revision), found.root);
       await revision.keep(Math.max(found.root.startOffset, known.startOffset), evictedTo);
@@ -93,6 +95,31 @@ export class LedManifest {
         { partition: partitionName(topicPartition), reason },
         'a manifest was replaced',
       );
+    });
+  }
+
+  /** Ends the manifest before the first lost object whose records the disks can upload again. */
+  dropLost(paths: ReadonlySet<string>): Promise<void> {
+    return this.#inTurn(async (pointer) => {
+      const known = pointer!;
+      const root = await this.#objects.rootOf(known);
+      const isLost = ({ name, baseOffset }: Entry): boolean =>
+        baseOffset >= known.evictedTo && paths.has(this.#objects.folder + name);
+      for (const page of root.pages.slice(indexAt(root.pages, known.evictedTo))) {
+        if (paths.has(this.#objects.folder + page.name) && !isLost(page)) continue;
+        const lost = isLost(page) ? page : (await this.#objects.page(page)).find(isLost);
+        if (lost === undefined) continue;
+        this.resets++;
+        const revision = this.#after(known.revision, root);
+        await revision.keep(root.startOffset, lost.baseOffset);
+        await this.#commit(known, await this.#finish(revision), undefined);
+        const fields = {
+          partition: partitionName(this.#partition.topicPartition),
+          object: lost.name,
+          from: lost.baseOffset,
+        };
+        return this.#parts.logger.warn(fields, 'an object is lost, so records are uploaded again');
+      }
     });
   }
 
@@ -161,7 +188,10 @@ export class LedManifest {
     return this.#send(known, { ...summary, evictedTo: known?.evictedTo ?? 0, sweep });
   }
 
-  async #send(known: TierPointer | undefined, pointer: TierPointer): Promise<void> {
+  async #send(
+    known: TierPointer | undefined,
+    pointer: Omit<TierPointer, 'evictedTimestampMs'>,
+  ): Promise<void> {
     const {
       topicId,
       topicPartition: { partition },

@@ -22,7 +22,7 @@ import type { PartitionObjects } from '../partition-objects.ts';
 const CHUNKS_PER_PAGE = 512;
 
 /** The part of a pointer that follows from its root. */
-export type RootSummary = Omit<TierPointer, 'evictedTo' | 'sweep'>;
+export type RootSummary = Omit<TierPointer, 'evictedTo' | 'evictedTimestampMs' | 'sweep'>;
 
 /**
  * Writes the objects for the next commit of a partition. It removes nothing, also after a failure:

@@ -32,6 +32,10 @@ export class TierLeader {
   #isChecked = false;
   /** What the last sweep has found. */
   #damage: string | undefined;
+  /** Lost objects of which the manifest has yet to hear. */
+  readonly #lost = new Set<string>();
+  /** Why the last pass could not erase everything, and when the next one begins. */
+  #unerased: { readonly error: DamageError; readonly untilMs: number } | undefined;
   /** It outlasts a failure, as a pass over a long history may meet many. */
   #erasure: { readonly pass: ErasurePass; readonly resets: number } | undefined;
   /** Since when the records before this offset have waited for their upload. */
@@ -89,6 +93,12 @@ export class TierLeader {
     tasks.upload.start(() => this.#upload());
     tasks.erase.start(() => this.#erase());
     tasks.sweep.start(() => this.#sweepIfDue());
+  }
+
+  /** Has the records of an object uploaded again, if the disks still have them. */
+  noteLost(path: string): void {
+    this.#lost.add(path);
+    this.#isChecked = false;
   }
 
   /** @param nowMs null if the clock cannot be trusted */
@@ -171,6 +181,8 @@ export class TierLeader {
     const trustsCache = this.#isChecked;
     this.#isChecked = false;
     await manifest.mend({ trustsCache });
+    if (this.#lost.size > 0) await manifest.dropLost(this.#lost);
+    this.#lost.clear();
     this.#isChecked = true;
     if (!this.#isBehind && log.logStartOffset <= startOffset) return;
     await manifest.change(async (revision) => {
@@ -194,6 +206,8 @@ export class TierLeader {
 
   async #erase(): Promise<void> {
     if (!this.#isErasureDue) return;
+    if (this.#unerased && this.#parts.clock.wallMs() < this.#unerased.untilMs)
+      throw this.#unerased.error;
     await this.#parts.turns.erase.run(async () => {
       while (this.#isErasureDue) await this.#eraseSome();
     });
@@ -213,6 +227,12 @@ export class TierLeader {
     const { pass } = this.#erasure;
     const { isDone } = pass;
     if (!isDone && pass.suspects.length === 0) return await pass.search(root);
+    if (isDone && pass.damage !== undefined) {
+      // The object may be put back with its erased events, so these markers stay due.
+      const untilMs = clock.wallMs() + erasureDelayMs(this.#partition.log.config);
+      [this.#erasure, this.#unerased] = [undefined, { error: pass.damage, untilMs }];
+      throw pass.damage;
+    }
     await manifest.change((revision) => {
       if (manifest.resets !== resets) throw new StoreError('the manifest was replaced');
       return isDone ? pass.finish(revision) : pass.rewrite(revision);
@@ -237,6 +257,7 @@ export class TierLeader {
     try {
       const { removed, missing } = await sweepPartition(this.#objects, sweep, ownership);
       if (removed > 0) logger.info({ partition, removed }, 'removed objects from the bucket');
+      for (const name of missing) this.noteLost(this.#objects.folder + name);
       if (missing.length > 0)
         throw new DamageError(this.#objects.folder + missing[0], 'is missing in the bucket');
       this.#damage = undefined;
@@ -244,7 +265,7 @@ export class TierLeader {
       if (!(error instanceof DamageError)) throw error;
       logger.error({ partition, reason: error.message }, 'the bucket has lost an object');
       this.#damage = `at the last sweep, ${error.message}; "varve tier verify" names all such objects`;
-      this.#isChecked = false;
+      this.noteLost(error.file);
     }
     // Also after damage, as a later root may do without that object.
     await this.#manifest.swept(sweep);

@@ -109,3 +109,40 @@ test('a verification of a slow bucket goes on over many requests', async () => {
     damaged: [],
   });
 });
+
+test('a search for the time of an uploaded record that is on the disk needs no bucket', async () => {
+  const { run, pass, fill, bucket, replica } = await tierWorld({
+    configs: { 'retention.ms': -1, 'local.retention.bytes': 40_000 },
+  });
+  await fill(100, (n) => ({ timestampMs: 1_000 + n }));
+  bucket.fateOf = () => HANGS;
+  await pass(35_000);
+  expect((await run(replica().log.offsetForTime(1_080, 100))).offset).toBe(80);
+});
+
+test('reads of old keys hold up no other while the bucket is very slow, and end', async () => {
+  const { client, run, pass, fill, bucket } = await tierWorld({
+    configs: { 'key.index': 'events' },
+  });
+  await fill(310, (n) => ({ key: `${n}` }));
+  bucket.fateOf = () => ({ afterMs: 5_000 });
+  const store = client.eventStore('t', { value: 'string' });
+  const done = [];
+  const read = async (key) => done.push((await Array.fromAsync(store.read(key)))[0].value.trim());
+  const cold = Promise.all(numbers(0, 300).map(read));
+  await pass(500);
+  void read('309');
+  await pass(2_000);
+  expect(done).toEqual(['309']);
+  await run(cold);
+  expect(done.slice(1).sort()).toEqual(numbers(0, 300).sort());
+});
+
+test('a queue counts its jobs while the bucket hangs', async () => {
+  const { admin, run, pass, fill, bucket } = await tierWorld();
+  await fill(50);
+  bucket.fateOf = () => HANGS;
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  await pass(5_000);
+  expect((await run(admin.describeQueue('q'))).waiting).toBe(50);
+});

@@ -98,3 +98,40 @@ test('a sweep notices a lost chunk that nobody reads', async () => {
   await pass(SWEPT_MS);
   expect(`${(await run(admin.describeTiers())).problems}`).toContain(`${name} is missing`);
 });
+
+test.for([
+  ['a sweep', SWEPT_MS],
+  ['the eviction', 0],
+])('a lost chunk that %s finds is uploaded again from the disk', async ([, waitMs]) => {
+  const configs = { 'local.retention.bytes': -1, 'local.retention.ms': '1d' };
+  const world = await tierWorld({
+    configs,
+    settings: waitMs > 0 ? {} : { 'remote.storage.delete.delay.ms': '1h' },
+  });
+  const { run, pass, fill, bucket, replica, jumpWall, objectsWith, replay } = world;
+  await fill(50, (n) => ({ key: `key-${n}-` }));
+  bucket.objects.delete(objectsWith('key-20-')[0]);
+  await pass(waitMs);
+  expect(objectsWith('key-20-')).toHaveLength(Math.sign(waitMs));
+  jumpWall(25 * 3_600_000);
+  await pass(5_000);
+  expect([replica().log.localStartOffset, objectsWith('key-20-').length]).toEqual([45, 1]);
+  expect(await run(replay())).toEqual(numbers(0, 50));
+});
+
+test('an erasure goes on past a lost chunk, and reaches that one when it is put back', async () => {
+  const { client, run, pass, fill, bucket, objectsWith, jumpWall } = await tierWorld({
+    configs: { 'key.index': 'events', 'segment.ms': '1s' },
+  });
+  await fill(50, (n) => (n % 40 === 0 ? { key: 'ann', value: `SECRET-${n}` } : { key: 'other' }));
+  const [name] = objectsWith('SECRET-0');
+  const lost = bucket.objects.get(name);
+  await run(client.eventStore('t').erase('ann'));
+  for (const change of [() => bucket.objects.delete(name), () => bucket.objects.set(name, lost)]) {
+    await pass(4_000);
+    change();
+    jumpWall(12 * 3_600_000);
+    await pass(SWEPT_MS);
+    expect(objectsWith('SECRET')).toEqual([]);
+  }
+});

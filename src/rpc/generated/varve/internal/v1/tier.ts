@@ -96,6 +96,7 @@ export interface Eviction {
   readonly topicId: string;
   readonly partition: number;
   readonly endOffset: number;
+  readonly maxTimestampMs?: number | undefined;
 }
 
 export interface SeedService {

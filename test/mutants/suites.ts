@@ -135,6 +135,9 @@ const accessClusters: Suite = {
   command: simulation('access'),
 };
 
+/** The same clusters, whose old records move to a bucket. */
+const tiers: Suite = { ...cluster, name: 'tiers', command: simulation('tiers') };
+
 /** Drawn programs that use the client. */
 const client: Suite = {
   name: 'client',
@@ -204,6 +207,9 @@ const all: readonly Suite[] = [
   restores,
   copies,
   moves,
+  tiers,
+  vitest('sync-scenarios', ['test/simulation/scenarios/sync-scenarios.smoke.test.ts']),
+  vitest('tier-scenarios', ['test/simulation/scenarios/tiers.smoke.test.ts']),
   vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster/rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-shards', ['test/unit/broker/transactions']),

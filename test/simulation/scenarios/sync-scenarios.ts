@@ -502,6 +502,8 @@ export const syncScenarios: readonly SyncScenario[] = [
     name: 'an eviction, after which the checkpoints are lost',
     async play({ world }) {
       const log = await world.run(TieredLog.open(world.machine));
+      // The key files lag behind the log, as they do under load.
+      world.machine.disk.plan({ operation: 'sync', path: /\.keys\.tmp$/, delayMs: 500 });
       await world.run(log.appendTo(5));
       await world.run(log.evict(4));
       world.crash('power');

@@ -11,6 +11,8 @@ export interface HttpRequest {
   readonly ca?: string | undefined;
   /** The largest body of an answer; any by default. */
   readonly maxBytes?: number;
+  /** Called for each piece of a successful answer. */
+  readonly onData?: (() => void) | undefined;
 }
 
 export interface HttpAnswer {
@@ -24,7 +26,16 @@ export type Http = (request: HttpRequest) => Promise<HttpAnswer>;
 
 const SILENCE_MS = 60_000;
 
-export const nodeHttp: Http = ({ method, url, headers, body, signal, ca, maxBytes = Infinity }) =>
+export const nodeHttp: Http = ({
+  method,
+  url,
+  headers,
+  body,
+  signal,
+  ca,
+  onData,
+  maxBytes = Infinity,
+}) =>
   new Promise((resolve, reject) => {
     const send = url.protocol === 'https:' ? secureRequest : plainRequest;
     const request = send(url, { method, headers, signal, ca, timeout: SILENCE_MS }, (response) => {
@@ -32,6 +43,7 @@ export const nodeHttp: Http = ({ method, url, headers, body, signal, ca, maxByte
       let bytes = 0;
       response.on('data', (piece: Buffer) => {
         bytes += piece.length;
+        if (response.statusCode! < 300) onData?.();
         if (bytes <= maxBytes) pieces.push(piece);
         else response.destroy(new Error(`its answer has more than ${maxBytes} bytes`));
       });

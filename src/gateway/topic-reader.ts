@@ -142,7 +142,7 @@ export class TopicReader implements Session {
     if (records !== undefined) return records;
     throw new ApiError(
       Errors.REQUEST_TIMED_OUT,
-      'the next records have not come in time; a leader is out of reach, or the caller is over its quota',
+      'the next records have not come in time; a leader or the bucket of old records is out of reach, or the caller is over its quota',
     );
   }
 

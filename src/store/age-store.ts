@@ -44,8 +44,8 @@ export class AgeStore implements Store {
     await this.#store.put(storedName(name), file, signal);
   }
 
-  get(name: string, { range, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
-    return range === undefined ? this.#getWhole(name, signal) : this.#getRange(name, range, signal);
+  get(name: string, { range, ...call }: GetOptions = {}): Promise<Uint8Array | undefined> {
+    return range === undefined ? this.#getWhole(name, call) : this.#getRange(name, range, call);
   }
 
   async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
@@ -68,8 +68,8 @@ export class AgeStore implements Store {
     return { ...stored, name: name.slice(0, -ENCRYPTED.length), bytes };
   }
 
-  async #getWhole(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
-    const file = await this.#store.get(storedName(name), { signal });
+  async #getWhole(name: string, call: Call): Promise<Uint8Array | undefined> {
+    const file = await this.#store.get(storedName(name), call);
     if (file === undefined) return undefined;
     const { length, payloadKey } = await this.#openHeader(name, file);
     const blocks = { bytes: file.subarray(length), first: 0, endsFile: true };
@@ -78,18 +78,14 @@ export class AgeStore implements Store {
     return plain;
   }
 
-  async #getRange(
-    name: string,
-    range: ByteRange,
-    signal?: AbortSignal,
-  ): Promise<Uint8Array | undefined> {
-    let header = this.#headers.get(name) ?? (await this.#fetchHeader(name, signal));
+  async #getRange(name: string, range: ByteRange, call: Call): Promise<Uint8Array | undefined> {
+    let header = this.#headers.get(name) ?? (await this.#fetchHeader(name, call));
     while (header !== undefined) {
-      const plain = await this.#fetchBlocks(name, header, range, signal);
+      const plain = await this.#fetchBlocks(name, header, range, call);
       if (plain !== 'damaged') return plain;
       // The object may have been replaced since its header was read.
       const { payloadKey } = header;
-      header = await this.#fetchHeader(name, signal);
+      header = await this.#fetchHeader(name, call);
       if (header?.payloadKey.equals(payloadKey)) throw undecryptable(name);
     }
     return undefined;
@@ -99,14 +95,14 @@ export class AgeStore implements Store {
     name: string,
     header: Header,
     { start, length }: ByteRange,
-    signal?: AbortSignal,
+    call: Call,
   ): Promise<Uint8Array | 'damaged' | undefined> {
     const first = Math.floor(start / BLOCK_BYTES);
     const skipped = start % BLOCK_BYTES;
     const wanted = Math.max(1, Math.ceil((skipped + length) / BLOCK_BYTES)) * SEALED_BLOCK_BYTES;
     // One more byte tells whether the file ends with these blocks.
     const range = { start: header.length + first * SEALED_BLOCK_BYTES, length: wanted + 1 };
-    const bytes = await this.#store.get(storedName(name), { range, signal });
+    const bytes = await this.#store.get(storedName(name), { range, ...call });
     if (bytes === undefined) return undefined;
     const blocks = { bytes: bytes.subarray(0, wanted), first, endsFile: bytes.length <= wanted };
     const plain = await openBlocks(blocks, header.payloadKey, this.#timers);
@@ -116,8 +112,8 @@ export class AgeStore implements Store {
     return part.length < 0.9 * plain.length ? new Uint8Array(part) : part;
   }
 
-  async #fetchHeader(name: string, signal?: AbortSignal): Promise<Header | undefined> {
-    const start = await this.#store.get(storedName(name), { range: HEADER_RANGE, signal });
+  async #fetchHeader(name: string, call: Call): Promise<Header | undefined> {
+    const start = await this.#store.get(storedName(name), { range: HEADER_RANGE, ...call });
     if (start === undefined) return undefined;
     const header = await this.#openHeader(name, start);
     this.#headers.set(name, header);
@@ -141,3 +137,5 @@ export const undecryptable = (name: string): DamageError =>
 
 /** A folder has temporary files after a crash. */
 const storedName = (name: string): string => (name.endsWith('.tmp') ? name : name + ENCRYPTED);
+
+type Call = Omit<GetOptions, 'range'>;

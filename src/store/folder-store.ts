@@ -64,6 +64,10 @@ export class FolderStore implements Store {
     });
   }
 
+  async exists(): Promise<boolean> {
+    return (await ifThere(this.location, (path) => stat(path))) !== undefined;
+  }
+
   async *list(folder: string): AsyncIterable<StoredObject> {
     const names = await ifThere(join(this.location, folder), (path) => readdir(path));
     for (const name of names?.map((each) => folder + each) ?? []) {

@@ -57,6 +57,7 @@ interface S3Request {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
   readonly signal: AbortSignal | undefined;
+  readonly onData?: GetOptions['onData'];
 }
 
 /** What this file uses of aws4fetch. */
@@ -109,11 +110,20 @@ export class S3Store implements Store {
     this.#check(await this.#send({ method: 'PUT', path, headers, body, signal }), 'write', name);
   }
 
-  async get(name: string, { range, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
+  async get(
+    name: string,
+    { range, signal, onData }: GetOptions = {},
+  ): Promise<Uint8Array | undefined> {
     const { start = 0, length = 0 } = range ?? {};
     // HTTP has no empty range.
     const headers = range ? { range: `bytes=${start}-${start + Math.max(1, length) - 1}` } : {};
-    const answer = await this.#send({ method: 'GET', path: this.#pathOf(name), headers, signal });
+    const answer = await this.#send({
+      method: 'GET',
+      path: this.#pathOf(name),
+      headers,
+      signal,
+      onData,
+    });
     if (isMissing(answer)) return undefined;
     if (range === undefined) return this.#check(answer, 'read', name);
     if (answer.status === 416) return new Uint8Array(0);
@@ -229,6 +239,7 @@ export class S3Store implements Store {
           headers: Object.fromEntries(headers),
           body,
           signal,
+          onData: request.onData,
         });
         const code = codeOf(answer) ?? '';
         const renews = EXPIRED_CODES.includes(code) && this.#credentials.forget !== undefined;

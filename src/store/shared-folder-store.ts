@@ -40,6 +40,9 @@ export class SharedFolderStore implements Store {
 
   /** It holds no lane between two objects, as the caller may need one then. */
   async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
+    // Brokers list before they write, so a mistyped path never gets the only copy of records.
+    if (!(await this.#run(signal, () => this.#folder.exists())))
+      throw new StoreError(`there is no folder ${this.location}; mount or create it`);
     const objects = this.#folder.list(folder)[Symbol.asyncIterator]();
     for (;;) {
       const next = await this.#run(signal, () => objects.next());

@@ -6,6 +6,8 @@ export interface ByteRange {
 export interface GetOptions {
   readonly range?: ByteRange | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** A store on a network calls it while bytes arrive. */
+  readonly onData?: (() => void) | undefined;
 }
 
 /**

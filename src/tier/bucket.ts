@@ -60,12 +60,12 @@ export class Bucket {
   /** @throws DamageError if the object is missing or too short, or `decode` finds it corrupt */
   async read<T>(name: string, decode: (bytes: Uint8Array) => T, range?: ByteRange): Promise<T> {
     try {
-      const bytes = await this.#request('get', (store, signal) => {
+      const bytes = await this.#request('get', (store, signal, onData) => {
         // Uploads need whole objects, and must not wait behind the ranges of many replays.
-        if (range === undefined) return store.get(name, { signal });
+        if (range === undefined) return store.get(name, { signal, onData });
         return this.#recordReads.run(() => {
           signal.throwIfAborted();
-          return orAbort(store.get(name, { range, signal }), signal);
+          return orAbort(store.get(name, { range, signal, onData }), signal);
         });
       });
       if (bytes === undefined) throw new DamageError(name, 'is missing in the bucket');

@@ -41,7 +41,7 @@ export function judge(
     return name === undefined
       ? { state: 'unclaimed' }
       : foreign(
-          `another cluster has claimed the bucket; give each cluster its own remote.storage.url, or ${ADOPT}`,
+          'another cluster has claimed the bucket; give each cluster its own remote.storage.url, also one that is restored from a backup',
         );
   if (claim.clusterId !== clusterId)
     return foreign(`this cluster was recovered from the one that owns the bucket; ${ADOPT}`);

@@ -98,6 +98,11 @@ export class Ownership {
         Errors.POLICY_VIOLATION,
         'the bucket has no claim, so it is not the one that this cluster has used; check remote.storage.url and the key, or force the adoption if that bucket is lost',
       );
+    if (!force && claim === undefined)
+      throw new ApiError(
+        Errors.POLICY_VIOLATION,
+        'this cluster has never used the bucket, and no purge or erasure would reach the objects of the one that has; give it another remote.storage.url, or force the adoption',
+      );
     if (!force && waitMs > 0)
       throw new ApiError(
         Errors.POLICY_VIOLATION,

@@ -52,6 +52,11 @@ export class TieredReplica {
 
   get problems(): string[] {
     const own = Object.values(this.#tasks).flatMap(({ problem }) => problem ?? []);
+    const { keyIndex, localStartOffset } = this.partition.log;
+    if (this.leader && (keyIndex?.tables?.endOffset ?? localStartOffset) < localStartOffset)
+      own.push(
+        'the leader builds its key index from the bucket, and serves no key meanwhile; if another replica has the index, move the partition off this broker with "varve partition reassign"',
+      );
     return [...(this.leader?.problems ?? []), ...own];
   }
 

@@ -1,4 +1,4 @@
-import { globSync, readFileSync, rmSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { startBroker, startCluster } from '../../src/testing/main.ts';
@@ -14,6 +14,7 @@ const commandsAt =
 
 test('the commands of the manual move a topic to an encrypted folder, and look after it', async () => {
   using folder = new TemporaryFolder();
+  mkdirSync(`${folder.path}/history`);
   await command(['backup', 'keygen', `${folder.path}/key`]);
   const settings = {
     ...parse(example('src/manual/operating/tiers.md', 'Switch it on').replace('/mnt', folder.path)),
@@ -52,7 +53,7 @@ test('the commands of the manual move a topic to an encrypted folder, and look a
   await expect
     .poll(async () => (await elsewhere('tier status')).stdout, { timeout: 30_000 })
     .toMatch('another cluster has claimed');
-  expect((await elsewhere('tier adopt')).stderr).toMatch('the owner of the bucket was running');
+  expect((await elsewhere('tier adopt')).stderr).toMatch('no purge or erasure would reach');
 
   const chunks = globSync(`${folder.path}/**/*.chunk.age`);
   expect(readFileSync(chunks[0]).includes('SECRET')).toBe(false);

@@ -1,5 +1,6 @@
 import { openClient } from '../../src/client/client.ts';
 import { SimulatedBucket } from '../simulation/env/simulated-bucket.ts';
+import { type LogLine, recordingLogger } from './recording-logger.ts';
 import { hostOf, ServerCluster } from './server-cluster.ts';
 
 export const TIER_SETTINGS = {
@@ -38,9 +39,13 @@ export async function tierWorld({ nodes = 1, configs = {}, settings = {}, seed =
       ),
     );
   await start(...ids);
+  const clientLog: LogLine[] = [];
   const brokers = ids.map((id) => `${hostOf(id)}:9095`);
   const client = await run(
-    openClient({ brokers }, { env: servers.clients.env, transport: servers.transport }),
+    openClient(
+      { brokers, logger: recordingLogger(clientLog) },
+      { env: servers.clients.env, transport: servers.transport },
+    ),
   );
   const admin = client.admin();
   await run(
@@ -52,7 +57,7 @@ export async function tierWorld({ nodes = 1, configs = {}, settings = {}, seed =
   const replica = (id = 1, topic = 't') => services(id).replicas.partition(topic, 0)!;
   let sent = 0;
   return {
-    ...{ servers, bucket, run, pass, start, client, admin, producer, services, replica },
+    ...{ servers, bucket, run, pass, start, client, clientLog, admin, producer, services, replica },
     leaderId: () => ids.find((id) => servers.node(id).server && replica(id).isLed)!,
 
     /** Sends the next numbers in records of 1 kB, and lets them move. */

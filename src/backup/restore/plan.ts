@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { entityKey } from '../../metadata/access.ts';
 import { SCHEDULED_TOPIC } from '../../metadata/image.ts';
 import { ANONYMOUS } from '../../model/caller.ts';
+import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { lossWarnings } from './lost-earlier.ts';
 import { hasState, keepsName } from './options.ts';
@@ -58,6 +59,13 @@ export function planRestore(facts: Facts): Decision {
     );
   const topics = selection.topics.map((topic) => planTopic(facts, topic, warn));
   for (const text of lossWarnings(facts.lostEarlier)) warn(text);
+  const tiered = selection.topics.filter(
+    ({ backup }) => backup.configs['remote.storage.enable'] === 'true',
+  );
+  if (tiered.length > 0 && cluster.image.tiers.claim === undefined)
+    warn(
+      `all records of ${nameList(tiered.map(({ name }) => name))} land on the disks, unless the nodes have a remote.storage.url that no other cluster has used; "varve tier status" tells`,
+    );
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);
   const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Admin, CallOptions, DamagedObject, TierStatus } from '../../client/main.ts';
+import type { Admin, DamagedObject, TierStatus } from '../../client/main.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { printable } from '../../model/printable.ts';
 import { counted, sizeText, utcText } from '../../model/quantities.ts';
@@ -65,7 +65,11 @@ export function addTier(program: Command, context: CommandContext): void {
   addAdminOptions(verify).action((names, options) =>
     withClient(context, options, async (client) => {
       const admin = client.admin();
-      const topics = names.length > 0 ? names : await tieredTopics(admin, { signal });
+      const tiers = await admin.describeTiers({ topics: names, signal });
+      // With a wrong URL or key, all objects seem to be missing.
+      for (const problem of tiers.problems) context.errors.tell(`warning: ${printable(problem)}\n`);
+      const topics =
+        names.length > 0 ? names : [...new Set(tiers.partitions.map(({ topic }) => topic))];
       const partitions = await partitionsOf(admin, topics);
       const damaged: (DamagedObject & TopicPartition)[] = [];
       let bytes = 0;
@@ -91,7 +95,7 @@ export function addTier(program: Command, context: CommandContext): void {
   const adopt = noun
     .command('adopt')
     .description('make a recovered or moved cluster the owner of the bucket')
-    .option('--force', 'also if its owner seems to be running, or it has never had one')
+    .option('--force', 'also if its owner seems to be running, or this cluster has never used it')
     .option('--yes', 'do not wait after the warning');
   addAdminOptions(adopt).action((options) =>
     withAdmin(context, options, async (admin) => {
@@ -103,11 +107,6 @@ export function addTier(program: Command, context: CommandContext): void {
       return { json: { adopted, ...warned }, text };
     }),
   );
-}
-
-async function tieredTopics(admin: Admin, call: CallOptions): Promise<string[]> {
-  const { partitions } = await admin.describeTiers(call);
-  return [...new Set(partitions.map(({ topic }) => topic))];
 }
 
 function statusText({ hasUrl, urls, partitions, purgedTopics, problems }: TierStatus): string {

@@ -15,6 +15,7 @@ import { LeaderFinder } from '../cluster/leader-finder.ts';
 import { Reconnects } from '../cluster/reconnects.ts';
 import { SUSPECT_MS } from '../cluster/silence.ts';
 import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
+import { firstTimes } from '../warnings.ts';
 import type { ConsumerSettings } from './consumer-options.ts';
 import { FetchBuffer } from './fetch-buffer.ts';
 import { FetchConnection } from './fetch-connection.ts';
@@ -46,6 +47,7 @@ const REPLICA_CHECK_MS = 5 * 60_000;
 export class Fetcher {
   readonly #settings: ConsumerSettings;
   readonly #env: ClientEnv;
+  readonly #isNewWarning = firstTimes();
   readonly #parts: FetcherParts;
   readonly #readers: ReaderTable;
   /** Records that have arrived and wait for the caller. */
@@ -382,6 +384,16 @@ export class Fetcher {
     } else if (message.code === Errors.OFFSET_OUT_OF_RANGE.code) {
       this.#outOfRange(reader, message);
     } else if (message.retriable && message.code !== Errors.CORRUPT_MESSAGE.code) {
+      // Another leader helps against a failed disk, but not against a bucket.
+      if (
+        message.code === Errors.KAFKA_STORAGE_ERROR.code &&
+        reader.attempts >= 2 &&
+        this.#isNewWarning(message.message)
+      )
+        this.#parts.logger.warn(
+          { topic, partition },
+          `the reader keeps trying: ${message.message}`,
+        );
       this.#retry(reader);
     } else {
       this.fail(reader, errorOfMessage(message, partitionName(reader)));

@@ -61,6 +61,7 @@ async function prepare(folder: string): Promise<Scene> {
   await using stack = new AsyncDisposableStack();
   await makeCertificates(folder, ['localhost']);
   mkdirSync(`${folder}/audit`);
+  mkdirSync(`${folder}/bucket`);
   const settings = [
     ...['log.flush.stall.ms=3000', 'log.tail.cache.bytes=0', 'group.lag.interval.ms=100'],
     ...['offsets.topic.num.partitions=1', `peer.tls.ca.file=${folder}/peer/ca.crt`],

@@ -34,6 +34,7 @@ test.for(['', '.age'])(
     const path = join(folder.path, 'a b');
     const store = await open(pathToFileURL(path).href, {}, end ? await newKey() : undefined);
     expect(readdirSync(folder.path)).toEqual([]);
+    await expect(Array.fromAsync(store.list('t/'))).rejects.toThrow('mount or create it');
     await store.put('t/0/x', BYTES);
     expect(readdirSync(join(path, 't/0'))).toEqual([`x${end}`]);
     const from = async (start: number) => [

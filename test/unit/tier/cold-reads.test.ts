@@ -80,7 +80,7 @@ test.for([
   ['is cut short', (bytes) => bytes.subarray(0, 5_000)],
   ['has the content of another', (_, other) => other],
 ])('a chunk that %s is named, and readers go on when it is back', async ([, damage]) => {
-  const { fill, bucket, admin, run, pass, replica, replay } = await tierWorld();
+  const { fill, bucket, admin, run, pass, replica, replay, clientLog } = await tierWorld();
   await fill(50);
   const [name, other] = bucket.names('.chunk');
   const whole = bucket.objects.get(name);
@@ -96,6 +96,9 @@ test.for([
   });
   const replayed = replay();
   await pass(5_000);
+  expect(
+    clientLog.filter(({ level, message }) => level === 'warn' && message.includes(name)),
+  ).toHaveLength(1);
   bucket.objects.set(name, whole);
   expect(await run(replayed)).toEqual(numbers(0, 50));
 });

@@ -1,3 +1,4 @@
+import { EVICTED_FILE } from '../../../log/format/evicted-part.ts';
 import { verifyFolder } from '../../../log/recovery/inspect.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { countReads } from '../../counted-files.ts';
@@ -34,6 +35,7 @@ export async function verifyLog(
     () => `${formatBar(readBytes, totalBytes)}  ${formatBytes(Math.min(readBytes, totalBytes))}`,
   );
   let findings = 0;
+  let hasEvicted = false;
   const report = async (file: string, position: number, problem: string): Promise<void> => {
     findings++;
     const where = { file, position: position < 0 ? null : position };
@@ -43,6 +45,7 @@ export async function verifyLog(
   try {
     if (journal.problem !== undefined) await report(journal.directory, -1, journal.problem);
     for (const folder of folders) {
+      hasEvicted ||= (await files.stat(`${folder.path}/${EVICTED_FILE}`)) !== undefined;
       const found = verifyFolder(files, folder.path, await journal.writesOf(folder));
       for await (const { file, position, problem } of found) {
         await report(`${folder.path}/${file}`, position, problem);
@@ -51,6 +54,8 @@ export async function verifyLog(
   } finally {
     progress.stop();
   }
+  if (hasEvicted)
+    errors.tell('note: older records are in the bucket; "varve tier verify" checks those\n');
   const checked = `${formatCount(folders.length)} partition${folders.length === 1 ? '' : 's'}, ${formatBytes(totalBytes)}`;
   if (findings > 0) {
     const problems = findings === 1 ? 'one problem' : `${formatCount(findings)} problems`;

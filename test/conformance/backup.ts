@@ -1,7 +1,7 @@
 import { deepStrictEqual, rejects, strictEqual } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { AwsClient } from 'aws4fetch';
 import { EncryptedStore } from '../../src/backup/encrypted-store.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
@@ -10,62 +10,20 @@ import { NodeTimers } from '../../src/env/node-timers.ts';
 import { forEachLimited } from '../../src/env/serial-lane.ts';
 import { newKey } from '../../src/store/age-key.ts';
 import { S3Store } from '../../src/store/s3-store.ts';
-import { backupDrill, type Destination } from '../support/backup-drill.ts';
-import { freePort } from '../support/ports.ts';
+import { backupDrill } from '../support/backup-drill.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 import { installOnce } from './cache.ts';
 import type { Suite } from './check.ts';
 import { execute } from './command.ts';
-import { Daemon, get, owning } from './deploy/tools.ts';
 import { lostSiteDrill } from './lost-site/drill.ts';
-
-const PACKAGE = 'minio-server=2025.01.20.14.49.07';
-const [USER, PASSWORD] = ['backup-test', 'only-for-this-test'];
-
-interface Minio extends AsyncDisposable {
-  destination(location: string, more?: Readonly<Record<string, string>>): Destination;
-}
+import { Minio, PASSWORD, USER } from './minio.ts';
 
 async function prepare(folder: string): Promise<Minio> {
-  const installed = await installOnce('minio', PACKAGE, async (target) => {
-    const options = ['--yes', '--quiet', '--prefix', `${target}/env`, '--channel', 'conda-forge'];
-    await execute('micromamba', ['create', ...options, PACKAGE]);
-  });
   await using stack = new AsyncDisposableStack();
-  const address = `127.0.0.1:${await freePort()}`;
-  // MinIO takes a folder for a bucket.
-  mkdirSync(`${folder}/data/backups`, { recursive: true });
-  const minio = stack.use(
-    new Daemon([
-      // It gets none of the user's variables, and asks nobody for updates.
-      ...['env', '-i', `HOME=${folder}`, 'MINIO_UPDATE=off', 'MINIO_BROWSER=off'],
-      ...[`MINIO_ROOT_USER=${USER}`, `MINIO_ROOT_PASSWORD=${PASSWORD}`],
-      ...[
-        `${installed}/env/bin/minio`,
-        'server',
-        '--quiet',
-        '--address',
-        address,
-        `${folder}/data`,
-      ],
-    ]),
-  );
-  await minio.ready(() => get(`http://${address}/minio/health/cluster`));
-  await makeLockedBucket(`http://${address}/locked`);
-  return owning(stack, {
-    destination(location: string, more = {}) {
-      const variables = {
-        AWS_ACCESS_KEY_ID: USER,
-        AWS_SECRET_ACCESS_KEY: PASSWORD,
-        AWS_SESSION_TOKEN: '',
-        AWS_ENDPOINT_URL_S3: `http://${address}`,
-        AWS_REGION: 'us-east-1',
-        ...more,
-      };
-      const env = { timers: new NodeTimers({ keepProcess: true }), random: new NodeRandom() };
-      return { variables, store: new S3Store(location, { ...env, http: nodeHttp, variables }) };
-    },
-  });
+  const minio = stack.use(await Minio.started(folder, 'backups'));
+  await makeLockedBucket(`${minio.url}/locked`);
+  stack.move();
+  return minio;
 }
 
 /** Nobody can remove a version of an object from it for a day. */
@@ -138,13 +96,8 @@ export const backupSuite: Suite<Minio> = {
       for (const [at, key] of [await newKey(), await execute(`${age}-keygen`, [])].entries()) {
         const { store } = minio.destination(`s3://backups/age-${at}`);
         writeFileSync(file, key);
-        await (
-          await EncryptedStore.open(
-            store,
-            { file, text: key },
-            new NodeTimers({ keepProcess: true }),
-          )
-        ).put('data/a', bytes);
+        const timers = new NodeTimers({ keepProcess: true });
+        await (await EncryptedStore.open(store, { file, text: key }, timers)).put('data/a', bytes);
         const input = await store.get('data/a.age');
         deepStrictEqual(execFileSync(age, ['--decrypt', '--identity', file], { input }), bytes);
       }

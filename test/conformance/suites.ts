@@ -39,6 +39,7 @@ import { postgresSuite } from './postgres/manual-suite.ts';
 import { shopSuite } from './postgres/shop-suite.ts';
 import { pythonSuite } from './python.ts';
 import { queueSuite } from './queue/suite.ts';
+import { tierSuite } from './tiers/suite.ts';
 
 type Run = (folder: string) => Promise<Result[]>;
 
@@ -72,6 +73,8 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     shop: of(shopSuite),
     'kafka-go': of(kafkaGoSuite),
     backup: of(backupSuite),
+    tiers: of(tierSuite({ diskMb: 128, isEncrypted: true })),
+    'tiers-large': of(tierSuite({ diskMb: 2_000, isEncrypted: false })),
     queue: of(queueSuite),
     'lost-site': of(lostSiteSuite),
   },
@@ -111,6 +114,7 @@ export const LONG: readonly string[] = [
   'share-cluster',
   'transactions-cluster',
   'lost-site',
+  'tiers-large',
   'frameworks-alone',
   'flink',
   'flink-cluster',

@@ -1,0 +1,74 @@
+import { mkdirSync } from 'node:fs';
+import { nodeHttp } from '../../src/env/http-request.ts';
+import { NodeRandom } from '../../src/env/node-random.ts';
+import { NodeTimers } from '../../src/env/node-timers.ts';
+import { S3Store } from '../../src/store/s3-store.ts';
+import type { Destination } from '../support/backup-drill.ts';
+import { freePort } from '../support/ports.ts';
+import { installOnce } from './cache.ts';
+import { execute } from './command.ts';
+import { Daemon, get } from './deploy/tools.ts';
+
+const PACKAGE = 'minio-server=2025.01.20.14.49.07';
+export const [USER, PASSWORD] = ['varve-test', 'only-for-this-test'];
+
+/** A real server of S3's protocol on the loopback. It keeps its data and address through a kill. */
+export class Minio implements AsyncDisposable {
+  readonly url: string;
+  readonly #command: readonly string[];
+  #daemon: Daemon | undefined;
+
+  private constructor(program: string, folder: string, address: string) {
+    this.url = `http://${address}`;
+    this.#command = [
+      // It gets none of the user's variables, and asks nobody for updates.
+      ...['env', '-i', `HOME=${folder}`, 'MINIO_UPDATE=off', 'MINIO_BROWSER=off'],
+      ...[`MINIO_ROOT_USER=${USER}`, `MINIO_ROOT_PASSWORD=${PASSWORD}`],
+      ...[program, 'server', '--quiet', '--address', address, `${folder}/data`],
+    ];
+  }
+
+  /** @throws MissingToolchainError if it cannot be installed */
+  static async started(folder: string, bucket: string): Promise<Minio> {
+    const installed = await installOnce('minio', PACKAGE, async (target) => {
+      const options = ['--yes', '--quiet', '--prefix', `${target}/env`, '--channel', 'conda-forge'];
+      await execute('micromamba', ['create', ...options, PACKAGE]);
+    });
+    // MinIO takes a folder for a bucket.
+    mkdirSync(`${folder}/data/${bucket}`, { recursive: true });
+    const minio = new Minio(`${installed}/env/bin/minio`, folder, `127.0.0.1:${await freePort()}`);
+    await minio.start();
+    return minio;
+  }
+
+  async start(): Promise<void> {
+    this.#daemon = new Daemon(this.#command);
+    try {
+      await this.#daemon.ready(() => get(`${this.url}/minio/health/cluster`));
+    } catch (error) {
+      await this.kill();
+      throw error;
+    }
+  }
+
+  async kill(): Promise<void> {
+    await this.#daemon?.stop('SIGKILL');
+  }
+
+  destination(location: string, more: Readonly<Record<string, string>> = {}): Destination {
+    const variables = {
+      AWS_ACCESS_KEY_ID: USER,
+      AWS_SECRET_ACCESS_KEY: PASSWORD,
+      AWS_SESSION_TOKEN: '',
+      AWS_ENDPOINT_URL_S3: this.url,
+      AWS_REGION: 'us-east-1',
+      ...more,
+    };
+    const env = { timers: new NodeTimers({ keepProcess: true }), random: new NodeRandom() };
+    return { variables, store: new S3Store(location, { ...env, http: nodeHttp, variables }) };
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill();
+  }
+}

@@ -19,10 +19,11 @@ import { refill } from './refill.ts';
 import { rollingRestart } from './rolling.ts';
 import { runSchedules } from './schedules.ts';
 import { runStoreCopies } from './store-copies.ts';
+import { runTiers } from './tiers.ts';
 import { runUnary } from './unary.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -41,6 +42,8 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
             parts: polls, rates
   refill    gives a node an empty disk; how fast it is filled again, and what a steady producer notices
   backup    backs up one node and restores it; speed beside a plain copy, and memory; then how long a cut holds producers, which --gib 0 measures alone
+  tiers     with so many GB in MinIO (1 and 10): a cold replay beside a download, a producer beside it, memory, and a new disk
+            also the CPU for a topic without tiers, beside nodes without a bucket, or those of --compare
   idle      the CPU of three empty nodes; --compare runs those of that commit beside them
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;
@@ -61,6 +64,7 @@ const MEASURES = [
   'idle',
   'pauses',
   'unary',
+  'tiers',
 ];
 
 /** Runs one measurement; returns the exit code. */
@@ -92,6 +96,8 @@ async function main(): Promise<number> {
   const nodes = new ClusterNodes(folder, ids, wires, { servesHttp: what === 'backup' });
   try {
     if (what === 'idle') return await runIdle(folder, values.compare);
+    if (what === 'tiers')
+      return await runTiers(folder, loads.map(Number), Number(values.rounds ?? 3), values.compare);
     if (what === 'pauses') return await runPauses(folder, loads, values.compare);
     if (what === 'backup' && values.gib !== '0') await runBackup(folder, Number(values.gib));
     if (what === 'schedules')

@@ -1,20 +1,18 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { copyFile, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createHistogram, type RecordableHistogram } from 'node:perf_hooks';
 import { type Client, connect } from '../../src/client/main.ts';
 import { sleep } from '../load/clock.ts';
-import { type LatencySummary, recordLatency, summarize } from '../load/latency-summary.ts';
+import type { LatencySummary } from '../load/latency-summary.ts';
 import { Saturation } from '../load/saturation.ts';
 import { ValuePool } from '../load/value-pool.ts';
 import type { ClusterNodes } from './nodes.ts';
+import { TimedProducer } from './timed-producer.ts';
 
 const OLD = 'old';
 const STEADY = 'steady';
 const PARTITIONS = 6;
 const RECORD_BYTES = 16 * 1024;
-/** Of a steady producer: a record of 1 KiB each. */
-const EVERY_MS = 5;
 const USUAL_MS = 15_000;
 /** A virtual disk may stall now and then for so long after gigabytes of memory were freed. */
 const SETTLE_MS = 15_000;
@@ -55,7 +53,7 @@ export async function refill(
   for (const name of [OLD, STEADY]) {
     await client.admin().createTopic({ name, partitionCount: PARTITIONS });
   }
-  const steady = new SteadyProducer(client);
+  const steady = new TimedProducer(client, STEADY, PARTITIONS);
   // The first seconds are slower.
   await steady.during(sleep(SETTLE_MS));
   const usual = await steady.during(sleep(USUAL_MS));
@@ -124,35 +122,5 @@ async function untilInSync(client: Client, replicas: number): Promise<void> {
     const partitions = topics.flatMap((topic) => topic.partitions);
     if (partitions.every(({ isrIds }) => isrIds.length === replicas)) return;
     await sleep(100);
-  }
-}
-
-/** Sends records in an open loop and times each from when it was due. */
-class SteadyProducer {
-  readonly #send: (partition: number) => Promise<unknown>;
-
-  constructor(client: Client) {
-    const producer = client.producer({ lingerMs: 0 });
-    const value = new Uint8Array(1024);
-    this.#send = (partition) => producer.send({ topic: STEADY, partition, value });
-  }
-
-  async during(work: Promise<unknown>): Promise<LatencySummary> {
-    const histogram: RecordableHistogram = createHistogram();
-    const sent: Promise<void>[] = [];
-    const startMs = performance.now();
-    const sendDue = () => {
-      for (;;) {
-        const dueMs = startMs + sent.length * EVERY_MS;
-        if (dueMs > performance.now()) return;
-        const sending = this.#send(sent.length % PARTITIONS);
-        sent.push(sending.then(() => recordLatency(histogram, performance.now() - dueMs)));
-      }
-    };
-    const timer = setInterval(sendDue, 1);
-    await work;
-    clearInterval(timer);
-    await Promise.all(sent);
-    return summarize(histogram);
   }
 }

@@ -1,0 +1,78 @@
+import { once } from 'node:events';
+import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
+import { connect } from '../../src/client/main.ts';
+import { NodeRandom } from '../../src/env/node-random.ts';
+import { NodeTimers } from '../../src/env/node-timers.ts';
+import { forEachLimited } from '../../src/env/serial-lane.ts';
+import { storeAt } from '../../src/store/open-store.ts';
+import { timedPart } from '../load/clock.ts';
+
+const DOWNLOADS_AT_A_TIME = 32;
+
+interface Sources {
+  readonly brokers: readonly string[];
+  readonly location: string;
+  readonly variables: Readonly<Record<string, string>>;
+}
+
+export interface Reading {
+  readonly bytes: number;
+  readonly seconds: number;
+}
+
+/** Reads in a thread of its own, so that it does not delay the producer that is timed. */
+export class TierReaders implements AsyncDisposable {
+  readonly #worker: Worker;
+
+  constructor(sources: Sources) {
+    this.#worker = new Worker(new URL(import.meta.url), { workerData: sources });
+  }
+
+  replay(topic: string): Promise<Reading> {
+    return this.#ask({ topic });
+  }
+
+  /** All objects of the bucket, each as a whole. */
+  download(): Promise<Reading> {
+    return this.#ask({});
+  }
+
+  async #ask(job: { topic?: string }): Promise<Reading> {
+    this.#worker.postMessage(job);
+    return (await once(this.#worker, 'message'))[0];
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#worker.terminate();
+  }
+}
+
+async function replay({ brokers }: Sources, topic: string): Promise<Reading> {
+  await using client = await connect({ brokers });
+  const end = timedPart();
+  let bytes = 0;
+  await using consumer = client.consumer({ topics: [topic], from: 'earliest', until: 'end' });
+  for await (const { records } of consumer.batches())
+    for (const { value } of records) bytes += value!.length;
+  return { bytes, seconds: end().seconds };
+}
+
+async function download({ location, variables }: Sources): Promise<Reading> {
+  const timers = new NodeTimers({ keepProcess: true });
+  const store = storeAt(location, { timers, random: new NodeRandom(), variables })!;
+  const objects = await Array.fromAsync(store.list(''));
+  const end = timedPart();
+  let bytes = 0;
+  await forEachLimited(objects, DOWNLOADS_AT_A_TIME, async ({ name }) => {
+    const object = await store.get(name);
+    bytes += object?.length ?? 0;
+  });
+  return { bytes, seconds: end().seconds };
+}
+
+if (!isMainThread) {
+  await import('./slow-requests.ts');
+  parentPort!.on('message', async ({ topic }) =>
+    parentPort!.postMessage(await (topic ? replay(workerData, topic) : download(workerData))),
+  );
+}

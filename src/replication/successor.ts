@@ -44,7 +44,7 @@ export function findSuccessor({ log, others, safe, active, reports }: TailCheck)
     report.continues && report.nextOffset > own.nextOffset;
   // An older copy may end with records that were never safe, of any epoch. A checked replica has
   // all safe records. Without one, the newest log is the best guess. All replicas guess by the same
-  // order, so they do not hand over in a circle.
+  // order, or they would hand over in a circle.
   const order = newestFirst([own, ...sound]);
   const mustGuess = ofSafe.every(({ unchecked }) => unchecked);
   const isAhead = (report: TailReport): boolean =>

@@ -63,10 +63,10 @@ export class Bucket {
       const bytes = await this.#request('get', (store, signal, onData) => {
         // Uploads need whole objects, and must not wait behind the ranges of many replays.
         if (range === undefined) return store.get(name, { signal, onData });
-        return this.#recordReads.run(() => {
-          signal.throwIfAborted();
-          return orAbort(store.get(name, { range, signal, onData }), signal);
-        });
+        return this.#recordReads.run(
+          () => orAbort(store.get(name, { range, signal, onData }), signal),
+          signal,
+        );
       });
       if (bytes === undefined) throw new DamageError(name, 'is missing in the bucket');
       this.#bytes.labels('get').add(bytes.length);

@@ -1,36 +1,42 @@
 import type { TierPointer } from '../metadata/tiers.ts';
+import { DamageError } from '../store/store.ts';
 import type { PartitionObjects } from './partition-objects.ts';
 
-/** Makes sure that the bucket still has the chunks for the next eviction of one replica. */
+/** Makes sure that the bucket still has the objects for the next eviction of one replica. */
 export class EvictionCheck {
+  /** Whether the bucket lacked one when it last answered. */
+  hasFoundDamage = false;
   readonly #objects: PartitionObjects;
   /** The chunks that earlier attempts have found. A first eviction may need thousands. */
   readonly #found = new Set<string>();
 
   constructor(objects: PartitionObjects) {
-    this.#objects = objects;
+    this.#objects = objects.uncached;
   }
 
   /**
-   * Returns the largest timestamp in the chunks from the pointer's `evictedTo` to `to`.
+   * Returns the largest timestamp in the chunks of a range.
    *
    * @throws StoreError, and `DamageError` for a lost object
    */
-  async run(pointer: TierPointer, to: number): Promise<number> {
-    const { evictedTo } = pointer;
+  async run(pointer: TierPointer, from: number, to: number): Promise<number> {
     const objects = this.#objects;
-    const chunks = objects.chunks(
-      await objects.rootOf(pointer),
-      ({ baseOffset, endOffset }) => endOffset > evictedTo && baseOffset < to,
-    );
     let maxTimestampMs = -1;
-    for await (const chunk of chunks) {
-      // An earlier eviction has checked one that begins before, and no disk could replace it now.
-      if (chunk.baseOffset >= evictedTo && !this.#found.has(chunk.name))
-        await objects.uncached.index(chunk);
-      this.#found.add(chunk.name);
-      maxTimestampMs = Math.max(maxTimestampMs, chunk.maxTimestampMs);
+    try {
+      const chunks = objects.chunks(
+        await objects.rootOf(pointer),
+        ({ baseOffset, endOffset }) => endOffset > from && baseOffset < to,
+      );
+      for await (const chunk of chunks) {
+        if (!this.#found.has(chunk.name)) await objects.index(chunk);
+        this.#found.add(chunk.name);
+        maxTimestampMs = Math.max(maxTimestampMs, chunk.maxTimestampMs);
+      }
+    } catch (error) {
+      this.hasFoundDamage ||= error instanceof DamageError;
+      throw error;
     }
+    this.hasFoundDamage = false;
     this.#found.clear();
     return maxTimestampMs;
   }

@@ -103,6 +103,7 @@ export class TieredReplica {
   async #evict(neededBytes: number): Promise<void> {
     const { ownership, clock } = this.#parts;
     const { log } = this.partition;
+    await this.#announceAgain();
     const isShort = neededBytes > 0;
     // While the bucket is away, records stay readable on the disk as long as it has room.
     const mayEvict = (): boolean =>
@@ -117,27 +118,37 @@ export class TieredReplica {
     if (endOffset <= log.localStartOffset || !agreesWith(log, seen, endOffset)) return;
     const { pointer } = this;
     if (pointer === undefined || endOffset > pointer.endOffset) return;
-    if (endOffset > pointer.evictedTo) await this.#announce(pointer, endOffset, isShort);
+    // A failure stays in sight, as the next run tries again.
+    this.#ticksToEviction = 0;
+    const mustCheck = !isShort || ownership.isOwner || this.#check.hasFoundDamage;
+    const maxTimestampMs = mustCheck ? await this.#checkBefore(pointer, endOffset) : undefined;
+    if (endOffset > pointer.evictedTo) await this.#announce(endOffset, maxTimestampMs);
     if (mayEvict()) await log.evict(endOffset, revision);
   }
 
-  /** From then on the controller takes no manifest without these records. */
-  async #announce(pointer: TierPointer, endOffset: number, isShort: boolean): Promise<void> {
-    const { ownership, changeTiers } = this.#parts;
-    const {
-      topicId,
-      topicPartition: { partition },
-    } = this.partition;
-    let maxTimestampMs: number | undefined;
-    // A failure stays in sight, as the next run tries again.
-    this.#ticksToEviction = 0;
+  async #checkBefore(pointer: TierPointer, endOffset: number): Promise<number> {
     try {
-      if (!isShort || ownership.isOwner) maxTimestampMs = await this.#check.run(pointer, endOffset);
+      return await this.#check.run(pointer, this.partition.log.localStartOffset, endOffset);
     } catch (error) {
       if (error instanceof DamageError) this.leader?.noteLost(error.file);
       throw error;
     }
-    await changeTiers({ eviction: { topicId, partition, endOffset, maxTimestampMs } });
+  }
+
+  /** From then on the controller takes no manifest without the records before `endOffset`. */
+  async #announce(endOffset: number, maxTimestampMs?: number): Promise<void> {
+    const { topicId, topicPartition } = this.partition;
+    const { partition } = topicPartition;
+    await this.#parts.changeTiers({ eviction: { topicId, partition, endOffset, maxTimestampMs } });
+  }
+
+  /** A recovery of the quorum may have forgotten an eviction. */
+  async #announceAgain(): Promise<void> {
+    const { pointer } = this;
+    const { config, logStartOffset, localStartOffset } = this.partition.log;
+    if (pointer === undefined || !config.isTiered) return;
+    const endOffset = Math.min(localStartOffset, pointer.endOffset);
+    if (endOffset > Math.max(logStartOffset, pointer.evictedTo)) await this.#announce(endOffset);
   }
 
   /** A follower that evictions overtake would have to begin again and again. */
@@ -160,10 +171,7 @@ export class TieredReplica {
     if (!partition.mustResumeAtBucket || this.pointer?.revision !== pointer.revision) return;
     const fields = { partition: partitionName(topicPartition), from: log.logEndOffset, endOffset };
     const [logStartOffset, evictedTo] = [offset(startOffset), offset(endOffset)];
-    if (log.config.isTiered)
-      await this.#parts.changeTiers({
-        eviction: { topicId: log.topicId, partition: topicPartition.partition, endOffset },
-      });
+    if (log.config.isTiered) await this.#announce(endOffset);
     if (!partition.mustResumeAtBucket) return;
     await follower.truncate(async () => {
       if (!partition.isBehindBucket || this.pointer?.revision !== pointer.revision) return;

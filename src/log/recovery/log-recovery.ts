@@ -187,8 +187,8 @@ class Recovery {
       isEmpty(checkpoint) &&
       !bases.includes(checkpoint.segmentBase)
     ) {
+      await this.#replaceSegments(bases, checkpoint.segmentBase);
       bases.splice(0, bases.length, checkpoint.segmentBase);
-      await this.#makeSegment(checkpoint.segmentBase);
     }
     if (checkpoint !== undefined && !bases.includes(checkpoint.segmentBase)) {
       throw new LogCorruptError(
@@ -220,8 +220,11 @@ class Recovery {
     }
   }
 
-  async #makeSegment(base: Offset): Promise<void> {
+  /** The old ones go first. After another crash they would seem to follow the empty one. */
+  async #replaceSegments(old: readonly Offset[], base: Offset): Promise<void> {
     const { folder } = this.#settings;
+    for (const each of old) await this.#files.removeFile(new Segment(folder, each).path('.log'));
+    await this.#syncNames();
     const file = await this.#files.open(new Segment(folder, base).path('.log'), 'create');
     await file.close();
     await this.#syncNames();

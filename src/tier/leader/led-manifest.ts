@@ -103,9 +103,10 @@ export class LedManifest {
     return this.#inTurn(async (pointer) => {
       const known = pointer!;
       const root = await this.#objects.rootOf(known);
+      const evictedTo = Math.max(known.evictedTo, this.#evictedHere);
       const isLost = ({ name, baseOffset }: Entry): boolean =>
-        baseOffset >= known.evictedTo && paths.has(this.#objects.folder + name);
-      for (const page of root.pages.slice(indexAt(root.pages, known.evictedTo))) {
+        baseOffset >= evictedTo && paths.has(this.#objects.folder + name);
+      for (const page of root.pages.slice(indexAt(root.pages, evictedTo))) {
         if (paths.has(this.#objects.folder + page.name) && !isLost(page)) continue;
         const lost = isLost(page) ? page : (await this.#objects.page(page)).find(isLost);
         if (lost === undefined) continue;
@@ -139,6 +140,11 @@ export class LedManifest {
     });
   }
 
+  get #evictedHere(): number {
+    const { log } = this.#partition;
+    return log.isEvicted(log.logStartOffset) ? log.localStartOffset : 0;
+  }
+
   async #whyBroken(pointer: TierPointer, objects: PartitionObjects): Promise<string | undefined> {
     const { log } = this.#partition;
     if (log.isEvicted(pointer.endOffset))
@@ -157,7 +163,11 @@ export class LedManifest {
     return this.#lane.run(async () => {
       const isKnown = this.#parts.replicas.image.topics.has(this.#partition.topicId);
       if (!this.isLed || !isKnown) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
-      await work(this.pointer);
+      const { resets } = this;
+      await work(this.pointer).finally(() => {
+        // Work that began during a reset has seen the old manifest.
+        if (this.resets !== resets) this.resets++;
+      });
     });
   }
 

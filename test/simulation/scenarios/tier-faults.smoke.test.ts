@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { hostOf } from '../../support/server-cluster.ts';
 import { TIER_SETTINGS } from '../../support/tier-world.ts';
+import { Explorer } from '../crash-states/explorer.ts';
+import { tierScripts } from '../crash-states/tier-scripts.ts';
 import { NODES, tierCluster } from '../tiers/tier-cluster.ts';
 
 test('a cluster keeps its bucket if the node that stays was down at the last renewal', async () => {
@@ -41,4 +43,12 @@ test('a leader that cannot read a file of its seed says so, and the follower ask
   await start(3);
   await until(() => replica(3).log.logEndOffset === 20);
   expect(servers.errors).toEqual([]);
+});
+
+test('a log that is emptied below its first segment survives a second crash', {
+  tags: ['slow'],
+}, async () => {
+  const explorer = new Explorer({ seed: 1, mostWays: [3, 0], samples: 1 });
+  await explorer.explore(tierScripts.find(({ name }) => name.endsWith('that has evicted')));
+  expect(explorer.totals.states).toBeGreaterThan(200);
 });

@@ -96,7 +96,9 @@ export class Stage {
 
   #logged(id: number, { message, fields }: LogLine): void {
     const { world } = this;
-    if (FORBIDDEN_LINES.includes(message) && !world.isFaulty(id))
+    // Work on an internal topic fails so when a flipped bit is found. Those topics have no tiers.
+    const isRot = /\b__\S+ is damaged/.test(textOf(fields['err']));
+    if (FORBIDDEN_LINES.includes(message) && !world.isFaulty(id) && !isRot)
       this.report(
         'nothing needs repair',
         `node ${id}: ${message} ${JSON.stringify(fields)} ${textOf(fields['err'] ?? '')}`,

@@ -116,7 +116,9 @@ export class S3Store implements Store {
   ): Promise<Uint8Array | undefined> {
     const { start = 0, length = 0 } = range ?? {};
     // HTTP has no empty range.
-    const headers = range ? { range: `bytes=${start}-${start + Math.max(1, length) - 1}` } : {};
+    const headers: Record<string, string> = range
+      ? { range: `bytes=${start}-${start + Math.max(1, length) - 1}` }
+      : {};
     const answer = await this.#send({
       method: 'GET',
       path: this.#pathOf(name),

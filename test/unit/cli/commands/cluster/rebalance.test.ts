@@ -94,8 +94,7 @@ test('a preferred leader that cannot be elected is noted', async () => {
 });
 
 test('a rate slows the moves, which can be cancelled, or followed again with another rate', async () => {
-  const { cli, pass, fill, partitions, loads } = await world(4, 1);
-  await fill();
+  const { cli, pass, partitions, loads } = await slowWorld();
   const moving = async () =>
     (await partitions()).filter(({ addingIds }) => addingIds.length > 0).length;
   expect((await cli('cluster rebalance --rate 10KiB --no-wait')).code).toBe(0);
@@ -131,6 +130,8 @@ async function slowWorld() {
   const made = await world(4, 1);
   await made.fill();
   await made.run(made.admin.alterBrokerConfigs({ set: { 'reassignment.throttled.rate': 10_000 } }));
+  // A leader that has not heard of the rate yet would copy so small a partition in one read.
+  await made.pass(100);
   return made;
 }
 

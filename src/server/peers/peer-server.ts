@@ -136,8 +136,7 @@ export class PeerServer {
       const channels = new NodeChannels(
         parts.transport,
         { maxMessageBytes, ...(tls === undefined ? {} : { tls }) },
-        (id) =>
-          this.#peers.addressOf(id) ?? (this.#image()?.brokers.get(id)?.peerAddress || undefined),
+        (id) => this.#peers.addressOf(id),
       );
       tls?.whenRenewed?.(() => channels.renew(timers));
       return channels;
@@ -268,8 +267,11 @@ export class PeerServer {
       listed: this.#options.voters,
       recorded: new Map(placed.map(({ nodeId, peerAddress }) => [nodeId, peerAddress])),
     };
-    const ask = (address: string) => this.#bootstrap.identify(address);
-    this.#guard = new CopyGuard(path, where, { ...this.#parts.env, ask });
+    this.#guard = new CopyGuard(path, where, {
+      ...this.#parts.env,
+      ask: (address) => this.#bootstrap.identify(address),
+      leaderAddress: () => this.#known(quorum.status.leader)?.address,
+    });
     await this.#guard.check(quorum.storage.hardState.last.index);
     // A start that was given up leaves the guard without answers, which must not count as a pass.
     this.#bootstrap.throwIfClosed();

@@ -1,4 +1,4 @@
-import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
+import type { Clock, FileSystem, Timer, Timers } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { IdentityError } from '../../log/disk/identity.ts';
 import type { BrokerImage } from '../../metadata/image.ts';
@@ -22,9 +22,12 @@ const ASK_AGAIN_MS = 3_000;
 
 export interface CopyGuardParts {
   readonly files: FileSystem;
+  readonly clock: Clock;
   readonly timers: Timers;
   /** Asks which node runs at an address, without telling it this node's address. */
   ask(address: string): Promise<Introduction | undefined>;
+  /** Where the leader of this node's quorum listens, if it knows one. */
+  leaderAddress(): string | undefined;
 }
 
 /** Keeps a node that runs on a copy of a data directory away from the cluster of the original. */
@@ -32,6 +35,9 @@ export class CopyGuard {
   readonly #directory: string;
   readonly #where: Whereabouts;
   readonly #parts: CopyGuardParts;
+  /** By the broker epoch of a registration from before the move. */
+  readonly #askedAtMs = new Map<number, number>();
+  readonly #confirmed = new Set<number>();
   #movedAt = -1;
   #timer: Timer | undefined;
   #isClosed = false;
@@ -76,16 +82,29 @@ export class CopyGuard {
   }
 
   /**
-   * Whether Raft may dial the address of a registration. Voters that have moved together may be
-   * copies whose originals were down when they asked. The old addresses would lead to those.
+   * Whether this node may dial the address of a registration. Voters that have moved together may
+   * be copies whose originals were down when they asked. The old addresses would lead to those.
+   * So a broker that has stayed is first asked whether it follows the same leader. Callers retry.
    */
-  mayDial({ brokerEpoch }: BrokerImage): boolean {
-    return brokerEpoch > this.#movedAt;
+  mayDial(broker: BrokerImage): boolean {
+    if (broker.brokerEpoch > this.#movedAt || this.#confirmed.has(broker.brokerEpoch)) return true;
+    void this.#confirm(broker);
+    return false;
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+  }
+
+  async #confirm({ nodeId, brokerEpoch, peerAddress }: BrokerImage): Promise<void> {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const askedAtMs = this.#askedAtMs.get(brokerEpoch) ?? Number.NEGATIVE_INFINITY;
+    if (peerAddress === '' || this.#where.listed.has(nodeId) || nowMs - askedAtMs < ASK_AGAIN_MS)
+      return;
+    this.#askedAtMs.set(brokerEpoch, nowMs);
+    const theirs = (await this.#parts.ask(peerAddress))?.formed?.leader?.address;
+    if (theirs && theirs === this.#parts.leaderAddress()) this.#confirmed.add(brokerEpoch);
   }
 
   async #ask(): Promise<IdentityError | undefined> {

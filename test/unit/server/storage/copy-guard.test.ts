@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
 const IDS = [1, 2, 3];
@@ -68,4 +69,56 @@ test('all nodes can move at once, and swap their addresses', async () => {
   await cluster.run(Promise.all(IDS.map((id) => cluster.start(id, place(id)))));
   expect(await cluster.createTopic(1, 'after')).toBe('ok');
   expect(await cluster.topics(1)).toEqual(['after', 'before']);
+});
+
+/** Node 4 does not vote, and leads one partition. */
+async function withFourthBroker(seed) {
+  const cluster = await ServerCluster.started(seed);
+  await startAll(cluster, [4]);
+  expect(await cluster.createTopic(1, 'orders', 4)).toBe('ok');
+  await cluster.pass(1_000);
+  return cluster;
+}
+
+test('copies of the voters only ask a broker of the original who it is', async () => {
+  const cluster = await withFourthBroker(5);
+  backUp(cluster);
+  for (const id of IDS) cluster.crash(id);
+  const paths = new Set();
+  const endOf = cluster.wires.endOf.bind(cluster.wires);
+  cluster.wires.endOf = (...args) => {
+    const end = endOf(...args);
+    const connect = (to, options) => {
+      const channel = end.connect(to, options);
+      if (to !== `${hostOf(4)}:9093`) return channel;
+      const noted =
+        (kind) =>
+        (path, ...rest) => {
+          paths.add(path.split('/').at(-1));
+          return channel[kind](path, ...rest);
+        };
+      return { unary: noted('unary'), stream: noted('stream'), close: () => channel.close() };
+    };
+    return { ...end, connect };
+  };
+  await cluster.run(Promise.all(IDS.map((id) => startCopy(cluster, id))));
+  await cluster.pass(10_000);
+  expect([...paths]).toEqual(['Introduce']);
+});
+
+test('voters that have moved together follow a broker that has stayed', async () => {
+  const cluster = await withFourthBroker(6);
+  const staying = await cluster.controller(1);
+  const machineOf = (id) => (id === staying ? id : 20 + id);
+  const moving = IDS.filter((id) => id !== staying);
+  for (const id of moving) cluster.crash(id);
+  backUp(cluster);
+  const settings = { 'controller.quorum.voters': listed(machineOf) };
+  await cluster.run(Promise.all(moving.map((id) => startCopy(cluster, id, settings))));
+  await cluster.pass(10_000);
+  expect(await cluster.createTopic(4, 'after', 4)).toBe('ok');
+  await cluster.pass(30_000);
+  const { topics } = await cluster.call(4, adminMethods.describeTopics, { names: ['after'] });
+  const led = topics[0].partitions.find(({ leaderId }) => leaderId === 4);
+  expect(led.isrIds).toHaveLength(3);
 });

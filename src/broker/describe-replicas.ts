@@ -32,17 +32,16 @@ export function describeReplicas(
     };
     return { error: readerError(error), detail, ...nothing };
   }
-  const { log, inSync } = found.partition;
+  const { log, inSync, remoteBytes } = found.partition;
   const { logStartOffset, logEndOffset, sizeInBytes: sizeBytes } = log;
   const replicas = inSync?.progress ?? [];
-  const remote = log.config.isTiered && { remoteBytes: found.partition.tierPointer()?.bytes ?? 0 };
   return {
     error: Errors.NONE,
     detail: '',
     logStartOffset,
     logEndOffset,
     sizeBytes,
-    ...remote,
+    ...(log.config.isTiered && { remoteBytes }),
     replicas,
   };
 }

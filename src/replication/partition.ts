@@ -138,6 +138,15 @@ export class Partition {
     return this.#leader !== null;
   }
 
+  get remoteBytes(): number {
+    return this.tierPointer()?.bytes ?? 0;
+  }
+
+  /** A lower bound for the size of all records, as some are both on the disk and in the bucket. */
+  get totalBytes(): number {
+    return Math.max(this.log.sizeInBytes, this.remoteBytes);
+  }
+
   /** Whether the bucket has records that the log lacks, as it may after an unclean election. */
   get isBehindBucket(): boolean {
     const pointer = this.tierPointer();

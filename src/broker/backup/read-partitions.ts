@@ -65,7 +65,7 @@ export async function findEnd(
   cut: NotedEnds | undefined,
 ): Promise<PartitionEnd> {
   const isCurrent = await ledPartition(replicas, place).isCurrent();
-  const { log, leader, topicPartition, tierPointer } = ledPartition(replicas, place);
+  const { log, leader, topicPartition, totalBytes } = ledPartition(replicas, place);
   const notNow = (problem: string): ApiError =>
     new ApiError(Errors.OFFSET_NOT_AVAILABLE, `${problem} ${partitionName(topicPartition)}`);
   if (!isCurrent) throw notNow('the broker cannot confirm that it still leads');
@@ -78,7 +78,7 @@ export async function findEnd(
   return {
     ...end,
     copiedEpoch: hasCopied ? log.leaderEpochs.epochAt(offset(copiedTo - 1)) : NO_LEADER_EPOCH,
-    sizeBytes: Math.max(log.sizeInBytes, tierPointer()?.bytes ?? 0),
+    sizeBytes: totalBytes,
   };
 }
 

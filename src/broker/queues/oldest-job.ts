@@ -41,16 +41,15 @@ export class OldestJob {
   }
 
   exceedsRetention(oldestMs: number): boolean {
-    const { config, sizeInBytes, logStartOffset, logEndOffset } = this.#partition.log;
+    const { config, logStartOffset, logEndOffset } = this.#partition.log;
     const { cleanupPolicy, retentionMs, retentionBytes } = config;
     const isHeld = this.#parts.holdsRetention(this.#queue, this.#partition.topicPartition.topic);
     if (!isHeld || !cleanupPolicy.includes('delete')) return false;
-    const bytes = Math.max(sizeInBytes, this.#partition.tierPointer()?.bytes ?? 0);
     // An estimate, which is good once retention has come close to the oldest job.
     const share = (logEndOffset - this.#jobs.startOffset) / (logEndOffset - logStartOffset);
     return (
       (retentionMs >= 0 && this.#parts.clock.wallMs() - oldestMs > retentionMs) ||
-      (retentionBytes >= 0 && share * bytes > retentionBytes)
+      (retentionBytes >= 0 && share * this.#partition.totalBytes > retentionBytes)
     );
   }
 }

@@ -98,7 +98,7 @@ function describeReplica(
     evictedTo: Math.max(localStartOffset, pointer?.evictedTo ?? 0),
     uploadedTo: Math.max(logStartOffset, pointer?.endOffset ?? 0),
     localBytes: sizeInBytes,
-    remoteBytes: pointer?.bytes ?? 0,
+    remoteBytes: partition.remoteBytes,
     backlogBytes: replica?.leader?.backlogBytes ?? 0,
     erasureSinceMs: pointer?.erasureSinceMs ?? 0,
     problems: replica?.problems.map(shown) ?? [],

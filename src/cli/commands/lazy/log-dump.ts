@@ -1,6 +1,7 @@
 import { compressionName, isCompression } from '../../../codec/compression.ts';
 import { CorruptError } from '../../../codec/reader.ts';
 import { recordFields } from '../../../codec/record-text.ts';
+import { EVICTED_FILE } from '../../../log/format/evicted-part.ts';
 import { type InspectedBatch, readBatches } from '../../../log/recovery/inspect.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
 import { readMarker } from '../../../records/control-batch.ts';
@@ -39,6 +40,8 @@ export async function dumpLog(
   if (journal.problem !== undefined)
     errors.tell(`warning: the newest records may be missing: ${journal.problem}\n`);
   for (const folder of folders) {
+    if ((await env.files.stat(`${folder.path}/${EVICTED_FILE}`)) !== undefined)
+      errors.tell(`note: the older records of ${folder.path} are in the bucket, and not shown\n`);
     const journaled = await journal.writesOf(folder);
     for await (const found of readBatches(env.files, folder.path, journaled)) {
       signal.throwIfAborted();

@@ -56,6 +56,16 @@ export class CopyThrottle {
     this.#nextTurnAfter(0);
   }
 
+  /** Resolves at its turn, in which it counts the bytes. */
+  take(bytes: () => number): Promise<void> {
+    return new Promise((resolve) =>
+      this.queue(() => {
+        resolve();
+        return bytes();
+      }),
+    );
+  }
+
   #nextTurnAfter(bytes: number): void {
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = Math.max(this.#allowedAtMs, nowMs - MAKE_UP_MS);

@@ -33,6 +33,7 @@ export class LoadCache {
   readonly #ahead = new Map<string, number>();
   #bytes = 0;
   #aheadBytes = 0;
+  #passedBytes = 0;
 
   constructor(maxBytes: number, clock: Clock) {
     this.#maxBytes = maxBytes;
@@ -43,8 +44,8 @@ export class LoadCache {
     return this.#bytes;
   }
 
-  has(key: string): boolean {
-    return this.#cached.has(key) || this.#loading.has(key);
+  isAtHand(key: string): boolean {
+    return this.#cached.has(key);
   }
 
   get<T>(key: string, load: () => Promise<T>, sizeOf: (value: T) => number): Loaded<T> {
@@ -53,7 +54,7 @@ export class LoadCache {
     const cached = this.#cached.get(key);
     if (cached !== undefined) {
       cached.usedMs = nowMs;
-      this.#passed.delete(key);
+      if (this.#passed.delete(key)) this.#passedBytes -= cached.bytes;
       this.#cached.delete(key);
       this.#cached.set(key, cached);
       return cached.value as T;
@@ -65,7 +66,7 @@ export class LoadCache {
 
   /** Begins a load that a reader will soon want. Such loads take half of the cache at most. */
   readAhead(key: string, load: () => Promise<unknown>, bytes: number): void {
-    if (this.has(key) || this.#failed.has(key)) return;
+    if (this.#cached.has(key) || this.#loading.has(key) || this.#failed.has(key)) return;
     if (this.#aheadBytes + bytes > this.#maxBytes / 2) return;
     this.#ahead.set(key, bytes);
     this.#aheadBytes += bytes;
@@ -73,8 +74,16 @@ export class LoadCache {
     this.#load(key, load, () => bytes).catch(() => this.#endAhead(key));
   }
 
+  /** Only a reader close behind wants it again, so such values keep an eighth of the cache at most. */
   passed(key: string): void {
-    if (this.#cached.has(key)) this.#passed.add(key);
+    const cached = this.#cached.get(key);
+    if (cached === undefined || this.#passed.has(key)) return;
+    for (const oldest of this.#passed) {
+      if (this.#passedBytes + cached.bytes <= this.#maxBytes / 8) break;
+      this.#drop(oldest);
+    }
+    this.#passed.add(key);
+    this.#passedBytes += cached.bytes;
   }
 
   /** Call it regularly, so that a node without cold readers gets its memory back. */
@@ -117,9 +126,10 @@ export class LoadCache {
   }
 
   #drop(key: string): void {
-    this.#bytes -= this.#cached.get(key)!.bytes;
+    const { bytes } = this.#cached.get(key)!;
+    this.#bytes -= bytes;
     this.#cached.delete(key);
-    this.#passed.delete(key);
+    if (this.#passed.delete(key)) this.#passedBytes -= bytes;
     this.#endAhead(key);
   }
 

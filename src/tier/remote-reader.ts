@@ -20,16 +20,20 @@ import { BLOCK_BYTES, type Block } from './format/chunk.ts';
 import { bytesOf, type ChunkEntry, endOf, indexAt, type Root } from './format/manifest.ts';
 import { LoadCache, type Loaded, when } from './load-cache.ts';
 import { PartitionObjects } from './partition-objects.ts';
+import type { ReadThrottle } from './read-throttle.ts';
 import { firstFrom, largestIn } from './time-search.ts';
 
 /** A reader of many records loads the blocks that begin in the same stretch of this size. */
 const RANGE_BYTES = 2 * 1024 * 1024;
 const RANGES_AHEAD = 8;
+/** The reader of a quiet topic need not wait behind the ranges of large replays. */
+const UNTHROTTLED_BYTES = 128 * 1024;
 const READERS_MAX = 4_096;
 const LOGGED_EVERY_MS = 60_000;
 
 export interface RemoteReaderParts {
   readonly bucket: Bucket;
+  readonly throttle: ReadThrottle;
   readonly clock: Clock;
   readonly logger: Logger;
   image(): MetadataImage;
@@ -111,14 +115,15 @@ export class RemoteReader {
     return when(objects.chunkAt(root, from), (chunk) =>
       when(objects.index(chunk), (index) => {
         const wide = blocksAround(index, from);
-        const isWide = isReplay || maxBytes > BLOCK_BYTES || this.#records.has(keyOf(chunk, wide));
+        const isWide =
+          isReplay || maxBytes > BLOCK_BYTES || this.#records.isAtHand(keyOf(chunk, wide));
         const block = index[indexAt(index, from)]!;
         const blocks = isWide ? wide : [block];
         const key = keyOf(chunk, blocks);
         const { endOffset } = blocks.at(-1)!;
         const loaded = this.#records.get(
           key,
-          () => objects.batches(chunk, blocks),
+          () => (isWide ? this.#loadRange(objects, chunk, blocks) : objects.batches(chunk, blocks)),
           ({ length }) => length,
         );
         // The reader's own request reports a failure.
@@ -152,11 +157,17 @@ export class RemoteReader {
       const blocks = blocksAround(await objects.index(chunk), at);
       this.#records.readAhead(
         keyOf(chunk, blocks),
-        () => objects.batches(chunk, blocks),
+        () => this.#loadRange(objects, chunk, blocks),
         bytesOf(blocks),
       );
       at = blocks.at(-1)!.endOffset;
     }
+  }
+
+  #loadRange(objects: PartitionObjects, chunk: ChunkEntry, blocks: Block[]): Promise<Uint8Array> {
+    const load = () => objects.batches(chunk, blocks);
+    const bytes = bytesOf(blocks);
+    return bytes > UNTHROTTLED_BYTES ? this.#parts.throttle.run(bytes, load) : load();
   }
 
   /** Clients retry this error. So they go on by themselves when an object is put back. */

@@ -8,6 +8,7 @@ export interface TierConfig {
   readonly deleteDelayMs: number;
   readonly taskIntervalMs: number;
   readonly copyBytesPerSecond: number;
+  readonly fetchBytesPerSecond: number;
 }
 
 const MIB = 1024 * 1024;
@@ -45,5 +46,10 @@ export const tierSettings: SettingGroup<TierConfig> = {
     key: 'remote.log.manager.copy.max.bytes.per.second',
     default: 0,
     doc: 'Most bytes of records that this broker uploads in a second; 0 for no limit.',
+  }),
+  fetchBytesPerSecond: setting.bytes({
+    key: 'remote.log.manager.fetch.max.bytes.per.second',
+    default: 0,
+    doc: 'Most bytes that this broker loads from the bucket for replays in a second. Reads of up to 128 KiB and look-ups do not count. 0: no limit while the broker is not busy; a busy one slows down to 25 MiB, plus twice what it uploads.',
   }),
 };

@@ -14,6 +14,7 @@ import { Uploader } from './leader/uploader.ts';
 import { LookUps } from './look-ups.ts';
 import { NOT_CLAIMED, Ownership } from './ownership.ts';
 import { PartitionObjects } from './partition-objects.ts';
+import { ReadThrottle } from './read-throttle.ts';
 import { RemoteReader } from './remote-reader.ts';
 import { sweepTopic } from './sweep.ts';
 import { Task } from './task.ts';
@@ -32,6 +33,7 @@ export class Tiers {
   readonly remoteLogs: RemoteLogs;
   readonly #parts: SharedParts;
   readonly #reader: RemoteReader;
+  readonly #throttle: ReadThrottle;
   readonly #slices: TimeSlices;
   readonly #verifying = new Lanes(1);
   readonly #claiming: Task;
@@ -47,16 +49,18 @@ export class Tiers {
     const { remoteStore, clock, timers, metrics, replicas, tierConfig } = parts;
     const bucket = new Bucket(remoteStore, timers, metrics);
     const ownership = new Ownership(bucket, parts);
+    this.#throttle = new ReadThrottle(tierConfig.fetchBytesPerSecond, clock, timers);
     const reader = new RemoteReader(tierConfig.cacheBytes, {
       ...parts,
       bucket,
+      throttle: this.#throttle,
       image: () => replicas.image,
     });
     const turns = { upload: new Lanes(8), erase: new Lanes(1), sweep: new Lanes(2) };
     this.bucket = bucket;
     this.ownership = ownership;
     this.#reader = reader;
-    this.#parts = { ...parts, ownership, uploader: new Uploader(parts), turns };
+    this.#parts = { ...parts, ownership, uploader: new Uploader(this.#throttle, parts), turns };
     this.#slices = new TimeSlices(clock, timers);
     this.#claiming = new Task('use the bucket', parts);
     this.#purging = new Task('remove the objects of a purged topic', parts);
@@ -135,6 +139,7 @@ export class Tiers {
     this.#isStopped = true;
     this.#timer?.cancel();
     this.bucket.close();
+    this.#throttle.close();
   }
 
   get #needsBucket(): boolean {

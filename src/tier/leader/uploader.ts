@@ -11,6 +11,7 @@ import { CopyThrottle } from '../../replication/copy-throttle.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { ChunkWriter } from '../format/chunk.ts';
 import { type ChunkEntry, endOf } from '../format/manifest.ts';
+import type { ReadThrottle } from '../read-throttle.ts';
 import type { TierParts } from '../tier-parts.ts';
 import type { Revision } from './revision.ts';
 
@@ -26,9 +27,11 @@ export class Uploader {
   /** Whoever has a chunk in memory runs here. */
   readonly lanes: Lanes = new Lanes(CHUNKS_AT_A_TIME);
   readonly #throttle: CopyThrottle;
+  readonly #reads: ReadThrottle;
   readonly #parts: TierParts;
 
-  constructor(parts: TierParts) {
+  constructor(reads: ReadThrottle, parts: TierParts) {
+    this.#reads = reads;
     this.#parts = parts;
     this.#throttle = new CopyThrottle(
       parts.tierConfig.copyBytesPerSecond,
@@ -69,13 +72,8 @@ export class Uploader {
   }
 
   async put(revision: Revision, writer: ChunkWriter): Promise<ChunkEntry> {
-    if (this.#throttle.hasLimit)
-      await new Promise<void>((resolve) =>
-        this.#throttle.queue(() => {
-          resolve();
-          return writer.bytes;
-        }),
-      );
+    if (this.#throttle.hasLimit) await this.#throttle.take(() => writer.bytes);
+    this.#reads.uploaded(writer.bytes);
     return await revision.putChunk(writer, this.#parts.clock.wallMs());
   }
 

@@ -22,16 +22,19 @@ export class EvictionCheck {
   async run(pointer: TierPointer, from: number, to: number): Promise<number> {
     const objects = this.#objects;
     let maxTimestampMs = -1;
+    const foundEarlier: string[] = [];
     try {
       const chunks = objects.chunks(
         await objects.rootOf(pointer),
         ({ baseOffset, endOffset }) => endOffset > from && baseOffset < to,
       );
       for await (const chunk of chunks) {
-        if (!this.#found.has(chunk.name)) await objects.index(chunk);
+        if (this.#found.has(chunk.name)) foundEarlier.push(chunk.name);
+        else await objects.index(chunk);
         this.#found.add(chunk.name);
         maxTimestampMs = Math.max(maxTimestampMs, chunk.maxTimestampMs);
       }
+      if (foundEarlier.length > 0) await this.#confirm(foundEarlier);
     } catch (error) {
       this.hasFoundDamage ||= error instanceof DamageError;
       throw error;
@@ -39,5 +42,15 @@ export class EvictionCheck {
     this.hasFoundDamage = false;
     this.#found.clear();
     return maxTimestampMs;
+  }
+
+  /** An earlier attempt may be days old. */
+  async #confirm(names: readonly string[]): Promise<void> {
+    const { bucket, folder } = this.#objects;
+    const listed = await bucket.list(folder);
+    const lost = names.find((name) => !listed.has(name));
+    if (lost === undefined) return;
+    this.#found.delete(lost);
+    throw new DamageError(folder + lost, 'is missing in the bucket');
   }
 }

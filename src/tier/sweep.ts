@@ -16,7 +16,11 @@ export async function sweepPartition(
   objects: PartitionObjects,
   { revision, root }: PendingSweep,
   ownership: Ownership,
-): Promise<{ readonly removed: number; readonly missing: readonly string[] }> {
+): Promise<{
+  readonly removed: number;
+  readonly missing: readonly string[];
+  readonly newest: number;
+}> {
   const { bucket, folder } = objects;
   const kept = await objects.uncached.namesUnder(root);
   const listed = await bucket.list(folder);
@@ -28,7 +32,9 @@ export async function sweepPartition(
     isKind(name, 'root') ? 'roots' : 'rest',
   );
   for (const names of [roots, rest]) await removeAll(bucket, folder, names, ownership);
-  return { removed: garbage.length, missing: [...kept].filter((name) => !listed.has(name)) };
+  const missing = [...kept].filter((name) => !listed.has(name));
+  const newest = listed.keys().reduce((max, name) => Math.max(max, numberIn(name) || 0), 0);
+  return { removed: garbage.length, missing, newest };
 }
 
 /** Removes all objects of a purged topic. */

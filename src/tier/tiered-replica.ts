@@ -120,7 +120,8 @@ export class TieredReplica {
     if (pointer === undefined || endOffset > pointer.endOffset) return;
     // A failure stays in sight, as the next run tries again.
     this.#ticksToEviction = 0;
-    const mustCheck = !isShort || ownership.isOwner || this.#check.hasFoundDamage;
+    const knowsDamage = this.#check.hasFoundDamage || this.leader?.hasFoundDamage;
+    const mustCheck = !isShort || ownership.isOwner || knowsDamage;
     const maxTimestampMs = mustCheck ? await this.#checkBefore(pointer, endOffset) : undefined;
     if (endOffset > pointer.evictedTo) await this.#announce(endOffset, maxTimestampMs);
     if (mayEvict()) await log.evict(endOffset, revision);

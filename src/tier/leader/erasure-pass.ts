@@ -50,6 +50,8 @@ export class ErasurePass {
   suspects: ChunkEntry[] = [];
   /** Set if the pass had to leave out a lost object. */
   damage: DamageError | undefined;
+  /** Whether the memory for keys ran out before the markers did. */
+  isFull = false;
 
   constructor(objects: PartitionObjects, uploader: Uploader, { clock, timers }: TierParts) {
     this.#objects = objects;
@@ -61,11 +63,18 @@ export class ErasurePass {
     return this.suspects.length === 0 && this.#searchedTo >= this.#endOffset;
   }
 
-  /** @param untilMs later markers wait, as a client may still repeat an append that they erase */
+  /**
+   * Begins the pass. Another call begins it again, with the markers that follow.
+   *
+   * @param untilMs later markers wait, as a client may still repeat an append that they erase
+   */
   async readMarkers(root: Root, untilMs: number): Promise<void> {
     let bytes = 0;
-    for await (const chunk of this.#marked(root, root.erasedTo)) {
-      if (markedMs(chunk) > untilMs || bytes >= KEYS_BYTES) return;
+    this.#markers.clear();
+    this.#hashes.clear();
+    this.#searchedTo = 0;
+    for await (const chunk of this.#marked(root, Math.max(root.erasedTo, this.#endOffset))) {
+      if (markedMs(chunk) > untilMs || bytes >= KEYS_BYTES) break;
       const read = this.#uploader.lanes.run(() =>
         this.#visit(chunk, (batch) => {
           for (const { key, offset: at } of markersIn(batch)) {
@@ -78,6 +87,7 @@ export class ErasurePass {
       await this.#ifWhole(() => read);
       this.#endOffset = chunk.endOffset;
     }
+    this.isFull = bytes >= KEYS_BYTES;
   }
 
   /** Looks for `suspects` in the next chunks. */

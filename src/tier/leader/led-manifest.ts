@@ -105,7 +105,8 @@ export class LedManifest {
       const root = await this.#objects.rootOf(known);
       const evictedTo = Math.max(known.evictedTo, this.#evictedHere);
       const isLost = ({ name, baseOffset }: Entry): boolean =>
-        baseOffset >= evictedTo && paths.has(this.#objects.folder + name);
+        Math.max(baseOffset, this.#partition.log.logStartOffset) >= evictedTo &&
+        paths.has(this.#objects.folder + name);
       for (const page of root.pages.slice(indexAt(root.pages, evictedTo))) {
         if (paths.has(this.#objects.folder + page.name) && !isLost(page)) continue;
         const lost = isLost(page) ? page : (await this.#objects.page(page)).find(isLost);
@@ -124,14 +125,19 @@ export class LedManifest {
     });
   }
 
-  /** Begins the delete delay for all that has become garbage since this sweep was planned. */
-  swept(done: PendingSweep): Promise<void> {
+  /**
+   * Begins the delete delay for all that has become garbage since this sweep was planned.
+   *
+   * @param newest the highest revision that the sweep has listed
+   */
+  swept(done: PendingSweep, newest: number): Promise<void> {
     return this.#inTurn(async (known) => {
       if (known?.sweep?.revision !== done.revision) return;
-      const next = { ...known, revision: known.revision + 1 };
+      // After a recovery of the quorum the bucket has objects of later revisions.
+      const next = { ...known, revision: Math.max(known.revision, newest) + 1 };
       // Otherwise sweeps go on, as a deposed leader may leave objects at any time.
       const isLast =
-        known.revision === done.revision &&
+        next.revision === done.revision + 1 &&
         known.root === '' &&
         !this.#partition.log.config.isTiered;
       await (isLast

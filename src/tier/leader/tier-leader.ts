@@ -61,6 +61,10 @@ export class TierLeader {
     return this.#manifest.isLed;
   }
 
+  get hasFoundDamage(): boolean {
+    return this.#damage !== undefined;
+  }
+
   get problems(): string[] {
     return Object.values(this.#tasks)
       .flatMap(({ problem }) => problem ?? [])
@@ -149,7 +153,9 @@ export class TierLeader {
     const { pointer } = this.#manifest;
     if (pointer === undefined) return;
     const { isTiered } = log.config;
-    const wanted = Math.max(pointer.startOffset, isTiered ? 0 : pointer.evictedTo);
+    // A recovery of the quorum may have forgotten an eviction.
+    const evictedTo = Math.max(pointer.evictedTo, pointer.root === '' ? 0 : log.localStartOffset);
+    const wanted = Math.max(pointer.startOffset, isTiered ? 0 : evictedTo);
     const startOffset = offset(Math.min(wanted, highWatermark, log.flushedOffset));
     if (startOffset > log.logStartOffset) await log.advanceLogStart(startOffset);
     if (!isTiered && pointer.root !== '' && log.logStartOffset >= wanted)
@@ -219,15 +225,17 @@ export class TierLeader {
     const manifest = this.#manifest;
     const { resets } = manifest;
     const root = await this.#objects.rootOf(manifest.pointer!);
+    const markedUntilMs = clock.wallMs() - this.#partition.log.config.minCompactionLagMs;
     if (this.#erasure?.resets !== resets) {
       const fresh = new ErasurePass(this.#objects, uploader, this.#parts);
-      await fresh.readMarkers(root, clock.wallMs() - this.#partition.log.config.minCompactionLagMs);
+      await fresh.readMarkers(root, markedUntilMs);
       this.#erasure = { pass: fresh, resets };
     }
     const { pass } = this.#erasure;
     const { isDone } = pass;
     if (!isDone && pass.suspects.length === 0) return await pass.search(root);
     if (isDone && pass.damage !== undefined) {
+      if (pass.isFull) return await pass.readMarkers(root, markedUntilMs);
       // The object may be put back with its erased events, so these markers stay due.
       const untilMs = clock.wallMs() + erasureDelayMs(this.#partition.log.config);
       [this.#erasure, this.#unerased] = [undefined, { error: pass.damage, untilMs }];
@@ -244,9 +252,12 @@ export class TierLeader {
   async #sweepIfDue(): Promise<void> {
     const { ownership, turns } = this.#parts;
     const { sweep } = this.#manifest.pointer ?? {};
-    // What looks like garbage may be needed to mend the manifest.
-    const isSound = this.#isChecked || !this.#partition.log.config.isTiered;
-    if (sweep !== undefined && isSound && ownership.hasWaitedSince(sweep.generation))
+    if (sweep === undefined || !ownership.hasWaitedSince(sweep.generation)) return;
+    // What looks like garbage may be needed to mend the manifest. That begins another delay.
+    const { log } = this.#partition;
+    if (log.config.isTiered) await this.#manifest.mend({ trustsCache: false });
+    else if (log.isEvicted(log.logStartOffset)) return;
+    if (this.#manifest.pointer?.sweep?.revision === sweep.revision)
       await turns.sweep.run(() => this.#sweep(sweep));
   }
 
@@ -254,8 +265,10 @@ export class TierLeader {
     const { ownership, logger } = this.#parts;
     if (!this.isLed) return;
     const partition = partitionName(this.#partition.topicPartition);
+    let listedRevision = 0;
     try {
-      const { removed, missing } = await sweepPartition(this.#objects, sweep, ownership);
+      const { removed, missing, newest } = await sweepPartition(this.#objects, sweep, ownership);
+      listedRevision = newest;
       if (removed > 0) logger.info({ partition, removed }, 'removed objects from the bucket');
       for (const name of missing) this.noteLost(this.#objects.folder + name);
       if (missing.length > 0)
@@ -268,6 +281,6 @@ export class TierLeader {
       this.noteLost(error.file);
     }
     // Also after damage, as a later root may do without that object.
-    await this.#manifest.swept(sweep);
+    await this.#manifest.swept(sweep, listedRevision);
   }
 }

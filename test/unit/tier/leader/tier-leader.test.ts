@@ -135,3 +135,37 @@ test('an erasure goes on past a lost chunk, and reaches that one when it is put 
     expect(objectsWith('SECRET')).toEqual([]);
   }
 });
+
+test('a partition that uploads at each tick is swept', async () => {
+  const world = await tierWorld({
+    configs: { 'key.index': 'events', 'segment.ms': '1s' },
+    settings: { 'remote.log.manager.task.interval.ms': '1000' },
+  });
+  await world.fill(20, (n) => (n === 0 ? { key: 'ann', value: 'SECRET' } : { key: 'other' }));
+  await world.run(world.client.eventStore('t').erase('ann'));
+  await world.pass(10_000);
+  world.jumpWall(25 * 3_600_000);
+  for (let n = 0; n < 300; n++) {
+    await world.run(world.producer.send({ topic: 't', key: 'other', value: 'x'.repeat(9_000) }));
+    await world.pass(400);
+  }
+  expect(world.objectsWith('SECRET')).toEqual([]);
+});
+
+test('a lost chunk holds up no erasure, however many markers follow it', async () => {
+  const { client, run, pass, fill, bucket, objectsWith, jumpWall } = await tierWorld({
+    configs: { 'key.index': 'events', 'segment.ms': '1s', 'segment.bytes': '1MiB' },
+  });
+  for (const key of ['LOST', 'ann']) await fill(1, () => ({ key, value: `${key}-SECRET` }));
+  await pass(4_000);
+  bucket.objects.delete(objectsWith('LOST')[0]);
+  const store = client.eventStore('t');
+  // These keys do not fit into one pass.
+  for (const n of numbers(0, 40)) await run(store.erase(n.padEnd(900_000)));
+  await run(store.erase('ann'));
+  await pass(4_000);
+  expect(objectsWith('SECRET')).toHaveLength(1);
+  jumpWall(25 * 3_600_000);
+  await pass(SWEPT_MS);
+  expect(objectsWith('SECRET')).toEqual([]);
+});

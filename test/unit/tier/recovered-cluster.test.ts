@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import { openClient } from '../../../src/client/client.ts';
+import { Survivor } from '../../../src/server/storage/quorum-recovery.ts';
+import { NODES, tierCluster } from '../../simulation/tiers/tier-cluster.ts';
+import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
+import { SWEPT_MS } from '../../support/tier-world.ts';
+
+const DAY = 25 * 3_600_000;
+const KEPT = { 'local.retention.bytes': -1, 'local.retention.ms': '1d' };
+const EVENTS = { 'key.index': 'events', 'segment.ms': '1s' };
+const keyed = (n) => ({ key: `key-${n}-` });
+
+/** The quorum is recovered from node 3, which was down `meanwhile`. */
+async function recovered(configs, meanwhile) {
+  const world = await tierCluster({ 'min.insync.replicas': '1', ...configs }, false);
+  const { servers, run } = world;
+  const offline = async (id, work) => {
+    const result = await run(Survivor.use(DATA_DIR, servers.node(id).machine.restart(), work));
+    servers.crash(id);
+    return result;
+  };
+  await world.lead(1, [1, 2]);
+  await world.fill(20, keyed);
+  servers.crash(3);
+  await meanwhile(world);
+  for (const id of [1, 2]) servers.crash(id);
+  const clusterId = await offline(3, (node) => node.recover());
+  for (const id of [1, 2]) await offline(id, (node) => node.rejoin(clusterId));
+  await world.pass(100);
+  await world.start(...NODES);
+  await world.pass(SWEPT_MS);
+  const parts = { env: servers.clients.env, transport: servers.transport };
+  return { ...world, client: await run(openClient({ brokers: [`${hostOf(1)}:9095`] }, parts)) };
+}
+
+test('an erasure reaches the uploads that a recovery has forgotten', async () => {
+  const world = await recovered({ ...EVENTS, ...KEPT }, async ({ fill }) => {
+    for (let n = 0; n < 20; n++) await fill(1, keyed);
+    await fill(1, () => ({ key: 'ann', value: 'SECRET' }));
+  });
+  await world.run(world.services().tiers.ownership.adopt(false));
+  await world.run(world.client.eventStore('t').erase('ann'));
+  await world.pass(4_000);
+  world.jumpWall(DAY);
+  await world.pass(3 * SWEPT_MS);
+  expect(world.objectsWith('SECRET')).toEqual([]);
+});
+
+test('turning tiers off after a recovery leaves no unreadable records', async () => {
+  const world = await recovered({}, ({ fill }) => fill(60).then(() => fill(0)));
+  const set = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };
+  await world.run(world.client.admin().alterConfigs([{ name: 't', set }]));
+  await world.run(world.services().tiers.ownership.adopt(false));
+  await world.pass(SWEPT_MS);
+  const { log } = world.replica();
+  expect([log.logStartOffset, log.localStartOffset]).toEqual([75, 75]);
+});

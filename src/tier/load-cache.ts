@@ -9,7 +9,10 @@ export const when = <T, U>(value: Loaded<T>, next: (value: T) => Loaded<U>): Loa
 
 /** A failure is repeated for so long, so that a reader that comes back for its load learns of it. */
 const FAILED_MS = 1_000;
-const UNUSED_MS = 30_000;
+/** A Kafka fetch only begins a load, and its client may take five minutes to come back. */
+const UNUSED_MS = 330_000;
+/** A reader that has gone must soon leave its share to others. */
+const UNUSED_AHEAD_MS = 30_000;
 /** What an entry takes beside its value. */
 const ENTRY_BYTES = 512;
 
@@ -91,6 +94,8 @@ export class LoadCache {
     const nowMs = this.#clock.monotonicMs();
     for (const [key, { atMs }] of this.#failed)
       if (nowMs - atMs >= FAILED_MS) this.#failed.delete(key);
+    for (const key of this.#ahead.keys())
+      if (nowMs - (this.#cached.get(key)?.usedMs ?? nowMs) >= UNUSED_AHEAD_MS) this.#drop(key);
     for (const [key, { usedMs }] of this.#cached) {
       if (nowMs - usedMs < UNUSED_MS) break;
       this.#drop(key);

@@ -134,7 +134,7 @@ export class RemoteReader {
             block.position - blocks[0]!.position,
             range,
           );
-          this.#ends.set(objects.folder + nextOffset, true);
+          if (maxBytes > 1) this.#ends.set(objects.folder + nextOffset, true);
           // A fetch that had to wait comes back for what it has loaded.
           if (nextOffset === endOffset && loaded === bytes) this.#records.passed(key);
           // A small view that waits for a slow client would keep the whole range in memory.

@@ -1,3 +1,4 @@
+import type { Clock } from '../../env/ports.ts';
 import type { Log } from '../../log/log.ts';
 import { isCompacted } from '../../log/topic-config.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -20,6 +21,8 @@ import type {
 const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
 /** What the log reads ahead. */
 const READ_BYTES = 1024 * 1024;
+/** A full answer may take thousands of small objects from the bucket, and the caller waits 30 s. */
+const ANSWER_MS = 5_000;
 
 type Replicas = Pick<ReplicaManager, 'findById'>;
 
@@ -84,6 +87,7 @@ export async function findEnd(
 
 export async function readBatches(
   replicas: Replicas,
+  clock: Clock,
   { place, fromOffset, endOffset, maxBytes }: ReadBatchesRequest,
 ): Promise<ReadBatchesResponse> {
   const partition = ledPartition(replicas, place);
@@ -93,6 +97,7 @@ export async function readBatches(
   }
   const { log } = partition;
   const wanted = Math.min(Math.max(1, maxBytes), MAX_ANSWER_BYTES);
+  const endMs = clock.monotonicMs() + ANSWER_MS;
   const pieces: Uint8Array[] = [];
   const releases: (() => void)[] = [];
   try {
@@ -112,6 +117,7 @@ export async function readBatches(
         bytes += kept.length;
       }
       from = read.nextOffset;
+      if (clock.monotonicMs() >= endMs) break;
     }
     // Another leader epoch may have begun meanwhile, with other records.
     ledPartition(replicas, place);

@@ -80,7 +80,10 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
       };
     },
   },
-  readBatches: { needs: toBackUp, run: ({ replicas }, request) => readBatches(replicas, request) },
+  readBatches: {
+    needs: toBackUp,
+    run: ({ replicas, clock }, request) => readBatches(replicas, clock, request),
+  },
   noteBackup: {
     needs: toBackUp,
     changes: ({ timeMs }) => [{ timeMs }],

@@ -46,12 +46,13 @@ export class ErasurePass {
   /** The pass has the markers before this offset. */
   #endOffset = 0;
   #searchedTo = 0;
+  #keyBytes = 0;
   /** Chunks of one page that may have erased events. The caller removes those that are done. */
   suspects: ChunkEntry[] = [];
   /** Set if the pass had to leave out a lost object. */
   damage: DamageError | undefined;
-  /** Whether the memory for keys ran out before the markers did. */
-  isFull = false;
+  /** Whether `readMarkers` has come to its end. */
+  hasMarkers = false;
 
   constructor(objects: PartitionObjects, uploader: Uploader, { clock, timers }: TierParts) {
     this.#objects = objects;
@@ -63,31 +64,41 @@ export class ErasurePass {
     return this.suspects.length === 0 && this.#searchedTo >= this.#endOffset;
   }
 
+  /** Whether the memory for keys ran out before the markers did. */
+  get isFull(): boolean {
+    return this.#keyBytes >= KEYS_BYTES;
+  }
+
+  /** Makes room for the markers that follow. */
+  beginAgain(): void {
+    this.#markers.clear();
+    this.#hashes.clear();
+    this.#keyBytes = 0;
+    this.#searchedTo = 0;
+    this.hasMarkers = false;
+  }
+
   /**
-   * Begins the pass. Another call begins it again, with the markers that follow.
+   * Begins the pass. After a failure it goes on where it was.
    *
    * @param untilMs later markers wait, as a client may still repeat an append that they erase
    */
   async readMarkers(root: Root, untilMs: number): Promise<void> {
-    let bytes = 0;
-    this.#markers.clear();
-    this.#hashes.clear();
-    this.#searchedTo = 0;
     for await (const chunk of this.#marked(root, Math.max(root.erasedTo, this.#endOffset))) {
-      if (markedMs(chunk) > untilMs || bytes >= KEYS_BYTES) break;
+      if (markedMs(chunk) > untilMs || this.isFull) break;
       const read = this.#uploader.lanes.run(() =>
         this.#visit(chunk, (batch) => {
           for (const { key, offset: at } of markersIn(batch)) {
             this.#markers.set(textOf(key), at);
             this.#hashes.add(hashOfKey(key));
-            bytes += key.length + KEY_OVERHEAD_BYTES;
+            this.#keyBytes += key.length + KEY_OVERHEAD_BYTES;
           }
         }),
       );
       await this.#ifWhole(() => read);
       this.#endOffset = chunk.endOffset;
     }
-    this.isFull = bytes >= KEYS_BYTES;
+    this.hasMarkers = true;
   }
 
   /** Looks for `suspects` in the next chunks. */

@@ -215,7 +215,11 @@ export class TierLeader {
     if (this.#unerased && this.#parts.clock.wallMs() < this.#unerased.untilMs)
       throw this.#unerased.error;
     await this.#parts.turns.erase.run(async () => {
-      while (this.#isErasureDue) await this.#eraseSome();
+      while (this.#isErasureDue) {
+        await this.#eraseSome();
+        // One pass is a turn, as the next may always be due by then.
+        if (this.#erasure === undefined) break;
+      }
     });
   }
 
@@ -226,16 +230,14 @@ export class TierLeader {
     const { resets } = manifest;
     const root = await this.#objects.rootOf(manifest.pointer!);
     const markedUntilMs = clock.wallMs() - this.#partition.log.config.minCompactionLagMs;
-    if (this.#erasure?.resets !== resets) {
-      const fresh = new ErasurePass(this.#objects, uploader, this.#parts);
-      await fresh.readMarkers(root, markedUntilMs);
-      this.#erasure = { pass: fresh, resets };
-    }
+    if (this.#erasure?.resets !== resets)
+      this.#erasure = { pass: new ErasurePass(this.#objects, uploader, this.#parts), resets };
     const { pass } = this.#erasure;
+    if (!pass.hasMarkers) return await pass.readMarkers(root, markedUntilMs);
     const { isDone } = pass;
     if (!isDone && pass.suspects.length === 0) return await pass.search(root);
     if (isDone && pass.damage !== undefined) {
-      if (pass.isFull) return await pass.readMarkers(root, markedUntilMs);
+      if (pass.isFull) return pass.beginAgain();
       // The object may be put back with its erased events, so these markers stay due.
       const untilMs = clock.wallMs() + erasureDelayMs(this.#partition.log.config);
       [this.#erasure, this.#unerased] = [undefined, { error: pass.damage, untilMs }];

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
+import { Archive } from '../../../src/backup/archive.ts';
+import { Cluster } from '../../../src/backup/cluster.ts';
+import { createBackup } from '../../../src/backup/create.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
+import { FetchOnce } from '../../../src/broker/fetch-once.ts';
 import { numbers, padded, TIERED, tierWorld } from '../../support/tier-world.ts';
+import { MemoryStore } from '../backup/backup-world.ts';
 
 const HANGS = { afterMs: Number.POSITIVE_INFINITY };
 
@@ -148,4 +154,60 @@ test('a queue counts its jobs while the bucket hangs', async () => {
   await run(admin.createQueue('q', { topics: ['t'] }));
   await pass(5_000);
   expect((await run(admin.describeQueue('q'))).waiting).toBe(50);
+});
+
+test('a backup takes a quiet topic, which has many small chunks', async () => {
+  const { client, producer, servers, bucket, run, pass, replica } = await tierWorld({
+    configs: { 'segment.ms': 100 },
+  });
+  for (const value of numbers(0, 300)) {
+    await run(producer.send({ topic: 't', value }));
+    await pass(500);
+  }
+  // As slow as two years of hourly chunks at 35 ms.
+  bucket.fateOf = () => ({ afterMs: 2_000 });
+  const { env } = servers.clients;
+  const warn = () => {};
+  const transfer = new Transfer(env);
+  const cluster = new Cluster(client, env, undefined, warn);
+  await run(createBackup({ archive: new Archive(new MemoryStore()), warn, transfer, cluster }));
+  expect(transfer.doneBytes).toBeGreaterThanOrEqual(replica().remoteBytes);
+});
+
+test('a Kafka reader that fetches once a minute gets old records beside recent ones', async () => {
+  const { admin, producer, servers, fill, run, pass, replica } = await tierWorld();
+  await run(admin.createTopic({ name: 'hot', partitionCount: 1 }));
+  await fill(50);
+  const { timers, clock } = servers.node(1).machine.env;
+  const lookup = ({ topic }) => ({ partition: replica(1, topic) });
+  const terms = { minBytes: 1, maxBytes: 1e7, maxWaitMs: 500, isolation: 'read_uncommitted' };
+  let bytes = 0;
+  for (let offset = 0; offset < 5; offset++) {
+    await run(producer.send({ topic: 'hot', value: 'x' }));
+    const questions = [
+      { topic: 't', offset: 0, maxBytes: 1e6 },
+      { topic: 'hot', offset, maxBytes: 1e6 },
+    ];
+    bytes += (await run(new FetchOnce(timers, clock, lookup, questions, terms).answered))[0].bytes;
+    await pass(60_000);
+  }
+  expect(bytes).toBeGreaterThan(0);
+});
+
+/** 3 MB in the bucket, and the reads of chunks from then on. The first three events are ann's. */
+async function largeStore() {
+  const world = await tierWorld({ configs: { 'key.index': 'events', 'segment.bytes': '256KiB' } });
+  await world.fill(150, (n) => ({ key: n < 3 ? 'ann' : 'other', value: 'x'.repeat(20_000) }));
+  const reads = [];
+  world.bucket.fateOf = ({ name }) => void (name.endsWith('.chunk') && reads.push(name));
+  return { ...world, reads };
+}
+
+test('a read of a key whose events follow each other is no replay', async () => {
+  const { client, run, pass, reads } = await largeStore();
+  const events = await run(
+    Array.fromAsync(client.eventStore('t', { value: 'string' }).read('ann')),
+  );
+  await pass(2_000);
+  expect([events.length, reads.length]).toEqual([3, 2]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { numbers, padded, SWEPT_MS, tierWorld } from '../../../support/tier-world.ts';
+import { numbers, padded, SWEPT_MS, TIERED, tierWorld } from '../../../support/tier-world.ts';
 
 test('an open transaction holds the uploads back, and aborted records never reach the bucket', async () => {
   const { client, fill, run, pass, replica, objectsWith, replay } = await tierWorld();
@@ -167,5 +167,44 @@ test('a lost chunk holds up no erasure, however many markers follow it', async (
   expect(objectsWith('SECRET')).toHaveLength(1);
   jumpWall(25 * 3_600_000);
   await pass(SWEPT_MS);
+  expect(objectsWith('SECRET')).toEqual([]);
+});
+
+test('a store whose erasures are always due holds up those of no other', async () => {
+  const configs = { 'key.index': 'events', 'segment.ms': '1s', 'max.compaction.lag.ms': '20m' };
+  const { admin, client, producer, run, pass, fill, bucket, replica, objectsWith, jumpWall } =
+    await tierWorld({ configs });
+  await run(
+    admin.createTopic({ name: 'u', partitionCount: 1, configs: { ...TIERED, ...configs } }),
+  );
+  await run(producer.send({ topic: 'u', key: 'ann', value: 'SECRET' }));
+  await fill(200, () => ({ key: 'other' }));
+  for (const key of numbers(0, 100)) {
+    await run(client.eventStore('t').erase(key));
+    if (key === '10') await run(client.eventStore('u').erase('ann'));
+    await pass(2_000);
+  }
+  // A pass takes longer than the time between two markers.
+  const { topicId } = replica();
+  bucket.fateOf = ({ name }) => (name.includes(topicId) ? { afterMs: 500 } : undefined);
+  jumpWall(400_000);
+  await pass(180_000);
+  expect(objectsWith('SECRET')).toEqual([]);
+});
+
+test('an erasure gets through many markers although the bucket often fails', async () => {
+  const { client, run, pass, fill, bucket, objectsWith, jumpWall } = await tierWorld({
+    configs: { 'key.index': 'events', 'segment.ms': '1s' },
+  });
+  await fill(1, () => ({ key: '0', value: 'SECRET' }));
+  for (const key of numbers(0, 60)) {
+    await run(client.eventStore('t').erase(key));
+    await pass(2_000);
+  }
+  let requests = 0;
+  bucket.fateOf = ({ name }) =>
+    name.endsWith('.chunk') && ++requests % 50 === 0 ? { loses: 'request' } : undefined;
+  jumpWall(25 * 3_600_000);
+  await pass(3 * SWEPT_MS);
   expect(objectsWith('SECRET')).toEqual([]);
 });

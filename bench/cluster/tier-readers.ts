@@ -28,8 +28,8 @@ export class TierReaders implements AsyncDisposable {
     this.#worker = new Worker(new URL(import.meta.url), { workerData: sources });
   }
 
-  replay(topic: string): Promise<Reading> {
-    return this.#ask({ topic });
+  replay(topic: string, maxBytes = Number.POSITIVE_INFINITY): Promise<Reading> {
+    return this.#ask({ topic, maxBytes });
   }
 
   /** All objects of the bucket, each as a whole. */
@@ -37,7 +37,7 @@ export class TierReaders implements AsyncDisposable {
     return this.#ask({});
   }
 
-  async #ask(job: { topic?: string }): Promise<Reading> {
+  async #ask(job: { topic?: string; maxBytes?: number }): Promise<Reading> {
     this.#worker.postMessage(job);
     return (await once(this.#worker, 'message'))[0];
   }
@@ -47,13 +47,15 @@ export class TierReaders implements AsyncDisposable {
   }
 }
 
-async function replay({ brokers }: Sources, topic: string): Promise<Reading> {
+async function replay({ brokers }: Sources, topic: string, maxBytes: number): Promise<Reading> {
   await using client = await connect({ brokers });
   const end = timedPart();
   let bytes = 0;
   await using consumer = client.consumer({ topics: [topic], from: 'earliest', until: 'end' });
-  for await (const { records } of consumer.batches())
+  for await (const { records } of consumer.batches()) {
     for (const { value } of records) bytes += value!.length;
+    if (bytes >= maxBytes) break;
+  }
   return { bytes, seconds: end().seconds };
 }
 
@@ -72,7 +74,9 @@ async function download({ location, variables }: Sources): Promise<Reading> {
 
 if (!isMainThread) {
   await import('./slow-requests.ts');
-  parentPort!.on('message', async ({ topic }) =>
-    parentPort!.postMessage(await (topic ? replay(workerData, topic) : download(workerData))),
+  parentPort!.on('message', async ({ topic, maxBytes }) =>
+    parentPort!.postMessage(
+      await (topic ? replay(workerData, topic, maxBytes) : download(workerData)),
+    ),
   );
 }

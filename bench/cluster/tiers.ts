@@ -91,12 +91,14 @@ async function measureReads(site: Site, bytes: number, rounds: number): Promise<
   const producer = new TimedProducer(client, 'steady', PARTITIONS);
   const timed = async (reading: Promise<Reading>) => {
     const before = cpuSeconds(cluster);
-    const { p99 } = await producer.during(reading);
+    const { p50, p99 } = await producer.during(reading);
     const { bytes, seconds } = await reading;
     const cpu = (cpuSeconds(cluster) - before) / (bytes / 1e9);
-    return { bytes, cpu, rate: bytes / seconds / 1e6, p99: p99! };
+    return { bytes, cpu, rate: bytes / seconds / 1e6, p50: p50!, p99: p99! };
   };
   await produce(client, 'local', large(LOCAL_TOPIC_BYTES));
+  // V8 compiles during the first replay of each kind.
+  await producer.during(readers.replay('cold', LOCAL_TOPIC_BYTES));
   await producer.during(readers.replay('local').then(() => sleep(SETTLE_MS)));
   using resident = watchResident(IDS.map((id) => cluster.node(id).pid));
   await repeat(rounds, async () => {
@@ -113,6 +115,9 @@ async function measureReads(site: Site, bytes: number, rounds: number): Promise<
       'fetched from the bucket / replayed': ((await fetchedBytes(cluster)) - fetched) / bytes,
       'CPU of the nodes, local replay, s/GB': local.cpu,
       'CPU of the nodes, cold replay, s/GB': cold.cpu,
+      'p50 beside the local replay, ms': local.p50,
+      'p50 beside the cold replay, ms': cold.p50,
+      'p99 beside the download, ms': download.p99,
       'p99 beside the local replay, ms': local.p99,
       'p99 beside the cold replay, ms': cold.p99,
       'cold p99 / local p99 (aim: 2)': cold.p99 / local.p99,

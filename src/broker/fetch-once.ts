@@ -10,6 +10,7 @@ import {
   partitionName,
   type TopicPartition,
 } from '../model/ids.ts';
+import { RecentMap } from '../model/recent-map.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { hasRecordFrom } from '../records/compacted-batches.ts';
 import type { Isolation, Partition, PartitionOffsets } from '../replication/partition.ts';
@@ -82,7 +83,8 @@ interface Reading {
 const MAX_WASTED_READS = 4;
 
 /** The result of a read, or the question with which to read on because it brought no record. */
-type Step = Reading | FetchQuestion;
+type Step = Reading | Skipping;
+type Skipping = FetchQuestion & { readonly skippedFrom?: number };
 
 /**
  * One fetch request with one response, as in Kafka's Fetch. It answers as soon as there are
@@ -199,7 +201,7 @@ export class FetchOnce {
   }
 
   // Hot path: recent batches come in the same turn, and no promise is made for them.
-  #read(question: FetchQuestion, bytesBefore: number): Step | Promise<Step> {
+  #read(question: Skipping, bytesBefore: number): Step | Promise<Step> {
     const found = this.#lookup(question);
     if ('refusal' in found) return refused(found.refusal);
     const { partition, nearbyId } = found;
@@ -226,6 +228,9 @@ export class FetchOnce {
       ...nothing(partition, from, isolation),
       isCold: true,
     };
+    const { skippedFrom = from } = question;
+    const skippedTo = cold && emptyRuns.get(partition)?.get(from);
+    if (skippedTo) return { ...question, offset: skippedTo, skippedFrom };
     if (cold && this.#loads.length >= COLD_READS_MAX) return cold;
     const outcome = partition.read(from, { maxBytes, isolation, keepsAborted: true });
     if (cold && outcome instanceof Promise) {
@@ -242,7 +247,8 @@ export class FetchOnce {
         // Without a record in the answer, some clients, such as kafkajs, would ask for the same
         // offset again.
         giveBack?.();
-        return { ...question, offset: nextOffset };
+        if (cold) noteEmptyRun(partition, skippedFrom, nextOffset);
+        return { ...question, offset: nextOffset, skippedFrom };
       }
       if (bytes > maxBytes && !mayExceed) {
         giveBack?.();
@@ -261,6 +267,19 @@ export class FetchOnce {
     const found = this.#lookup(question);
     return refused('refusal' in found ? found.refusal : why);
   }
+}
+
+/**
+ * The ends of runs of evicted batches without records, by their starts. A fetch ends at each wait
+ * for the bucket, so the next ones could never cross a run that the cache does not hold.
+ */
+const emptyRuns = new WeakMap<Partition, RecentMap<number, number>>();
+const EMPTY_RUNS_MAX = 64;
+
+function noteEmptyRun(partition: Partition, from: number, to: number): void {
+  const runs = emptyRuns.get(partition) ?? new RecentMap<number, number>(EMPTY_RUNS_MAX);
+  runs.set(from, to);
+  emptyRuns.set(partition, runs);
 }
 
 const NO_LEADER = { leaderId: -1, leaderEpoch: NO_LEADER_EPOCH };

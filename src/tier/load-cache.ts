@@ -10,7 +10,7 @@ export const when = <T, U>(value: Loaded<T>, next: (value: T) => Loaded<U>): Loa
 /** A failure is repeated for so long, so that a reader that comes back for its load learns of it. */
 const FAILED_MS = 1_000;
 /** A Kafka fetch only begins a load, and its client may take five minutes to come back. */
-const UNUSED_MS = 330_000;
+export const UNUSED_MS = 330_000;
 /** A reader that has gone must soon leave its share to others. */
 const UNUSED_AHEAD_MS = 30_000;
 /** What an entry takes beside its value. */

@@ -21,14 +21,12 @@ import { bytesOf, type ChunkEntry, endOf, indexAt, type Root } from './format/ma
 import { LoadCache, type Loaded, when } from './load-cache.ts';
 import { PartitionObjects } from './partition-objects.ts';
 import type { ReadThrottle } from './read-throttle.ts';
+import { type Replay, Replays } from './replays.ts';
 import { firstFrom, largestIn } from './time-search.ts';
 
-/** A reader of many records loads the blocks that begin in the same stretch of this size. */
-const RANGE_BYTES = 2 * 1024 * 1024;
-const RANGES_AHEAD = 8;
 /** The reader of a quiet topic need not wait behind the ranges of large replays. */
 const UNTHROTTLED_BYTES = 128 * 1024;
-const READERS_MAX = 4_096;
+const LOGGED_MAX = 4_096;
 const LOGGED_EVERY_MS = 60_000;
 
 export interface RemoteReaderParts {
@@ -45,14 +43,15 @@ export class RemoteReader {
   /** Apart from the records, so that those never push out the way to themselves. */
   readonly #indexes: LoadCache;
   readonly #records: LoadCache;
-  /** Where recent reads have ended. A read that begins there belongs to a replay. */
-  readonly #ends = new RecentMap<string, true>(READERS_MAX);
-  readonly #loggedMs = new RecentMap<string, number>(READERS_MAX);
+  readonly #replays: Replays;
+  readonly #loggedMs = new RecentMap<string, number>(LOGGED_MAX);
 
   constructor(cacheBytes: number, parts: RemoteReaderParts) {
     this.#parts = parts;
-    this.#indexes = new LoadCache(cacheBytes / 4, parts.clock);
-    this.#records = new LoadCache((cacheBytes * 3) / 4, parts.clock);
+    const recordBytes = (cacheBytes * 3) / 4;
+    this.#indexes = new LoadCache(cacheBytes - recordBytes, parts.clock);
+    this.#records = new LoadCache(recordBytes, parts.clock);
+    this.#replays = new Replays(recordBytes, parts.clock);
   }
 
   get cachedBytes(): number {
@@ -62,6 +61,7 @@ export class RemoteReader {
   expire(): void {
     this.#indexes.expire();
     this.#records.expire();
+    this.#replays.expire();
   }
 
   objectsOf({ topicId, topicPartition: { partition } }: LogName): PartitionObjects {
@@ -111,12 +111,13 @@ export class RemoteReader {
   #readUnder(objects: PartitionObjects, root: Root, range: BatchRange): Loaded<RemoteRead> {
     const { from, maxBytes } = range;
     // Look-ups by key ask for one batch, and may meet neighbours by chance.
-    const isReplay = maxBytes > 1 && this.#ends.get(objects.folder + from) === true;
+    const replay = maxBytes > 1 ? this.#replays.at(objects.folder, from) : undefined;
+    const wantsMany = replay !== undefined || maxBytes > BLOCK_BYTES;
     return when(objects.chunkAt(root, from), (chunk) =>
       when(objects.index(chunk), (index) => {
-        const wide = blocksAround(index, from);
-        const isWide =
-          isReplay || maxBytes > BLOCK_BYTES || this.#records.isAtHand(keyOf(chunk, wide));
+        if (wantsMany) this.#replays.count(objects.folder, chunk.bytes);
+        const wide = blocksAround(index, from, this.#replays.rangeBytes);
+        const isWide = wantsMany || this.#records.isAtHand(keyOf(chunk, wide));
         const block = index[indexAt(index, from)]!;
         const blocks = isWide ? wide : [block];
         const key = keyOf(chunk, blocks);
@@ -127,14 +128,15 @@ export class RemoteReader {
           ({ length }) => length,
         );
         // The reader's own request reports a failure.
-        if (isReplay) this.#readAhead(objects, root, endOffset).catch(() => {});
+        if (replay) this.#readAhead(objects, root, endOffset, replay).catch(() => {});
         return when(loaded, (bytes): RemoteRead => {
           const { start, end, nextOffset } = sliceBatches(
             bytes,
             block.position - blocks[0]!.position,
             range,
           );
-          if (maxBytes > 1) this.#ends.set(objects.folder + nextOffset, true);
+          if (maxBytes > 1)
+            this.#replays.advance(objects.folder, nextOffset, replay, nextOffset === endOffset);
           // A fetch that had to wait comes back for what it has loaded.
           if (nextOffset === endOffset && loaded === bytes) this.#records.passed(key);
           // A small view that waits for a slow client would keep the whole range in memory.
@@ -151,10 +153,15 @@ export class RemoteReader {
     );
   }
 
-  async #readAhead(objects: PartitionObjects, root: Root, from: number): Promise<void> {
-    for (let at = from, count = 0; count < RANGES_AHEAD && at < endOf(root); count++) {
+  async #readAhead(
+    objects: PartitionObjects,
+    root: Root,
+    from: number,
+    { rangesAhead }: Replay,
+  ): Promise<void> {
+    for (let at = from, count = 0; count < rangesAhead && at < endOf(root); count++) {
       const chunk = await objects.chunkAt(root, at);
-      const blocks = blocksAround(await objects.index(chunk), at);
+      const blocks = blocksAround(await objects.index(chunk), at, this.#replays.rangeBytes);
       this.#records.readAhead(
         keyOf(chunk, blocks),
         () => this.#loadRange(objects, chunk, blocks),
@@ -195,8 +202,8 @@ export class RemoteReader {
 const keyOf = ({ name }: ChunkEntry, blocks: readonly Block[]): string =>
   `${name}:${blocks[0]!.position}:${blocks.length}`;
 
-function blocksAround(index: readonly Block[], at: number): Block[] {
-  const rangeOf = ({ position }: Block): number => Math.floor(position / RANGE_BYTES);
+function blocksAround(index: readonly Block[], at: number, rangeBytes: number): Block[] {
+  const rangeOf = ({ position }: Block): number => Math.floor(position / rangeBytes);
   const wanted = rangeOf(index[indexAt(index, at)]!);
   return index.filter((block) => rangeOf(block) === wanted);
 }

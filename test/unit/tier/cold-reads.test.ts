@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { Archive } from '../../../src/backup/archive.ts';
 import { Cluster } from '../../../src/backup/cluster.ts';
 import { createBackup } from '../../../src/backup/create.ts';
@@ -210,4 +210,53 @@ test('a read of a key whose events follow each other is no replay', async () => 
   );
   await pass(2_000);
   expect([events.length, reads.length]).toEqual([3, 2]);
+});
+
+test('a slow reader loads nothing again and again', async () => {
+  const { replica, run, pass, reads } = await largeStore();
+  for (let at = 0; at < 130; await pass(20_000))
+    at = (await run(Promise.resolve(replica().log.read(at, 150_000, 150)))).nextOffset;
+  // Each chunk takes two requests, for its index and its batches.
+  expect(reads.length).toBeLessThan(2.5 * new Set(reads).size);
+});
+
+test('a replay of many partitions loads its bytes about once', { tags: ['slow'] }, async () => {
+  const { admin, producer, services, run, pass, replay } = await tierWorld({
+    settings: { 'remote.storage.cache.bytes': '16MiB' },
+  });
+  const configs = { ...TIERED, 'segment.bytes': '8MiB', 'segment.ms': 5_000 };
+  await run(admin.createTopic({ name: 'u', partitionCount: 15, configs }));
+  const value = 'x'.repeat(100_000);
+  for (let n = 0; n < 900; n++) await run(producer.send({ topic: 'u', partition: n % 15, value }));
+  await pass(20_000);
+  const read = vi.spyOn(services().tiers.bucket, 'read');
+  expect(await run(replay('u'))).toHaveLength(900);
+  const loaded = read.mock.calls.reduce((sum, [, , range]) => sum + (range?.length ?? 0), 0);
+  expect(loaded / 90e6).toBeGreaterThan(1);
+  expect(loaded / 90e6).toBeLessThan(1.3);
+});
+
+test('a Kafka reader crosses more aborted batches than the cache keeps', {
+  tags: ['slow'],
+}, async () => {
+  const { client, servers, fill, run, pass, replica } = await tierWorld();
+  const aborted = client
+    .producer({ transactionalId: 'x', value: 'string' })
+    .transaction(async (tx) => {
+      for (const n of numbers(0, 700)) await tx.send({ topic: 't', value: n });
+      throw new Error('on purpose');
+    });
+  await expect(run(aborted)).rejects.toThrow('on purpose');
+  await fill(20);
+  const { timers, clock } = servers.node(1).machine.env;
+  const lookup = () => ({ partition: replica() });
+  const terms = { minBytes: 1, maxBytes: 1e7, maxWaitMs: 500, isolation: 'read_committed' };
+  const questions = [{ topic: 't', offset: 0, maxBytes: 1e6 }];
+  const sizes = [];
+  // The cache empties between two fetches.
+  for (; sizes.length < 4; await pass(340_000))
+    sizes.push(
+      (await run(new FetchOnce(timers, clock, lookup, questions, terms).answered))[0].bytes,
+    );
+  expect([sizes[0], sizes.at(-1) > 0]).toEqual([0, true]);
 });

@@ -1,5 +1,5 @@
 import type { AnySettingGroup } from '../config/parse-settings.ts';
-import { readSetting, type Setting, setting } from '../config/setting.ts';
+import { readSetting, type Setting, type SettingGroup, setting } from '../config/setting.ts';
 import { tieredSegmentBytes } from '../log/tier-settings.ts';
 import {
   type TopicLogConfig,
@@ -25,8 +25,30 @@ export const moveRateSetting: Setting<number> = setting.bytes({
   doc: 'Most bytes of old records that a broker sends in a second to the new replicas of partitions that move. For those it takes the place of leader.replication.throttled.rate, unless it is 0.',
 });
 
+export interface TierRates {
+  readonly copyBytesPerSecond: number;
+  readonly fetchBytesPerSecond: number;
+}
+
+export const tierRateSettings: SettingGroup<TierRates> = {
+  copyBytesPerSecond: setting.bytes({
+    key: 'remote.log.manager.copy.max.bytes.per.second',
+    default: 0,
+    doc: 'Most bytes of records that this broker uploads in a second; 0 for no limit.',
+  }),
+  fetchBytesPerSecond: setting.bytes({
+    key: 'remote.log.manager.fetch.max.bytes.per.second',
+    default: 0,
+    doc: 'Most bytes that this broker loads from the bucket for replays in a second. Loads of up to 128 KiB do not count, nor does the first MiB of a key. 0: no limit while the broker is not busy; a busy one slows down to 25 MiB, plus twice what it uploads.',
+  }),
+};
+
 /** The settings that can change while brokers run. */
-export const dynamicSettings: AnySettingGroup = { ...topicLogDefaultSettings, copyRateSetting };
+export const dynamicSettings: AnySettingGroup = {
+  ...topicLogDefaultSettings,
+  copyRateSetting,
+  ...tierRateSettings,
+};
 
 /** What a broker derives from the settings of a topic. */
 export interface DerivedConfig {

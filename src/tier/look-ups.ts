@@ -10,7 +10,8 @@ const STALLED_MS = 50;
 const LOADING: RemoteRead = {
   ok: false,
   error: Errors.KAFKA_STORAGE_ERROR,
-  detail: 'the record is in the bucket, which is slow or away; the broker is loading it',
+  detail:
+    'the record is in the bucket, which is slow, away or throttled (remote.log.manager.fetch.max.bytes.per.second); the broker is loading it',
   isOutage: true,
 };
 

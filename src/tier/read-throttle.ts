@@ -16,23 +16,40 @@ const AVERAGED_MS = 20_000;
  */
 export class ReadThrottle {
   readonly #throttle: CopyThrottle;
-  readonly #isFixed: boolean;
   readonly #clock: Clock;
   readonly #timers: Timers;
+  /** 0 for none. */
+  #fixedRate = 0;
+  #waitingBytes = 0;
   /** It begins high, or the first read-ahead would arrive all at once. */
   #turnMs = LONG_TURN_MS;
   #uploads = { bytesPerSecond: 0, atMs: 0 };
 
-  /** @param bytesPerSecond 0 for no fixed rate */
-  constructor(bytesPerSecond: number, clock: Clock, timers: Timers) {
-    this.#throttle = new CopyThrottle(bytesPerSecond || LEAST_BYTES_PER_SECOND, clock, timers);
-    this.#isFixed = bytesPerSecond > 0;
+  constructor(clock: Clock, timers: Timers) {
+    this.#throttle = new CopyThrottle(LEAST_BYTES_PER_SECOND, clock, timers);
     this.#clock = clock;
     this.#timers = timers;
   }
 
+  /** The most that should wait. Others wait behind it, even if its reader has gone. */
+  get burstBytes(): number {
+    return this.#throttle.bytesPerTurn / 2 / this.#weight;
+  }
+
+  get hasRoom(): boolean {
+    return this.#waitingBytes < this.burstBytes;
+  }
+
+  /** @param bytesPerSecond 0 for no fixed rate */
+  setRate(bytesPerSecond: number): void {
+    this.#fixedRate = bytesPerSecond;
+    this.#throttle.setRate(bytesPerSecond || LEAST_BYTES_PER_SECOND);
+  }
+
   async run<T>(bytes: number, load: () => Promise<T>): Promise<T> {
+    this.#waitingBytes += bytes;
     await this.#throttle.take(() => bytes * this.#weight);
+    this.#waitingBytes -= bytes;
     const loaded = await load();
     this.#measureTurn();
     return loaded;
@@ -56,7 +73,7 @@ export class ReadThrottle {
 
   /** The share of a load's bytes that counts against the rate. */
   get #weight(): number {
-    if (this.#isFixed) return 1;
+    if (this.#fixedRate > 0) return 1;
     const busy = (this.#turnMs - SHORT_TURN_MS) / (LONG_TURN_MS - SHORT_TURN_MS);
     const most = LEAST_BYTES_PER_SECOND / (LEAST_BYTES_PER_SECOND + 2 * this.#uploadRate);
     return Math.max(0, Math.min(busy, most));

@@ -26,6 +26,8 @@ import { firstFrom, largestIn } from './time-search.ts';
 
 /** The reader of a quiet topic need not wait behind the ranges of large replays. */
 const UNTHROTTLED_BYTES = 128 * 1024;
+/** So many small reads in a row may still be those of one key. */
+const LOOK_UP_READS = 16;
 const LOGGED_MAX = 4_096;
 const LOGGED_EVERY_MS = 60_000;
 
@@ -51,7 +53,7 @@ export class RemoteReader {
     const recordBytes = (cacheBytes * 3) / 4;
     this.#indexes = new LoadCache(cacheBytes - recordBytes, parts.clock);
     this.#records = new LoadCache(recordBytes, parts.clock);
-    this.#replays = new Replays(recordBytes, parts.clock);
+    this.#replays = new Replays(recordBytes, parts.throttle, parts.clock);
   }
 
   get cachedBytes(): number {
@@ -112,7 +114,7 @@ export class RemoteReader {
     const { from, maxBytes } = range;
     // Look-ups by key ask for one batch, and may meet neighbours by chance.
     const replay = maxBytes > 1 ? this.#replays.at(objects.folder, from) : undefined;
-    const wantsMany = replay !== undefined || maxBytes > BLOCK_BYTES;
+    const wantsMany = maxBytes > BLOCK_BYTES || (replay?.reads ?? 0) >= LOOK_UP_READS;
     return when(objects.chunkAt(root, from), (chunk) =>
       when(objects.index(chunk), (index) => {
         if (wantsMany) this.#replays.count(objects.folder, chunk.bytes);
@@ -128,7 +130,7 @@ export class RemoteReader {
           ({ length }) => length,
         );
         // The reader's own request reports a failure.
-        if (replay) this.#readAhead(objects, root, endOffset, replay).catch(() => {});
+        if (replay && wantsMany) this.#readAhead(objects, root, endOffset, replay).catch(() => {});
         return when(loaded, (bytes): RemoteRead => {
           const { start, end, nextOffset } = sliceBatches(
             bytes,
@@ -136,7 +138,12 @@ export class RemoteReader {
             range,
           );
           if (maxBytes > 1)
-            this.#replays.advance(objects.folder, nextOffset, replay, nextOffset === endOffset);
+            this.#replays.advance(
+              objects.folder,
+              nextOffset,
+              replay,
+              wantsMany && nextOffset === endOffset,
+            );
           // A fetch that had to wait comes back for what it has loaded.
           if (nextOffset === endOffset && loaded === bytes) this.#records.passed(key);
           // A small view that waits for a slow client would keep the whole range in memory.
@@ -162,6 +169,7 @@ export class RemoteReader {
     for (let at = from, count = 0; count < rangesAhead && at < endOf(root); count++) {
       const chunk = await objects.chunkAt(root, at);
       const blocks = blocksAround(await objects.index(chunk), at, this.#replays.rangeBytes);
+      if (!this.#parts.throttle.hasRoom) return;
       this.#records.readAhead(
         keyOf(chunk, blocks),
         () => this.#loadRange(objects, chunk, blocks),

@@ -1,6 +1,7 @@
 import type { Clock } from '../env/ports.ts';
 import { RecentMap } from '../model/recent-map.ts';
 import { UNUSED_MS } from './load-cache.ts';
+import type { ReadThrottle } from './read-throttle.ts';
 
 const MAX_RANGE_BYTES = 2 * 1024 * 1024;
 const MIN_RANGE_BYTES = 256 * 1024;
@@ -10,6 +11,8 @@ const AHEAD_MS = 20_000;
 const READERS_MAX = 4_096;
 
 export interface Replay {
+  /** How many reads have followed each other. */
+  readonly reads: number;
   readonly rangesAhead: number;
   /** When it came to its present range. */
   readonly sinceMs: number;
@@ -18,23 +21,26 @@ export interface Replay {
 /** Recognises the readers that go through a log, and decides how much to load for them. */
 export class Replays {
   readonly #cacheBytes: number;
+  readonly #throttle: ReadThrottle;
   readonly #clock: Clock;
   /** By the place at which a read has ended. A read that begins there belongs to a replay. */
   readonly #ends = new RecentMap<string, Replay>(READERS_MAX);
   /** When a large chunk of each partition was last replayed. */
   readonly #partitions = new Map<string, number>();
 
-  constructor(cacheBytes: number, clock: Clock) {
+  constructor(cacheBytes: number, throttle: ReadThrottle, clock: Clock) {
+    this.#throttle = throttle;
     this.#cacheBytes = cacheBytes;
     this.#clock = clock;
   }
 
   /**
    * A replay loads the blocks that begin in the same stretch of this size. It shrinks for many
-   * partitions, whose half-read ranges would push each other out of the cache.
+   * partitions, whose half-read ranges would push each other out of the cache, and for a low rate.
    */
   get rangeBytes(): number {
-    const fitting = 2 ** Math.floor(Math.log2(this.#shareBytes / 3));
+    const mostBytes = Math.min(this.#shareBytes / 3, this.#throttle.burstBytes);
+    const fitting = 2 ** Math.floor(Math.log2(mostBytes));
     return Math.max(MIN_RANGE_BYTES, Math.min(fitting, MAX_RANGE_BYTES));
   }
 
@@ -50,7 +56,8 @@ export class Replays {
   /** Notes the end of a read. The read-ahead doubles with each range that is read quickly. */
   advance(folder: string, offset: number, known: Replay | undefined, endsRange: boolean): void {
     const nowMs = this.#clock.monotonicMs();
-    let replay = known ?? { rangesAhead: 1, sinceMs: nowMs };
+    const reads = (known?.reads ?? 0) + 1;
+    let replay = { rangesAhead: 1, sinceMs: nowMs, ...known, reads };
     if (endsRange) {
       const ranges = Math.min(
         2 * replay.rangesAhead || 1,
@@ -58,7 +65,7 @@ export class Replays {
         AHEAD_MS / (nowMs - replay.sinceMs),
         this.#shareBytes / 2 / this.rangeBytes,
       );
-      replay = { rangesAhead: Math.floor(ranges), sinceMs: nowMs };
+      replay = { rangesAhead: Math.floor(ranges), sinceMs: nowMs, reads };
     }
     this.#ends.set(folder + offset, replay);
   }

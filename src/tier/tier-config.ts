@@ -1,14 +1,13 @@
 import { type SettingGroup, setting } from '../config/setting.ts';
+import { type TierRates, tierRateSettings } from '../replication/dynamic-settings.ts';
 
 /** The settings of a node for tiered storage. */
-export interface TierConfig {
+export interface TierConfig extends TierRates {
   readonly url: string;
   readonly keyFile: string;
   readonly cacheBytes: number;
   readonly deleteDelayMs: number;
   readonly taskIntervalMs: number;
-  readonly copyBytesPerSecond: number;
-  readonly fetchBytesPerSecond: number;
 }
 
 const MIB = 1024 * 1024;
@@ -42,14 +41,5 @@ export const tierSettings: SettingGroup<TierConfig> = {
     max: 60_000,
     doc: 'How often a broker looks for segments to upload and to evict.',
   }),
-  copyBytesPerSecond: setting.bytes({
-    key: 'remote.log.manager.copy.max.bytes.per.second',
-    default: 0,
-    doc: 'Most bytes of records that this broker uploads in a second; 0 for no limit.',
-  }),
-  fetchBytesPerSecond: setting.bytes({
-    key: 'remote.log.manager.fetch.max.bytes.per.second',
-    default: 0,
-    doc: 'Most bytes that this broker loads from the bucket for replays in a second. Reads of up to 128 KiB and look-ups do not count. 0: no limit while the broker is not busy; a busy one slows down to 25 MiB, plus twice what it uploads.',
-  }),
+  ...tierRateSettings,
 };

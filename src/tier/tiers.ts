@@ -5,6 +5,7 @@ import type { RemoteLogs } from '../log/remote-logs.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';
 import { isTiered, type TierPointer } from '../metadata/tiers.ts';
 import type { PartitionId, TopicId } from '../model/ids.ts';
+import { rateOf, type TierRates, tierRateSettings } from '../replication/dynamic-settings.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { VerifyTierRequest, VerifyTierResponse } from '../rpc/generated/varve/v1/admin.ts';
 import { Bucket, NO_URL } from './bucket.ts';
@@ -49,7 +50,7 @@ export class Tiers {
     const { remoteStore, clock, timers, metrics, replicas, tierConfig } = parts;
     const bucket = new Bucket(remoteStore, timers, metrics);
     const ownership = new Ownership(bucket, parts);
-    this.#throttle = new ReadThrottle(tierConfig.fetchBytesPerSecond, clock, timers);
+    this.#throttle = new ReadThrottle(clock, timers);
     const reader = new RemoteReader(tierConfig.cacheBytes, {
       ...parts,
       bucket,
@@ -122,6 +123,7 @@ export class Tiers {
       }
     });
     this.#image = image;
+    this.#setRates();
     if (topics.length > 0 && remoteStore === undefined)
       logger.warn(
         { topics },
@@ -140,6 +142,15 @@ export class Tiers {
     this.#timer?.cancel();
     this.bucket.close();
     this.#throttle.close();
+  }
+
+  #setRates(): void {
+    if (this.#isStopped) return;
+    const { replicas, tierConfig, uploader } = this.#parts;
+    const rate = (name: keyof TierRates): number =>
+      rateOf(tierRateSettings[name], this.#image, replicas.nodeId) ?? tierConfig[name];
+    uploader.setRate(rate('copyBytesPerSecond'));
+    this.#throttle.setRate(rate('fetchBytesPerSecond'));
   }
 
   get #needsBucket(): boolean {

@@ -18,7 +18,7 @@ const total = (
 
 export const usageColumns: readonly Column<Usage>[] = [
   total('Messages', 'records', count),
-  wide(total('Size', 'bytes', size)),
+  wide(total('On disk', 'bytes', size)),
   wide(total('Rate', 'rate', rate)),
 ];
 

@@ -10,6 +10,7 @@ import {
   copyRateSetting,
   dynamicSettings,
   moveRateSetting,
+  tierRateSettings,
 } from '../../replication/dynamic-settings.ts';
 import { cordonSetting } from '../brokers/cordon.ts';
 import type { ChangePlan } from '../change-plan.ts';
@@ -34,7 +35,11 @@ export const metadataOnlySettings: readonly Setting<unknown>[] = [
 ];
 
 /** The settings in which brokers may differ. */
-const keysOfOneBroker = [copyRateSetting, ...metadataOnlySettings].map(({ key }) => key);
+const keysOfOneBroker = [
+  copyRateSetting,
+  ...Object.values(tierRateSettings),
+  ...metadataOnlySettings,
+].map(({ key }) => key);
 
 /** All settings of brokers that the metadata can hold. */
 export const alterableSettings: AnySettingGroup = {
@@ -50,7 +55,7 @@ const keys = Object.values(alterableSettings).map(({ key }) => key);
 class BrokerConfigRules extends TopicConfigRules {
   override checkKey(key: string): Refusal | null {
     if (keys.includes(key)) return null;
-    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${accessSettings.mode.key}, ${copyRateSetting.key}, ${moveRateSetting.key} and ${cordonSetting.key} can, other settings need a restart`;
+    const detail = `${shownKey(key)} cannot change while a broker runs: only defaults for topics, ${accessSettings.mode.key}, ${copyRateSetting.key}, ${moveRateSetting.key}, the rates of remote.log.manager and ${cordonSetting.key} can, other settings need a restart`;
     return refuse('INVALID_REQUEST', `${detail}${hintFor(key, keys)}`);
   }
 }

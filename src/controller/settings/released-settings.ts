@@ -10,6 +10,7 @@ import {
   TIERS_LEVEL,
 } from '../../model/features.ts';
 import type { Refusal } from '../../model/refusal.ts';
+import { tierRateSettings } from '../../replication/dynamic-settings.ts';
 
 const KEYS_OF_LEVEL_6 = [
   topicLogSettings.deletionProtection.key,
@@ -48,6 +49,7 @@ export function checkOlderNodes(
 function levelOf(key: string, value: string): number {
   if (KEYS_OF_LEVEL_6.includes(key)) return LIFE_CYCLE_LEVEL;
   if (key === topicTierSettings.isTiered.key && value === 'true') return TIERS_LEVEL;
+  if (Object.values(tierRateSettings).some((each) => each.key === key)) return TIERS_LEVEL;
   if (needsLevel5(key, value)) return KAFKA_SETTINGS_LEVEL;
   return key === 'cleanup.policy' && value.includes('compact') ? COMPACTION_LEVEL : 0;
 }

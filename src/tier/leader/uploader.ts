@@ -33,11 +33,11 @@ export class Uploader {
   constructor(reads: ReadThrottle, parts: TierParts) {
     this.#reads = reads;
     this.#parts = parts;
-    this.#throttle = new CopyThrottle(
-      parts.tierConfig.copyBytesPerSecond,
-      parts.clock,
-      parts.timers,
-    );
+    this.#throttle = new CopyThrottle(0, parts.clock, parts.timers);
+  }
+
+  setRate(bytesPerSecond: number): void {
+    this.#throttle.setRate(bytesPerSecond);
   }
 
   /** Uploads the first records between the end of a revision and `to`. */

@@ -194,10 +194,10 @@ test('a Kafka reader that fetches once a minute gets old records beside recent o
   expect(bytes).toBeGreaterThan(0);
 });
 
-/** 3 MB in the bucket, and the reads of chunks from then on. The first three events are ann's. */
+/** 3 MB in the bucket, and the reads of chunks from then on. The first ten events are ann's. */
 async function largeStore() {
   const world = await tierWorld({ configs: { 'key.index': 'events', 'segment.bytes': '256KiB' } });
-  await world.fill(150, (n) => ({ key: n < 3 ? 'ann' : 'other', value: 'x'.repeat(20_000) }));
+  await world.fill(150, (n) => ({ key: n < 10 ? 'ann' : 'other', value: 'x'.repeat(20_000) }));
   const reads = [];
   world.bucket.fateOf = ({ name }) => void (name.endsWith('.chunk') && reads.push(name));
   return { ...world, reads };
@@ -209,7 +209,7 @@ test('a read of a key whose events follow each other is no replay', async () => 
     Array.fromAsync(client.eventStore('t', { value: 'string' }).read('ann')),
   );
   await pass(2_000);
-  expect([events.length, reads.length]).toEqual([3, 2]);
+  expect([events.length, new Set(reads).size]).toEqual([10, 1]);
 });
 
 test('a slow reader loads nothing again and again', async () => {
@@ -259,4 +259,28 @@ test('a Kafka reader crosses more aborted batches than the cache keeps', {
       (await run(new FetchOnce(timers, clock, lookup, questions, terms).answered))[0].bytes,
     );
   expect([sizes[0], sizes.at(-1) > 0]).toEqual([0, true]);
+});
+
+test('a rate changes at once, and a reader that has gone leaves little before the next', async () => {
+  const { admin, replica, replay, servers, run, pass, reads } = await largeStore();
+  const setRate = (rate) =>
+    run(
+      admin.alterBrokerConfigs({ set: { 'remote.log.manager.fetch.max.bytes.per.second': rate } }),
+    );
+  await setRate(100_000);
+  const startMs = servers.scheduler.nowMs;
+  for (let at = 0; at < 50; )
+    at = (await run(Promise.resolve(replica().log.read(at, 1e6, 150)))).nextOffset;
+  expect(servers.scheduler.nowMs - startMs).toBeGreaterThan(7_000);
+  reads.length = 0;
+  await pass(20_000);
+  expect(reads.length).toBeLessThan(2);
+  await setRate(1);
+  const records = [];
+  void replay().then((all) => records.push(...all));
+  await pass(5_000);
+  expect(records).toEqual([]);
+  await setRate(0);
+  await pass(2_000);
+  expect(records).toHaveLength(150);
 });

@@ -10,7 +10,8 @@ async function mibPerSecond({ fixed = 0, turnMs = 0, uploads = 0 }) {
   const { env, scheduler } = new SimulatedMachine({ seed: 1 });
   const after = (ms, run) => env.timers.after(ms, run);
   const nextTurn = (run) => (turnMs > 0 ? after(turnMs, run) : env.timers.nextTurn(run));
-  const throttle = new ReadThrottle(fixed * MIB, env.clock, { after, nextTurn });
+  const throttle = new ReadThrottle(env.clock, { after, nextTurn });
+  throttle.setRate(fixed * MIB);
   const upload = () => {
     throttle.uploaded(uploads * MIB);
     after(1_000, upload);

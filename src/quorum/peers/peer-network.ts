@@ -167,6 +167,11 @@ export class PeerLinks implements PeerNetwork {
     );
   }
 
+  /** The address that a node has last told this process. */
+  announcedBy(id: NodeId): string | undefined {
+    return this.#heard.get(id)?.address;
+  }
+
   /**
    * A member has announced its address. Ignored if it keeps a stream to this node, as its hello has
    * already named the address.

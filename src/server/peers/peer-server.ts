@@ -270,7 +270,7 @@ export class PeerServer {
     this.#guard = new CopyGuard(path, where, {
       ...this.#parts.env,
       ask: (address) => this.#bootstrap.identify(address),
-      leaderAddress: () => this.#known(quorum.status.leader)?.address,
+      isLeaderAt: (address) => this.#isLeaderAt(address),
     });
     await this.#guard.check(quorum.storage.hardState.last.index);
     // A start that was given up leaves the guard without answers, which must not count as a pass.
@@ -363,6 +363,16 @@ export class PeerServer {
     // gets that snapshot.
     const initial = snapshot?.last.index === 0 ? snapshot.configuration : current;
     return { clusterId: identity.clusterId, initial, current, leader: this.#known(leader) };
+  }
+
+  /** One node may reach the leader at its listed address, and another at the one it announces. */
+  #isLeaderAt(address: string): boolean {
+    const leader = this.#known(this.#data.quorum.status.leader);
+    if (leader === undefined) return false;
+    const { id } = leader;
+    return [leader.address, this.#options.voters.get(id), this.#peers.announcedBy(id)].includes(
+      address,
+    );
   }
 
   #known(leader: Member | null): KnownLeader | undefined {

@@ -26,8 +26,8 @@ export interface CopyGuardParts {
   readonly timers: Timers;
   /** Asks which node runs at an address, without telling it this node's address. */
   ask(address: string): Promise<Introduction | undefined>;
-  /** Where the leader of this node's quorum listens, if it knows one. */
-  leaderAddress(): string | undefined;
+  /** Whether the leader of this node's quorum listens there. It may have several addresses. */
+  isLeaderAt(address: string): boolean;
 }
 
 /** Keeps a node that runs on a copy of a data directory away from the cluster of the original. */
@@ -104,7 +104,7 @@ export class CopyGuard {
       return;
     this.#askedAtMs.set(brokerEpoch, nowMs);
     const theirs = (await this.#parts.ask(peerAddress))?.formed?.leader?.address;
-    if (theirs && theirs === this.#parts.leaderAddress()) this.#confirmed.add(brokerEpoch);
+    if (theirs && this.#parts.isLeaderAt(theirs)) this.#confirmed.add(brokerEpoch);
   }
 
   async #ask(): Promise<IdentityError | undefined> {

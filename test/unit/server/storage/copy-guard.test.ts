@@ -122,3 +122,35 @@ test('voters that have moved together follow a broker that has stayed', async ()
   const led = topics[0].partitions.find(({ leaderId }) => leaderId === 4);
   expect(led.isrIds).toHaveLength(3);
 });
+
+test('a voter that has moved follows a broker that knows the leader under another address', async () => {
+  const cluster = new ServerCluster(7, IDS);
+  // The list has names, and each node announces the address of its machine.
+  const machines = new Map(IDS.map((id) => [`voter-${id}:9093`, id]));
+  const endOf = cluster.wires.endOf.bind(cluster.wires);
+  cluster.wires.endOf = (...args) => {
+    const end = endOf(...args);
+    const resolved = (to) => (machines.has(to) ? `${hostOf(machines.get(to))}:9093` : to);
+    return { ...end, connect: (to, options) => end.connect(resolved(to), options) };
+  };
+  const start = (id, machine = id) =>
+    cluster.start(machine, {
+      'node.id': `${id}`,
+      'controller.quorum.voters': IDS.map((each) => `${each}@voter-${each}:9093`).join(),
+      'peer.advertised.listener': `${hostOf(machine)}:9093`,
+    });
+  await cluster.run(Promise.all([...IDS, 4].map((id) => start(id))));
+  const leader = await cluster.controller(1);
+  const moving = (leader % 3) + 1;
+  await cluster.stop(moving);
+  backUp(cluster);
+  machines.set(`voter-${moving}:9093`, 20 + moving);
+  await cluster.run(start(moving, 20 + moving));
+  expect(await cluster.createTopic(4, 'after', 12)).toBe('ok');
+  await cluster.pass(60_000);
+  const { topics } = await cluster.call(4, adminMethods.describeTopics, { names: ['after'] });
+  const followed = topics[0].partitions.filter(
+    ({ leaderId, replicaIds }) => leaderId === 4 && replicaIds.includes(moving),
+  );
+  expect(new Set(followed.map(({ isrIds }) => isrIds.length))).toEqual(new Set([3]));
+});

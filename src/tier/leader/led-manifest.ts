@@ -153,8 +153,10 @@ export class LedManifest {
 
   async #whyBroken(pointer: TierPointer, objects: PartitionObjects): Promise<string | undefined> {
     const { log } = this.#partition;
-    if (log.isEvicted(pointer.endOffset))
-      return `the manifest lacks offsets ${pointer.endOffset} to ${log.localStartOffset - 1}`;
+    // After a recovery of the quorum the pointer may end before the log start.
+    const from = Math.max(pointer.endOffset, log.logStartOffset);
+    if (log.isEvicted(from))
+      return `the manifest lacks offsets ${from} to ${log.localStartOffset - 1}`;
     try {
       const last = (await objects.rootOf(pointer)).pages.at(-1);
       if (last !== undefined) await objects.page(last);

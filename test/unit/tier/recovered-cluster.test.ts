@@ -3,7 +3,7 @@ import { openClient } from '../../../src/client/client.ts';
 import { Survivor } from '../../../src/server/storage/quorum-recovery.ts';
 import { NODES, tierCluster } from '../../simulation/tiers/tier-cluster.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
-import { SWEPT_MS } from '../../support/tier-world.ts';
+import { numbers, padded, SWEPT_MS, TIERED } from '../../support/tier-world.ts';
 
 const DAY = 25 * 3_600_000;
 const KEPT = { 'local.retention.bytes': -1, 'local.retention.ms': '1d' };
@@ -11,7 +11,7 @@ const EVENTS = { 'key.index': 'events', 'segment.ms': '1s' };
 const keyed = (n) => ({ key: `key-${n}-` });
 
 /** The quorum is recovered from node 3, which was down `meanwhile`. */
-async function recovered(configs, meanwhile) {
+async function recovered(configs, meanwhile, before = async (_world) => {}) {
   const world = await tierCluster({ 'min.insync.replicas': '1', ...configs }, false);
   const { servers, run } = world;
   const offline = async (id, work) => {
@@ -21,6 +21,7 @@ async function recovered(configs, meanwhile) {
   };
   await world.lead(1, [1, 2]);
   await world.fill(20, keyed);
+  await before(world);
   servers.crash(3);
   await meanwhile(world);
   for (const id of [1, 2]) servers.crash(id);
@@ -54,4 +55,41 @@ test('turning tiers off after a recovery leaves no unreadable records', async ()
   await world.pass(SWEPT_MS);
   const { log } = world.replica();
   expect([log.logStartOffset, log.localStartOffset]).toEqual([75, 75]);
+});
+
+test('a sweep keeps evicted records whose manifest waits for its turn to be mended', async () => {
+  const places = Array.from({ length: 10 }, (_, partition) => ({ topic: 'u', partition }));
+  const last = places.at(-1);
+  const world = await recovered(
+    {},
+    async ({ producer, run, pass, admin }) => {
+      for (const n of numbers(0, 50)) await run(producer.send({ ...last, value: padded(`#${n}`) }));
+      await pass(5_000);
+      // The log now starts behind the end of the pointer that the recovery brings back.
+      await run(admin.deleteRecords([{ ...last, beforeOffset: 20 }]));
+      await pass(2_500);
+    },
+    async ({ run, pass, admin }) => {
+      const configs = { ...TIERED, 'min.insync.replicas': '1' };
+      await run(admin.createTopic({ name: 'u', partitionCount: places.length, configs }));
+      const partitions = places.map((place) => ({ ...place, replicaIds: [1, 2] }));
+      await run(admin.reassignPartitions({ partitions }));
+      await pass(2_500);
+      await run(admin.electLeaders(places));
+      await pass(2_500);
+    },
+  );
+  const { client, bucket, services, run, pass, objectsWith } = world;
+  const producer = client.producer({ value: 'string' });
+  for (const place of [...places, ...places])
+    await run(producer.send({ ...place, value: 'x'.repeat(9_000) }));
+  // The other partitions take all turns for uploads.
+  bucket.fateOf = ({ operation, name }) =>
+    operation === 'put' && name.endsWith('.chunk') ? { afterMs: SWEPT_MS } : undefined;
+  await run(services().tiers.ownership.adopt(false));
+  await pass(SWEPT_MS);
+  bucket.fateOf = () => undefined;
+  await pass(SWEPT_MS);
+  const { log } = services().replicas.partition('u', last.partition);
+  expect([log.isEvicted(40), objectsWith(padded('#40')).length]).toEqual([true, 1]);
 });

@@ -16,6 +16,7 @@ export interface Replay {
   readonly rangesAhead: number;
   /** When it came to its present range. */
   readonly sinceMs: number;
+  readonly readMs: number;
 }
 
 /** Recognises the readers that go through a log, and decides how much to load for them. */
@@ -45,7 +46,10 @@ export class Replays {
   }
 
   at(folder: string, offset: number): Replay | undefined {
-    return this.#ends.get(folder + offset);
+    const replay = this.#ends.get(folder + offset);
+    // A read of a key may begin by chance where a replay has passed long ago.
+    const isOld = replay && this.#clock.monotonicMs() - replay.readMs >= UNUSED_MS;
+    return isOld ? undefined : replay;
   }
 
   /** Call it before `rangeBytes`. */
@@ -57,7 +61,7 @@ export class Replays {
   advance(folder: string, offset: number, known: Replay | undefined, endsRange: boolean): void {
     const nowMs = this.#clock.monotonicMs();
     const reads = (known?.reads ?? 0) + 1;
-    let replay = { rangesAhead: 1, sinceMs: nowMs, ...known, reads };
+    let replay = { rangesAhead: 1, sinceMs: nowMs, ...known, reads, readMs: nowMs };
     if (endsRange) {
       const ranges = Math.min(
         2 * replay.rangesAhead || 1,
@@ -65,7 +69,7 @@ export class Replays {
         AHEAD_MS / (nowMs - replay.sinceMs),
         this.#shareBytes / 2 / this.rangeBytes,
       );
-      replay = { rangesAhead: Math.floor(ranges), sinceMs: nowMs, reads };
+      replay = { ...replay, rangesAhead: Math.floor(ranges), sinceMs: nowMs };
     }
     this.#ends.set(folder + offset, replay);
   }

@@ -284,3 +284,19 @@ test('a rate changes at once, and a reader that has gone leaves little before th
   await pass(2_000);
   expect(records).toHaveLength(150);
 });
+
+test('a read of a key is no replay where one has passed long ago', async () => {
+  const { client, replica, bucket, fill, run, pass } = await tierWorld({
+    configs: { 'key.index': 'events', 'segment.bytes': '256KiB' },
+  });
+  await fill(150, (n) => ({ key: n >= 98 && n < 108 ? 'ann' : 'other', value: 'x'.repeat(2e4) }));
+  for (let at = 0; at < 130; )
+    at = (await run(Promise.resolve(replica().log.read(at, 100_000, 150)))).nextOffset;
+  await pass(340_000);
+  const reads = new Set();
+  bucket.fateOf = ({ name }) => void (name.endsWith('.chunk') && reads.add(name));
+  await run(Array.fromAsync(client.eventStore('t', { value: 'string' }).read('ann')));
+  await pass(2_000);
+  // Her events lie in two chunks. A replay would load a third one ahead.
+  expect(reads.size).toBe(2);
+});

@@ -52,10 +52,17 @@ export class TieredReplica {
 
   get problems(): string[] {
     const own = Object.values(this.#tasks).flatMap(({ problem }) => problem ?? []);
-    const { keyIndex, localStartOffset } = this.partition.log;
+    const { log } = this.partition;
+    const { keyIndex, localStartOffset } = log;
     if (this.leader && (keyIndex?.tables?.endOffset ?? localStartOffset) < localStartOffset)
       own.push(
         'the leader builds its key index from the bucket, and serves no key meanwhile; if another replica has the index, move the partition off this broker with "varve partition reassign"',
+      );
+    // A recovery of the quorum may have forgotten an eviction, or that the topic was tiered.
+    const hasNoManifest = !log.config.isTiered && this.pointer?.root === '';
+    if (this.leader && hasNoManifest && log.isEvicted(log.logStartOffset))
+      own.push(
+        `the leader has evicted the records before offset ${localStartOffset}, and no manifest has them; move the partition to a replica that has them, set remote.storage.enable=true, or delete those records`,
       );
     return [...(this.leader?.problems ?? []), ...own];
   }

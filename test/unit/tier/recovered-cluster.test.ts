@@ -57,6 +57,24 @@ test('turning tiers off after a recovery leaves no unreadable records', async ()
   expect([log.logStartOffset, log.localStartOffset]).toEqual([75, 75]);
 });
 
+test('a leader without tiers names the records that only it had evicted', async () => {
+  const world = await recovered(KEPT, async ({ fill, services, pass }) => {
+    await fill(60);
+    services(2).logs.bytesToEvict = async () => 1e6;
+    await pass(3_000);
+  });
+  const { client, services, servers, replica, run, pass } = world;
+  const problems = (id) => services(id).tiers.replicaOf(replica(id)).problems;
+  const set = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };
+  await run(client.admin().alterConfigs([{ name: 't', set }]));
+  await run(services().tiers.ownership.adopt(false));
+  await pass(SWEPT_MS);
+  expect(problems(1)).toEqual([]);
+  servers.crash(1);
+  await pass(SWEPT_MS);
+  expect(problems(2)).toContainEqual(expect.stringContaining('no manifest has them'));
+});
+
 test('a sweep keeps evicted records whose manifest waits for its turn to be mended', async () => {
   const places = Array.from({ length: 10 }, (_, partition) => ({ topic: 'u', partition }));
   const last = places.at(-1);

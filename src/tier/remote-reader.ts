@@ -31,6 +31,12 @@ const LOOK_UP_READS = 16;
 const LOGGED_MAX = 4_096;
 const LOGGED_EVERY_MS = 60_000;
 
+interface Damage {
+  readonly message: string;
+  readonly root: string | undefined;
+  readonly atMs: number;
+}
+
 export interface RemoteReaderParts {
   readonly bucket: Bucket;
   readonly throttle: ReadThrottle;
@@ -46,6 +52,8 @@ export class RemoteReader {
   readonly #indexes: LoadCache;
   readonly #records: LoadCache;
   readonly #replays: Replays;
+  /** By partition, the last damage that a reader has met. */
+  readonly #damage = new RecentMap<string, Damage>(LOGGED_MAX);
   readonly #loggedMs = new RecentMap<string, number>(LOGGED_MAX);
 
   constructor(cacheBytes: number, parts: RemoteReaderParts) {
@@ -68,6 +76,14 @@ export class RemoteReader {
 
   objectsOf({ topicId, topicPartition: { partition } }: LogName): PartitionObjects {
     return new PartitionObjects({ topicId, partition }, this.#parts.bucket, this.#indexes);
+  }
+
+  /** What a reader has lately found missing or damaged under the present manifest. */
+  damageOf(log: LogName): string | undefined {
+    const damage = this.#damage.get(partitionName(log.topicPartition));
+    if (damage === undefined || damage.root !== this.#pointerOf(log)?.root) return undefined;
+    const isRecent = this.#parts.clock.monotonicMs() - damage.atMs < LOGGED_EVERY_MS;
+    return isRecent ? `at a read, ${damage.message}` : undefined;
   }
 
   read(log: LogName, range: BatchRange): Loaded<RemoteRead> {
@@ -102,9 +118,13 @@ export class RemoteReader {
     }
   }
 
+  #pointerOf({ topicId, topicPartition }: LogName): TierPointer | undefined {
+    return pointerOf(this.#parts.image(), topicId, topicPartition.partition);
+  }
+
   /** The metadata of this node may lag, or a recovery of the quorum may have set them back. */
-  #covering({ topicId, topicPartition }: LogName, from: number, to: number): TierPointer {
-    const pointer = pointerOf(this.#parts.image(), topicId, topicPartition.partition);
+  #covering(log: LogName, from: number, to: number): TierPointer {
+    const pointer = this.#pointerOf(log);
     if (pointer !== undefined && pointer.startOffset <= from && to <= pointer.endOffset)
       return pointer;
     throw new StoreError(`the manifest does not cover offsets ${from} to ${to - 1}`);
@@ -186,13 +206,15 @@ export class RemoteReader {
   }
 
   /** Clients retry this error. So they go on by themselves when an object is put back. */
-  #refusal({ topicPartition }: LogName, error: unknown): RemoteRefusal {
+  #refusal(log: LogName, error: unknown): RemoteRefusal {
     if (!(error instanceof StoreError)) throw error;
     const { clock, logger } = this.#parts;
-    const partition = partitionName(topicPartition);
+    const partition = partitionName(log.topicPartition);
     const isOutage = !(error instanceof DamageError);
     const subject = isOutage ? partition : error.message;
     const nowMs = clock.monotonicMs();
+    const root = this.#pointerOf(log)?.root;
+    if (!isOutage) this.#damage.set(partition, { message: error.message, root, atMs: nowMs });
     if (nowMs - (this.#loggedMs.get(subject) ?? Number.NEGATIVE_INFINITY) >= LOGGED_EVERY_MS) {
       this.#loggedMs.set(subject, nowMs);
       logger[isOutage ? 'warn' : 'error'](

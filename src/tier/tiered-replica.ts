@@ -7,6 +7,7 @@ import { emptyRoot, type Root } from './format/manifest.ts';
 import { agreesWith } from './leader/other-root.ts';
 import { type SharedParts, TierLeader } from './leader/tier-leader.ts';
 import type { PartitionObjects } from './partition-objects.ts';
+import type { RemoteReader } from './remote-reader.ts';
 import { Task } from './task.ts';
 
 /** A segment of a tiered topic is closed after this time, also if no record follows. */
@@ -23,6 +24,7 @@ export class TieredReplica {
   readonly partition: Partition;
   /** Undefined while this broker does not lead. */
   leader: TierLeader | undefined;
+  readonly #reader: RemoteReader;
   readonly #objects: PartitionObjects;
   readonly #check: EvictionCheck;
   readonly #parts: SharedParts;
@@ -32,11 +34,12 @@ export class TieredReplica {
   #active = { baseOffset: -1, sinceMs: 0 };
   #ticksToEviction = 0;
 
-  constructor(partition: Partition, objects: PartitionObjects, parts: SharedParts) {
+  constructor(partition: Partition, reader: RemoteReader, parts: SharedParts) {
     this.partition = partition;
-    this.#objects = objects;
+    this.#reader = reader;
+    this.#objects = reader.objectsOf(partition);
     this.#parts = parts;
-    this.#check = new EvictionCheck(objects);
+    this.#check = new EvictionCheck(this.#objects);
     const task = (what: string) =>
       new Task(what, parts, { partition: partitionName(partition.topicPartition) });
     this.#tasks = {
@@ -64,7 +67,7 @@ export class TieredReplica {
       own.push(
         `the leader has evicted the records before offset ${localStartOffset}, and no manifest has them; move the partition to a replica that has them, set remote.storage.enable=true, or delete those records`,
       );
-    return [...(this.leader?.problems ?? []), ...own];
+    return (this.leader?.problems ?? []).concat(own, this.#reader.damageOf(this.partition) ?? []);
   }
 
   /** @param neededBytes its share of the space that the disk lacks */

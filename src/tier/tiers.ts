@@ -198,10 +198,7 @@ export class Tiers {
         const partition = this.#parts.replicas.partition(name, index);
         if (partition?.topicId !== topicId) continue;
         const known = this.#replicas.get(partition);
-        yield [
-          partition,
-          known ?? new TieredReplica(partition, this.#reader.objectsOf(partition), this.#parts),
-        ];
+        yield [partition, known ?? new TieredReplica(partition, this.#reader, this.#parts)];
       }
     }
   }

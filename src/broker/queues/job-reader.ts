@@ -4,12 +4,12 @@ import { keyHashOf } from '../../queue/busy-key.ts';
 import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import { type Matcher, matcherOf } from '../../queue/job-filter.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
-import { isUnblocked } from '../../queue/waiting-jobs.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type ErasureCheck, type ErasureGate, UNCHECKED } from './erasure-gate.ts';
-import { type FoundJobs, JobRecords, type Offer } from './job-records.ts';
+import { AT_A_TIME, EvictedJobs, KINDS, type Kind, kindOf } from './evicted-jobs.ts';
+import { JobRecords, type Offer } from './job-records.ts';
 import type { PartitionOwner, QueueParts } from './queue-parts.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import type { RecordWalk } from './record-walk.ts';
@@ -21,8 +21,6 @@ import type { SavedJobs } from './saved-jobs.ts';
 const MAX_UNFINISHED = 100_000;
 /** The same for records that wait for a job of their key. */
 const MAX_BLOCKED = 1_000_000;
-const RETRIES_AT_A_TIME = 1_000;
-const SUSPECTS_AT_A_TIME = 16;
 /** A partition passes over so many filtered or blocked records in one turn of the event loop. */
 const PASSED_PER_TURN = 1_000;
 
@@ -52,6 +50,7 @@ export class JobReader {
   readonly #events: ReaderEvents;
   readonly #retrier: QueueRetrier;
   readonly #gate: ErasureGate;
+  readonly #evicted: EvictedJobs;
   /** The gaps that compaction has left before this offset are counted, or were never jobs. */
   #countedTo: number;
   /** The offsets of the erase markers that wait for a job of their key. */
@@ -60,9 +59,7 @@ export class JobReader {
   #freshCheck = UNCHECKED;
   #scan: RecordWalk | undefined;
   /** Read and not handed out yet, the next one last. */
-  #retries: CheckedOffer[] = [];
-  #unblocked: CheckedOffer[] = [];
-  #suspects: CheckedOffer[] = [];
+  readonly #atHand: Record<Kind, CheckedOffer[]> = { suspects: [], retries: [], unblocked: [] };
   #filter: QueueFilter | undefined;
   #matcher: Matcher | undefined;
   #isTurnOfNew = false;
@@ -87,22 +84,27 @@ export class JobReader {
     this.#owner = owner;
     this.#events = events;
     this.#retrier = new QueueRetrier('its records cannot be read', parts, owner.signal);
+    this.#evicted = new EvictedJobs((evicted) => this.#fetch(evicted), owner, parts);
   }
 
   /** When a waiting job becomes due that a read would fetch. */
   get nextDueMs(): number {
-    return this.#retries.length > 0 ? Number.POSITIVE_INFINITY : this.#jobs.waiting.nextDueMs;
+    return this.#atHand.retries.length > 0
+      ? Number.POSITIVE_INFINITY
+      : this.#jobs.waiting.nextDueMs;
   }
 
   /** Whether it holds records that it could hand out, or is reading some. */
   get isBuffering(): boolean {
     const hasFresh = this.#fresh !== undefined && this.#mayBegin;
-    return this.#isReading || hasFresh || this.#retries.length + this.#unblocked.length > 0;
+    const isReading = this.#isReading || this.#evicted.isReading;
+    return isReading || hasFresh || this.#atHand.retries.length + this.#atHand.unblocked.length > 0;
   }
 
   /** Empty if there is none. */
   get obstacle(): string {
-    if (this.#retrier.obstacle !== '' || this.#mayBegin) return this.#retrier.obstacle;
+    const failure = this.#retrier.obstacle || this.#evicted.obstacle;
+    if (failure !== '' || this.#mayBegin) return failure;
     return this.#jobs.size >= MAX_UNFINISHED
       ? `it has ${MAX_UNFINISHED} unfinished jobs, and begins no more`
       : `${MAX_BLOCKED} records wait for earlier jobs of their keys, so it reads no further`;
@@ -117,7 +119,9 @@ export class JobReader {
   }
 
   get suspectCount(): number {
-    return this.#suspects.length + this.#jobs.waiting.suspectCount;
+    return (
+      this.#atHand.suspects.length + this.#jobs.waiting.suspectCount + this.#evicted.suspectCount
+    );
   }
 
   /**
@@ -129,19 +133,22 @@ export class JobReader {
     if (this.#retrier.obstacle !== '' || !this.#partition.knowsSafeRecords) return 0;
     const unread = this.#partition.readableEnd('read_committed') - this.#jobs.nextOffset;
     const hasFresh = this.#mayBegin && (!isSure || this.#fresh !== undefined);
-    const atHand = this.#retries.length + this.#unblocked.length + this.#beingRead;
-    return (hasFresh ? Math.max(0, unread) : 0) + atHand + this.#jobs.waiting.mostDue(nowMs);
+    const atHand = this.#atHand.retries.length + this.#atHand.unblocked.length + this.#beingRead;
+    const due = this.#jobs.waiting.mostDue(nowMs) + this.#evicted.backlog;
+    return (hasFresh ? Math.max(0, unread) : 0) + atHand + due;
   }
 
   wantsRead(nowMs: number): boolean {
-    return this.backlog(nowMs) + this.#jobs.waiting.suspectCount > 0 || this.mayScan;
+    const hasJobs = this.backlog(nowMs) + this.#jobs.waiting.suspectCount > 0;
+    return hasJobs || this.#evicted.isWaiting || this.mayScan;
   }
 
   /** Forgets the records at hand. Their jobs wait again. */
   putBack(): void {
     this.#fresh = undefined;
-    for (const offers of [this.#retries, this.#unblocked, this.#suspects])
+    for (const offers of Object.values(this.#atHand))
       for (const { offer } of offers.splice(0).reverse()) this.#jobs.release(offer.job);
+    for (const job of this.#evicted.takeAll()) this.#jobs.release(job);
   }
 
   isJob(cursor: RecordCursor): boolean {
@@ -157,11 +164,11 @@ export class JobReader {
   take(maySuspect: boolean): Offer | undefined {
     // Jobs that are postponed again and again must not starve the new ones.
     this.#isTurnOfNew = !this.#isTurnOfNew;
-    const isRetryNext = (this.#retries.at(-1)?.offer.job.dueMs ?? 0) > 0;
+    const isRetryNext = (this.#atHand.retries.at(-1)?.offer.job.dueMs ?? 0) > 0;
     return (
-      (maySuspect ? this.#takeFrom(this.#suspects) : undefined) ??
+      (maySuspect ? this.#takeFrom(this.#atHand.suspects) : undefined) ??
       (this.#isTurnOfNew && isRetryNext ? this.#takeNew() : undefined) ??
-      this.#takeFrom(this.#retries) ??
+      this.#takeFrom(this.#atHand.retries) ??
       this.#takeNew()
     );
   }
@@ -177,11 +184,9 @@ export class JobReader {
     this.#passed = 0;
     if (this.#isReading || !this.#partition.knowsSafeRecords) return;
     const jobs = this.#jobs;
-    const wanted = [
-      ...(this.#suspects.length === 0 ? jobs.waiting.takeSuspects(SUSPECTS_AT_A_TIME) : []),
-      ...(this.#retries.length === 0 ? jobs.waiting.takeDue(nowMs, RETRIES_AT_A_TIME) : []),
-      ...(this.#unblocked.length === 0 ? jobs.waiting.takeUnblocked(RETRIES_AT_A_TIME) : []),
-    ];
+    const lacking = KINDS.filter((kind) => this.#atHand[kind].length === 0);
+    const wanted = lacking.flatMap((kind) => this.#takeLocal(kind, nowMs));
+    this.#evicted.read(lacking);
     const hasNew = jobs.nextOffset < this.#partition.readableEnd('read_committed');
     const wantsFresh = hasNew && this.#fresh === undefined && this.#mayBegin;
     if (wanted.length > 0 || wantsFresh || this.mayScan)
@@ -202,8 +207,23 @@ export class JobReader {
     return this.#owner.signal.aborted;
   }
 
+  /** The next waiting jobs of a kind whose records are on the disk. */
+  #takeLocal(kind: Kind, nowMs: number): Job[] {
+    const { waiting } = this.#jobs;
+    const limit = AT_A_TIME[kind];
+    let taken: Job[];
+    if (kind === 'retries') taken = waiting.takeDue(nowMs, limit);
+    else taken = kind === 'suspects' ? waiting.takeSuspects(limit) : waiting.takeUnblocked(limit);
+    const isEvicted = ({ offset }: Job): boolean => this.#partition.log.isEvicted(offset);
+    if (!taken.some(isEvicted)) return taken;
+    for (const job of taken.filter(isEvicted)) this.#evicted.add(job);
+    // Local ones may wait behind them.
+    this.#owner.wake();
+    return taken.filter((job) => !isEvicted(job));
+  }
+
   #takeNew(): Offer | undefined {
-    return this.#takeFrom(this.#unblocked) ?? this.#takeFresh(true);
+    return this.#takeFrom(this.#atHand.unblocked) ?? this.#takeFresh(true);
   }
 
   #takeFrom(offers: CheckedOffer[]): Offer | undefined {
@@ -272,7 +292,7 @@ export class JobReader {
   #endOrder({ job, isMarker }: Offer): void {
     if (job.keyHash === undefined || isMarker || this.#owner.queue.ordersKeys) return;
     if (this.#partition.log.config.keyIndex !== 'events') return;
-    this.#jobs.unblock(job, RETRIES_AT_A_TIME, (offset) => this.#blockedMarkers.has(offset));
+    this.#jobs.unblock(job, AT_A_TIME.unblocked, (offset) => this.#blockedMarkers.has(offset));
     this.#events.changed();
   }
 
@@ -286,11 +306,9 @@ export class JobReader {
     this.#beingRead = wanted.filter((job) => !isSuspect(job)).length;
     let taken = wanted;
     try {
-      const found = await this.#records.find(wanted);
-      const check = await this.#gate.checkOffers(found.offers);
+      await this.#fetch(wanted);
       if (this.#isEnded) return;
       taken = [];
-      this.#takeIn(found, check);
       if (wantsFresh) await this.#readFresh();
       if (this.mayScan && !this.#isEnded) await this.#scanFurther();
       this.#retrier.succeeded();
@@ -304,12 +322,15 @@ export class JobReader {
     this.#owner.wake();
   }
 
-  #takeIn({ offers, gone, unread }: FoundJobs, check: ErasureCheck): void {
+  /** Puts taken jobs at hand, or gives them back. If it rejects, they are still taken. */
+  async #fetch(wanted: readonly Job[]): Promise<void> {
+    const { offers, gone, unread } = await this.#records.find(wanted);
+    const check = await this.#gate.checkOffers(offers);
+    if (this.#isEnded) return;
     for (const offer of offers.toReversed()) {
       if (offer.isMarker) this.#blockedMarkers.delete(offer.job.offset);
       if (check.erased.has(offer.job.offset)) this.#events.erased([offer.job], 0);
-      else if (isSuspect(offer.job)) this.#suspects.push({ offer, check });
-      else (isUnblocked(offer.job) ? this.#unblocked : this.#retries).push({ offer, check });
+      else this.#atHand[kindOf(offer.job)].push({ offer, check });
     }
     for (const job of unread) this.#jobs.release(job);
     this.#events.deleted(gone, 0);

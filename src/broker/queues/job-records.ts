@@ -54,7 +54,9 @@ export class JobRecords {
     if (read.ok) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
     const { logStartOffset } = this.#partition.log;
     if (from < logStartOffset) return new RecordWalk([], 0, logStartOffset);
-    throw new ApiError(read.error, read.detail);
+    // The operator needs the offset to drop a job whose object is lost.
+    const place = this.#partition.log.isEvicted(from) ? `offset ${from}: ` : '';
+    throw new ApiError(read.error, place + read.detail);
   }
 
   /**

@@ -1,0 +1,108 @@
+import { isSuspect, type Job } from '../../queue/job-chunks.ts';
+import { isUnblocked } from '../../queue/waiting-jobs.ts';
+import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import { QueueRetrier } from './queue-retrier.ts';
+
+/** A reader keeps jobs of each kind at hand. */
+export type Kind = 'suspects' | 'retries' | 'unblocked';
+export const KINDS: readonly Kind[] = ['suspects', 'retries', 'unblocked'];
+
+export function kindOf(job: Job): Kind {
+  if (isSuspect(job)) return 'suspects';
+  return isUnblocked(job) ? 'unblocked' : 'retries';
+}
+
+/** The most jobs of one read. */
+export const AT_A_TIME: Readonly<Record<Kind, number>> = {
+  suspects: 16,
+  retries: 1_000,
+  unblocked: 1_000,
+};
+
+/**
+ * The due jobs of a partition whose records only the bucket has. They have reads of their own, so
+ * that a bucket which is slow or away holds up no other job. They count as taken.
+ */
+export class EvictedJobs {
+  readonly #due: Readonly<Record<Kind, Job[]>> = { suspects: [], retries: [], unblocked: [] };
+  readonly #fetch: (jobs: readonly Job[]) => Promise<void>;
+  readonly #owner: PartitionOwner;
+  readonly #retrier: QueueRetrier;
+  #beingRead = 0;
+  #turns = 0;
+  #isBusy = false;
+
+  /** @param fetch takes the jobs over, unless it rejects */
+  constructor(
+    fetch: (jobs: readonly Job[]) => Promise<void>,
+    owner: PartitionOwner,
+    parts: QueueParts,
+  ) {
+    this.#fetch = fetch;
+    this.#owner = owner;
+    this.#retrier = new QueueRetrier('old jobs cannot be read', parts, owner.signal);
+  }
+
+  get obstacle(): string {
+    return this.#retrier.obstacle;
+  }
+
+  get isReading(): boolean {
+    return this.#beingRead > 0;
+  }
+
+  get isWaiting(): boolean {
+    return KINDS.some((kind) => this.#due[kind].length > 0);
+  }
+
+  get suspectCount(): number {
+    return this.obstacle === '' ? this.#due.suspects.length : 0;
+  }
+
+  /** The most jobs that it can give soon, without suspects. */
+  get backlog(): number {
+    const { retries, unblocked } = this.#due;
+    return this.obstacle === '' ? retries.length + unblocked.length + this.#beingRead : 0;
+  }
+
+  add(job: Job): void {
+    this.#due[kindOf(job)].push(job);
+  }
+
+  /** Those that are not being read. */
+  takeAll(): Job[] {
+    return KINDS.flatMap((kind) => this.#due[kind].splice(0));
+  }
+
+  /** Begins a read for one of these kinds, which take turns. */
+  read(kinds: readonly Kind[]): void {
+    if (this.#isBusy) return;
+    // The job that has failed may have been dropped.
+    if (!this.isWaiting) this.#retrier.succeeded();
+    const ready = kinds.filter((kind) => this.#due[kind].length > 0);
+    const kind = ready[this.#turns % ready.length];
+    if (kind === undefined) return;
+    this.#turns++;
+    // Alone after a failure, so that a lost object holds up only its own jobs.
+    const limit = this.obstacle === '' ? AT_A_TIME[kind] : 1;
+    this.#owner.run(this.#read(this.#due[kind].splice(0, limit)));
+  }
+
+  async #read(jobs: readonly Job[]): Promise<void> {
+    this.#isBusy = true;
+    this.#beingRead = jobs.length;
+    try {
+      await this.#fetch(jobs).finally(() => {
+        this.#beingRead = 0;
+      });
+      this.#retrier.succeeded();
+    } catch (error) {
+      for (const job of jobs) this.add(job);
+      // Lower priorities and other partitions may have waited for this read.
+      this.#owner.wake();
+      await this.#retrier.failed(error);
+    }
+    this.#isBusy = false;
+    this.#owner.wake();
+  }
+}

@@ -38,8 +38,9 @@ export class Ownership {
     this.#periodMs = Math.max(taskIntervalMs, Math.min(RENEWAL_MS, deleteDelayMs / 8));
   }
 
+  /** Only after a renewal: until then the cluster would also claim an empty mount point. */
   get isOwner(): boolean {
-    return this.#isReached && this.verdict.state === 'owned';
+    return this.#isReached && this.verdict.state === 'owned' && !this.#isFirstClaim;
   }
 
   /**
@@ -64,7 +65,7 @@ export class Ownership {
       this.#renewAtMs = nowMs + periods * this.#periodMs;
       this.#seenToken = claim?.token;
     }
-    const isDue = isController() && nowMs >= this.#renewAtMs;
+    const isDue = isController() && (nowMs >= this.#renewAtMs || this.#isFirstClaim);
     if (this.isOwner && !isDue && nowMs < this.#checkAtMs) return;
     this.#checkAtMs = nowMs + this.#periodMs;
     const verdict = await this.#check();
@@ -116,6 +117,10 @@ export class Ownership {
 
   get #claim(): BucketClaim | undefined {
     return this.#parts.replicas.image.tiers.claim;
+  }
+
+  get #isFirstClaim(): boolean {
+    return this.#claim?.generation === this.#claim?.firstGeneration;
   }
 
   get #claimant(): Claimant {

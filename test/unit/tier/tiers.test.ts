@@ -161,3 +161,14 @@ test('the metadata of tiers survive a snapshot', async () => {
   expect(copied.map(({ type }) => type)).toEqual(['bucket-claim', 'tier-purge', 'tier-pointer']);
   expect(copied).toEqual([...tierRecords(image.tiers)]);
 });
+
+test('an empty mount point gets no records, however soon it follows the first upload', async () => {
+  const settings = { 'remote.storage.delete.delay.ms': '6h' };
+  const { admin, fill, bucket, run, replica } = await tierWorld({ settings });
+  await run(admin.createTopic({ name: 'u', partitionCount: 1, configs: TIERED }));
+  await fill(40);
+  bucket.objects.clear();
+  for (let round = 0; round < 3; round++) await fill(40, () => ({ topic: 'u' }));
+  expect([replica().log.isEvicted(0), replica(1, 'u').log.isEvicted(0)]).toEqual([true, false]);
+  expect(bucket.objects.keys().some((name) => name.endsWith('.claim'))).toBe(false);
+});

@@ -43,6 +43,18 @@ export class LedManifest {
     return this.#partition.tierPointer();
   }
 
+  /**
+   * The pending sweep, if a recovery of the quorum may have forgotten roots since it was planned.
+   * It stays pending until the uploads have caught up, as `mend` takes no root from before a sweep.
+   */
+  get inheritedSweep(): PendingSweep | undefined {
+    const { sweep } = this.pointer ?? {};
+    const adopted = this.#parts.replicas.image.tiers.claim?.firstGeneration ?? 1;
+    if (sweep === undefined || adopted === 1) return undefined;
+    // Revision 1 follows a recovery that has forgotten the whole pointer.
+    return sweep.generation < adopted || sweep.revision === 1 ? sweep : undefined;
+  }
+
   /** Commits a manifest without records, at the log start. It needs no bucket. */
   clear(): Promise<void> {
     return this.#inTurn(async (known) => {
@@ -90,7 +102,11 @@ export class LedManifest {
       this.resets++;
       const revision = this.#after(Math.max(known.revision, found.revision), found.root);
       await revision.keep(Math.max(found.root.startOffset, known.startOffset), evictedTo);
-      await this.#commit({ ...known, evictedTo }, await this.#finish(revision), undefined);
+      await this.#commit(
+        { ...known, evictedTo },
+        await this.#finish(revision),
+        this.inheritedSweep,
+      );
       this.#parts.logger.warn(
         { partition: partitionName(topicPartition), reason },
         'a manifest was replaced',
@@ -114,7 +130,7 @@ export class LedManifest {
         this.resets++;
         const revision = this.#after(known.revision, root);
         await revision.keep(root.startOffset, lost.baseOffset);
-        await this.#commit(known, await this.#finish(revision), undefined);
+        await this.#commit(known, await this.#finish(revision), this.inheritedSweep);
         const fields = {
           partition: partitionName(this.#partition.topicPartition),
           object: lost.name,

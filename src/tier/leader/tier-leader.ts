@@ -10,6 +10,7 @@ import { Task } from '../task.ts';
 import type { TierParts } from '../tier-parts.ts';
 import { ErasurePass, erasureDelayMs, markedMs } from './erasure-pass.ts';
 import { LedManifest } from './led-manifest.ts';
+import { findOtherRoot } from './other-root.ts';
 import { expiredBefore } from './remote-retention.ts';
 import type { Uploader } from './uploader.ts';
 
@@ -40,6 +41,8 @@ export class TierLeader {
   #erasure: { readonly pass: ErasurePass; readonly resets: number } | undefined;
   /** Since when the records before this offset have waited for their upload. */
   #awaited = { endOffset: 0, sinceMs: 0 };
+  /** An offset that only a forgotten root had in the bucket. It saves a list at each try. */
+  #forgotten: number | undefined;
 
   constructor(partition: Partition, objects: PartitionObjects, parts: SharedParts) {
     this.#partition = partition;
@@ -255,12 +258,26 @@ export class TierLeader {
     const { ownership, turns } = this.#parts;
     const { sweep } = this.#manifest.pointer ?? {};
     if (sweep === undefined || !ownership.hasWaitedSince(sweep.generation)) return;
-    // What looks like garbage may be needed to mend the manifest. That begins another delay.
+    // What looks like garbage may be needed to mend the manifest. That may begin another delay.
     const { log } = this.#partition;
     if (log.config.isTiered) await this.#manifest.mend({ trustsCache: false });
     else if (log.isEvicted(log.logStartOffset)) return;
+    if (log.config.isTiered && this.#manifest.inheritedSweep) await this.#checkCaughtUp();
     if (this.#manifest.pointer?.sweep?.revision === sweep.revision)
       await turns.sweep.run(() => this.#sweep(sweep));
+  }
+
+  /** A follower may have evicted all that a forgotten root has, and needs that root if it leads. */
+  async #checkCaughtUp(): Promise<void> {
+    const next = this.#uploadedTo;
+    const isForgotten =
+      next === this.#forgotten ||
+      (await findOtherRoot(this.#objects, this.#manifest.pointer!, this.#partition.log, next + 1));
+    if (!isForgotten) return;
+    this.#forgotten = next;
+    throw new StoreError(
+      `the metadata have forgotten the records from offset ${next} on, which must first be uploaded again`,
+    );
   }
 
   async #sweep(sweep: PendingSweep): Promise<void> {
@@ -278,6 +295,8 @@ export class TierLeader {
       this.#damage = undefined;
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
+      // The sweeps that a recovery has forgotten have removed the objects of older roots.
+      if (this.#manifest.inheritedSweep) return await this.#manifest.swept(sweep, listedRevision);
       logger.error({ partition, reason: error.message }, 'the bucket has lost an object');
       this.#damage = `at the last sweep, ${error.message}; "varve tier verify" names all such objects`;
       this.noteLost(error.file);

@@ -1,38 +1,10 @@
 import { expect, test } from 'vitest';
-import { openClient } from '../../../src/client/client.ts';
-import { Survivor } from '../../../src/server/storage/quorum-recovery.ts';
-import { NODES, tierCluster } from '../../simulation/tiers/tier-cluster.ts';
-import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
+import { keyed, recovered } from '../../support/recovered-tiers.ts';
 import { numbers, padded, SWEPT_MS, TIERED } from '../../support/tier-world.ts';
 
 const DAY = 25 * 3_600_000;
 const KEPT = { 'local.retention.bytes': -1, 'local.retention.ms': '1d' };
 const EVENTS = { 'key.index': 'events', 'segment.ms': '1s' };
-const keyed = (n) => ({ key: `key-${n}-` });
-
-/** The quorum is recovered from node 3, which was down `meanwhile`. */
-async function recovered(configs, meanwhile, before = async (_world) => {}) {
-  const world = await tierCluster({ 'min.insync.replicas': '1', ...configs }, false);
-  const { servers, run } = world;
-  const offline = async (id, work) => {
-    const result = await run(Survivor.use(DATA_DIR, servers.node(id).machine.restart(), work));
-    servers.crash(id);
-    return result;
-  };
-  await world.lead(1, [1, 2]);
-  await world.fill(20, keyed);
-  await before(world);
-  servers.crash(3);
-  await meanwhile(world);
-  for (const id of [1, 2]) servers.crash(id);
-  const clusterId = await offline(3, (node) => node.recover());
-  for (const id of [1, 2]) await offline(id, (node) => node.rejoin(clusterId));
-  await world.pass(100);
-  await world.start(...NODES);
-  await world.pass(SWEPT_MS);
-  const parts = { env: servers.clients.env, transport: servers.transport };
-  return { ...world, client: await run(openClient({ brokers: [`${hostOf(1)}:9095`] }, parts)) };
-}
 
 test('an erasure reaches the uploads that a recovery has forgotten', async () => {
   const world = await recovered({ ...EVENTS, ...KEPT }, async ({ fill }) => {
@@ -45,6 +17,60 @@ test('an erasure reaches the uploads that a recovery has forgotten', async () =>
   world.jumpWall(DAY);
   await world.pass(3 * SWEPT_MS);
   expect(world.objectsWith('SECRET')).toEqual([]);
+});
+
+test.each([
+  ['nothing', 0],
+  ['less', 30],
+])('a follower keeps its evicted records when the leader has evicted %s', async (_, count) => {
+  const world = await recovered(
+    {},
+    async ({ fill, disturb, pass }) => {
+      await fill(count).then(() => fill(0));
+      disturb(/^1 get .*chunk$/, { loses: 'request' });
+      await fill(60 - count);
+      await pass(SWEPT_MS);
+    },
+    ({ pass }) => pass(SWEPT_MS),
+  );
+  const { run, pass, replica } = world;
+  expect([1, 2].map((id) => replica(id).log.isEvicted(60))).toEqual([false, true]);
+  world.disturb(/ put .*chunk$/, { loses: 'request' });
+  await run(world.services().tiers.ownership.adopt(false));
+  await pass(SWEPT_MS);
+  expect(world.objectsWith(padded(60))).toHaveLength(1);
+  await world.lead(2, [1, 2]);
+  world.heal();
+  await world.expectSwept();
+  expect(await run(world.replay())).toEqual(numbers(0, 80));
+  const messages = [1, 2].flatMap((id) => world.servers.node(id).log.map(({ message }) => message));
+  expect(messages).not.toContain('the bucket has lost an object');
+});
+
+test('a follower keeps its evicted records when the whole pointer is forgotten', async () => {
+  const world = await recovered(
+    {},
+    async ({ disturb, producer, run, pass }) => {
+      disturb(/^1 get .*chunk$/, { loses: 'request' });
+      for (const n of numbers(0, 50))
+        await run(producer.send({ topic: 'u', value: padded(`#${n}`) }));
+      await pass(10_000);
+    },
+    async ({ disturb, admin, lead, run, pass }) => {
+      // A partition gets no pointer while the bucket is away.
+      disturb(/./, { loses: 'request' });
+      await pass(2_500);
+      const configs = { ...TIERED, 'min.insync.replicas': '1' };
+      await run(admin.createTopic({ name: 'u', partitionCount: 1, configs }));
+      await lead(1, [1, 2], 'u');
+    },
+  );
+  const follower = world.replica(2, 'u');
+  expect([follower.tierPointer(), follower.log.isEvicted(40)]).toEqual([undefined, true]);
+  world.disturb(/ put .*chunk$/, { loses: 'request' });
+  await world.run(world.services().tiers.ownership.adopt(false));
+  await world.pass(SWEPT_MS);
+  expect(world.objectsWith(padded('#40'))).toHaveLength(1);
 });
 
 test('turning tiers off after a recovery leaves no unreadable records', async () => {
@@ -106,8 +132,10 @@ test('a sweep keeps evicted records whose manifest waits for its turn to be mend
     operation === 'put' && name.endsWith('.chunk') ? { afterMs: SWEPT_MS } : undefined;
   await run(services().tiers.ownership.adopt(false));
   await pass(SWEPT_MS);
+  const partition = services().replicas.partition('u', last.partition);
+  expect(partition.tierPointer().endOffset).toBeGreaterThan(40);
   bucket.fateOf = () => undefined;
   await pass(SWEPT_MS);
-  const { log } = services().replicas.partition('u', last.partition);
+  const { log } = partition;
   expect([log.isEvicted(40), objectsWith(padded('#40')).length]).toEqual([true, 1]);
 });

@@ -20,7 +20,6 @@ interface Source extends ReaderEvents {
   readonly jobs: PartitionJobs;
   readonly records: JobRecords;
   readonly gate: ErasureGate;
-  dropped(job: Job): void;
 }
 
 /** Copies the dying jobs of a partition to the dead letters. It never gives one up. */

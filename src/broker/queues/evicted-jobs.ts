@@ -19,26 +19,28 @@ export const AT_A_TIME: Readonly<Record<Kind, number>> = {
   unblocked: 1_000,
 };
 
+interface Reader {
+  /** Takes the jobs over, unless it rejects. */
+  fetch(jobs: readonly Job[]): Promise<void>;
+  /** Finishes the job if it was dropped. */
+  endsDropped(job: Job): boolean;
+}
+
 /**
  * The due jobs of a partition whose records only the bucket has. They have reads of their own, so
  * that a bucket which is slow or away holds up no other job. They count as taken.
  */
 export class EvictedJobs {
   readonly #due: Readonly<Record<Kind, Job[]>> = { suspects: [], retries: [], unblocked: [] };
-  readonly #fetch: (jobs: readonly Job[]) => Promise<void>;
+  readonly #reader: Reader;
   readonly #owner: PartitionOwner;
   readonly #retrier: QueueRetrier;
   #beingRead = 0;
   #turns = 0;
   #isBusy = false;
 
-  /** @param fetch takes the jobs over, unless it rejects */
-  constructor(
-    fetch: (jobs: readonly Job[]) => Promise<void>,
-    owner: PartitionOwner,
-    parts: QueueParts,
-  ) {
-    this.#fetch = fetch;
+  constructor(reader: Reader, owner: PartitionOwner, parts: QueueParts) {
+    this.#reader = reader;
     this.#owner = owner;
     this.#retrier = new QueueRetrier('old jobs cannot be read', parts, owner.signal);
   }
@@ -66,7 +68,8 @@ export class EvictedJobs {
   }
 
   add(job: Job): void {
-    this.#due[kindOf(job)].push(job);
+    // A dropped job must not wait for its record, which may be lost.
+    if (!this.#reader.endsDropped(job)) this.#due[kindOf(job)].push(job);
   }
 
   /** Those that are not being read. */
@@ -92,7 +95,7 @@ export class EvictedJobs {
     this.#isBusy = true;
     this.#beingRead = jobs.length;
     try {
-      await this.#fetch(jobs).finally(() => {
+      await this.#reader.fetch(jobs).finally(() => {
         this.#beingRead = 0;
       });
       this.#retrier.succeeded();

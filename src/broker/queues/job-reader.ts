@@ -34,6 +34,8 @@ export interface ReaderEvents {
   deleted(jobs: readonly Job[], count: number): void;
   /** The same for erased events. */
   erased(jobs: readonly Job[], count: number): void;
+  /** The turn of a job has come that was dropped before. */
+  dropped(job: Job): void;
 }
 
 interface CheckedOffer {
@@ -84,7 +86,11 @@ export class JobReader {
     this.#owner = owner;
     this.#events = events;
     this.#retrier = new QueueRetrier('its records cannot be read', parts, owner.signal);
-    this.#evicted = new EvictedJobs((evicted) => this.#fetch(evicted), owner, parts);
+    this.#evicted = new EvictedJobs(
+      { fetch: (evicted) => this.#fetch(evicted), endsDropped: (job) => this.#endsDropped(job) },
+      owner,
+      parts,
+    );
   }
 
   /** When a waiting job becomes due that a read would fetch. */
@@ -220,6 +226,12 @@ export class JobReader {
     // Local ones may wait behind them.
     this.#owner.wake();
     return taken.filter((job) => !isEvicted(job));
+  }
+
+  #endsDropped(job: Job): boolean {
+    if (this.#isEnded || !this.#jobs.drops.has(job.offset)) return false;
+    this.#events.dropped(job);
+    return true;
   }
 
   #takeNew(): Offer | undefined {

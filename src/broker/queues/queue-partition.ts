@@ -73,11 +73,12 @@ export class QueuePartition {
       changed: () => this.#changed(),
       deleted: this.#deleted.bind(this),
       erased: this.#erase.bind(this),
+      dropped: this.drop.bind(this),
     };
     this.gate = new ErasureGate(partition, saved.jobs, owner, parts);
     this.reader = new JobReader(partition, saved, this.gate, owner, events, parts);
     const { jobs, records, gate } = this;
-    const source = { ...events, jobs, records, gate, dropped: this.drop.bind(this) };
+    const source = { ...events, jobs, records, gate };
     this.#dying = new DyingJobs(partition, source, owner, parts);
     this.#lastLockId = (parts.random.uint32() >>> 16) * 2 ** 32 + parts.random.uint32();
     this.#reserved = new ReservedJobs(parts.timers, owner.signal);

@@ -54,3 +54,15 @@ test('a lost object holds up only its own job, which is named and can be dropped
   await pass(10_000);
   expect([done.has(20), await obstacles()]).toEqual([false, []]);
 });
+
+test('a job that is dropped during its read needs its lost object no more', async () => {
+  const world = await withOldRetries();
+  const { admin, bucket, run, pass, retryAndSend, obstacles } = world;
+  const [lost] = world.objectsWith('key-20-');
+  bucket.objects.delete(lost);
+  bucket.fateOf = ({ name }) => (name === lost ? { afterMs: 500 } : undefined);
+  await retryAndSend();
+  expect((await run(admin.dropJobs('q', { ids: ['t/0/20'] }))).count).toBe(1);
+  await pass(10_000);
+  expect(await obstacles()).toEqual([]);
+});

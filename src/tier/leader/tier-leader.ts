@@ -270,9 +270,11 @@ export class TierLeader {
   /** A follower may have evicted all that a forgotten root has, and needs that root if it leads. */
   async #checkCaughtUp(): Promise<void> {
     const next = this.#uploadedTo;
+    const { log } = this.#partition;
+    // The root starts later if this replica has missed a deletion.
     const isForgotten =
       next === this.#forgotten ||
-      (await findOtherRoot(this.#objects, this.#manifest.pointer!, this.#partition.log, next + 1));
+      (await findOtherRoot(this.#objects, this.#manifest.pointer!, log, next + 1, true));
     if (!isForgotten) return;
     this.#forgotten = next;
     throw new StoreError(

@@ -73,6 +73,33 @@ test('a follower keeps its evicted records when the whole pointer is forgotten',
   expect(world.objectsWith(padded('#40'))).toHaveLength(1);
 });
 
+test('a follower keeps its evicted records when the leader has missed a deletion', async () => {
+  const world = await recovered(
+    {},
+    async ({ fill, disturb, pass, run, lead, replica }) => {
+      disturb(/^1 get .*chunk$/, { loses: 'request' });
+      await fill(60);
+      await lead(2, [1, 2]);
+      // Node 1 still votes, but no longer follows.
+      replica(1).log.advanceLogStart = () => new Promise(() => {});
+      await run(replica(2).log.advanceLogStart(40));
+      await pass(SWEPT_MS);
+    },
+    ({ pass }) => pass(SWEPT_MS),
+  );
+  const { run, pass, replica, client } = world;
+  expect([1, 2].map((id) => replica(id).log.logStartOffset)).toEqual([0, 40]);
+  // The leader asks for this, as the objects of its own evicted records are gone.
+  await run(client.admin().deleteRecords([{ topic: 't', partition: 0, beforeOffset: 15 }]));
+  world.disturb(/ put .*chunk$/, { loses: 'request' });
+  await run(world.services().tiers.ownership.adopt(false));
+  await pass(SWEPT_MS);
+  expect(world.objectsWith(padded(60))).toHaveLength(1);
+  world.heal();
+  await pass(SWEPT_MS);
+  await world.expectSwept();
+});
+
 test('turning tiers off after a recovery leaves no unreadable records', async () => {
   const world = await recovered({}, ({ fill }) => fill(60).then(() => fill(0)));
   const set = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };

@@ -48,9 +48,11 @@ export class LedManifest {
    * It stays pending until the uploads have caught up, as `mend` takes no root from before a sweep.
    */
   get inheritedSweep(): PendingSweep | undefined {
-    const { sweep } = this.pointer ?? {};
+    const { pointer } = this;
     const adopted = this.#parts.replicas.image.tiers.claim?.firstGeneration ?? 1;
-    if (sweep === undefined || adopted === 1) return undefined;
+    if (pointer === undefined || adopted === 1) return undefined;
+    // Tiers that were off have no sweep, and the recovery may have forgotten that they came back.
+    const { revision, root, sweep = { revision, root, generation: 0 } } = pointer;
     // Revision 1 follows a recovery that has forgotten the whole pointer.
     return sweep.generation < adopted || sweep.revision === 1 ? sweep : undefined;
   }
@@ -63,7 +65,7 @@ export class LedManifest {
       await this.#commit(
         known,
         await this.#after(known?.revision ?? 0, root).finish([]),
-        known?.sweep,
+        known?.sweep ?? this.inheritedSweep,
       );
     });
   }
@@ -73,7 +75,7 @@ export class LedManifest {
     return this.#inTurn(async (known) => {
       const revision = this.#after(known!.revision, await this.#objects.rootOf(known!));
       await edit(revision);
-      await this.#commit(known, await this.#finish(revision), known!.sweep);
+      await this.#commit(known, await this.#finish(revision), known!.sweep ?? this.inheritedSweep);
     });
   }
 

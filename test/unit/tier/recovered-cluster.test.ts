@@ -100,6 +100,35 @@ test('a follower keeps its evicted records when the leader has missed a deletion
   await world.expectSwept();
 });
 
+test('a follower keeps its evicted records when tiers are forgotten to be on again', async () => {
+  const on = [{ name: 't', set: { 'remote.storage.enable': true } }];
+  const world = await recovered(
+    {},
+    async ({ fill, disturb, pass, run, admin }) => {
+      await run(admin.alterConfigs(on));
+      await fill(30).then(() => fill(0));
+      disturb(/^1 get .*chunk$/, { loses: 'request' });
+      await fill(30);
+      await pass(SWEPT_MS);
+    },
+    async ({ pass, run, admin }) => {
+      const set = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };
+      await run(admin.alterConfigs([{ name: 't', set }]));
+      await pass(2 * SWEPT_MS);
+    },
+  );
+  const { run, pass, replica, client } = world;
+  expect([replica().tierPointer().sweep, replica(2).log.isEvicted(60)]).toEqual([undefined, true]);
+  await run(client.admin().alterConfigs(on));
+  world.disturb(/ put .*chunk$/, { loses: 'request' });
+  await run(world.services().tiers.ownership.adopt(false));
+  await pass(SWEPT_MS);
+  expect(world.objectsWith(padded(60))).toHaveLength(1);
+  world.heal();
+  await pass(SWEPT_MS);
+  await world.expectSwept();
+});
+
 test('turning tiers off after a recovery leaves no unreadable records', async () => {
   const world = await recovered({}, ({ fill }) => fill(60).then(() => fill(0)));
   const set = { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true };

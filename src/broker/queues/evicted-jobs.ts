@@ -86,7 +86,7 @@ export class EvictedJobs {
     const kind = ready[this.#turns % ready.length];
     if (kind === undefined) return;
     this.#turns++;
-    // Alone after a failure, so that a lost object holds up only its own jobs.
+    // Alone after a failure, so that the jobs of other objects get past those of a lost one.
     const limit = this.obstacle === '' ? AT_A_TIME[kind] : 1;
     this.#owner.run(this.#read(this.#due[kind].splice(0, limit)));
   }

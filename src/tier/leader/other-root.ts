@@ -18,15 +18,12 @@ export const agreesWith = (
 /**
  * Finds the newest whole root that has the records of a log before `evictedTo`. It stands in for a
  * root that is lost, or that is too old as the metadata were set back.
- *
- * @param mayStartLater also takes a root that has only later records of the log
  */
 export async function findOtherRoot(
   objects: PartitionObjects,
   { sweep }: TierPointer,
   log: EpochLog,
   evictedTo: number,
-  mayStartLater = false,
 ): Promise<{ readonly root: Root; readonly revision: number } | undefined> {
   const listed = await objects.bucket.list(objects.folder);
   // A sweep may be removing the objects of older roots.
@@ -36,9 +33,8 @@ export async function findOtherRoot(
   for (const name of names.sort().reverse()) {
     try {
       const root = await objects.root(name);
-      const at = Math.max(evictedTo - 1, root.startOffset);
-      if (at >= endOf(root) || (at >= evictedTo && !mayStartLater)) continue;
-      if (!agreesWith(log, root, (await objects.chunkAt(root, at)).endOffset)) continue;
+      if (endOf(root) < evictedTo || root.startOffset >= evictedTo) continue;
+      if (!agreesWith(log, root, (await objects.chunkAt(root, evictedTo - 1)).endOffset)) continue;
       const isWhole = (await objects.namesUnder(name)).values().every((each) => listed.has(each));
       if (isWhole) return { root, revision: numberIn(names[0]!) };
     } catch (error) {

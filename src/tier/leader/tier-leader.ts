@@ -10,7 +10,6 @@ import { Task } from '../task.ts';
 import type { TierParts } from '../tier-parts.ts';
 import { ErasurePass, erasureDelayMs, markedMs } from './erasure-pass.ts';
 import { LedManifest } from './led-manifest.ts';
-import { findOtherRoot } from './other-root.ts';
 import { expiredBefore } from './remote-retention.ts';
 import type { Uploader } from './uploader.ts';
 
@@ -41,8 +40,8 @@ export class TierLeader {
   #erasure: { readonly pass: ErasurePass; readonly resets: number } | undefined;
   /** Since when the records before this offset have waited for their upload. */
   #awaited = { endOffset: 0, sinceMs: 0 };
-  /** An offset that only a forgotten root had in the bucket. It saves a list at each try. */
-  #forgotten: number | undefined;
+  /** The log end when an inherited sweep became due. No replica had evicted a later record. */
+  #inheritedEnd: number | undefined;
 
   constructor(partition: Partition, objects: PartitionObjects, parts: SharedParts) {
     this.#partition = partition;
@@ -262,24 +261,25 @@ export class TierLeader {
     const { log } = this.#partition;
     if (log.config.isTiered) await this.#manifest.mend({ trustsCache: false });
     else if (log.isEvicted(log.logStartOffset)) return;
-    if (log.config.isTiered && this.#manifest.inheritedSweep) await this.#checkCaughtUp();
+    if (log.config.isTiered && this.#manifest.inheritedSweep && !this.#catchUp()) return;
     if (this.#manifest.pointer?.sweep?.revision === sweep.revision)
       await turns.sweep.run(() => this.#sweep(sweep));
   }
 
-  /** A follower may have evicted all that a forgotten root has, and needs that root if it leads. */
-  async #checkCaughtUp(): Promise<void> {
-    const next = this.#uploadedTo;
+  /**
+   * A follower may have evicted records that only a forgotten root has. So the whole log must be in
+   * the manifest before such roots go. Returns whether it is.
+   */
+  #catchUp(): boolean {
     const { log } = this.#partition;
-    // The root starts later if this replica has missed a deletion.
-    const isForgotten =
-      next === this.#forgotten ||
-      (await findOtherRoot(this.#objects, this.#manifest.pointer!, log, next + 1, true));
-    if (!isForgotten) return;
-    this.#forgotten = next;
-    throw new StoreError(
-      `the metadata have forgotten the records from offset ${next} on, which must first be uploaded again`,
-    );
+    this.#inheritedEnd ??= log.logEndOffset;
+    if (this.#uploadedTo >= this.#inheritedEnd) return true;
+    if (log.config.isCopyDisabled)
+      throw new StoreError(
+        `after an adoption the records before offset ${this.#inheritedEnd} must be uploaded first; set remote.log.copy.disable=false until they are`,
+      );
+    if ((log.segments.at(-1)?.baseOffset ?? 0) < this.#inheritedEnd) log.roll();
+    return false;
   }
 
   async #sweep(sweep: PendingSweep): Promise<void> {

@@ -195,3 +195,19 @@ test('a sweep keeps evicted records whose manifest waits for its turn to be mend
   const { log } = partition;
   expect([log.isEvicted(40), objectsWith(padded('#40')).length]).toEqual([true, 1]);
 });
+
+test('a sweep that waits for disabled uploads names the setting, and goes on with them', async () => {
+  const world = await recovered({}, ({ fill }) => fill(60));
+  const { client, services, replica, run, pass } = world;
+  const disable = (value) =>
+    run(client.admin().alterConfigs([{ name: 't', set: { 'remote.log.copy.disable': value } }]));
+  const problems = () => services().tiers.replicaOf(replica()).problems;
+  await disable(true);
+  await run(services().tiers.ownership.adopt(false));
+  await pass(SWEPT_MS);
+  expect(problems()).toEqual([expect.stringContaining('remote.log.copy.disable=false')]);
+  await disable(false);
+  await pass(2 * SWEPT_MS);
+  expect(problems()).toEqual([]);
+  await world.expectSwept();
+});

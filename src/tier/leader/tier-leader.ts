@@ -273,12 +273,18 @@ export class TierLeader {
   #catchUp(): boolean {
     const { log } = this.#partition;
     this.#inheritedEnd ??= log.logEndOffset;
-    if (this.#uploadedTo >= this.#inheritedEnd) return true;
+    const end = this.#inheritedEnd;
+    if (this.#uploadedTo >= end) return true;
+    const waits = `after an adoption the records before offset ${end} must be uploaded first`;
     if (log.config.isCopyDisabled)
+      throw new StoreError(`${waits}; set remote.log.copy.disable=false until they are`);
+    const last = log.segments.findLast(({ baseOffset }) => baseOffset < end);
+    if (last === log.segments.at(-1)) log.roll();
+    // No upload is due then, so none fails, and nothing else would tell of the wait.
+    if (last?.isFinished && last.endOffset > log.lastStableOffset)
       throw new StoreError(
-        `after an adoption the records before offset ${this.#inheritedEnd} must be uploaded first; set remote.log.copy.disable=false until they are`,
+        `${waits}, but those from offset ${log.lastStableOffset} on are not stable; see "varve transaction list", and whether enough replicas are in sync`,
       );
-    if ((log.segments.at(-1)?.baseOffset ?? 0) < this.#inheritedEnd) log.roll();
     return false;
   }
 

@@ -211,3 +211,24 @@ test('a sweep that waits for disabled uploads names the setting, and goes on wit
   expect(problems()).toEqual([]);
   await world.expectSwept();
 });
+
+test('a sweep that waits for an open transaction says so, and goes on after it', async () => {
+  const world = await recovered({}, ({ fill }) => fill(60));
+  const { client, services, replica, run, pass } = world;
+  const problems = () => services().tiers.replicaOf(replica()).problems;
+  const mayEnd = Promise.withResolvers<void>();
+  const producer = client.producer({ value: 'string', transactionalId: 'slow' });
+  const committed = producer.transaction(async (tx) => {
+    await tx.send({ topic: 't', value: 'open' });
+    await mayEnd.promise;
+  });
+  await run(client.admin().deleteRecords([{ topic: 't', partition: 0, beforeOffset: 70 }]));
+  await run(services().tiers.ownership.adopt(false));
+  await pass(SWEPT_MS);
+  expect(world.objectsWith('key-5-')).toHaveLength(1);
+  expect(problems()).toEqual([expect.stringContaining('from offset 80 on are not stable')]);
+  mayEnd.resolve();
+  await run(committed);
+  await world.expectSwept();
+  expect([problems(), world.objectsWith('key-5-')]).toEqual([[], []]);
+});

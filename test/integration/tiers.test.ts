@@ -53,6 +53,10 @@ test('the commands of the manual move a topic to an encrypted folder, and look a
   await expect
     .poll(async () => (await elsewhere('tier status')).stdout, { timeout: 30_000 })
     .toMatch('another cluster has claimed');
+  expect(await elsewhere('cluster health')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('warning: tiered storage: node 1: '),
+  });
   expect((await elsewhere('tier adopt')).stderr).toMatch('no purge or erasure would reach');
 
   const chunks = globSync(`${folder.path}/**/*.chunk.age`);

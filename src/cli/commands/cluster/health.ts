@@ -45,9 +45,9 @@ export function addHealth(noun: Command, context: CommandContext): void {
   const health = noun
     .command('health')
     .description('show partitions that lack a leader or replicas; fails if there are any');
-  // Fails if there are any, or no controller answers. A queue with an obstacle or an overdue
-  // transaction is only a warning: rolling updates wait for this command, and neither must stop
-  // them.
+  // Fails if there are any, or no controller answers. A queue with an obstacle, an overdue
+  // transaction or a bucket that is away is only a warning: rolling updates wait for this command,
+  // and none of these must stop them.
   addAdminOptions(health).action((options) =>
     withClient(context, options, async (client) => {
       const { output, errors, signal } = context;
@@ -94,6 +94,7 @@ export function addHealth(noun: Command, context: CommandContext): void {
       const unfinished = unfinishedUpgrade(survey.metadataVersion, survey.brokers);
       const warnings = replacedHistories(deleted.filter(({ isNameTaken }) => isNameTaken)).concat(
         unfinished ?? [],
+        isHealthy ? await tierWarnings(admin, signal) : [],
       );
       for (const text of warnings) errors.tell(`warning: ${text}\n`);
       // Offline partitions would explain the obstacles, and delay the answer. Older brokers know no
@@ -164,6 +165,12 @@ export function addHealth(noun: Command, context: CommandContext): void {
       );
     }),
   );
+}
+
+async function tierWarnings(admin: Admin, signal: AbortSignal): Promise<string[]> {
+  const tiers = await orNothing(admin.describeTiers({ ...BRIEFLY, signal }));
+  const [first] = tiers?.hasUrl ? tiers.problems : [];
+  return first === undefined ? [] : [`tiered storage: ${printable(first)}; see varve tier status`];
 }
 
 /** Returns the oldest open transaction, and warns if it is overdue. */

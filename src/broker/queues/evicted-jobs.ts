@@ -21,7 +21,7 @@ export const AT_A_TIME: Readonly<Record<Kind, number>> = {
 
 interface Reader {
   /** Takes the jobs over, unless it rejects. */
-  fetch(jobs: readonly Job[]): Promise<void>;
+  load(jobs: readonly Job[]): Promise<void>;
   /** Finishes the job if it was dropped. */
   endsDropped(job: Job): boolean;
 }
@@ -95,7 +95,7 @@ export class EvictedJobs {
     this.#isBusy = true;
     this.#beingRead = jobs.length;
     try {
-      await this.#reader.fetch(jobs).finally(() => {
+      await this.#reader.load(jobs).finally(() => {
         this.#beingRead = 0;
       });
       this.#retrier.succeeded();

@@ -87,7 +87,7 @@ export class JobReader {
     this.#events = events;
     this.#retrier = new QueueRetrier('its records cannot be read', parts, owner.signal);
     this.#evicted = new EvictedJobs(
-      { fetch: (evicted) => this.#fetch(evicted), endsDropped: (job) => this.#endsDropped(job) },
+      { load: (evicted) => this.#load(evicted), endsDropped: (job) => this.#endsDropped(job) },
       owner,
       parts,
     );
@@ -318,7 +318,7 @@ export class JobReader {
     this.#beingRead = wanted.filter((job) => !isSuspect(job)).length;
     let taken = wanted;
     try {
-      await this.#fetch(wanted);
+      await this.#load(wanted);
       if (this.#isEnded) return;
       taken = [];
       if (wantsFresh) await this.#readFresh();
@@ -335,7 +335,7 @@ export class JobReader {
   }
 
   /** Puts taken jobs at hand, or gives them back. If it rejects, they are still taken. */
-  async #fetch(wanted: readonly Job[]): Promise<void> {
+  async #load(wanted: readonly Job[]): Promise<void> {
     const { offers, gone, unread } = await this.#records.find(wanted);
     const check = await this.#gate.checkOffers(offers);
     if (this.#isEnded) return;

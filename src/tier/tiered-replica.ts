@@ -134,7 +134,9 @@ export class TieredReplica {
     const mustCheck = !isShort || ownership.isOwner || knowsDamage;
     const maxTimestampMs = mustCheck ? await this.#checkBefore(pointer, endOffset) : undefined;
     if (endOffset > pointer.evictedTo) await this.#announce(endOffset, maxTimestampMs);
-    if (mayEvict()) await log.evict(endOffset, revision);
+    // The controller may have answered before its entry has reached this node.
+    const isAnnounced = endOffset <= (this.pointer?.evictedTo ?? 0);
+    if (isAnnounced && mayEvict()) await log.evict(endOffset, revision);
   }
 
   async #checkBefore(pointer: TierPointer, endOffset: number): Promise<number> {

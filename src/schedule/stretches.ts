@@ -54,13 +54,15 @@ export class Stretches {
   }
 
   /** Takes in the next batch of the log, before its records. */
-  addBatch(from: number, to: number, bytes: number): void {
+  addBatch(baseOffset: number, to: number, bytes: number): void {
     const last = this.#all.at(-1);
     if (last !== undefined && last.bytes + bytes <= this.#stretchBytes) {
       last.to = to;
       last.bytes += bytes;
       return;
     }
+    // During a scan, compaction may put one empty batch in the place of some that were read before.
+    const from = Math.max(baseOffset, last?.to ?? 0);
     if (this.#all.length >= this.#tidyAt) this.#tidy();
     const times = { dueMs: NEVER, foundMs: NEVER, parkedMs: NEVER };
     this.#all.push({ from, to, bytes, weight: 0, topics: 0, ...times });

@@ -39,3 +39,19 @@ test('topics that are purged together cost one pass over the entries of the othe
   add(0, 'x');
   expect([window.heads().length, passes.mock.calls.length]).toEqual([1, 1]);
 });
+
+test('a scan loses no entry if compaction joins batches that it has read with later ones', () => {
+  const limits = { budgetBytes: () => BUDGET_BYTES, nowMs: () => 0, isHeld: () => false };
+  const window = new Window(limits, [1, 2]);
+  const entry = (dueMs: number) =>
+    writeEntry(new ByteWriter(), dueMs, targetOf(topicOf(0), 0), 'x');
+  window.stretches.addBatch(0, 1, 1_000_000);
+  window.apply(bytesOf('t/gone'), entry(1), 0);
+  // The empty batch that now stands for the first two.
+  window.stretches.addBatch(0, 2, 61);
+  window.stretches.addBatch(2, 4, 200);
+  window.apply(bytesOf('t/kept'), entry(2), 2);
+  window.apply(bytesOf('t/gone'), null, 3);
+  expect(window.stretches.at(2)!.weight).toBe(window.live.totals.weight);
+  expect(window.refill(1).next().value).toMatchObject({ from: 1 });
+});

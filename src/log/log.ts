@@ -42,7 +42,7 @@ import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
 import type { Segment } from './segment/segment.ts';
-import { hasVersions, isCompacted, type TopicLogConfig } from './topic-config.ts';
+import { isCompacted, isErasable, type TopicLogConfig } from './topic-config.ts';
 import { type AppendOrigin, type AppendOutcome, LogAppender } from './write/log-appender.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
 import { LogWriter } from './write/log-writer.ts';
@@ -495,9 +495,7 @@ export class Log {
     const result = await this.#newPass(context)
       .run(dirty)
       .finally(() => this.#rewrites++);
-    // What must leave within a known time must be in no file, and the journal keeps it for minutes.
-    if (hasVersions(this.config) || this.config.maxCompactionLagMs < Number.MAX_SAFE_INTEGER)
-      await this.#shared.journal.release(this.writer);
+    if (isErasable(this.config)) await this.#shared.journal.release(this.writer);
     return result;
   }
 

@@ -60,6 +60,12 @@ export type KeyIndexKind = 'none' | 'events' | 'table' | 'lookup';
 export const hasVersions = ({ keyIndex }: TopicLogConfig): boolean =>
   keyIndex === 'events' || keyIndex === 'table';
 
+/** Whether removed records must leave all files within a known time, those of the journal too. */
+export const isErasable = (config: TopicLogConfig): boolean =>
+  hasVersions(config) ||
+  config.hasDeadLetters === true ||
+  config.maxCompactionLagMs < Number.MAX_SAFE_INTEGER;
+
 /** The settings that have a default for all topics. */
 export type TopicDefaults = Omit<TopicLogConfig, OwnSetting>;
 

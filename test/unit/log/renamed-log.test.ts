@@ -2,7 +2,16 @@ import { expect, test } from 'vitest';
 import type { Log } from '../../../src/log/log.ts';
 import { hiddenName } from '../../../src/model/hidden-name.ts';
 import { offset, topicId } from '../../../src/model/ids.ts';
-import { epoch0, JOURNAL, LogWorld, makeBatch, orders, ROOT, topicPartition } from './log-world.ts';
+import {
+  epoch0,
+  JOURNAL,
+  keyedBatch,
+  LogWorld,
+  makeBatch,
+  orders,
+  ROOT,
+  topicPartition,
+} from './log-world.ts';
 
 const newer = topicId('AAAAAAAAAAAAAAAAAAAAAg');
 const HIDDEN = hiddenName('orders', orders);
@@ -126,4 +135,24 @@ test('new logs that wait for their folders hold up no other log', async () => {
   expect([flushed(), world.stalls]).toEqual([[0, 0, 0, 1], []]);
   await world.settle(200_000);
   expect(flushed()).toEqual([1, 1, 1, 1]);
+});
+
+test('dead letters that are erased under a new name leave the journal, too', async () => {
+  const world = new LogWorld(1);
+  world.config = { ...world.config, ...JOURNAL };
+  world.topicConfig = { ...world.topicConfig, hasDeadLetters: true };
+  await world.start();
+  for (const value of ['kept', 'secret']) await world.appendDurably(keyedBatch([['k', value]]));
+  const { directory, env } = world;
+  await world.run(directory.rename(topicPartition, orders, HIDDEN));
+  const log = directory.log(at(HIDDEN))!;
+  log.highWatermark = log.logEndOffset;
+  expect(await world.run(directory.cleaner.removeRecords(log, async () => new Set([1])))).toBe(
+    true,
+  );
+  const names = await world.run(env.files.list(ROOT));
+  for (const name of names.filter((each) => each.startsWith('commit-journal'))) {
+    const bytes = await world.run(env.files.readFile(`${ROOT}/${name}`));
+    expect(Buffer.from(bytes).includes('secret'), name).toBe(false);
+  }
 });

@@ -429,8 +429,10 @@ export class LogDirectory {
     const earlier = this.#whenFree(name);
     let isKept = false;
     const retired = this.#shared.health.guard(async () => {
-      // First, so that the log refuses everything from now on.
-      await log.discard();
+      // The files that stay may be the last copy, also of what only the journal has.
+      const settled = isDamaged && log instanceof Log ? log.writer.settleJournal() : undefined;
+      // Before any wait, so that the log refuses everything from now on.
+      await Promise.all([settled, log.discard()]);
       // An older log of the same name may still be on its way out of this folder.
       await earlier;
       isKept = isDamaged && (await this.#retired.retire(name, topicId, 'damaged'));

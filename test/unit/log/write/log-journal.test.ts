@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { FileError } from '../../../../src/env/ports.ts';
-import { journalFile } from '../../../../src/log/format/file-names.ts';
+import { journalFile, retiredFolder } from '../../../../src/log/format/file-names.ts';
 import { readCheckpoints } from '../../../../src/log/write/checkpoint-file.ts';
 import { offset } from '../../../../src/model/ids.ts';
 import { countOpen } from '../count-open.ts';
-import { JOURNAL, LogWorld, makeBatch, ROOT } from '../log-world.ts';
+import { JOURNAL, LogWorld, makeBatch, orders, ROOT, topicPartition } from '../log-world.ts';
 
 async function journaling(config = {}): Promise<LogWorld> {
   const world = new LogWorld(1);
@@ -192,6 +192,15 @@ describe('a log with a batch that only the journal has', () => {
     expect(world.failures).toMatchObject([{ message: expect.stringContaining('EIO') }]);
     expect(world.log.writer.commitToJournal()).toBe(false);
     expect(world.log.flushedOffset).toBe(2);
+  });
+
+  it('keeps that batch in the folder that stays of a damaged log', async () => {
+    const world = await behind();
+    await world.run(world.directory.delete(topicPartition, orders, true));
+    world.crash('power');
+    const kept = `${ROOT}/${retiredFolder('orders-0', orders, 'damaged')}`;
+    const stat = await world.run(world.env.files.stat(`${kept}/00000000000000000000.log`));
+    expect(stat?.size).toBe(2 * length);
   });
 
   it('is truncated while its file is written and a commit is under way', async () => {

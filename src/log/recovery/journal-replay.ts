@@ -3,7 +3,7 @@ import type { FileSystem } from '../../env/ports.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
-import { type LogCheckpoint, NO_INDEX } from '../format/checkpoints.ts';
+import { type LogCheckpoint, localStartOf, NO_INDEX } from '../format/checkpoints.ts';
 import {
   journalFile,
   offsetFile,
@@ -183,7 +183,8 @@ const nameOf = ({ topicId, partition }: JournalKey): string => `${topicId}-${par
 /** What the journal and the checkpoints know of a log. */
 export interface JournaledLog {
   readonly writes: readonly JournalWrite[];
-  readonly logStartOffset: Offset;
+  /** Without one, the log starts at its first segment. */
+  readonly checkpoint: LogCheckpoint | undefined;
 }
 
 /** The segment was durable up to this position. */
@@ -194,18 +195,19 @@ export interface JournaledEnd {
 
 /**
  * Writes the journaled bytes of a log into its segments, fsyncs them and returns where they end.
- * Segments wholly before `logStartOffset` are skipped, as they are deleted or about to be. Throws
+ * Segments wholly before the local start are skipped, as they are deleted or about to be. Throws
  * `LogCorruptError` if a segment is missing or too short. Even then it first writes all bytes,
  * because the journal will be removed.
  */
 export async function replayJournal(
   files: FileSystem,
   folder: string,
-  { writes, logStartOffset }: JournaledLog,
+  { writes, checkpoint }: JournaledLog,
 ): Promise<JournaledEnd | null> {
   if (writes.length === 0) return null;
   const bases = offsetsOf(await files.list(folder), '.log');
-  const first = bases.findLast((base) => base <= logStartOffset) ?? offset(0);
+  const startOffset = checkpoint === undefined ? (bases[0] ?? 0) : localStartOf(checkpoint);
+  const first = bases.findLast((base) => base <= startOffset) ?? offset(0);
   let problem: string | null = null;
   let end: JournaledEnd | null = null;
   for (const base of new Set(writes.map(({ segmentBase }) => segmentBase))) {

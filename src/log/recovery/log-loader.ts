@@ -3,7 +3,6 @@ import { offset, partitionName, type TopicId, type TopicPartition } from '../../
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { RetiredFolders } from '../disk/retired-folders.ts';
 import type { LogCheckpoint } from '../format/checkpoints.ts';
-import { localStartOf } from '../format/checkpoints.ts';
 import { parseFolder, retiredFolder } from '../format/file-names.ts';
 import { idOf, type LogIdentity, logIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
@@ -175,8 +174,7 @@ export class LogLoader {
     }
     if (config === 'unknown') {
       this.#reporter.warn({ folder: name, topicId }, 'set aside a folder of an unknown topic');
-      const logStartOffset = localStartOf(checkpoint);
-      await this.#completeStray(folder, { writes: journaled, logStartOffset });
+      await this.#completeStray(folder, { writes: journaled, checkpoint });
       await this.#retired.retire(name, topicId, 'stray');
       return;
     }

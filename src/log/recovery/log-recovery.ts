@@ -132,8 +132,10 @@ class Recovery {
     const checkpoint = this.#checkpoint;
     const { folder, journaled, indexIntervalBytes } = this.#settings;
     await recoverSwaps(this.#files, folder, indexIntervalBytes);
-    const log = { writes: journaled, logStartOffset: localStartOf(checkpoint) };
-    this.#journaledEnd = await replayJournal(this.#files, folder, log);
+    this.#journaledEnd = await replayJournal(this.#files, folder, {
+      writes: journaled,
+      checkpoint,
+    });
     const names = await this.#files.list(folder);
     await this.#findSegments(names);
     const first = this.#segments[0];

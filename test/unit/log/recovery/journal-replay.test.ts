@@ -149,6 +149,18 @@ describe('a directory with a journal', () => {
     expect(world.log.corruption).not.toBeNull();
   });
 
+  it('misses no deleted segment when the checkpoints are removed', async () => {
+    const world = await journaled();
+    world.log.roll();
+    for (const tag of [4, 5]) await world.appendDurably(makeBatch({ tag }));
+    await world.run(world.log.advanceLogStart(offset(4)));
+    world.crash('process');
+    await world.run(world.env.files.removeFile(`${ROOT}/durable-marks`));
+    await world.open();
+    expect(world.log.corruption).toBeNull();
+    expect([world.log.logStartOffset, world.log.logEndOffset]).toEqual([4, 6]);
+  });
+
   it('knows rot below what was journaled from a torn tail', async () => {
     const world = await journaled();
     const size = await world.sizeOf(SEGMENT);

@@ -75,8 +75,8 @@ export class ShardLister {
       if (entry !== undefined && !found.has(key))
         await this.#read(page, entry.offset as Offset, 1, ({ key: name, value }, offset) => {
           const each = textOf(name);
-          const isNewest = offset === entry.offset || offset === repeats.get(each)?.offset;
-          if (isNewest && wanted.has(each)) found.set(each, listedOf(name, value!));
+          const isAhead = wanted.has(each) && offset === repeats.get(each)?.offset;
+          if (offset === entry.offset || isAhead) found.set(each, listedOf(name, value!));
         });
       if (found.has(key)) page.schedules.push(found.get(key)!);
     }

@@ -70,14 +70,15 @@ export class ShardLister {
     const found = new Map<string, ListedSchedule>();
     for (const key of keys) {
       if (isFull(page)) return page.schedules.at(-1)?.id ?? page.position;
-      // It may have ticked, or been cancelled, during the last read.
-      const entry = repeats.get(key);
-      if (entry !== undefined && !found.has(key))
-        await this.#read(page, entry.offset as Offset, 1, ({ key: name, value }, offset) => {
+      // It may tick or be cancelled during any read, and compaction may then remove its record.
+      for (let at = -1; !found.has(key) && (repeats.get(key)?.offset ?? at) > at; ) {
+        at = repeats.get(key)!.offset;
+        await this.#read(page, at as Offset, 1, ({ key: name, value }, offset) => {
           const each = textOf(name);
           const isAhead = wanted.has(each) && offset === repeats.get(each)?.offset;
-          if (offset === entry.offset || isAhead) found.set(each, listedOf(name, value!));
+          if (offset === at || isAhead) found.set(each, listedOf(name, value!));
         });
+      }
       if (found.has(key)) page.schedules.push(found.get(key)!);
     }
     return undefined;

@@ -47,3 +47,7 @@ async function firstPage(changed: string, value: Uint8Array | null) {
 test('a list of repeating entries goes on if one is cancelled meanwhile', async () => {
   expect(await firstPage('b', null)).toEqual([['a', 'c'], 'c']);
 });
+
+test('a list has a repeating entry that ticks and is compacted while it is read', async () => {
+  expect(await firstPage('a', ENTRY)).toEqual([['a', 'b'], 'b']);
+});

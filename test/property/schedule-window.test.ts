@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { ShardLister } from '../../src/broker/schedules/shard-lister.ts';
 import { ByteWriter } from '../../src/codec/writer.ts';
-import { bytesOf, targetOf, writeEntry } from '../../src/schedule/stored-records.ts';
+import { bytesOf, targetOf, tickText, writeEntry } from '../../src/schedule/stored-records.ts';
 import { Stretches } from '../../src/schedule/stretches.ts';
 import { Window } from '../../src/schedule/window.ts';
 import { effort } from '../support/effort.ts';
@@ -11,6 +12,11 @@ const TARGETS = [targetOf(TOPICS[0], 0), targetOf(TOPICS[0], 1), targetOf(TOPICS
 /** What a record counts in the log, and at least in the window. */
 const [RECORD_BYTES, BUFFERED_BYTES] = [400, 48];
 const READ_BYTES = 10 * RECORD_BYTES;
+const EMPTY_BATCH_BYTES = 61;
+/** A body begins so if it has neither a key nor a value. */
+const NULLS = '\x01\x01';
+
+const sizeOf = ({ records }): number => records.length * RECORD_BYTES || EMPTY_BATCH_BYTES;
 
 /** A log in memory, a plain model of what waits in it, and the window of its leader. */
 class Shard {
@@ -22,8 +28,8 @@ class Shard {
   window: Window;
   readonly #limits;
   readonly #stretchBytes: number;
-  readonly #batches = [];
-  /** The batch at which the scan goes on; null after its end. */
+  #batches = [];
+  /** The offset at which the scan goes on; null after its end. */
   #scanAt: number | null = null;
   #refill = null;
 
@@ -39,12 +45,13 @@ class Shard {
   }
 
   append(changes): void {
-    const from = this.#batches.at(-1)?.to ?? 0;
+    const from = this.#endOffset;
     const records = changes.map(({ key, entry }, n) => {
-      const body = `of ${from + n}`;
+      const body = `${NULLS} ${entry?.rule ? tickText(from + n) : from + n}`;
       if (entry === null) this.waiting.delete(key);
       else this.waiting.set(key, { ...entry, key, body, offset: from + n });
-      const value = entry && writeEntry(new ByteWriter(), entry.dueMs, entry.target, body);
+      const value =
+        entry && writeEntry(new ByteWriter(), entry.dueMs, entry.target, body, entry.rule);
       return { name: key, key: bytesOf(key), value, offset: from + n };
     });
     this.#batches.push({ from, to: from + records.length, records });
@@ -56,13 +63,78 @@ class Shard {
     [this.#scanAt, this.#refill] = [0, null];
   }
 
-  /** A scan keeps the tombstones in the log. */
-  compact(): void {
+  /**
+   * A pass knows the keys before some offset, and may have swapped only its first segments. A
+   * tombstone goes in a later pass than what it deletes, and not during a scan. Batches without
+   * records become one, except where a segment or a leader epoch ends, or a producer may retry.
+   */
+  compact({ known, swapped, apart }): void {
+    const endOffset = Math.min(1, known) * this.#endOffset;
     const newest = new Map();
     for (const { records } of this.#batches)
-      for (const each of records) newest.set(each.name, each);
-    const stays = (each) => newest.get(each.name) === each && (each.value || this.#scanAt !== null);
-    for (const batch of this.#batches) batch.records = batch.records.filter(stays);
+      for (const { name, offset } of records) if (offset < endOffset) newest.set(name, offset);
+    const mayDrop = this.#scanAt === null;
+    const stays = ({ name, offset, value }, { isClean }) =>
+      offset >= endOffset || (newest.get(name) === offset && (value || !isClean || !mayDrop));
+    const batches = [];
+    for (const batch of this.#batches) {
+      const isSwapped = batch.from < Math.min(1, swapped) * endOffset;
+      if (isSwapped) {
+        batch.records = batch.records.filter((each) => stays(each, batch));
+        batch.isClean ||= batch.to <= endOffset;
+        batch.beginsSegment = batch.from % apart === 0;
+      }
+      const last = batches.at(-1);
+      const isJoined = isSwapped && !batch.beginsSegment && batch.records.length === 0;
+      if (isJoined && last?.records.length === 0) last.to = batch.to;
+      else batches.push(batch);
+    }
+    this.#batches = batches;
+  }
+
+  /** Batches are appended, and the next leader has read all but a few when a pass ends. */
+  compactInScan([appends, unread, pass]): void {
+    this.failOver();
+    for (const changes of appends) this.append(changes);
+    for (let n = unread; n < this.#batches.length; n++) this.read();
+    this.compact(pass);
+  }
+
+  /** Lists a topic, page by page. Before each of its first reads, a batch is appended and a pass runs. */
+  async list({ repeating, limit, meanwhile }): Promise<void> {
+    if (this.#scanAt !== null) return;
+    const waiting = () =>
+      [...this.waiting.values()].filter(
+        ({ target, rule }) => target !== TARGETS[2] && Boolean(rule) === repeating,
+      );
+    const before = waiting();
+    let throughout = before.map(({ key }) => key);
+    const events = [...meanwhile];
+    const read = async (from, bytes, visit) => {
+      for (const [changes, pass] of events.splice(0, 1)) {
+        this.append(changes);
+        if (pass !== null) this.compact(pass);
+        const keys = new Set(waiting().map(({ key }) => key));
+        throughout = throughout.filter((key) => keys.has(key));
+      }
+      return this.#read({ from, bytes }, (each) => visit(each, each.offset));
+    };
+    const lister = new ShardLister({ timers: { nextTurn: (run) => run() } } as never);
+    const request = { topicId: TOPICS[0], prefix: 't', id: '', maxBytes: READ_BYTES };
+    const listed: string[] = [];
+    for (let position = ''; position !== undefined; ) {
+      const asked = { ...request, repeating, limit, position };
+      const page = await lister.list({ read } as never, this.window, asked);
+      listed.push(...page.schedules.map(({ id }) => `t/${id}`));
+      position = page.position;
+    }
+    const missed = throughout.filter((key) => !listed.includes(key));
+    const twice = before.filter(
+      (entry) =>
+        this.waiting.get(entry.key) === entry &&
+        listed.indexOf(entry.key) !== listed.lastIndexOf(entry.key),
+    );
+    expect([missed, twice]).toEqual([[], []]);
   }
 
   purge(): void {
@@ -78,11 +150,13 @@ class Shard {
   /** One read of a scan or a refill. Returns false if none is needed. */
   read(): boolean {
     if (this.#scanAt !== null) {
-      if (this.#scanAt < this.#batches.length) this.#apply(this.#batches[this.#scanAt++]);
-      else this.#scanAt = null;
+      const batch = this.#batches.find(({ to }) => to > this.#scanAt);
+      if (batch !== undefined) this.#apply(batch);
+      this.#scanAt = batch?.to ?? null;
     } else if (this.#refill !== null) {
       const { reads, wanted } = this.#refill;
-      this.#goOn(reads, reads.next(this.#offer(wanted)));
+      const offer = ({ key, value, offset }) => this.window.offer(key, value, offset);
+      this.#goOn(reads, reads.next(this.#read(wanted, offer).next));
     } else if (this.window.needsRefill()) {
       this.#beginRefill();
     } else {
@@ -134,15 +208,26 @@ class Shard {
       (entry) => !keys.has(entry.key) && this.#dueOf(entry) < missingMs,
     );
     expect([wrong, missed, window.live.totals.count]).toEqual([[], [], this.waiting.size]);
+    // An entry weighs in the one stretch that has its offset. A refill reads none without weight.
+    const offsets = [...this.waiting.values()].map(({ offset }) => offset);
+    const misjudged = window.stretches.all.filter(
+      ({ from, to, weight }, n, all) =>
+        from < all[n - 1]?.to || offsets.some((at) => from <= at && at < to) !== (weight !== 0),
+    );
+    expect(misjudged).toEqual([]);
+  }
+
+  get #endOffset(): number {
+    return this.#batches.at(-1)?.to ?? 0;
   }
 
   #dueOf({ target, dueMs }): number {
     return this.#limits.isRemoved(target) ? 0 : dueMs;
   }
 
-  #apply({ from, to, records }): void {
-    this.window.stretches.addBatch(from, to, records.length * RECORD_BYTES);
-    for (const { key, value, offset } of records) this.window.apply(key, value, offset);
+  #apply(batch): void {
+    this.window.stretches.addBatch(batch.from, batch.to, sizeOf(batch));
+    for (const { key, value, offset } of batch.records) this.window.apply(key, value, offset);
   }
 
   #beginRefill(): void {
@@ -154,26 +239,41 @@ class Shard {
     this.#refill = done ? null : { reads, wanted: value };
   }
 
-  /** Reads whole batches, and at least one. */
-  #offer({ from, bytes }): number {
+  /** Reads whole batches of one segment, and at least one. */
+  #read({ from, bytes }, visit): { next: number; bytes: number } {
     const batches = this.#batches;
     let at = batches.findIndex(({ to }) => to > from);
     let left = bytes;
     do {
-      const { records } = batches[at++];
-      for (const { key, value, offset } of records) this.window.offer(key, value, offset);
-      left -= records.length * RECORD_BYTES;
-    } while (batches[at]?.records.length * RECORD_BYTES <= left);
+      for (const record of batches[at].records) visit(record);
+      left -= sizeOf(batches[at++]);
+    } while (at < batches.length && !batches[at].beginsSegment && sizeOf(batches[at]) <= left);
     this.readBytes += bytes - left;
-    return batches[at - 1].to;
+    return { next: batches[at - 1].to, bytes: bytes - left };
   }
 }
 
 const target = fc.constantFrom(...TARGETS);
-const change = fc.record({
-  key: fc.nat(120).map((n) => `t/${n}`),
-  entry: fc.option(fc.record({ dueMs: fc.nat(30).map((n) => n * 30_000), target }), { freq: 4 }),
+const entry = fc.record({
+  dueMs: fc.nat(30).map((n) => n * 30_000),
+  target,
+  rule: fc.constantFrom(undefined, undefined, '1000 UTC '),
 });
+/** Only with few keys do whole batches become empty. */
+const changesOf = (keys: number) =>
+  fc.array(
+    fc.record({ key: fc.nat(keys).map((n) => `t/${n}`), entry: fc.option(entry, { freq: 4 }) }),
+    { minLength: 1, maxLength: 6 },
+  );
+/** Of the log. From 1 on it is all. */
+const share = fc.nat(20).map((n) => n / 10);
+const pass = fc.record({ known: share, swapped: share, apart: fc.constantFrom(1, 3, 1_000) });
+const listOf = (changes: fc.Arbitrary<unknown>) =>
+  fc.record({
+    repeating: fc.boolean(),
+    limit: fc.constantFrom(1, 3, 100),
+    meanwhile: fc.array(fc.tuple(changes, fc.option(pass)), { maxLength: 3 }),
+  });
 const stepOf = (
   weight: number,
   name: string,
@@ -182,39 +282,49 @@ const stepOf = (
   weight,
   arbitrary: fc.tuple(fc.constant(name), argument),
 });
-const step = fc.oneof(
-  stepOf(30, 'append', fc.array(change, { minLength: 1, maxLength: 6 })),
-  stepOf(30, 'read', fc.integer({ min: 1, max: 4 })),
-  stepOf(8, 'round'),
-  stepOf(8, 'pass', fc.nat(60_000)),
-  stepOf(6, 'hold', target),
-  stepOf(5, 'settle'),
-  stepOf(3, 'compact'),
-  stepOf(2, 'failOver'),
-  stepOf(2, 'failRead'),
-  stepOf(1, 'purge'),
-);
+const stepWith = (changes: fc.Arbitrary<unknown>) =>
+  fc.oneof(
+    stepOf(30, 'append', changes),
+    stepOf(30, 'read', fc.integer({ min: 1, max: 4 })),
+    stepOf(8, 'round'),
+    stepOf(8, 'pass', fc.nat(60_000)),
+    stepOf(6, 'hold', target),
+    stepOf(5, 'settle'),
+    stepOf(5, 'compact', pass),
+    stepOf(3, 'list', listOf(changes)),
+    stepOf(2, 'compactInScan', fc.tuple(fc.array(changes, { maxLength: 6 }), fc.nat(6), pass)),
+    stepOf(1, 'failOver'),
+    stepOf(2, 'failRead'),
+    stepOf(1, 'purge'),
+  );
 
-test('a window gives up each live entry once and in time, whatever happens between its reads', () => {
-  const steps = fc.array(step, { maxLength: 200, size: 'max' });
+test('a window gives up each live entry once and in time, whatever happens between its reads', async () => {
+  const steps = fc.oneof(
+    ...[6, 120].map((keys) => fc.array(stepWith(changesOf(keys)), { maxLength: 200, size: 'max' })),
+  );
   const budget = fc.constantFrom(20, 300, 1_000, 100_000);
-  fc.assert(
-    fc.property(budget, fc.constantFrom(1, 8), steps, (budgetBytes, stretchRecords, drawn) => {
-      const shard = new Shard(budgetBytes, stretchRecords);
-      for (const [name, argument] of drawn) {
-        if (name === 'pass') shard.nowMs += argument;
-        else if (name === 'hold') shard.held.delete(argument) || shard.held.add(argument);
-        else if (name === 'read') for (let n = 0; n < argument; n++) shard.read();
-        else shard[name](argument);
-        shard.check();
-      }
-      shard.held.clear();
-      for (let n = 0; n < 10; n++) {
-        shard.nowMs += 100_000;
-        shard.settle();
-      }
-      expect([shard.waiting.size, shard.window.live.totals.weight]).toEqual([0, 0]);
-    }),
+  await fc.assert(
+    fc.asyncProperty(
+      budget,
+      fc.constantFrom(1, 8),
+      steps,
+      async (budgetBytes, stretchRecords, drawn) => {
+        const shard = new Shard(budgetBytes, stretchRecords);
+        for (const [name, argument] of drawn) {
+          if (name === 'pass') shard.nowMs += argument;
+          else if (name === 'hold') shard.held.delete(argument) || shard.held.add(argument);
+          else if (name === 'read') for (let n = 0; n < argument; n++) shard.read();
+          else await shard[name](argument);
+          shard.check();
+        }
+        shard.held.clear();
+        for (let n = 0; n < 10; n++) {
+          shard.nowMs += 100_000;
+          shard.settle();
+        }
+        expect([shard.waiting.size, shard.window.live.totals.weight]).toEqual([0, 0]);
+      },
+    ),
     { numRuns: effort(1_000) },
   );
 });

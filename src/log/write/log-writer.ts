@@ -105,7 +105,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   async letGo(): Promise<void> {
     try {
       // It must not wait for a commit, as the journal may be waiting for this very handle.
-      await this.#inLane(() => this.disk.letGo());
+      await this.#inLane(() => this.disk.letGo().finally(this.#shared.stalls.begin()));
     } catch {
       // The data directory is out of service, which was reported.
     }

@@ -166,6 +166,15 @@ describe('a log with a batch that only the journal has', () => {
     expect(world.stalls).not.toEqual([]);
   });
 
+  it('reports an fsync that hangs when it gives up its file handle', async () => {
+    const world = await behind();
+    await world.settle(7000);
+    world.machine.disk.plan({ operation: 'sync', path: /orders-0.*\.log/, isStuck: true });
+    void world.log.writer.letGo();
+    await world.settle(30_000);
+    expect(world.directory.isStalled).toBe(true);
+  });
+
   it('leaves the journal, which frees its space, while the disk is nearly full', async () => {
     const world = await behind({ diskFreeMinBytes: 0 });
     const { faults } = world.machine.disk;

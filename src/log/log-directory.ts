@@ -446,6 +446,8 @@ export class LogDirectory {
     const id = { topicId, partition: topicPartition.partition };
     if (isKept) this.#retired.keepDamaged(retiredFolder(name, topicId, 'damaged'), id);
     else this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
+    // A later erasure reaches only the logs that the partition has then.
+    if (!this.#isClosed) await (log instanceof Log ? log : log.log).leaveJournal();
   }
 
   /**

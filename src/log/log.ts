@@ -495,7 +495,7 @@ export class Log {
     const result = await this.#newPass(context)
       .run(dirty)
       .finally(() => this.#rewrites++);
-    if (isErasable(this.config)) await this.#shared.journal.release(this.writer);
+    await this.leaveJournal();
     return result;
   }
 
@@ -655,6 +655,11 @@ export class Log {
   async discard(): Promise<void> {
     await this.abandon();
     await this.writer.voidJournal();
+  }
+
+  /** If records of this log can be erased, resolves when the journal has none of those so far. */
+  async leaveJournal(): Promise<void> {
+    if (isErasable(this.config)) await this.#shared.journal.release(this.writer);
   }
 
   async #raiseStart(startOffset: Offset): Promise<void> {

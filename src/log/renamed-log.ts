@@ -8,7 +8,6 @@ import type { LogShared } from './log-shared.ts';
 import { emptyLog, type LogContent, newDerived } from './log-state.ts';
 import { recoverLog } from './recovery/log-recovery.ts';
 import type { TruncatedTails } from './recovery/truncated-tails.ts';
-import { isErasable } from './topic-config.ts';
 
 /** A smaller log is read again in less time than it takes to save its indexes and snapshots. */
 const SAVED_FROM_BYTES = 1024 * 1024;
@@ -80,7 +79,7 @@ export class RenamedLog {
     const identity = logIdentity(root, this.#place, this.topicId);
     const wasClean = this.checkpoint()?.isClean;
     // An erasure in the next log would not know that the journal has the records, too.
-    if (isErasable(this.#log.config)) await shared.journal.release(this.#log.writer);
+    await this.#log.leaveJournal();
     const content = await limited(() => this.#recover(identity));
     this.#log = new Log(identity, this.#log.config, shared, content);
     // Nothing may be appended while the checkpoints call the log clean.

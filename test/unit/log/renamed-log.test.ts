@@ -137,22 +137,44 @@ test('new logs that wait for their folders hold up no other log', async () => {
   expect(flushed()).toEqual([1, 1, 1, 1]);
 });
 
-test('dead letters that are erased under a new name leave the journal, too', async () => {
+/** A log of dead letters whose second record is in the journal. */
+async function withSecret(): Promise<LogWorld> {
   const world = new LogWorld(1);
   world.config = { ...world.config, ...JOURNAL };
   world.topicConfig = { ...world.topicConfig, hasDeadLetters: true };
   await world.start();
   for (const value of ['kept', 'secret']) await world.appendDurably(keyedBatch([['k', value]]));
-  const { directory, env } = world;
+  expect(await journalHasSecret(world)).toBe(true);
+  return world;
+}
+
+async function journalHasSecret(world: LogWorld): Promise<boolean> {
+  const { files } = world.env;
+  const names = await world.run(files.list(ROOT));
+  for (const name of names.filter((each) => each.startsWith('commit-journal')))
+    if (Buffer.from(await world.run(files.readFile(`${ROOT}/${name}`))).includes('secret'))
+      return true;
+  return false;
+}
+
+test('dead letters that are erased under a new name leave the journal, too', async () => {
+  const world = await withSecret();
+  const { directory } = world;
   await world.run(directory.rename(topicPartition, orders, HIDDEN));
   const log = directory.log(at(HIDDEN))!;
   log.highWatermark = log.logEndOffset;
   expect(await world.run(directory.cleaner.removeRecords(log, async () => new Set([1])))).toBe(
     true,
   );
-  const names = await world.run(env.files.list(ROOT));
-  for (const name of names.filter((each) => each.startsWith('commit-journal'))) {
-    const bytes = await world.run(env.files.readFile(`${ROOT}/${name}`));
-    expect(Buffer.from(bytes).includes('secret'), name).toBe(false);
-  }
+  expect(await journalHasSecret(world)).toBe(false);
 });
+
+test.each(['orders', HIDDEN])(
+  'erasable records leave the journal when their replica is removed as %s',
+  async (name) => {
+    const world = await withSecret();
+    if (name === HIDDEN) void world.directory.rename(topicPartition, orders, HIDDEN);
+    await world.run(world.directory.delete(at(name), orders));
+    expect(await journalHasSecret(world)).toBe(false);
+  },
+);

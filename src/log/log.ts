@@ -400,8 +400,7 @@ export class Log {
 
   /**
    * Deletes the oldest segments by age and size, but none with records at or above the high
-   * watermark. If all records of the active segment are too old, it is closed first. Also expires
-   * derived state.
+   * watermark. Closes the active segment if it has deleted records. Also expires derived state.
    *
    * @param nowMs wall clock time; `null` if the clock cannot be trusted, so that nothing is deleted
    * by time
@@ -413,12 +412,11 @@ export class Log {
     await this.writer.run(async () => {
       const before = await this.#trimmer.expiredBefore(this.#state.config, nowMs, highWatermark);
       const { active, logStartOffset } = this.#state;
-      if (before > logStartOffset) {
-        // If every segment goes, a new empty one must be durable first. It keeps the end offset of
-        // the log.
-        if (active !== undefined && before === active.endOffset) this.roll();
-        await this.writer.flushDurably();
-      }
+      // Only a closed segment can go, and its successor must be durable first. The start may also
+      // have come from the leader or from DeleteRecords.
+      const hasDeleted = active !== undefined && before > active.baseOffset;
+      if (hasDeleted) this.roll();
+      if (hasDeleted || before > logStartOffset) await this.writer.flushDurably();
       await this.#raiseStart(before);
       // The active segment is next, but its times came from headers. They can be rebuilt only once
       // it is closed.

@@ -49,6 +49,23 @@ describe('the start of a log', () => {
     moved.catch(() => {});
   });
 
+  // A follower gets its start from the leader, and may delete nothing by its own retention.
+  it('takes the active segment along at the next check of retention', async () => {
+    const check = () => world.run(world.log.applyRetention(null, offset(0)));
+    await world.run(world.log.advanceLogStart(offset(18)));
+    await check();
+    expect(await bases()).toEqual([18]);
+    await world.run(world.log.advanceLogStart(offset(20)));
+    await check();
+    expect(await bases()).toEqual([18, 24]);
+    await world.appendDurably(makeBatch({ count: 2, valueBytes: 100 }), leaderEpoch(2));
+    await world.run(world.log.advanceLogStart(offset(26)));
+    await check();
+    expect(await bases()).toEqual([26]);
+    await world.crashAndOpen('power');
+    expect(world.log).toMatchObject({ logStartOffset: 26, logEndOffset: 26 });
+  });
+
   it('never moves back', async () => {
     await world.run(world.log.advanceLogStart(offset(9)));
     await world.run(world.log.advanceLogStart(offset(3)));

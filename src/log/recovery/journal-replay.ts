@@ -63,7 +63,7 @@ export async function readJournal(
     !names.includes(named) && (await TruncatedTails.open(files, directory, names)).givesUp(named);
   const unusable = (problem: string): StorageError =>
     new StorageError(
-      `${problem}; it holds acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, write ${named} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files: the node then leads only after it has asked the other replicas for more`,
+      `${problem}; it may hold acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, write ${named} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files: the node then leads only after it has asked the other replicas for more`,
     );
   const damaged = (path: string, problem: string): StorageError =>
     unusable(`${path} is damaged: ${problem}`);

@@ -296,7 +296,7 @@ describe('a missing journal', () => {
 
   it('is refused from its first commit on', async () => {
     const world = await withoutJournal();
-    await expect(world.open()).rejects.toThrow(`${PART} is missing; it holds acknowledged records`);
+    await expect(world.open()).rejects.toThrow(`${PART} is missing; it may hold acknowledged`);
   });
 
   it('is given up when the operator names it, and not when the node has noted a cut', async () => {

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../codec/writer.ts';
-import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
+import { FileError, type FileSystem, type Timer, type Timers } from '../../env/ports.ts';
 import { forEachLimited } from '../../env/serial-lane.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
 import type { StallWatch } from '../disk/stall-watch.ts';
@@ -293,7 +293,12 @@ export class CommitJournal {
     used.isNeeded = false;
     await this.#events.savePoint();
     await file.close();
-    await this.#files.removeFile(file.path);
+    try {
+      await this.#files.removeFile(file.path);
+    } catch (error) {
+      // Someone else has removed it. The files of the logs have its bytes by now.
+      if (!(error instanceof FileError && error.code === 'ENOENT')) throw error;
+    }
     await this.#files.syncDirectory(this.#settings.directory);
     this.#parts = this.#parts.filter((each) => each !== used);
   }

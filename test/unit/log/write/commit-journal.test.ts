@@ -218,6 +218,16 @@ describe('the commit journal', () => {
     await expect(run(journal.release(user))).rejects.toThrow('out of service');
   });
 
+  it.each(['release', 'clear'] as const)('misses no removed part at a %s', async (step) => {
+    const { journal, machine, run, parts, failures } = world();
+    const user = new User();
+    user.settle();
+    await run(journal.append(user, entry(1, 10)));
+    await run(machine.env.files.removeFile((await parts())[0]!));
+    await run(journal[step]());
+    expect([failures, journal.holds(user)]).toEqual([[], false]);
+  });
+
   it('is gone after a clean stop', async () => {
     const { journal, run, parts } = world();
     await run(journal.append(new User(), entry(1, 10)));

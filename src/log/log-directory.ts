@@ -187,6 +187,7 @@ export class LogDirectory {
         {
           onCommit: () => this.#checkpointFile.changed(),
           savePoint: () => this.#checkpointFile.save(),
+          onShortDisk: (isShort) => this.#reportShortDisk(isShort),
         },
       ),
       writeBehind: new WriteBehind(timers),
@@ -547,6 +548,18 @@ export class LogDirectory {
       truncatedTails: this.#truncatedTails,
       limited: (work) => this.#renameLanes[this.#renameSteps++ % RENAMED_AT_A_TIME]!.run(work),
     });
+  }
+
+  #reportShortDisk(isShort: boolean): void {
+    const { config, reporter } = this.#shared;
+    if (config.journalCommitMaxBytes === 0) return;
+    const fields = { path: this.path, journalBytes: config.journalBytes };
+    if (isShort) {
+      reporter.warn(
+        fields,
+        'the disk has no room for the commit journal: each partition fsyncs its own file, which is slower',
+      );
+    } else reporter.info(fields, 'the disk has room for the commit journal again');
   }
 
   #whenFree(name: string): Promise<void> {

@@ -30,6 +30,8 @@ export interface JournalEvents {
   onCommit(): void;
   /** Resolves when `point` is durable. A start then knows which parts there must be. */
   savePoint(): Promise<void>;
+  /** Called when the disk gets too small for the journal, and when it clearly has room again. */
+  onShortDisk(isShort: boolean): void;
 }
 
 /** The entries of the next frame. `done` resolves when they are durable. */
@@ -94,6 +96,7 @@ export class CommitJournal {
   readonly #frame = new ByteWriter();
   #ageTimer: Timer | null = null;
   #fitsDisk = true;
+  #isReportedShort = false;
   #isStopped = false;
 
   constructor(settings: CommitJournalSettings, parts: CommitJournalParts, events: JournalEvents) {
@@ -159,6 +162,11 @@ export class CommitJournal {
     this.#fitsDisk = spareBytes >= 2 * this.#settings.maxBytes;
     // A failure of the disk was reported.
     if (!this.#fitsDisk) this.release().catch(() => {});
+    // The space that the journal frees must not count as the end of the shortage.
+    const isShort = spareBytes < (this.#isReportedShort ? 3 : 2) * this.#settings.maxBytes;
+    if (isShort === this.#isReportedShort) return;
+    this.#isReportedShort = isShort;
+    this.#events.onShortDisk(isShort);
   }
 
   /** Whether the journal has durable entries of this log. */

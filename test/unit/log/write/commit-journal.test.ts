@@ -41,11 +41,13 @@ function world(maxBytes = 1_000_000) {
   let commits = 0;
   const hooks = { savePoint: async (): Promise<void> => {} };
   const stalls: number[] = [];
+  const shortages: boolean[] = [];
   const watch = new StallWatch(env.timers, 100, (ms) => stalls.push(ms));
   const parts = { ...env, health, stalls: watch };
   const journal = new CommitJournal({ directory: '.', maxBytes }, parts, {
     onCommit: () => commits++,
     savePoint: () => hooks.savePoint(),
+    onShortDisk: (isShort) => shortages.push(isShort),
   });
   return {
     machine,
@@ -54,6 +56,7 @@ function world(maxBytes = 1_000_000) {
     wait: (ms = 100) => scheduler.run(scheduler.nowMs + ms),
     failures,
     stalls,
+    shortages,
     commits: () => commits,
     run: <T>(promise: Promise<T>) => scheduler.complete(promise),
     parts: () => scheduler.complete(env.files.list('.')),
@@ -226,6 +229,14 @@ describe('the commit journal', () => {
     await run(machine.env.files.removeFile((await parts())[0]!));
     await run(journal[step]());
     expect([failures, journal.holds(user)]).toEqual([[], false]);
+  });
+
+  it('reports a short disk once, although its own space comes and goes', () => {
+    const { journal, shortages } = world(1000);
+    for (const spareBytes of [2000, 1999, 1500, 2500, 1999]) journal.fitInto(spareBytes);
+    expect(shortages).toEqual([true]);
+    for (const spareBytes of [3000, 2000]) journal.fitInto(spareBytes);
+    expect(shortages).toEqual([true, false]);
   });
 
   it('is gone after a clean stop', async () => {

@@ -243,3 +243,16 @@ it('a setting of the earlier rules is accepted with a warning', async () => {
     },
   ]);
 });
+
+it.each([
+  [1000, ['warn', 'info']],
+  [0, []],
+])('a short disk is logged if the journal is on (commits of %i bytes)', async (bytes, levels) => {
+  const world = await journaling({ diskFreeMinBytes: 0, journalCommitMaxBytes: bytes });
+  for (const journals of [1, 1, 4, 4]) {
+    world.machine.disk.faults.spaceLeft = journals * world.config.journalBytes;
+    await world.run(world.directory.space());
+  }
+  const lines = world.reports.filter(({ message }) => message.includes('for the commit journal'));
+  expect(lines.map(({ level }) => level)).toEqual(levels);
+});

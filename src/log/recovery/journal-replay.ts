@@ -35,6 +35,8 @@ export interface FoundJournal {
    * journal ends cleanly.
    */
   readonly torn: { readonly where: string; readonly bytes: number } | null;
+  /** The operator has removed it, and named it in `cut-tails`. */
+  readonly isGivenUp: boolean;
   /** The number for the next part. No earlier part had it. */
   readonly nextNumber: number;
   /** Writes that may be missing in the files of a log, oldest first. */
@@ -103,6 +105,7 @@ export async function readJournal(
   }
   return {
     torn: isGivenUp ? { where: `${directory}/${named}`, bytes: checkpointed.position } : torn,
+    isGivenUp,
     parts: numbered.map(({ name }) => name),
     nextNumber: Math.max(newest, numbered.at(-1)?.number ?? 0) + 1,
     writesOf: (key) => writes.get(nameOf(key)) ?? [],

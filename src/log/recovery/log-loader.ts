@@ -23,6 +23,9 @@ import { RecoveryProgress, type RecoveryState } from './recovery-progress.ts';
 import { readTopicId } from './topic-id-file.ts';
 import { ALL_LOGS, TruncatedTails } from './truncated-tails.ts';
 
+const GIVEN_UP =
+  'the commit journal is given up: acknowledged records may be lost, unless another replica has them';
+
 /** Tells the loader which topics exist. */
 export interface LoaderOwner {
   /**
@@ -98,7 +101,8 @@ export class LogLoader {
       unsyncedTopics,
     } = await readCheckpoints(files, path);
     const journal = await readJournal(files, path, journaled);
-    if (journal.torn !== null) this.#reporter.warn(journal.torn, TORN_TAIL);
+    if (journal.torn !== null)
+      this.#reporter.warn(journal.torn, journal.isGivenUp ? GIVEN_UP : TORN_TAIL);
     // Folders are emptied only after their new names are durable. An emptied folder under its old
     // name would look like a damaged log.
     const renamed = Promise.withResolvers<void>();

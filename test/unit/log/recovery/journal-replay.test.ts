@@ -306,6 +306,9 @@ describe('a missing journal', () => {
     await expect(world.open()).rejects.toThrow(`write ${PART} into a file cut-tails`);
     await change(world, 'cut-tails', () => Buffer.from(`${PART}\r\n`));
     await world.open();
+    expect(world.reports.map(({ message }) => message)).toContainEqual(
+      expect.stringContaining('given up: acknowledged records may be lost'),
+    );
     expect(world.log.logEndOffset).toBe(1);
     expect(world.directory.hasTruncatedTail(topicPartition)).toBe(true);
   });

@@ -3,6 +3,7 @@ import { FileError, type FileSystem } from '../env/ports.ts';
 import { parseFolder, parseOffsetFile } from '../log/format/file-names.ts';
 import type { JournalWrite } from '../log/format/journal-format.ts';
 import { inspectJournal, writesOfFolder } from '../log/recovery/inspect-journal.ts';
+import type { FoundJournal } from '../log/recovery/journal-replay.ts';
 import { CommandError, ExitCode } from './exit-code.ts';
 
 /** The folder of a partition, with the totals of its segments. */
@@ -43,7 +44,7 @@ export async function findPartitionFolders(
 /** The commit journal of the data directory that holds a partition's folder. */
 export interface JournalOfFolders {
   readonly directory: string;
-  /** Why the journal cannot be read. */
+  /** Why the journal, or its end, cannot be read. */
   readonly problem: string | undefined;
   /** What the segments of a folder may lack. */
   writesOf(folder: PartitionFolder): Promise<readonly JournalWrite[]>;
@@ -57,12 +58,18 @@ export async function findJournal(
   const journal = (await mayList(files, directory)) && (await inspectJournal(files, directory));
   return {
     directory,
-    problem: typeof journal === 'string' ? journal : undefined,
+    problem: journal === false ? undefined : problemOf(journal),
     writesOf: async ({ path }) =>
       typeof journal === 'object'
         ? await writesOfFolder(files, journal, { path, name: basename(resolve(path)) })
         : [],
   };
+}
+
+function problemOf(journal: FoundJournal | string): string | undefined {
+  if (typeof journal === 'string') return journal;
+  if (journal.torn === null || journal.isGivenUp) return undefined;
+  return `the commit journal is torn or damaged in ${journal.torn.where}; the next start cuts it there`;
 }
 
 /** The user may have the right to read only the partition. */

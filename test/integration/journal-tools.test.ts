@@ -34,6 +34,11 @@ test('the log tools read what only the journal of a killed node has, and verify 
   expect(await command(['log', 'verify', data])).toMatchObject({ code: 0, stderr: '' });
   const journal = `${data}/${readdirSync(data).find((name) => name.startsWith('commit-journal'))}`;
   const bytes = readFileSync(journal);
+  writeFileSync(journal, Buffer.concat([bytes, Buffer.from('torn')]));
+  expect(await command(['log', 'verify', data])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining(`torn or damaged in ${journal} at byte`),
+  });
   bytes[100] ^= 1;
   writeFileSync(journal, bytes);
   const { code, stdout } = await command(['log', 'verify', data]);

@@ -14,9 +14,15 @@ export async function inspectJournal(
   files: FileSystem,
   directory: string,
 ): Promise<FoundJournal | string> {
+  const read = async (): Promise<FoundJournal> =>
+    await readJournal(files, directory, (await readCheckpoints(files, directory)).journal);
   for (let attempt = 1; ; attempt++) {
     try {
-      return await readJournal(files, directory, (await readCheckpoints(files, directory)).journal);
+      const first = await read();
+      if (first.torn === null) return first;
+      // A frame looks torn while a running node writes it. Only a tear that stays in place is one.
+      const second = await read();
+      return second.torn?.where === first.torn.where ? second : { ...second, torn: null };
     } catch (error) {
       if (!(error instanceof StorageError || error instanceof FileError)) throw error;
       if (attempt === ATTEMPTS) return error.message;

@@ -1,6 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { decodeChecked, encodeChecked } from '../../../../src/log/format/checked-file.ts';
 import { NO_JOURNAL } from '../../../../src/log/format/journal-format.ts';
+import { inspectJournal } from '../../../../src/log/recovery/inspect-journal.ts';
 import { readJournal } from '../../../../src/log/recovery/journal-replay.ts';
 import { offset, topicId } from '../../../../src/model/ids.ts';
 import { epoch0, JOURNAL, LogWorld, makeBatch, ROOT, topicPartition } from '../log-world.ts';
@@ -236,6 +237,27 @@ describe('a damaged journal', () => {
     world.crash('power');
     await change(world, PART, (part) => part.subarray(0, endOf(part)));
     expect((await world.run(readJournal(world.env.files, ROOT, NO_JOURNAL))).torn).toBeNull();
+  });
+
+  it.each([
+    ['stays in place', 0, true],
+    ['moves on, as a node writes', makeBatch().length, false],
+  ])('is torn for a tool only if it stays so: a tear that %s', async (_, earlier, isTorn) => {
+    const world = await journaled();
+    world.crash('process');
+    await change(world, PART, (bytes) => bytes.subarray(0, endOf(bytes) - 1));
+    const { files } = world.env;
+    const readFile = files.readFile.bind(files);
+    let reads = 0;
+    vi.spyOn(files, 'readFile').mockImplementation(async (path) => {
+      const bytes = await readFile(path);
+      return path.endsWith(PART) && reads++ === 0
+        ? bytes.subarray(0, bytes.length - 2 * earlier)
+        : bytes;
+    });
+    expect(await world.run(inspectJournal(files, ROOT))).toMatchObject({
+      torn: isTorn ? expect.anything() : null,
+    });
   });
 
   it('notes a cut although an empty part follows', async () => {

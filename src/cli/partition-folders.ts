@@ -1,6 +1,7 @@
+import { realpath } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
 import { FileError, type FileSystem } from '../env/ports.ts';
-import { parseFolder, parseOffsetFile } from '../log/format/file-names.ts';
+import { CHECKPOINT_FILE, parseFolder, parseOffsetFile } from '../log/format/file-names.ts';
 import type { JournalWrite } from '../log/format/journal-format.ts';
 import { inspectJournal, writesOfFolder } from '../log/recovery/inspect-journal.ts';
 import type { FoundJournal } from '../log/recovery/journal-replay.ts';
@@ -54,16 +55,26 @@ export async function findJournal(
   files: FileSystem,
   partition: PartitionFolder,
 ): Promise<JournalOfFolders> {
-  const directory = dirname(resolve(partition.path));
+  const directory = dirname(await homeOf(files, partition));
   const journal = (await mayList(files, directory)) && (await inspectJournal(files, directory));
   return {
     directory,
     problem: journal === false ? undefined : problemOf(journal),
-    writesOf: async ({ path }) =>
-      typeof journal === 'object'
-        ? await writesOfFolder(files, journal, { path, name: basename(resolve(path)) })
-        : [],
+    async writesOf(folder) {
+      const path = await homeOf(files, folder);
+      if (typeof journal !== 'object' || dirname(path) !== directory) return [];
+      return await writesOfFolder(files, journal, { path, name: basename(path) });
+    },
   };
+}
+
+/** The path by which its node knows a folder. A link is followed, unless a data directory has it. */
+async function homeOf(files: FileSystem, folder: PartitionFolder): Promise<string> {
+  const path = resolve(folder.path);
+  const parent = dirname(path);
+  const isHome =
+    (await mayList(files, parent)) && (await files.stat(`${parent}/${CHECKPOINT_FILE}`));
+  return isHome ? path : await realpath(path).catch(() => path);
 }
 
 function problemOf(journal: FoundJournal | string): string | undefined {

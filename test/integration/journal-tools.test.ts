@@ -1,4 +1,12 @@
-import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { expect, test } from 'vitest';
 import { connect } from '../../src/client/main.ts';
 import { NodeFiles } from '../../src/env/node-files.ts';
@@ -31,6 +39,14 @@ test('the log tools read what only the journal of a killed node has, and verify 
   expect(dump.stdout.match(/(?<="value":")v\d+/g)).toEqual(
     Array.from({ length: sent }, (_, n) => `v${n}`),
   );
+  // A link to the folder, and a link in its place.
+  const valuesIn = async (path: string) =>
+    (await command(['log', 'dump', '--records', path])).stdout.match(/"value":"v/g);
+  symlinkSync(`${data}/t-0`, `${folder.path}/link`, 'junction');
+  expect(await valuesIn(`${folder.path}/link`)).toHaveLength(sent);
+  renameSync(`${data}/t-0`, `${folder.path}/moved`);
+  symlinkSync(`${folder.path}/moved`, `${data}/t-0`, 'junction');
+  expect(await valuesIn(`${data}/t-0`)).toHaveLength(sent);
   expect(await command(['log', 'verify', data])).toMatchObject({ code: 0, stderr: '' });
   const journal = `${data}/${readdirSync(data).find((name) => name.startsWith('commit-journal'))}`;
   const bytes = readFileSync(journal);

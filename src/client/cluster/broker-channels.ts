@@ -41,8 +41,8 @@ export class BrokerChannels {
   readonly #routes: BrokerRoutes;
   /** Address of the broker that has answered last. */
   #answered = '';
-  /** Failures since that answer. Each one moves on to the next broker. */
-  #failures = 0;
+  /** Addresses that have failed or left service since their last answer, the latest last. */
+  readonly #failed = new Set<string>();
   /** Empty until an answer has named it. */
   #clusterId = '';
   #closed = false;
@@ -63,7 +63,11 @@ export class BrokerChannels {
 
   /** Stores the addresses of the cluster's brokers. */
   learn(brokers: readonly Broker[]): void {
-    if (brokers.length > 0) this.#routes.learn(brokers);
+    if (brokers.length === 0) return;
+    const before = this.#routes.names;
+    this.#routes.learn(brokers);
+    const { names } = this.#routes;
+    for (const name of before) if (!names.includes(name)) this.#failed.add(name);
   }
 
   /** The brokers that were in service at the last answer. */
@@ -95,11 +99,14 @@ export class BrokerChannels {
     const maxWaitMs = Math.min(STRANGER_MAX_WAIT_MS, options.timeoutMs / 2);
     let strangersFromMs: number | undefined;
     const strangers = new Set<string>();
+    const tried = new Set<string>();
     let refusal: RpcError | undefined;
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       if (this.#closed) throw closedError('client');
-      const { leftMs, attempt } = retry;
-      const { channel, address } = this.#candidate(options, attempt);
+      const { leftMs } = retry;
+      const order = this.#order(options);
+      const address = order.find((each) => !tried.has(each)) ?? order[0]!;
+      const channel = this.#routes.at(address);
       try {
         const timeoutMs = Math.max(1, Math.min(leftMs, options.attemptTimeoutMs ?? leftMs));
         const answer = await callOnce(channel, method, request, { timeoutMs, signal });
@@ -118,9 +125,12 @@ export class BrokerChannels {
       } catch (error) {
         signal?.throwIfAborted();
         if (this.#closed) throw closedError('client');
-        this.#failures++;
+        this.#failed.delete(address);
+        this.#failed.add(address);
+        tried.add(address);
         // The call pauses only when each broker has had its turn.
-        if (this.#failures % this.#candidates.length !== 0) retry.pauseMs = 0;
+        if (this.#candidates.every((each) => tried.has(each))) tried.clear();
+        else retry.pauseMs = 0;
         const subject = `${nameOf(method)} at ${address}`;
         if (!isRetriable(error) || errorOfRpcStatus(error.status).name === options.final)
           throw errorOfCall(error, subject);
@@ -205,7 +215,7 @@ export class BrokerChannels {
   #hasAnswered(address: string): void {
     this.#routes.hasAnswered(address);
     this.#answered = address;
-    this.#failures = 0;
+    this.#failed.delete(address);
   }
 
   /** The known brokers, then the bootstrap addresses: all brokers may have moved. */
@@ -213,28 +223,25 @@ export class BrokerChannels {
     return [...new Set([...this.#routes.names, ...this.#settings.bootstrap])];
   }
 
-  #candidate(
-    { doubted = new Set(), skipped = 0 }: BrokerCallOptions,
-    attempt: number,
-  ): {
-    channel: Pick<Channel, 'unary'>;
-    address: string;
-  } {
+  /** The order in which a call tries the candidates. */
+  #order({ doubted = new Set(), skipped = 0 }: BrokerCallOptions): string[] {
     const avoided = new Set([...doubted].map((nodeId) => this.#routes.nameOf(nodeId)));
     const candidates = this.#candidates;
-    const others = candidates.filter((address) => !avoided.has(address));
-    // When all others have failed, only a doubted node can still name the brokers that have
-    // replaced them.
-    const rest = candidates.filter((address) => avoided.has(address));
-    const isTurnOfRest = rest.length > 0 && attempt % (others.length + 1) === others.length;
-    const all = isTurnOfRest ? rest : others;
     // A given address may be another name of a doubted node.
     const isAlias = doubted.size > 0 && !this.#routes.names.includes(this.#answered);
-    const first = isAlias ? 0 : Math.max(0, all.indexOf(this.#answered));
-    const address = all[(first + skipped + this.#failures) % all.length]!;
-    return { channel: this.#routes.at(address), address };
+    const first = isAlias ? 0 : Math.max(0, candidates.indexOf(this.#answered));
+    const failed = [...this.#failed];
+    const others = rotated(candidates, first)
+      .filter((address) => !avoided.has(address))
+      .sort((a, b) => failed.indexOf(a) - failed.indexOf(b));
+    // When all others have failed, only a doubted node can still name the brokers that have
+    // replaced them.
+    return [...rotated(others, skipped), ...candidates.filter((address) => avoided.has(address))];
   }
 }
+
+const rotated = (all: readonly string[], by: number): string[] =>
+  all.map((_, at) => all[(at + by) % all.length]!);
 
 const unreachable = (addresses: readonly string[], errors: readonly unknown[]): VarveError => {
   const failures = addresses.map((address, at) => `${address} (${(errors[at] as Error).message})`);

@@ -160,3 +160,42 @@ test('a call that runs out of time names the last refusal of a broker', async ()
   const asked = channels.callAny(adminMethods.getCapabilities, {}, { timeoutMs: 1000 });
   await expect(run(asked)).rejects.toThrow('repeated after "no majority": no answer');
 });
+
+/** Brokers `a:1`, `b:1` and `c:1`, of which the first answers nothing. */
+async function withSilentBroker(earlyMs = 0) {
+  const { env, wire, run, pass } = await brokerWorld();
+  const asked: string[] = [];
+  const late = new RpcError({ code: RpcCode.DEADLINE_EXCEEDED, message: 'no answer' });
+  const channels = new BrokerChannels({ bootstrap: ['a:1', 'b:1', 'c:1'] }, env, {
+    connect: (address, options) => ({
+      unary: (path, request, limits) => {
+        asked.push(address);
+        if (address !== 'a:1')
+          return wire.connect('127.0.0.1:9095', options).unary(path, request, limits);
+        return new Promise((_, reject) =>
+          env.timers.after(limits.timeoutMs - earlyMs, () => reject(late)),
+        );
+      },
+    }),
+  });
+  const ask = (options) => channels.callAny(adminMethods.getCapabilities, {}, options);
+  return { asked, ask, channels, run, pass };
+}
+
+test('calls that fail together do not return to the silent broker, nor do later ones', async () => {
+  const { asked, ask, run } = await withSilentBroker();
+  const options = { timeoutMs: 10_000, attemptTimeoutMs: 1000 };
+  await run(Promise.all([ask(options), ask(options), ask(options)]));
+  await run(ask(options));
+  expect(asked.lastIndexOf('a:1')).toBe(2);
+});
+
+test('a given address is not asked first once its broker has left service', async () => {
+  const { asked, ask, channels, run } = await withSilentBroker();
+  const brokers = ['a', 'b'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' }));
+  channels.learn(brokers.toReversed());
+  await run(ask({ timeoutMs: 1000 }));
+  channels.learn(brokers.slice(0, 1));
+  await run(ask({ timeoutMs: 5000, attemptTimeoutMs: 1000 }));
+  expect(asked).toEqual(['b:1', 'c:1']);
+});

@@ -27,6 +27,8 @@ export interface BrokerCallOptions {
 
 /** How long to wait for one broker before calling the next in parallel. */
 const HEAD_START_MS = 500;
+/** With less time left, an attempt would only blame a broker that had no chance to answer. */
+const MIN_ATTEMPT_MS = 5;
 /** How long a call keeps trying while a node of a different cluster answers. */
 const STRANGER_MAX_WAIT_MS = 10_000;
 
@@ -138,7 +140,8 @@ export class BrokerChannels {
         if (error.status.errorCode !== undefined) refusal = error;
         // The last attempt may have had too little time to learn the reason.
         const reason = refusal && refusal !== error ? `, repeated after "${refusal.message}"` : '';
-        if (retry.isLast) throw errorOfCall(error, subject + reason);
+        if (retry.isLast || retry.leftMs < MIN_ATTEMPT_MS)
+          throw errorOfCall(error, subject + reason);
       }
     }
   }

@@ -199,3 +199,9 @@ test('a given address is not asked first once its broker has left service', asyn
   await run(ask({ timeoutMs: 5000, attemptTimeoutMs: 1000 }));
   expect(asked).toEqual(['b:1', 'c:1']);
 });
+
+test('a call that runs out of time names the silent broker, also if its timer is early', async () => {
+  const { asked, ask, run } = await withSilentBroker(1);
+  await expect(run(ask({ timeoutMs: 2000 }))).rejects.toThrow('at a:1: no answer');
+  expect(asked).toEqual(['a:1']);
+});

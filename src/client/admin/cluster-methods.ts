@@ -11,7 +11,10 @@ export function clusterMethods(calls: AdminCalls, admin: Admin): ClusterMethods 
     async describeCluster(options = {}) {
       calls.check('describeCluster', options, 'confirmed');
       const { confirmed } = options;
-      return await calls.call(adminMethods.describeCluster, { confirmed }, options);
+      const cluster = await calls.call(adminMethods.describeCluster, { confirmed }, options);
+      // If this broker hangs at the next health check, the others can say that it is fenced.
+      calls.channels.learn(cluster.brokers);
+      return cluster;
     },
 
     async surveyCluster(options = {}) {

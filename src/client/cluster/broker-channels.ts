@@ -9,12 +9,16 @@ import { argumentError, closedError, errorOfCall, VarveError } from '../errors.t
 import { Retry } from '../retry.ts';
 import { BrokerRoutes, type BrokerRoutesSettings, type HostNode } from './broker-routes.ts';
 import type { LoginTransport } from './client-login.ts';
+import { FenceWatch } from './fence-watch.ts';
 
 export interface BrokerCallOptions {
   /** Called when an attempt that a broker may have got is repeated or given up. */
   readonly onUnsure?: () => void;
   readonly timeoutMs: number;
-  /** Time limit per broker before the next is tried; the whole time by default. */
+  /**
+   * Time limit per broker before the next is tried; the whole time by default. Only for calls that
+   * are safe to repeat. With it, an attempt also ends when its broker is fenced.
+   */
   readonly attemptTimeoutMs?: number;
   /** Nodes that are asked only if there are no others. */
   readonly doubted?: ReadonlySet<number>;
@@ -25,8 +29,12 @@ export interface BrokerCallOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+type AttemptOptions = Pick<BrokerCallOptions, 'timeoutMs' | 'attemptTimeoutMs' | 'signal'>;
+
 /** How long to wait for one broker before calling the next in parallel. */
 const HEAD_START_MS = 500;
+/** How often a call that has waited for `HEAD_START_MS` asks whether its broker is fenced. */
+const WATCH_MS = 200;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
 /** How long a call keeps trying while a node of a different cluster answers. */
@@ -45,6 +53,8 @@ export class BrokerChannels {
   #answered = '';
   /** Addresses that have failed or left service since their last answer, the latest last. */
   readonly #failed = new Set<string>();
+  /** The node that was last known at each address. */
+  readonly #nodeAt = new Map<string, number>();
   /** Empty until an answer has named it. */
   #clusterId = '';
   #closed = false;
@@ -70,6 +80,7 @@ export class BrokerChannels {
     this.#routes.learn(brokers);
     const { names } = this.#routes;
     for (const name of before) if (!names.includes(name)) this.#failed.add(name);
+    for (const { nodeId } of brokers) this.#nodeAt.set(this.#routes.nameOf(nodeId)!, nodeId);
   }
 
   /** The brokers that were in service at the last answer. */
@@ -105,13 +116,13 @@ export class BrokerChannels {
     let refusal: RpcError | undefined;
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       if (this.#closed) throw closedError('client');
-      const { leftMs } = retry;
       const order = this.#order(options);
       const address = order.find((each) => !tried.has(each)) ?? order[0]!;
       const channel = this.#routes.at(address);
       try {
-        const timeoutMs = Math.max(1, Math.min(leftMs, options.attemptTimeoutMs ?? leftMs));
-        const answer = await callOnce(channel, method, request, { timeoutMs, signal });
+        const limits = { ...options, timeoutMs: retry.leftMs };
+        const nodeId = this.#nodeAt.get(address);
+        const answer = await this.#attempt(nodeId, channel, method, request, limits);
         const clusterId = clusterIdOf(answer) || this.#clusterId;
         if (this.#clusterId !== '' && clusterId !== this.#clusterId) {
           // The cluster was replaced or recovered if none of its nodes is left.
@@ -151,12 +162,12 @@ export class BrokerChannels {
     nodeId: number,
     method: Method<Request, Response>,
     request: Request,
-    options: Pick<BrokerCallOptions, 'timeoutMs' | 'signal'>,
+    options: AttemptOptions,
   ): Promise<Response> {
     const channel = this.channelOf(nodeId);
     if (channel === undefined) throw closedError('client');
     try {
-      return await callOnce(channel, method, request, options);
+      return await this.#attempt(nodeId, channel, method, request, options);
     } catch (error) {
       options.signal?.throwIfAborted();
       if (this.#closed) throw closedError('client');
@@ -187,7 +198,11 @@ export class BrokerChannels {
       const headStart = this.#env.timers.after(HEAD_START_MS, next);
       try {
         const channel = this.#routes.at(bootstrap[at]!);
-        answer.resolve(await callOnce(channel, method, request, { ...options, signal }));
+        const response = await callOnce(channel, method, request, { ...options, signal });
+        answer.resolve(response);
+        // The node may advertise another name than the program has given.
+        const { nodeId } = response as { readonly nodeId?: number };
+        if (nodeId !== undefined) this.#nodeAt.set(bootstrap[at]!, nodeId);
         this.#hasAnswered(bootstrap[at]!);
       } catch (error) {
         errors[at] = error;
@@ -213,6 +228,39 @@ export class BrokerChannels {
     this.#closed = true;
     this.#transport.close?.();
     await this.#routes.close();
+  }
+
+  async #attempt<Request, Response>(
+    nodeId: number | undefined,
+    channel: Pick<Channel, 'unary'>,
+    method: Method<Request, Response>,
+    request: Request,
+    options: AttemptOptions,
+  ): Promise<Response> {
+    const { attemptTimeoutMs, signal } = options;
+    if (attemptTimeoutMs === undefined) return await callOnce(channel, method, request, options);
+    const { clock } = this.#env;
+    const silentFromMs = clock.monotonicMs() + HEAD_START_MS;
+    const over = new AbortController();
+    const abort = (): void => over.abort();
+    const watch = new FenceWatch(WATCH_MS, this.#env, this, {
+      silent: () => (nodeId === undefined || clock.monotonicMs() < silentFromMs ? [] : [nodeId]),
+      onFenced: abort,
+    });
+    signal?.throwIfAborted();
+    signal?.addEventListener('abort', abort);
+    watch.begin();
+    try {
+      const timeoutMs = Math.min(options.timeoutMs, attemptTimeoutMs);
+      return await callOnce(channel, method, request, { timeoutMs, signal: over.signal });
+    } catch (error) {
+      if (!over.signal.aborted) throw error;
+      const message = `no answer, and broker ${nodeId} is out of service`;
+      throw new RpcError({ code: RpcCode.UNAVAILABLE, message });
+    } finally {
+      watch.close();
+      signal?.removeEventListener('abort', abort);
+    }
   }
 
   #hasAnswered(address: string): void {

@@ -153,7 +153,7 @@ export class CoordinatorCalls {
     request: Request,
     { timeoutMs, signal }: Limits,
   ): Promise<Response> {
-    const limits = { timeoutMs: Math.min(timeoutMs, ATTEMPT_TIMEOUT_MS), signal };
+    const limits = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, signal };
     return this.#channels.callNode(nodeId, method, request, limits);
   }
 

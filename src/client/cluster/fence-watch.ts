@@ -1,7 +1,20 @@
 import { adminMethods } from '../../rpc/api/services.ts';
+import type { Method } from '../../rpc/method.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { every } from '../every.ts';
-import type { BrokerChannels } from './broker-channels.ts';
+import type { HostNode } from './broker-routes.ts';
+
+/** The part of `BrokerChannels` that a watch uses. */
+interface Witnesses {
+  readonly host: HostNode | undefined;
+  readonly nodeIds: readonly number[];
+  callNode<Request, Response>(
+    nodeId: number,
+    method: Method<Request, Response>,
+    request: Request,
+    options: { readonly timeoutMs: number },
+  ): Promise<Response>;
+}
 
 export interface Watched {
   /** The brokers that have been silent for a while; undefined ends the watch until `begin`. */
@@ -19,12 +32,12 @@ const ASK_TIMEOUT_MS = 1000;
 export class FenceWatch {
   readonly #everyMs: number;
   readonly #env: ClientEnv;
-  readonly #channels: BrokerChannels;
+  readonly #channels: Witnesses;
   readonly #watched: Watched;
   #stop: (() => void) | undefined;
   #turn = 0;
 
-  constructor(everyMs: number, env: ClientEnv, channels: BrokerChannels, watched: Watched) {
+  constructor(everyMs: number, env: ClientEnv, channels: Witnesses, watched: Watched) {
     this.#everyMs = everyMs;
     this.#env = env;
     this.#channels = channels;
@@ -61,10 +74,10 @@ export class FenceWatch {
 }
 
 /** By client and witness, the questions of this turn of the event loop. */
-const questions = new WeakMap<BrokerChannels, Map<number, Promise<number[]>>>();
+const questions = new WeakMap<Witnesses, Map<number, Promise<number[]>>>();
 
 /** All watches of a client that ask a broker in the same turn share one call. Never rejects. */
-function fencedAt(channels: BrokerChannels, witness: number): Promise<number[]> {
+function fencedAt(channels: Witnesses, witness: number): Promise<number[]> {
   if (!questions.has(channels)) {
     questions.set(channels, new Map());
     void Promise.resolve().then(() => questions.delete(channels));

@@ -73,3 +73,53 @@ test('idle consumers share their questions', async () => {
   const count = (name) => wire.calls.slice(before).filter((each) => each === name).length;
   expect([count('DescribeCluster'), count('DescribeTopics')]).toEqual([60, 1]);
 });
+
+/** A client that is connected to broker `id`. */
+async function clientAt(id: number) {
+  const cluster = await ServerCluster.started(7);
+  const parts = { env: cluster.clients.env, transport: cluster.transport };
+  const client = await cluster.run(openClient({ brokers: [`${hostOf(id)}:9095`] }, parts));
+  await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 3 }));
+  /** Whether `call` succeeds within 4 s of virtual time after the broker has stopped. */
+  const goesOn = async (call: () => Promise<unknown>) => {
+    await cluster.run(call());
+    faults.hangs(cluster, id);
+    let isDone = false;
+    void call().then(() => (isDone = true));
+    await cluster.pass(4000);
+    return isDone;
+  };
+  return { cluster, client, goesOn };
+}
+
+test.each([1, 2, 3])('a health check leaves broker %i once it is fenced', async (id) => {
+  const { client, goesOn } = await clientAt(id);
+  expect(await goesOn(() => client.admin().describeCluster())).toBe(true);
+});
+
+test.each([1, 2, 3])('a schedule leaves broker %i once it is fenced', async (id) => {
+  const { client, goesOn } = await clientAt(id);
+  const producer = client.producer();
+  expect(await goesOn(() => producer.schedule({ topic: 't', value: 'x', delayMs: 1 }))).toBe(true);
+});
+
+test.each([1, 2, 3])('a commit leaves broker %i once it is fenced', async (id) => {
+  const { cluster, client } = await clientAt(id);
+  let frozenMs = 0;
+  const { clock } = cluster.clients.env;
+  const committed = client.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
+    await transaction.send({ topic: 't', value: 'x' });
+    faults.hangs(cluster, id);
+    frozenMs = clock.monotonicMs();
+  });
+  await cluster.run(committed);
+  expect(clock.monotonicMs() - frozenMs).toBeLessThan(4000);
+});
+
+test('a change is not repeated when its broker is fenced', async () => {
+  const { cluster, client } = await clientAt(1);
+  await cluster.run(client.admin().describeCluster());
+  faults.hangs(cluster, 1);
+  const created = client.admin().createTopic({ name: 'u' }, { timeoutMs: 10_000 });
+  await expect(cluster.run(created)).rejects.toMatchObject({ code: 'REQUEST_TIMED_OUT' });
+});

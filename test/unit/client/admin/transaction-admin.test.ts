@@ -62,3 +62,18 @@ test('a hanging transaction is aborted at its leader, also if the answer is lost
     await codeOf({ topic: 'none' }),
   ]).toEqual([...['INVALID_TXN_STATE', 'INVALID_ARGUMENT', 'UNKNOWN_TOPIC_OR_PARTITION']]);
 });
+
+test('a deletion of all records takes those that were just committed', async () => {
+  for (const leaderId of [1, 2]) {
+    const { admin, run, producer, values, sleep, cluster } = await transactionWorld(1, {
+      nodes: 2,
+    });
+    await cluster.move('out', 0, leaderId);
+    await run(producer().transaction((tx) => tx.send({ topic: 'out', value: 1 })));
+    const [deleted] = await run(
+      admin.deleteRecords([{ topic: 'out', partition: 0, beforeOffset: -1 }]),
+    );
+    await run(sleep(100));
+    expect([deleted!.error, await values()]).toEqual([undefined, []]);
+  }
+});

@@ -115,8 +115,8 @@ async function startRun(
         return waiting + running + retrying + obstacles.length === 0;
       });
       await Promise.all([reader, member, worker].map(interrupt));
-      strictEqual((await valuesOf(client, topic)).length, sent.length, `records in ${topic}`);
       expectInKeyOrder(`the reader of ${topic}`, reader.lines, sent);
+      strictEqual((await valuesOf(client, topic)).length, sent.length, `records in ${topic}`);
       // After a kill, members and workers may get records again.
       expectInKeyOrder(`the member of ${topic}`, new Set(member.lines), sent);
       deepStrictEqual(

@@ -81,6 +81,8 @@ test('a search ends at its time limit although only the first of its partitions 
   cluster.servers.wires.cut('clients', hostOf(2));
   const startMs = elapsedMs();
   const { code } = await failure(client.findByKey('clicks', 'k', { timeoutMs: 300 }));
+  expect(code).toBe('REQUEST_TIMED_OUT');
   // A simulated timer is up to 1.5 ms late.
-  expect([code, elapsedMs() - startMs]).toEqual(['REQUEST_TIMED_OUT', expect.closeTo(300, -1)]);
+  expect(elapsedMs() - startMs).toBeGreaterThanOrEqual(299.5);
+  expect(elapsedMs() - startMs).toBeLessThanOrEqual(301.5);
 });

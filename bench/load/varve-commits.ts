@@ -1,4 +1,4 @@
-import { connect } from '../../src/client/main.ts';
+import { type Client, connect, type TransactionalProducer } from '../../src/client/main.ts';
 import { type OpenCommits, readerOf, runCommits, type TextRecord } from './commits.ts';
 import type { LoadJob } from './job.ts';
 import { ensureTopic, TOPIC } from './topic.ts';
@@ -21,11 +21,28 @@ const open: OpenCommits = async (job, onRecord) => {
   const ofTopic = (records: readonly TextRecord[]) =>
     records.map(({ partition, value }) => ({ topic: TOPIC, partition, value }));
   if (job.isTransactional) {
-    const producer = client.producer({ lingerMs: 0, transactionalId: 'bench' });
+    const producer = await coordinatedElsewhere(client);
     return (records) => producer.transaction((tx) => tx.sendBatch(ofTopic(records)));
   }
   const producer = client.producer({ lingerMs: 0 });
   return (records) => producer.sendBatch(ofTopic(records));
 };
+
+/**
+ * A producer whose coordinator does not lead the first partition. One node in both roles saves
+ * messages, so chance would else decide a comparison.
+ */
+async function coordinatedElsewhere(client: Client): Promise<TransactionalProducer> {
+  const admin = client.admin();
+  for (let attempt = 0; ; attempt++) {
+    const transactionalId = `bench-${attempt}`;
+    const producer = client.producer({ lingerMs: 0, transactionalId });
+    await producer.transaction((tx) => tx.send({ topic: TOPIC, partition: 0, value: '' }));
+    const { coordinatorId } = await admin.describeTransaction(transactionalId);
+    const { partitions } = await admin.describeTopic(TOPIC);
+    if (coordinatorId !== partitions[0]!.leaderId) return producer;
+    await producer.close();
+  }
+}
 
 export const commits = (job: LoadJob): Promise<object> => runCommits(job, open);

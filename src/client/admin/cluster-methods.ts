@@ -11,10 +11,8 @@ export function clusterMethods(calls: AdminCalls, admin: Admin): ClusterMethods 
     async describeCluster(options = {}) {
       calls.check('describeCluster', options, 'confirmed');
       const { confirmed } = options;
-      const cluster = await calls.call(adminMethods.describeCluster, { confirmed }, options);
-      // If this broker hangs at the next health check, the others can say that it is fenced.
-      calls.channels.learn(cluster.brokers);
-      return cluster;
+      // The addresses are not stored: a program behind a tunnel may reach none of them.
+      return await calls.call(adminMethods.describeCluster, { confirmed }, options);
     },
 
     async surveyCluster(options = {}) {

@@ -4,6 +4,7 @@ import type { OffsetSpec, RecordMethods } from '../api/admin-records.ts';
 import { MarkerWait } from '../consumer/marker-wait.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { topicName, wholeNumber } from '../options.ts';
+import { Retry } from '../retry.ts';
 import { type AdminCalls, moving, outcome } from './admin-calls.ts';
 
 /** The most time that a deletion gives to the wait for markers. */
@@ -71,6 +72,7 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
         .filter(({ beforeOffset }) => beforeOffset === -1)
         .map(({ topic, partition }) => ({ topic, partition, at: 'latest' as const }));
       const waitMs = ends.length === 0 ? 0 : Math.min(MARKERS_MS, Math.floor(timeoutMs / 2));
+      const retry = new Retry(calls.env, { timeoutMs });
       // The look-up waits until what was just committed is readable. The deletion tells all errors.
       if (waitMs > 0) {
         const limits = { ...options, isolation: 'read_committed', timeoutMs: waitMs } as const;
@@ -80,7 +82,7 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
         adminMethods.deleteRecords,
         partitions,
         (some) => ({ partitions: some }),
-        { ...options, timeoutMs: timeoutMs - waitMs },
+        { ...options, timeoutMs: Math.ceil(retry.leftMs) },
       );
       return answers.map((one) => outcome(one, `${one.topic}-${one.partition}`));
     },

@@ -37,6 +37,8 @@ const HEAD_START_MS = 500;
 const WATCH_MS = 200;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
+/** How long a broker is asked last after a failure. Not for ever, as it may be the next one needed. */
+const FAILED_MS = 10_000;
 /** How long a call keeps trying while a node of a different cluster answers. */
 const STRANGER_MAX_WAIT_MS = 10_000;
 
@@ -51,8 +53,8 @@ export class BrokerChannels {
   readonly #routes: BrokerRoutes;
   /** Address of the broker that has answered last. */
   #answered = '';
-  /** Addresses that have failed or left service since their last answer, the latest last. */
-  readonly #failed = new Set<string>();
+  /** Until when each address is asked last, as it has failed or left service. */
+  readonly #lastUntilMs = new Map<string, number>();
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
   /** Empty until an answer has named it. */
@@ -79,7 +81,10 @@ export class BrokerChannels {
     const before = this.#routes.names;
     this.#routes.learn(brokers);
     const { names } = this.#routes;
-    for (const name of before) if (!names.includes(name)) this.#failed.add(name);
+    for (const name of before)
+      if (!names.includes(name)) this.#lastUntilMs.set(name, Number.MAX_VALUE);
+    for (const name of names)
+      if (this.#lastUntilMs.get(name) === Number.MAX_VALUE) this.#lastUntilMs.delete(name);
     for (const { nodeId } of brokers) this.#nodeAt.set(this.#routes.nameOf(nodeId)!, nodeId);
   }
 
@@ -138,8 +143,8 @@ export class BrokerChannels {
       } catch (error) {
         signal?.throwIfAborted();
         if (this.#closed) throw closedError('client');
-        this.#failed.delete(address);
-        this.#failed.add(address);
+        if (isRetriable(error))
+          this.#lastUntilMs.set(address, this.#env.clock.monotonicMs() + FAILED_MS);
         tried.add(address);
         // The call pauses only when each broker has had its turn.
         if (this.#candidates.every((each) => tried.has(each))) tried.clear();
@@ -266,7 +271,7 @@ export class BrokerChannels {
   #hasAnswered(address: string): void {
     this.#routes.hasAnswered(address);
     this.#answered = address;
-    this.#failed.delete(address);
+    this.#lastUntilMs.delete(address);
   }
 
   /** The known brokers, then the bootstrap addresses: all brokers may have moved. */
@@ -281,10 +286,12 @@ export class BrokerChannels {
     // A given address may be another name of a doubted node.
     const isAlias = doubted.size > 0 && !this.#routes.names.includes(this.#answered);
     const first = isAlias ? 0 : Math.max(0, candidates.indexOf(this.#answered));
-    const failed = [...this.#failed];
+    const nowMs = this.#env.clock.monotonicMs();
+    const untilMs = (address: string): number =>
+      Math.max(nowMs, this.#lastUntilMs.get(address) ?? nowMs);
     const others = rotated(candidates, first)
       .filter((address) => !avoided.has(address))
-      .sort((a, b) => failed.indexOf(a) - failed.indexOf(b));
+      .sort((a, b) => untilMs(a) - untilMs(b));
     // When all others have failed, only a doubted node can still name the brokers that have
     // replaced them.
     return [...rotated(others, skipped), ...candidates.filter((address) => avoided.has(address))];

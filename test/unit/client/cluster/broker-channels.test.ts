@@ -205,3 +205,33 @@ test('a call that runs out of time names the silent broker, also if its timer is
   await expect(run(ask({ timeoutMs: 2000 }))).rejects.toThrow('at a:1: no answer');
   expect(asked).toEqual(['a:1']);
 });
+
+test('a broker that has failed gets its turn again', async () => {
+  const { asked, ask, run, pass } = await withSilentBroker();
+  const options = { timeoutMs: 5000, attemptTimeoutMs: 1000, skipped: 1 };
+  const askEach = async () => {
+    asked.length = 0;
+    for (let n = 0; n < 3; n++) await run(ask(options));
+    return asked.includes('a:1');
+  };
+  expect([await askEach(), await askEach()]).toEqual([true, false]);
+  await pass(10_000);
+  expect(await askEach()).toBe(true);
+});
+
+test('a broker that returns to service gets its turn at once', async () => {
+  const { asked, ask, channels, run } = await withSilentBroker();
+  const brokers = ['b', 'c', 'd'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' }));
+  for (const some of [brokers, brokers.toSpliced(1, 1), brokers]) channels.learn(some);
+  await run(ask({ timeoutMs: 1000, skipped: 1 }));
+  expect(asked).toEqual(['c:1']);
+});
+
+test('a final refusal sends no later call to another broker', async () => {
+  const { asked, ask, channels, run } = await withSilentBroker();
+  await run(ask({ timeoutMs: 1000, skipped: 1 }));
+  const unknown = { ...adminMethods.getCapabilities, path: '/varve.v1.AdminService/Unknown' };
+  await expect(run(channels.callAny(unknown, {}, { timeoutMs: 1000 }))).rejects.toThrow();
+  await run(ask({ timeoutMs: 1000 }));
+  expect(asked).toEqual(['b:1', 'b:1', 'b:1']);
+});

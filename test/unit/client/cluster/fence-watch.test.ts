@@ -93,7 +93,8 @@ async function clientAt(id: number) {
 }
 
 test.each([1, 2, 3])('a health check leaves broker %i once it is fenced', async (id) => {
-  const { client, goesOn } = await clientAt(id);
+  const { cluster, client, goesOn } = await clientAt(id);
+  await cluster.run(client.producer().send({ topic: 't', value: 'x' }));
   expect(await goesOn(() => client.admin().describeCluster())).toBe(true);
 });
 
@@ -118,8 +119,19 @@ test.each([1, 2, 3])('a commit leaves broker %i once it is fenced', async (id) =
 
 test('a change is not repeated when its broker is fenced', async () => {
   const { cluster, client } = await clientAt(1);
-  await cluster.run(client.admin().describeCluster());
+  await cluster.run(client.producer().send({ topic: 't', value: 'x' }));
   faults.hangs(cluster, 1);
   const created = client.admin().createTopic({ name: 'u' }, { timeoutMs: 10_000 });
   await expect(cluster.run(created)).rejects.toMatchObject({ code: 'REQUEST_TIMED_OUT' });
+});
+
+test('a health check sends no later change to an address that the program was not given', async () => {
+  const { cluster, client } = await clientAt(1);
+  await cluster.run(client.admin().describeCluster());
+  for (const id of [2, 3]) cluster.wires.cut('clients', hostOf(id));
+  await cluster.stop(1);
+  const created = client.admin().createTopic({ name: 'u' });
+  await cluster.pass(3000);
+  await cluster.run(cluster.start(1));
+  await expect(cluster.run(created)).resolves.toMatchObject({ name: 'u' });
 });

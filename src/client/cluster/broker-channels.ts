@@ -53,7 +53,7 @@ export class BrokerChannels {
   readonly #routes: BrokerRoutes;
   /** Address of the broker that has answered last. */
   #answered = '';
-  /** Until when each address is asked last, as it has failed or left service. */
+  /** Addresses that have failed or left service. Each is asked last until an answer after its time. */
   readonly #lastUntilMs = new Map<string, number>();
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
@@ -272,6 +272,10 @@ export class BrokerChannels {
     this.#routes.hasAnswered(address);
     this.#answered = address;
     this.#lastUntilMs.delete(address);
+    // Time alone ends no doubt, or a program that calls seldom would never leave a silent broker.
+    const nowMs = this.#env.clock.monotonicMs();
+    for (const [each, untilMs] of this.#lastUntilMs)
+      if (untilMs <= nowMs) this.#lastUntilMs.delete(each);
   }
 
   /** The known brokers, then the bootstrap addresses: all brokers may have moved. */
@@ -285,10 +289,9 @@ export class BrokerChannels {
     const candidates = this.#candidates;
     // A given address may be another name of a doubted node.
     const isAlias = doubted.size > 0 && !this.#routes.names.includes(this.#answered);
-    const first = isAlias ? 0 : Math.max(0, candidates.indexOf(this.#answered));
-    const nowMs = this.#env.clock.monotonicMs();
-    const untilMs = (address: string): number =>
-      Math.max(nowMs, this.#lastUntilMs.get(address) ?? nowMs);
+    const isDoubted = isAlias || avoided.has(this.#answered);
+    const first = isDoubted ? 0 : Math.max(0, candidates.indexOf(this.#answered));
+    const untilMs = (address: string): number => this.#lastUntilMs.get(address) ?? 0;
     const others = rotated(candidates, first)
       .filter((address) => !avoided.has(address))
       .sort((a, b) => untilMs(a) - untilMs(b));

@@ -235,3 +235,21 @@ test('a final refusal sends no later call to another broker', async () => {
   await run(ask({ timeoutMs: 1000 }));
   expect(asked).toEqual(['b:1', 'b:1', 'b:1']);
 });
+
+test('a program that calls seldom leaves a silent broker', async () => {
+  const { asked, ask, run, pass } = await withSilentBroker();
+  await expect(run(ask({ timeoutMs: 1000 }))).rejects.toThrow('no answer');
+  for (let n = 0; n < 2; n++) {
+    await pass(60_000);
+    await run(ask({ timeoutMs: 1000 }));
+  }
+  expect(asked).toEqual(['a:1', 'b:1', 'b:1']);
+});
+
+test('a known broker is asked before an address that may be the doubted node', async () => {
+  const { asked, ask, channels, run } = await withSilentBroker();
+  channels.learn(['d', 'e'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
+  await run(ask({ timeoutMs: 1000, skipped: 1 }));
+  await run(ask({ timeoutMs: 1000, doubted: new Set([2]) }));
+  expect(asked).toEqual(['e:1', 'd:1']);
+});

@@ -37,8 +37,6 @@ const HEAD_START_MS = 500;
 const WATCH_MS = 200;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
-/** How long a broker is asked last after a failure. Not for ever, as it may be the next one needed. */
-const FAILED_MS = 10_000;
 /** How long a call keeps trying while a node of a different cluster answers. */
 const STRANGER_MAX_WAIT_MS = 10_000;
 
@@ -53,8 +51,8 @@ export class BrokerChannels {
   readonly #routes: BrokerRoutes;
   /** Address of the broker that has answered last. */
   #answered = '';
-  /** Addresses that have failed or left service. Each is asked last until an answer after its time. */
-  readonly #lastUntilMs = new Map<string, number>();
+  /** The address that has failed last, unless a broker has answered since. */
+  #failed = '';
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
   /** Empty until an answer has named it. */
@@ -78,13 +76,7 @@ export class BrokerChannels {
   /** Stores the addresses of the cluster's brokers. */
   learn(brokers: readonly Broker[]): void {
     if (brokers.length === 0) return;
-    const before = this.#routes.names;
     this.#routes.learn(brokers);
-    const { names } = this.#routes;
-    for (const name of before)
-      if (!names.includes(name)) this.#lastUntilMs.set(name, Number.MAX_VALUE);
-    for (const name of names)
-      if (this.#lastUntilMs.get(name) === Number.MAX_VALUE) this.#lastUntilMs.delete(name);
     for (const { nodeId } of brokers) this.#nodeAt.set(this.#routes.nameOf(nodeId)!, nodeId);
   }
 
@@ -143,8 +135,7 @@ export class BrokerChannels {
       } catch (error) {
         signal?.throwIfAborted();
         if (this.#closed) throw closedError('client');
-        if (isRetriable(error))
-          this.#lastUntilMs.set(address, this.#env.clock.monotonicMs() + FAILED_MS);
+        this.#failed = address;
         tried.add(address);
         // The call pauses only when each broker has had its turn.
         if (this.#candidates.every((each) => tried.has(each))) tried.clear();
@@ -271,11 +262,7 @@ export class BrokerChannels {
   #hasAnswered(address: string): void {
     this.#routes.hasAnswered(address);
     this.#answered = address;
-    this.#lastUntilMs.delete(address);
-    // Time alone ends no doubt, or a program that calls seldom would never leave a silent broker.
-    const nowMs = this.#env.clock.monotonicMs();
-    for (const [each, untilMs] of this.#lastUntilMs)
-      if (untilMs <= nowMs) this.#lastUntilMs.delete(each);
+    this.#failed = '';
   }
 
   /** The known brokers, then the bootstrap addresses: all brokers may have moved. */
@@ -283,7 +270,10 @@ export class BrokerChannels {
     return [...new Set([...this.#routes.names, ...this.#settings.bootstrap])];
   }
 
-  /** The order in which a call tries the candidates. */
+  /**
+   * The order in which a call tries the candidates. They form a ring, and each failure moves all
+   * calls on to the next. So every address gets its turn, also if a call has time for only one.
+   */
   #order({ doubted = new Set(), skipped = 0 }: BrokerCallOptions): string[] {
     const avoided = new Set([...doubted].map((nodeId) => this.#routes.nameOf(nodeId)));
     const candidates = this.#candidates;
@@ -291,13 +281,12 @@ export class BrokerChannels {
     const isAlias = doubted.size > 0 && !this.#routes.names.includes(this.#answered);
     const isDoubted = isAlias || avoided.has(this.#answered);
     const first = isDoubted ? 0 : Math.max(0, candidates.indexOf(this.#answered));
-    const untilMs = (address: string): number => this.#lastUntilMs.get(address) ?? 0;
-    const others = rotated(candidates, first)
-      .filter((address) => !avoided.has(address))
-      .sort((a, b) => untilMs(a) - untilMs(b));
+    const others = rotated(candidates, first).filter((address) => !avoided.has(address));
     // When all others have failed, only a doubted node can still name the brokers that have
     // replaced them.
-    return [...rotated(others, skipped), ...candidates.filter((address) => avoided.has(address))];
+    const last = candidates.filter((address) => avoided.has(address));
+    const ring = [...rotated(others, skipped), ...last];
+    return rotated(ring, ring.indexOf(this.#failed) + 1);
   }
 }
 

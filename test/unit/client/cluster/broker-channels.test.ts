@@ -190,50 +190,10 @@ test('calls that fail together do not return to the silent broker, nor do later 
   expect(asked.lastIndexOf('a:1')).toBe(2);
 });
 
-test('a given address is not asked first once its broker has left service', async () => {
-  const { asked, ask, channels, run } = await withSilentBroker();
-  const brokers = ['a', 'b'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' }));
-  channels.learn(brokers.toReversed());
-  await run(ask({ timeoutMs: 1000 }));
-  channels.learn(brokers.slice(0, 1));
-  await run(ask({ timeoutMs: 5000, attemptTimeoutMs: 1000 }));
-  expect(asked).toEqual(['b:1', 'c:1']);
-});
-
 test('a call that runs out of time names the silent broker, also if its timer is early', async () => {
   const { asked, ask, run } = await withSilentBroker(1);
   await expect(run(ask({ timeoutMs: 2000 }))).rejects.toThrow('at a:1: no answer');
   expect(asked).toEqual(['a:1']);
-});
-
-test('a broker that has failed gets its turn again', async () => {
-  const { asked, ask, run, pass } = await withSilentBroker();
-  const options = { timeoutMs: 5000, attemptTimeoutMs: 1000, skipped: 1 };
-  const askEach = async () => {
-    asked.length = 0;
-    for (let n = 0; n < 3; n++) await run(ask(options));
-    return asked.includes('a:1');
-  };
-  expect([await askEach(), await askEach()]).toEqual([true, false]);
-  await pass(10_000);
-  expect(await askEach()).toBe(true);
-});
-
-test('a broker that returns to service gets its turn at once', async () => {
-  const { asked, ask, channels, run } = await withSilentBroker();
-  const brokers = ['b', 'c', 'd'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' }));
-  for (const some of [brokers, brokers.toSpliced(1, 1), brokers]) channels.learn(some);
-  await run(ask({ timeoutMs: 1000, skipped: 1 }));
-  expect(asked).toEqual(['c:1']);
-});
-
-test('a final refusal sends no later call to another broker', async () => {
-  const { asked, ask, channels, run } = await withSilentBroker();
-  await run(ask({ timeoutMs: 1000, skipped: 1 }));
-  const unknown = { ...adminMethods.getCapabilities, path: '/varve.v1.AdminService/Unknown' };
-  await expect(run(channels.callAny(unknown, {}, { timeoutMs: 1000 }))).rejects.toThrow();
-  await run(ask({ timeoutMs: 1000 }));
-  expect(asked).toEqual(['b:1', 'b:1', 'b:1']);
 });
 
 test('a program that calls seldom leaves a silent broker', async () => {
@@ -252,4 +212,42 @@ test('a known broker is asked before an address that may be the doubted node', a
   await run(ask({ timeoutMs: 1000, skipped: 1 }));
   await run(ask({ timeoutMs: 1000, doubted: new Set([2]) }));
   expect(asked).toEqual(['e:1', 'd:1']);
+});
+
+test.each([
+  ['plain', {}],
+  ['that skip one', { skipped: 1 }],
+  ['that doubt a node', { doubted: new Set([2]) }],
+])('calls %s reach the only address that works, with one attempt each', async (_, options) => {
+  const { env, wire, run, pass } = await brokerWorld();
+  const addresses = ['a:1', 'b:1', 'c:1', 'given:1'];
+  let [working, code] = ['', RpcCode.DEADLINE_EXCEEDED];
+  const channels = new BrokerChannels({ bootstrap: ['given:1'] }, env, {
+    connect: (address, settings) => ({
+      unary: (path, request, limits) =>
+        address === working
+          ? wire.connect('127.0.0.1:9095', settings).unary(path, request, limits)
+          : new Promise((_, reject) =>
+              env.timers.after(limits.timeoutMs, () => reject(new RpcError({ code, message: '' }))),
+            ),
+    }),
+  });
+  channels.learn(['a', 'b', 'c'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
+  const works = () =>
+    run(channels.callAny(adminMethods.getCapabilities, {}, { ...options, timeoutMs: 100 })).then(
+      () => true,
+      () => false,
+    );
+  const missed = [];
+  for (code of [RpcCode.DEADLINE_EXCEEDED, RpcCode.UNIMPLEMENTED])
+    for (const pauseMs of [0, 20_000])
+      for (working of addresses.flatMap((one) => addresses.flatMap((next) => [one, next]))) {
+        let failures = 0;
+        while (failures < addresses.length && !(await works())) {
+          failures++;
+          await pass(pauseMs);
+        }
+        if (failures === addresses.length) missed.push({ code, pauseMs, working });
+      }
+  expect(missed).toEqual([]);
 });

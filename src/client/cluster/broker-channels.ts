@@ -51,7 +51,7 @@ export class BrokerChannels {
   readonly #routes: BrokerRoutes;
   /** Address of the broker that has answered last. */
   #answered = '';
-  /** The address that has failed last, unless a broker has answered since. */
+  /** The address that has failed last, unless one has answered since, or all have failed. */
   #failed = '';
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
@@ -138,8 +138,11 @@ export class BrokerChannels {
         this.#failed = address;
         tried.add(address);
         // The call pauses only when each broker has had its turn.
-        if (this.#candidates.every((each) => tried.has(each))) tried.clear();
-        else retry.pauseMs = 0;
+        if (this.#candidates.every((each) => tried.has(each))) {
+          tried.clear();
+          // A failure of all tells other calls nothing about any one of them.
+          this.#failed = '';
+        } else retry.pauseMs = 0;
         const subject = `${nameOf(method)} at ${address}`;
         if (!isRetriable(error) || errorOfRpcStatus(error.status).name === options.final)
           throw errorOfCall(error, subject);

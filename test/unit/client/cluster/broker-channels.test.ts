@@ -251,3 +251,25 @@ test.each([
       }
   expect(missed).toEqual([]);
 });
+
+test('a call that all brokers refuse sends no other call to a doubted node', async () => {
+  const { env, wire, run, pass } = await brokerWorld();
+  const asked: string[] = [];
+  const refusal = new RpcError({ code: RpcCode.UNAVAILABLE, message: 'not yet' });
+  const channels = new BrokerChannels({ bootstrap: ['a:1'] }, env, {
+    connect: (address, options) => ({
+      unary: (path, request, limits) => {
+        if (path === adminMethods.describeCluster.path) return Promise.reject(refusal);
+        asked.push(address);
+        return wire.connect('127.0.0.1:9095', options).unary(path, request, limits);
+      },
+    }),
+  });
+  channels.learn(['a', 'b'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
+  const refused = channels.callAny(adminMethods.describeCluster, {}, { timeoutMs: 1000 });
+  await pass(5);
+  const doubted = new Set([1]);
+  await run(channels.callAny(adminMethods.getCapabilities, {}, { timeoutMs: 1000, doubted }));
+  await expect(run(refused)).rejects.toThrow('not yet');
+  expect(asked).toEqual(['b:1']);
+});

@@ -83,7 +83,9 @@ export class ClusterProcesses implements AsyncDisposable {
 
   /** Resolves when they serve. */
   async start(...ids: readonly number[]): Promise<void> {
-    await within(Promise.all(ids.map((id) => this.node(id).start())), `start of ${ids}`);
+    const what = (): string =>
+      ids.map((id) => `start of ${id}, which logged:\n${this.node(id).log}`).join('\n');
+    await within(Promise.all(ids.map((id) => this.node(id).start())), what);
   }
 
   /** Stops all nodes, which must end well. */
@@ -156,10 +158,10 @@ export async function until(
 }
 
 /** Fails if a promise takes much too long. */
-export async function within<T>(promise: Promise<T>, what: string): Promise<T> {
+export async function within<T>(promise: Promise<T>, what: string | (() => string)): Promise<T> {
   const over = new AbortController();
   const late = sleep(MAX_WAIT_MS, undefined, { signal: over.signal }).then(() => {
-    throw new Error(`waited in vain: ${what}`);
+    throw new Error(`waited in vain: ${typeof what === 'string' ? what : what()}`);
   });
   late.catch(() => {});
   try {

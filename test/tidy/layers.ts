@@ -107,7 +107,7 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
     // A cluster for trying things out has processes of its own.
     [
       ...['node:child_process', 'node:fs/promises', 'node:module', 'node:process'],
-      ...['node:readline', 'node:tty', 'node:v8'],
+      ...['node:perf_hooks', 'node:readline', 'node:tty', 'node:v8'],
     ],
   ],
   ['testing', ['node:net']],

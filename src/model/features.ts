@@ -22,10 +22,12 @@ export interface FeatureRange {
  * 6. What depends on a topic follows it through erasure, deletion and purge. Topics can forbid
  * their deletion. Queues can be paused, and have limits and priorities. Old records can move to a
  * bucket.
+ * 7. Replicas store the start of a leader epoch before it has records, and partitions remember
+ * their last unclean election. Brokers can be marked as degraded.
  */
 export const METADATA_VERSION = 'metadata.version';
 
-export const NEWEST_LEVEL = 6;
+export const NEWEST_LEVEL = 7;
 
 /** The levels that this version of the program knows. */
 export const supportedFeatures: readonly FeatureRange[] = [

@@ -74,7 +74,7 @@ export const issuerSettings: IssuerSettings = {
     key: 'sasl.oauthbearer.sub.claim.name',
     default: 'sub',
     min: 1,
-    doc: 'The claim that names the user of a token.',
+    doc: 'The claim that names the user of a token. If the token also has `CLAIM_verified`, such as `email_verified`, that must be true.',
   }),
   clockSkewSeconds: setting.int({
     key: 'sasl.oauthbearer.clock.skew.seconds',

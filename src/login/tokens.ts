@@ -72,6 +72,13 @@ export class Tokens {
     const subject = claims[subjectClaim];
     if (typeof subject !== 'string' || subject === '')
       throw new LoginError(`the token has no claim "${subjectClaim}" that names its user`);
+    // Many providers let people enter any `email` or `phone_number`, and tell in a second claim
+    // whether it is theirs (OpenID Connect Core 5.1). Some write that claim as a string.
+    const verified = claims[`${subjectClaim}_verified`];
+    if (verified !== undefined && verified !== true && verified !== 'true')
+      throw new LoginError(
+        `the token's "${subjectClaim}_verified" is not true; confirm the ${subjectClaim} at the provider, and log in again`,
+      );
     const principal = principalFor(subjectPrefix + subject, 'the token');
     if (issuer === this.#config) this.checkNotReserved(principal);
     return { principal, expiresMs: (claims.exp! + clockSkewSeconds) * 1000 };

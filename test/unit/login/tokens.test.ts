@@ -73,6 +73,19 @@ test('a token names its user behind a prefix, and lasts until its expiry with th
   expect(await open().check(token({ aud: ['other', 'varve'] }))).toEqual(login);
 });
 
+test.for(['email', 'phone_number'])('an unverified %s names no user', async (subjectClaim) => {
+  const { check } = open({ subjectClaim });
+  const claiming = (verified: unknown): string =>
+    token({ [subjectClaim]: 'bob', [`${subjectClaim}_verified`]: verified });
+  for (const verified of [true, 'true', undefined])
+    expect(await check(claiming(verified))).toMatchObject({ principal: 'User:oidc:bob' });
+  for (const verified of [false, 'false', null, 0])
+    await expect(check(claiming(verified))).rejects.toThrow(
+      `"${subjectClaim}_verified" is not true`,
+    );
+  expect(await open().check(claiming(false))).toMatchObject({ principal: 'User:oidc:ann' });
+});
+
 const unsigned = (alg: string): string => `${encoded({ alg, kid: '1' })}.${encoded(CLAIMS)}`;
 const publicPem = first!.publicKey.export({ type: 'spki', format: 'pem' });
 const withPublicKey = createHmac('sha256', publicPem).update(unsigned('HS256')).digest('base64url');

@@ -10,7 +10,7 @@ let skipped = 0;
 // Named once more at the end: whoever sees only that has to know which it was.
 const failures = [];
 
-for (const part of ['tests', 'package', 'conformance']) {
+for (const part of ['tests', 'heavy', 'package', 'conformance']) {
   const failedBefore = failed;
   const file = join(folder, `${part}.json`);
   if (existsSync(file)) {

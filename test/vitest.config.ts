@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { PROJECTS } from './runner/tiers.ts';
 import { effort } from './support/effort.ts';
 
 // Workers, and the programs that tests start, inherit this. Each would otherwise strip the types of
@@ -13,26 +14,25 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 
 /**
- * One project a kind of test. Within a kind, what takes seconds has the tag `slow`: `npm run ok`
- * leaves that out. `support/effort.ts` says what `npm run test:long` adds to `npm test`.
+ * One project a kind of test. `runner/tiers.ts` says which files each one has.
  *
  * The files of a project share processes, as loading the sources takes longer than most tests do.
  * So a file must restore any global state that it changes.
  */
-const project = (name: string, include: string, setupFiles: string[] = []) => ({
+const project = (name: keyof typeof PROJECTS, setupFiles: string[] = []) => ({
   extends: true as const,
-  test: { name, include: [include], setupFiles, isolate: false },
+  test: { name, include: [PROJECTS[name].include], setupFiles, isolate: false },
 });
 
 /**
  * Each file has a process of its own, whose memory and handles it looks at. These tests often wait
  * for a time-out or another process, so more of them run at a time than there are processors.
  */
-const alone = (name: string, include: string, globalSetup: string[] = []) => ({
+const alone = (name: keyof typeof PROJECTS, globalSetup: string[] = []) => ({
   extends: true as const,
   test: {
     name,
-    include: [include],
+    include: [PROJECTS[name].include],
     globalSetup,
     isolate: true,
     maxWorkers: availableParallelism() + 2,
@@ -43,12 +43,8 @@ const alone = (name: string, include: string, globalSetup: string[] = []) => ({
 /** Much more than a test takes: other work may share the machine. */
 const MAX_WAIT_MS = effort(900_000);
 
-/** Where `.ci/run` wants the counts. */
-const results = process.env['VARVE_TEST_RESULTS'];
-
 export default defineConfig({
   test: {
-    reporters: results === undefined ? ['default'] : ['default', ['json', { outputFile: results }]],
     pool: 'forks',
     // Node loads the sources itself, as in production. Vite's runner makes every imported name a
     // getter.
@@ -59,16 +55,15 @@ export default defineConfig({
     expect: { poll: { timeout: 60_000 } },
     // By default a processor is left to others: of two, half of all.
     maxWorkers: '100%',
-    tags: [{ name: 'slow', description: 'takes seconds, and is no part of `npm run ok`' }],
     projects: [
-      project('tidy', 'test/tidy/**/*.test.ts'),
-      project('unit', 'test/unit/**/*.test.ts'),
-      project('transcript', 'test/transcript/**/*.test.ts'),
-      project('property', 'test/property/**/*.test.ts', ['test/support/property-seed.ts']),
-      alone('fuzz', 'test/fuzz/**/*.test.ts'),
-      project('smoke', 'test/simulation/**/*.smoke.test.ts'),
-      project('simulation', 'test/simulation/**/*.sim.test.ts'),
-      alone('integration', 'test/integration/**/*.test.ts', ['test/support/shared-build.ts']),
+      project('tidy'),
+      project('unit'),
+      project('transcript'),
+      project('property', ['test/support/property-seed.ts']),
+      alone('fuzz'),
+      project('smoke'),
+      project('simulation'),
+      alone('integration', ['test/support/shared-build.ts']),
     ],
   },
 });

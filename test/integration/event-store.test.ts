@@ -5,7 +5,6 @@ import { FlightRace } from '../support/flight-race.ts';
 
 // The conformance suite `event-store` runs this race with all 20,000 flights.
 test('eight processes count the flights of each airport, while they and the brokers are killed', {
-  tags: ['slow'],
   timeout: 600_000,
 }, async () => {
   await using cluster = await ClusterProcesses.started([1, 2, 3], ...LONG_SESSIONS);

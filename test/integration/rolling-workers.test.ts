@@ -31,9 +31,7 @@ await client.consumer({ group: 'g', topics: ['flights'], value: 'json' }).run(as
 });
 `;
 
-test('workers that get SIGTERM again and again do each flight once, and each key in order', {
-  tags: ['slow'],
-}, async () => {
+test('workers that get SIGTERM again and again do each flight once, and each key in order', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'varve-workers-'));
   const path = join(folder, 'done');
   writeFileSync(path, '');

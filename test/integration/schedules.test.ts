@@ -6,9 +6,7 @@ import { metricsOf } from '../support/processes.ts';
 
 const topic = 'due';
 
-test('scheduled records arrive once and not early while each node in turn gets kill -9', {
-  tags: ['slow'],
-}, async () => {
+test('scheduled records arrive once and not early while each node in turn gets kill -9', async () => {
   await using cluster = await ClusterProcesses.prepared(
     [1, 2, 3],
     '--set',

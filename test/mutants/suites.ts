@@ -248,7 +248,7 @@ const all: readonly Suite[] = [
   property('kafka-messages', 1),
   property('key-index', 120),
   vitest('keys', ['test/unit/broker/keys']),
-  property('log-codecs', 1),
+  property('api-codecs', 1),
   property('metadata', 1),
   property('modern-group', 1),
   property('peer-frames', 1),

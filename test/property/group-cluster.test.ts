@@ -6,9 +6,7 @@ import { runGroupCluster } from './group-cluster-run.ts';
 
 const SEEDS = effort(5, 2);
 
-test('members and coordinators come and go, and the group keeps its promises', {
-  tags: ['slow'],
-}, async () => {
+test('members and coordinators come and go, and the group keeps its promises', async () => {
   let commits = 0;
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const history = await runGroupCluster(seed);

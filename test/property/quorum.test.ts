@@ -129,9 +129,7 @@ async function crashRun(seed: number, prepare?: (machine: SimulatedMachine) => v
   return history;
 }
 
-test('what was committed is there after any sequence of crashes, and no epoch is used twice', {
-  tags: ['slow'],
-}, async () => {
+test('what was committed is there after any sequence of crashes, and no epoch is used twice', async () => {
   let entries = 0;
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const { failure, acknowledged } = await crashRun(seed);

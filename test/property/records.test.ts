@@ -167,9 +167,7 @@ describe('record batches', () => {
     );
   });
 
-  test('whose records are cut under a right header are corrupt or still whole', {
-    tags: ['slow'],
-  }, () => {
+  test('whose records are cut under a right header are corrupt or still whole', () => {
     fc.assert(
       fc.property(newRecords, compression, (records, type) => {
         const batch = build(records, type);

@@ -18,9 +18,7 @@ function countIn(warning: string): number {
   return count === undefined || warning.includes('the same key') ? Infinity : Number(count);
 }
 
-test('restores repeat and skip no work without a warning', { tags: ['slow'] }, async ({
-  annotate,
-}) => {
+test('restores repeat and skip no work without a warning', async ({ annotate }) => {
   const counts = { exact: 0, needlesslyWarned: 0, warned: 0, warnedWithoutName: 0 };
   const faults: string[] = [];
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {

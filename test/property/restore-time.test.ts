@@ -59,7 +59,7 @@ function* differences(
   }
 }
 
-test('a restore to a time gives what a reader saw, or warns', { tags: ['slow'] }, async () => {
+test('a restore to a time gives what a reader saw, or warns', async () => {
   const counts = { exact: 0, different: 0 };
   const faults: string[] = [];
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {

@@ -51,8 +51,6 @@ async function restoreMajority(seed: number): Promise<void> {
   expect(Object.values(partitions).flat(), `seed ${seed}`).toEqual(['kept-0']);
 }
 
-test('a node refuses voters that were restored from a backup, and says why', {
-  tags: ['slow'],
-}, async () => {
+test('a node refuses voters that were restored from a backup, and says why', async () => {
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) await restoreMajority(seed);
 });

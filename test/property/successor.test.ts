@@ -174,7 +174,6 @@ const historyOf = ({ before, step }) => (before ? [...historyOf(before), step] :
 
 test.for([1, 2, 3])(
   'with a minimum of %i, no short history of cut tails and older copies loses what is promised',
-  { tags: ['slow'] },
   (minimum) => {
     const configs = new Map([['min.insync.replicas', `${minimum}`]]);
     const found = new Map([[keyOf(START), { state: { ...START, minimum, configs } }]]);

@@ -201,9 +201,7 @@ async function play(seed: number): Promise<void> {
   expect([...world.failures, ...copy.failures]).toEqual([]);
 }
 
-test('a log shows just the committed records, whatever it goes through', {
-  tags: ['slow'],
-}, async () => {
+test('a log shows just the committed records, whatever it goes through', async () => {
   for (let seed = firstSeed; seed < firstSeed + effort(60, 8); seed++)
     await play(seed).catch((cause) => {
       throw new Error(`seed ${seed}`, { cause });

@@ -4,7 +4,7 @@ import { runSeed } from './run-seed.ts';
 
 const LIVES = 5;
 
-test('the same seed gives the same trace and the same history', { tags: ['slow'] }, async () => {
+test('the same seed gives the same trace and the same history', async () => {
   for (const seed of [3, 14].slice(0, effort(2, 1))) {
     const [first, second] = [
       await runSeed({ seed, lives: LIVES }),

@@ -1,6 +1,6 @@
 /**
  * `npm test` runs a part of each long series of seeds, and the large loads at a smaller size.
- * `FULL_TESTS=1`, which `npm run test:long` sets, runs them whole. So does `PROPERTY_SEED`: a
+ * `FULL_TESTS=1`, which `npm run test:full` sets, runs them whole. So does `PROPERTY_SEED`: a
  * search for a bug needs all seeds.
  */
 export const isFull: boolean =

@@ -31,17 +31,14 @@ export function varve(...args: readonly string[]): ChildProcess {
 
 type Variables = Readonly<Record<string, string>>;
 
-/**
- * The same, with environment variables beside those of this process, but for the one that is of the
- * test run.
- */
+/** The same, with environment variables beside those of this process. */
 export function varveWith(
   variables: Variables,
   args: readonly string[],
   program: string = entryOf('cli'),
   prefix: readonly string[] = [],
 ): ChildProcess {
-  const { VARVE_TEST_RESULTS: _, ...own } = process.env;
+  const own = { ...process.env };
   // Node caches by path, so the cache of a temporary build must go with it.
   if (own['TEST_BUILD'] !== undefined) own['NODE_COMPILE_CACHE'] = `${own['TEST_BUILD']}/compiled`;
   const [file, ...rest] = [...prefix, process.execPath, program, ...args];

@@ -6,9 +6,7 @@ import { runPlan, voidReason } from './run-client-seed.ts';
 
 const SEEDS = effort(4, 2);
 
-test(`the client keeps its promises to drawn programs under ${SEEDS} seeds`, {
-  tags: ['slow'],
-}, async () => {
+test(`the client keeps its promises to drawn programs under ${SEEDS} seeds`, async () => {
   const hashes: string[] = [];
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = await runPlan(drawPlan(seed));

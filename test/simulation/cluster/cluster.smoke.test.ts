@@ -6,9 +6,7 @@ import { runPlan, voidReason } from './run-cluster-seed.ts';
 
 const SEEDS = effort(20, 2);
 
-test(`clusters under ${SEEDS} seeds lose nothing that was answered, are whole when they are healed, and repeat their traces`, {
-  tags: ['slow'],
-}, async () => {
+test(`clusters under ${SEEDS} seeds lose nothing that was answered, are whole when they are healed, and repeat their traces`, async () => {
   const hashes: string[] = [];
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = await runPlan(drawPlan(seed));

@@ -5,7 +5,7 @@ import { keysSuite } from './keys-suite.ts';
 
 const SEEDS = effort(15, 2);
 
-test(`keys are linearizable in clusters under ${SEEDS} seeds`, { tags: ['slow'] }, async () => {
+test(`keys are linearizable in clusters under ${SEEDS} seeds`, async () => {
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = await keysSuite.runPlan(keysSuite.drawPlan(seed));
     expect(result.violations.slice(0, 3), `seed ${seed}`).toEqual([]);

@@ -5,7 +5,7 @@ import { queuesSuite } from './queues-suite.ts';
 
 const SEEDS = effort(10, 1);
 
-test('a queue loses no job in clusters with faults', { tags: ['slow'] }, async () => {
+test('a queue loses no job in clusters with faults', async () => {
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = await queuesSuite.runPlan(queuesSuite.drawPlan(seed));
     expect(result.violations.slice(0, 3), `seed ${seed}`).toEqual([]);

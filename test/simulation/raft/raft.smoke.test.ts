@@ -6,9 +6,7 @@ import { addCounts, missingCounts, STEPS } from './totals.ts';
 
 const SEEDS = effort(300);
 
-test(`clusters of Raft nodes under ${SEEDS} seeds break no invariant and serve when they are healed`, {
-  tags: ['slow'],
-}, () => {
+test(`clusters of Raft nodes under ${SEEDS} seeds break no invariant and serve when they are healed`, () => {
   const totals = new Map<string, number>();
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = runCluster(seed, STEPS);

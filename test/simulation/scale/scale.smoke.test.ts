@@ -8,7 +8,7 @@ async function trafficOf(size: Size): Promise<Record<ScaleEvent, Traffic>> {
   return Object.fromEntries(entries);
 }
 
-test('the traffic of a cluster grows no faster than its job', { tags: 'slow' }, async () => {
+test('the traffic of a cluster grows no faster than its job', async () => {
   const small = await trafficOf({ brokers: 6, partitions: 200 });
   const wide = await trafficOf({ brokers: 12, partitions: 200 });
   const deep = await trafficOf({ brokers: 6, partitions: 800 });

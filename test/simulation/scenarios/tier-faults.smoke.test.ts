@@ -45,9 +45,7 @@ test('a leader that cannot read a file of its seed says so, and the follower ask
   expect(servers.errors).toEqual([]);
 });
 
-test('a log that is emptied below its first segment survives a second crash', {
-  tags: ['slow'],
-}, async () => {
+test('a log that is emptied below its first segment survives a second crash', async () => {
   const explorer = new Explorer({ seed: 1, mostWays: [3, 0], samples: 1 });
   await explorer.explore(tierScripts.find(({ name }) => name.endsWith('that has evicted')));
   expect(explorer.totals.states).toBeGreaterThan(200);

@@ -5,7 +5,7 @@ import { tiersSuite } from './tiers-suite.ts';
 
 const SEEDS = effort(20, 3);
 
-test('records move to a bucket with faults, and none is lost', { tags: ['slow'] }, async () => {
+test('records move to a bucket with faults, and none is lost', async () => {
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = await tiersSuite.runPlan(tiersSuite.drawPlan(seed));
     expect(result.violations.slice(0, 3), `seed ${seed}`).toEqual([]);

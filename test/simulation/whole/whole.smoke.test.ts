@@ -8,9 +8,7 @@ import { wholeSuite } from './whole-suite.ts';
 
 const SEEDS = effort(10, 1);
 
-test('a seed has the same trace again, though its nodes load the gateway at their first call', {
-  tags: ['slow'],
-}, async () => {
+test('a seed has the same trace again, though its nodes load the gateway at their first call', async () => {
   const run = () => wholeSuite.runPlan(wholeSuite.drawPlan(2));
   const first = await run();
   expect(first.violations).toEqual([]);
@@ -18,9 +16,7 @@ test('a seed has the same trace again, though its nodes load the gateway at thei
   expect((await run()).traceHash).toBe(first.traceHash);
 });
 
-test('all features follow what an operator does to their topics in clusters with faults', {
-  tags: ['slow'],
-}, async () => {
+test('all features follow what an operator does to their topics in clusters with faults', async () => {
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = await wholeSuite.runPlan(wholeSuite.drawPlan(seed));
     expect(result.violations.slice(0, 3), `seed ${seed}`).toEqual([]);

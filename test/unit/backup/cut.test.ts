@@ -48,9 +48,6 @@ async function slowWorld(before: Before = () => {}): Promise<BackupWorld> {
 
 test.for(['exact', 'loose'])(
   'every %s backup under load has whole transactions with their offsets, and each scheduled record once',
-  {
-    tags: ['slow'],
-  },
   async (kind) => {
     const world = await slowWorld();
     const { client, producer, env, run } = world;

@@ -30,9 +30,7 @@ async function loseInStart(cluster, id, ms) {
   return hasServed;
 }
 
-test('a replacement that is lost at any moment of its start can be replaced in turn', {
-  tags: ['slow'],
-}, async () => {
+test('a replacement that is lost at any moment of its start can be replaced in turn', async () => {
   for (let ms = 0, hasServed = false; !hasServed; ms += effort(3, 12)) {
     const cluster = await ServerCluster.started(1);
     await cluster.createTopic(1, 't');

@@ -17,9 +17,7 @@ async function read(client: Client): Promise<unknown[]> {
   return values;
 }
 
-test('records outlive a killed leader, an isolated one, and the death of all', {
-  tags: ['slow'],
-}, async () => {
+test('records outlive a killed leader, an isolated one, and the death of all', async () => {
   const log: LogLine[] = [];
   await using cluster = await startCluster({ topics: { t: 1 }, logger: recordingLogger(log) });
   const { addresses } = cluster;

@@ -220,7 +220,7 @@ test('a slow reader loads nothing again and again', async () => {
   expect(reads.length).toBeLessThan(2.5 * new Set(reads).size);
 });
 
-test('a replay of many partitions loads its bytes about once', { tags: ['slow'] }, async () => {
+test('a replay of many partitions loads its bytes about once', async () => {
   const { admin, producer, services, run, pass, replay } = await tierWorld({
     settings: { 'remote.storage.cache.bytes': '16MiB' },
   });
@@ -236,9 +236,7 @@ test('a replay of many partitions loads its bytes about once', { tags: ['slow'] 
   expect(loaded / 90e6).toBeLessThan(1.3);
 });
 
-test('a Kafka reader crosses more aborted batches than the cache keeps', {
-  tags: ['slow'],
-}, async () => {
+test('a Kafka reader crosses more aborted batches than the cache keeps', async () => {
   const { client, servers, fill, run, pass, replica } = await tierWorld();
   const aborted = client
     .producer({ transactionalId: 'x', value: 'string' })

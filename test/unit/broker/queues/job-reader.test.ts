@@ -25,7 +25,7 @@ test('a key waits for the retry and the death of its job, and other keys go on',
   ]);
 });
 
-test('100,000 records behind one key hold up no other job', { tags: ['slow'] }, async () => {
+test('100,000 records behind one key hold up no other job', async () => {
   const { send, work, run, sleep, admin } = await queueWorld({ order: 'key', backoff: HOUR });
   await send(upTo(100_001), { key: 'hot' });
   await send(['other'], { key: 'other' });

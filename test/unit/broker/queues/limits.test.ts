@@ -255,9 +255,7 @@ test('slow jobs of 40 partitions on one broker all get their turn', async () => 
   expect(new Set(seen).size).toBe(40);
 });
 
-test('under any limits and side traffic, a backlog uses most of them, and no more', {
-  tags: ['slow'],
-}, async () => {
+test('under any limits and side traffic, a backlog uses most of them, and no more', async () => {
   const drawn = fc.record({
     rate: fc.constantFrom(undefined, 2, 10, 20, 100),
     concurrency: fc.constantFrom(undefined, 1, 2, 5, 12),

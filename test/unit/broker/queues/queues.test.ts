@@ -159,9 +159,7 @@ test.each([1, 2, 5])(
   },
 );
 
-test('50,000 jobs that wait an hour hold up no other, and 100,000 say that they do', {
-  tags: ['slow'],
-}, async () => {
+test('50,000 jobs that wait an hour hold up no other, and 100,000 say that they do', async () => {
   const world = await queueWorld();
   const { work, send, pass, counts, admin, run } = world;
   let done = 0;

@@ -111,7 +111,7 @@ test('an offset that the partition does not have is refused by name', async () =
   expect(stderr).toMatch(/^varve: [^\n]*100[^\n]*\n$/);
 });
 
-test('a topic or partition that is missing is told', { tags: ['slow'] }, async () => {
+test('a topic or partition that is missing is told', async () => {
   const options = [['--until-end'], ['--group', 'g']];
   const missing = options.map((option) => run(['consume', 'missing', ...option]));
   for (const finished of missing) expect(await finished).toMatchObject({ code: 3, stdout: '' });

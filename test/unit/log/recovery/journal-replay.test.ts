@@ -216,7 +216,7 @@ describe('a damaged journal', () => {
     expect(world.directory.hasTruncatedTail(topicPartition)).toBe(isCut);
   });
 
-  it('notes a cut at any byte of the first commits', { tags: ['slow'] }, async () => {
+  it('notes a cut at any byte of the first commits', async () => {
     for (let size = 0, isWhole = false; !isWhole; size++) {
       const world = new LogWorld(1);
       world.config = { ...world.config, ...JOURNAL, checkpointIntervalMs: 3_600_000 };

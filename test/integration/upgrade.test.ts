@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { NEWEST_LEVEL } from '../../src/model/features.ts';
 import { ClusterProcesses, until } from '../support/cluster-processes.ts';
 import { releasedProgram } from '../support/released-program.ts';
 
@@ -60,7 +61,7 @@ test('nodes are updated one after the other while the cluster is used, then the 
   const before = await admin.describeTopics(['old']);
   expect(before[0].partitions.map(({ replicaIds }) => replicaIds.length)).toEqual([1, 1, 1]);
   expect(await cluster.ask(2, 'cluster', 'upgrade')).toBe(
-    'the cluster is upgraded from metadata version 2 to 6\n',
+    `the cluster is upgraded from metadata version 2 to ${NEWEST_LEVEL}\n`,
   );
   await admin.createTopic({ name: 'new' });
   const [made] = await admin.describeTopics(['new']);

@@ -4,6 +4,7 @@ import type { CommitListener } from '../../../src/coordinator/coordinator-runtim
 import { orAbort } from '../../../src/env/abortable.ts';
 import { type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
 import { Errors } from '../../../src/model/errors.ts';
+import { NEWEST_LEVEL } from '../../../src/model/features.ts';
 import { producerId } from '../../../src/model/ids.ts';
 import { registrationOf } from '../../support/broker-registration.ts';
 import { makeBatch } from '../log/log-world.ts';
@@ -371,7 +372,7 @@ test('a node alone forms its cluster in one entry, and is in service with the ne
   const { image } = world.broker;
   // The first entry begins the epoch of the leader.
   expect([image.position, image.brokers.get(NODE)?.brokerEpoch]).toEqual([4, 3]);
-  expect([...image.features]).toEqual([['metadata.version', 6]]);
+  expect([...image.features]).toEqual([['metadata.version', NEWEST_LEVEL]]);
   await world.crashAndStart();
   expect(world.broker.image.position).toBe(6);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { checkFeatureUpdates } from '../../../src/broker/update-features.ts';
+import { NEWEST_LEVEL } from '../../../src/model/features.ts';
 import { ClusterMetadata } from '../../support/cluster-metadata.ts';
 
 const name = 'metadata.version';
@@ -18,7 +19,7 @@ test('a higher level needs an upgrade, that of now nothing, and others cannot be
   expect(check(5, 5)).toBe('is done');
   expect(check(2, 2)).toBe('is done');
   expect(check(5, 2)).toContain('is at level 5 and cannot go back to 2');
-  expect(check(5, 7)).toContain('cannot be at level 7');
+  expect(check(5, NEWEST_LEVEL + 1)).toContain(`cannot be at level ${NEWEST_LEVEL + 1}`);
   expect(check(2, 4)).toBe('is needed');
   expect(check(2, 5, 5)).toContain('stands twice');
 });

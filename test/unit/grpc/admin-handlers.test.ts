@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { NEWEST_LEVEL } from '../../../src/model/features.ts';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
 import type { Error as ErrorMessage } from '../../../src/rpc/generated/varve/v1/error.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
@@ -28,7 +29,7 @@ test('the capabilities say who this is and what it takes', async () => {
     maxMessageBytes: 16 * MIB,
     features: ['plain_records'],
     deletedRetentionMs: 86_400_000,
-    metadataVersions: { level: 6, brokers: [{ nodeId: 1, maxLevel: 6 }] },
+    metadataVersions: { level: NEWEST_LEVEL, brokers: [{ nodeId: 1, maxLevel: NEWEST_LEVEL }] },
   });
   expect(capabilities.clusterId).not.toBe('');
 });

@@ -5,6 +5,7 @@ import {
   encodeMetadataRecord,
   NewerFormatError,
 } from '../../../src/metadata/metadata-record-codec.ts';
+import { NEWEST_LEVEL } from '../../../src/model/features.ts';
 import { brokerEpoch, nodeId } from '../../../src/model/ids.ts';
 import { registrationRecord } from '../../support/broker-registration.ts';
 
@@ -51,9 +52,9 @@ test('the layout of records of brokers does not change', () => {
 test('a level from the future, or of a feature from there, is not worked with', () => {
   const level = (name: string, to: number) => () =>
     decodeMetadataRecord(encodeMetadataRecord({ type: 'feature-level', name, level: to }));
-  expect(level('metadata.version', 7)).toThrow(NewerFormatError);
-  expect(level('metadata.version', 7)).toThrow(
-    'level 7 of feature "metadata.version" is not known here: a newer version of varve has written it; start that version',
+  expect(level('metadata.version', NEWEST_LEVEL + 1)).toThrow(NewerFormatError);
+  expect(level('metadata.version', NEWEST_LEVEL + 1)).toThrow(
+    `level ${NEWEST_LEVEL + 1} of feature "metadata.version" is not known here: a newer version of varve has written it; start that version`,
   );
   expect(level('other', 1)).toThrow(NewerFormatError);
   expect(level('metadata.version', 0)).toThrow(CorruptError);

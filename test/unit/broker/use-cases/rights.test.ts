@@ -5,6 +5,7 @@ import type { Fields } from '../../../../src/kafka/fields.ts';
 import { idBytes } from '../../../../src/kafka/topics.ts';
 import { STRING } from '../../../../src/kafka/wire-types.ts';
 import { ANONYMOUS } from '../../../../src/model/caller.ts';
+import { NEWEST_LEVEL } from '../../../../src/model/features.ts';
 import { adminMethods } from '../../../../src/rpc/api/services.ts';
 import { onBehalfOf } from '../../../../src/rpc/callers.ts';
 import { call } from '../../../../src/rpc/method.ts';
@@ -56,7 +57,7 @@ test('each Kafka API asks for the rights that Kafka asks for', async () => {
       records: [makeBatch()],
       feature: 'varve.metadata.version',
       upgradeType: 1,
-      maxVersionLevel: 6,
+      maxVersionLevel: NEWEST_LEVEL,
     };
     await kafka.ask(name, versions.last, filled(request, given));
     lines.push(`${name}: ${[...rights].join(', ') || '-'}`);

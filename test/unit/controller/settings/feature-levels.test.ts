@@ -6,6 +6,7 @@ import {
   upgradeCluster,
 } from '../../../../src/controller/settings/feature-levels.ts';
 import { Errors } from '../../../../src/model/errors.ts';
+import { NEWEST_LEVEL } from '../../../../src/model/features.ts';
 import { ClusterMetadata } from '../../../support/cluster-metadata.ts';
 import { told } from '../started-controller.ts';
 
@@ -25,14 +26,16 @@ test('a broker that does not know a level that counts is not let in', () => {
   expect(() => cluster.register(1, 'i', { features: [{ name: NAME, min: 1, max: 1 }] })).toThrow(
     expect.objectContaining({
       error: Errors.UNSUPPORTED_VERSION,
-      message: `broker 1 supports levels 1 to 1 of ${NAME}, the cluster uses level 6; start it with a version of varve that knows that`,
+      message: `broker 1 supports levels 1 to 1 of ${NAME}, the cluster uses level ${NEWEST_LEVEL}; start it with a version of varve that knows that`,
     }),
   );
   expect(() => cluster.register(1, 'i', { features: [] })).toThrow(
-    `broker 1 does not know feature ${NAME}, the cluster uses level 6`,
+    `broker 1 does not know feature ${NAME}, the cluster uses level ${NEWEST_LEVEL}`,
   );
-  const newer = [{ name: NAME, min: 7, max: 8 }];
-  expect(() => cluster.register(1, 'i', { features: newer })).toThrow('supports levels 7 to 8');
+  const newer = [{ name: NAME, min: NEWEST_LEVEL + 1, max: NEWEST_LEVEL + 2 }];
+  expect(() => cluster.register(1, 'i', { features: newer })).toThrow(
+    `supports levels ${NEWEST_LEVEL + 1} to ${NEWEST_LEVEL + 2}`,
+  );
   expect(cluster.image).toBe(image);
 });
 
@@ -40,20 +43,20 @@ test('levels rise to what is known here, and never fall', () => {
   const cluster = ClusterMetadata.formed();
   cluster.register(1, 'i');
   const { image } = cluster;
-  expect(update(cluster, { name: NAME, level: 6 })).toEqual([`${NAME} ok`]);
+  expect(update(cluster, { name: NAME, level: NEWEST_LEVEL })).toEqual([`${NAME} ok`]);
   const wrong = `${NAME} INVALID_UPDATE_VERSION: ${NAME}`;
-  for (const level of [0, -1, 1, 2.5, 7]) {
+  for (const level of [0, -1, 1, 2.5, NEWEST_LEVEL + 1]) {
     expect(update(cluster, { name: NAME, level })).toEqual([
-      `${wrong} cannot be at level ${level}, give from 2 to 6`,
+      `${wrong} cannot be at level ${level}, give from 2 to ${NEWEST_LEVEL}`,
     ]);
   }
   expect(update(cluster, { name: 'group.version', level: 1 })).toEqual([
     `group.version INVALID_UPDATE_VERSION: there is no feature "group.version"; there is ${NAME}`,
   ]);
   expect(update(cluster, { name: NAME, level: 2 })).toEqual([
-    `${wrong} is at level 6 and cannot go back to 2`,
+    `${wrong} is at level ${NEWEST_LEVEL} and cannot go back to 2`,
   ]);
-  const twice = { name: NAME, level: 6 };
+  const twice = { name: NAME, level: NEWEST_LEVEL };
   expect(update(cluster, twice, twice)[1]).toContain('stands twice in the request');
   expect(cluster.image).toBe(image);
 });
@@ -73,12 +76,12 @@ test('an upgrade goes to the newest level, and waits for brokers that do not kno
       return { records: plan.records, response };
     });
   expect(upgrade).toThrow(
-    `broker 2 supports levels 1 to 2 of ${NAME}, so the cluster cannot go to level 6; update it, or unregister it`,
+    `broker 2 supports levels 1 to 2 of ${NAME}, so the cluster cannot go to level ${NEWEST_LEVEL}; update it, or unregister it`,
   );
   cluster.register(2, 'newer');
   expect(upgrade(4)).toEqual({ previousVersion: 2, metadataVersion: 4 });
-  expect(upgrade()).toEqual({ previousVersion: 4, metadataVersion: 6 });
-  expect(upgrade()).toEqual({ previousVersion: 6, metadataVersion: 6 });
+  expect(upgrade()).toEqual({ previousVersion: 4, metadataVersion: NEWEST_LEVEL });
+  expect(upgrade()).toEqual({ previousVersion: NEWEST_LEVEL, metadataVersion: NEWEST_LEVEL });
 });
 
 test('a level is raised when every broker that is registered knows it', () => {

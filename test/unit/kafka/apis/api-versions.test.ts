@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { servedApis } from '../../../../src/kafka/api-table.ts';
+import { NEWEST_LEVEL } from '../../../../src/model/features.ts';
 import { framed, requestHeader } from '../../../support/kafka-requests.ts';
 import { ConnectionWorld } from '../connection-world.ts';
 
@@ -27,12 +28,12 @@ test('from version 3 on it tells the levels of the metadata, by a name that no K
     const answer = await world.ask('ApiVersions', version, question);
     expect(answer).toMatchObject({
       supportedFeatures: [
-        { name, minVersion: 2, maxVersion: 6 },
+        { name, minVersion: 2, maxVersion: NEWEST_LEVEL },
         { name: 'share.version', minVersion: version === 3 ? 1 : 0, maxVersion: 1 },
         { name: 'transaction.version', minVersion: version === 3 ? 1 : 0, maxVersion: 2 },
       ],
       finalizedFeatures: [
-        { name, minVersionLevel: 6, maxVersionLevel: 6 },
+        { name, minVersionLevel: NEWEST_LEVEL, maxVersionLevel: NEWEST_LEVEL },
         { name: 'share.version', maxVersionLevel: 1 },
         { name: 'transaction.version', maxVersionLevel: 2 },
       ],

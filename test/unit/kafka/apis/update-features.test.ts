@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Errors } from '../../../../src/model/errors.ts';
+import { NEWEST_LEVEL } from '../../../../src/model/features.ts';
 import { ConnectionWorld } from '../connection-world.ts';
 
 const NAME = 'varve.metadata.version';
@@ -12,7 +13,7 @@ const open = async () => {
       timeoutMs: 1_000,
       featureUpdates: updates.map((update) => ({
         feature: NAME,
-        maxVersionLevel: 6,
+        maxVersionLevel: NEWEST_LEVEL,
         allowDowngrade: false,
         upgradeType: 1,
         ...update,

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { NEWEST_LEVEL } from '../../../../../src/model/features.ts';
 import { varveAtBroker } from '../../at-broker.ts';
 
 const { run } = await varveAtBroker();
@@ -21,8 +22,8 @@ test('a cluster that lacks nothing is told so', async () => {
     queues: [],
     oldestTransaction: null,
     warnings: [],
-    metadataVersion: 6,
-    nodes: [{ nodeId: 1, version: expect.any(String), maxLevel: 6 }],
+    metadataVersion: NEWEST_LEVEL,
+    nodes: [{ nodeId: 1, version: expect.any(String), maxLevel: NEWEST_LEVEL }],
     stale: false,
     silentBrokers: [],
     blockedCount: 0,

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { NEWEST_LEVEL } from '../../../../../src/model/features.ts';
 import { varveAtBroker } from '../../at-broker.ts';
 
 const { run } = await varveAtBroker();
@@ -7,8 +8,11 @@ test('a new cluster is up to date', async () => {
   const { code, stdout } = await run(['cluster', 'upgrade']);
   expect({ code, stdout }).toEqual({
     code: 0,
-    stdout: 'the cluster is up to date: metadata version 6\n',
+    stdout: `the cluster is up to date: metadata version ${NEWEST_LEVEL}\n`,
   });
   const checked = await run(['cluster', 'upgrade', '--dry-run', '--json']);
-  expect(JSON.parse(checked.stdout)).toEqual({ previousVersion: 6, metadataVersion: 6 });
+  expect(JSON.parse(checked.stdout)).toEqual({
+    previousVersion: NEWEST_LEVEL,
+    metadataVersion: NEWEST_LEVEL,
+  });
 });

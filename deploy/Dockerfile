@@ -28,7 +28,7 @@ VOLUME /var/lib/varve
 # Kafka clients, other nodes, gRPC clients, health and metrics.
 EXPOSE 9092 9093 9095 9644
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10m \
-  CMD ["node", "-e", "fetch('http://127.0.0.1:9644/readyz/replicas').then((r) => process.exit(r.ok ? 0 : 1))"]
+  CMD ["node", "-e", "fetch('http://127.0.0.1:9644/readyz/replicas?unless-waiting').then((r) => process.exit(r.ok ? 0 : 1))"]
 ENTRYPOINT ["varve"]
 # A folder inside the volume, whose root may belong to another user.
 CMD ["start", "--data-dir", "/var/lib/varve/data"]

@@ -22,7 +22,7 @@ x-secure: &secure
       - CMD
       - node
       - -e
-      - fetch('https://127.0.0.1:9644/readyz/replicas').then((r) => process.exit(+!r.ok))
+      - fetch('https://127.0.0.1:9644/readyz/replicas?unless-waiting').then((r) => process.exit(+!r.ok))
   environment:
     NODE_EXTRA_CA_CERTS: /etc/varve/server/ca.crt
     VARVE_INSECURE: "false"

@@ -112,7 +112,7 @@ spec:
           image: varve:0.4.0
           # Updates and the disruption budget wait until the replicas of this node are in sync.
           readinessProbe:
-            httpGet: {path: /readyz/replicas, port: http}
+            httpGet: {path: "/readyz/replicas?unless-waiting", port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           # This also succeeds while the node recovers its logs or waits for other nodes.

@@ -16,6 +16,14 @@ groups:
         annotations:
           summary: "The voters of {{ $labels.varve_cluster }} elect again and again."
 
+      # The other critical problems of `varve cluster health` have alerts of their own.
+      - alert: VarvePartitionsBlocked
+        expr: max by (varve_cluster, kind) (varve_cluster_problems{kind=~"partition-waiting|partition-stopped"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Partitions of {{ $labels.varve_cluster }} serve no client: {{ $labels.kind }}."
+
       # These four use the view of the active controller, as a node that is cut off has old metadata.
       - alert: VarveBrokerFenced
         expr: max by (varve_cluster) (varve_broker_fenced_brokers and on (varve_cluster, instance) varve_quorum_is_leader == 1) > 0

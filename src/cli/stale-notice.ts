@@ -1,5 +1,5 @@
+import { STALE } from '../client/health/observed.ts';
 import type { Admin } from '../client/main.ts';
-import { STALE } from '../operations/observed.ts';
 import type { CommandContext } from './command-context.ts';
 
 /** For commands that print metadata as they are. */

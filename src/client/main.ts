@@ -58,6 +58,7 @@ export type {
   Position,
   ResetOffset,
 } from './api/admin-groups.ts';
+export type { ClusterHealth, HealthMethods, HealthProblem, Severity } from './api/admin-health.ts';
 export type {
   JobMethods,
   JobPage,

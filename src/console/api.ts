@@ -7,14 +7,15 @@ import type {
 } from '../client/api/admin-access.ts';
 import type { ConfigEntry } from '../client/api/admin-configs.ts';
 import type { GroupDescription, GroupListing } from '../client/api/admin-groups.ts';
+import type { ClusterHealth } from '../client/api/admin-health.ts';
 import type { JobState, QueueWorker, UnfinishedJob } from '../client/api/admin-jobs.ts';
 import type { QueueDescription } from '../client/api/admin-queues.ts';
 import type { QuorumDescription } from '../client/api/admin-quorum.ts';
 import type { DeletedTopicListing } from '../client/api/admin-topics.ts';
-import type { Ailment } from '../metadata/partition-health.ts';
+import type { BrokerState } from '../client/health/observed.ts';
 import type { Acl, Operation, Resource } from '../model/acl.ts';
+import type { Ailment } from '../model/ailments.ts';
 import type { Progress } from '../operations/copy-progress.ts';
-import type { BrokerState } from '../operations/observed.ts';
 import type { ClusterEvent, PartitionDescription } from '../rpc/generated/varve/v1/admin.ts';
 
 /**
@@ -34,6 +35,7 @@ export interface LoginApi {
 
 export interface UserApi {
   cluster(input: Nothing): ClusterView;
+  health(input: Nothing): ClusterHealth;
   contact(input: Nothing): ContactView;
   events(input: Nothing): readonly ClusterEvent[];
   broker(input: { nodeId: number }): BrokerView;
@@ -160,22 +162,16 @@ export interface ClusterView extends Usage {
   /** All counts and the health cover only the topics that the visitor may describe. */
   readonly isPartial: boolean;
   readonly metadataVersion: number | null;
-  /** What is left to do of an upgrade; empty if nothing is. */
-  readonly upgrade: string;
   readonly clusterId: string;
   readonly controllerId: number;
   readonly brokers: readonly BrokerRow[];
   readonly topicCount: number;
   readonly partitionCount: number;
   readonly troubledCount: number;
-  /** The worst of all. */
-  readonly problem: Ailment | null;
   /** Partitions that have a problem: those of users first, and then the worst first. */
   readonly troubled: readonly PartitionState[];
   /** Partitions in which writes with acks=all wait. */
   readonly blockedCount: number;
-  /** Names the partitions that have a single copy, or fewer than the rest of their topic. */
-  readonly fewCopies: string;
   readonly moves: MovesView;
   readonly rates: Series;
 }

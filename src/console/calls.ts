@@ -99,6 +99,7 @@ const sought = v.optional(text(1, 1024));
 
 export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallContext> } = {
   cluster: call({}, (_, { session }) => clusterView(session)),
+  health: call({}, (_, { session }) => session.polling.checkHealth()),
   contact: call({}, (_, { session }) => contactView(session)),
   events: call({}, (_, { session }) => session.polling.listClusterEvents()),
   broker: call({ nodeId }, ({ nodeId }, { session }) => brokerView(session, nodeId)),

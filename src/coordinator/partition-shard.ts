@@ -57,7 +57,7 @@ export class PartitionShard<State, Rec> {
   #runtime: CoordinatorRuntime<State, Rec, KeyedBytes> | null = null;
   #endedBy: ProtocolError | null = null;
   /** Set if the log has a record that cannot be replayed. */
-  #unreadable: { readonly logStartOffset: Offset } | null = null;
+  #unreadable: { readonly logStartOffset: Offset; readonly detail: string } | null = null;
   #timeoutCheck: Timer | undefined;
   /** The log end offset at the last timeout check. */
   #checkedEnd = 0;
@@ -91,9 +91,9 @@ export class PartitionShard<State, Rec> {
     return this.#endedBy !== null;
   }
 
-  /** Whether the shard is out of service because of a record in its log. */
-  get isUnreadable(): boolean {
-    return this.#unreadable !== null;
+  /** Set while the shard is out of service because of a record in its log. */
+  get whyUnreadable(): string | undefined {
+    return this.#unreadable?.detail;
   }
 
   /**
@@ -187,8 +187,8 @@ export class PartitionShard<State, Rec> {
         const record = this.#shard.decode(bytes);
         if (record !== undefined) state = this.#shard.replay(state, record, offset);
       } catch (cause) {
-        this.#unreadable = { logStartOffset };
         const detail = `the coordinator of ${partitionName(topicPartition)} is out of service: it cannot replay the record at offset ${offset} (${cause}); to go on without that record and all before it, delete the records of this partition before offset ${offset + 1} (kafka-delete-records, or deleteRecords of the admin client)`;
+        this.#unreadable = { logStartOffset, detail };
         const error = new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail, { cause });
         this.#parts.onFailed(error);
         throw error;

@@ -1,7 +1,7 @@
 import { nextTurn } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import type { NodeId } from '../model/ids.ts';
+import type { NodeId, TopicPartition } from '../model/ids.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { CoordinatorRuntime } from './coordinator-runtime.ts';
 import type { KeyedBytes, LedPartition } from './partition-log.ts';
@@ -111,7 +111,13 @@ export class ShardHost<State, Rec, Service extends ShardService> {
 
   /** Whether a shard is out of service because of a record in its partition. */
   hasFailed(index: number): boolean {
-    return this.#hosted.get(index)?.shard.isUnreadable === true;
+    return this.#hosted.get(index)?.shard.whyUnreadable !== undefined;
+  }
+
+  /** Why the shard of a partition has failed; undefined if it has not, or is of another kind. */
+  whyStopped({ topic, partition }: TopicPartition): string | undefined {
+    if (topic !== this.#kind.topic.name) return undefined;
+    return this.#hosted.get(partition)?.shard.whyUnreadable;
   }
 
   /** Lets one shard continue its long-running work per turn of the event loop. */
@@ -157,7 +163,7 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     this.#hosted.set(index, hosted);
     loading.catch((error: unknown) => {
       // The next request makes another attempt.
-      if (!shard.isEnded && !shard.isUnreadable) shard.fail(error);
+      if (!shard.isEnded && shard.whyUnreadable === undefined) shard.fail(error);
     });
     return hosted;
   }

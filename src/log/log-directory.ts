@@ -313,6 +313,11 @@ export class LogDirectory {
     return this.#shared.stalls.isStalled;
   }
 
+  /** Whether the last look at the disk found no space for records. */
+  get isFull(): boolean {
+    return this.#shared.space.isShort;
+  }
+
   set remote(remote: RemoteLogs) {
     this.#shared.remote = remote;
   }

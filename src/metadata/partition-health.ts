@@ -1,3 +1,4 @@
+import { type Ailment, ailmentsOf } from '../model/ailments.ts';
 import type { NodeId } from '../model/ids.ts';
 import { liveTopics, type MetadataImage, type PartitionImage } from './image.ts';
 import type { ReplicaAssignment } from './metadata-records.ts';
@@ -27,70 +28,35 @@ export function replicaStates(
 export const isOnline = ({ brokers }: MetadataImage, node: NodeId): boolean =>
   (brokers.get(node)?.state ?? 'fenced') !== 'fenced';
 
-/** The possible problems of a partition, the worst first. */
-export const ailments = ['offline', 'below-minimum', 'under-replicated'] as const;
-export type Ailment = (typeof ailments)[number];
-
-export interface ReplicaCounts {
-  readonly hasLeader: boolean;
-  /** Without replicas that a move is still adding. */
-  readonly replicas: number;
-  readonly inSync: number;
-  /** How many replicas must be in sync for acks=all. */
-  readonly minInSync: number;
-}
-
-/**
- * The problems of a partition: it has no leader, it has too few in-sync replicas for acks=all, or a
- * replica is missing.
- */
-export function ailmentsOf({
-  hasLeader,
-  replicas,
-  inSync,
-  minInSync,
-}: ReplicaCounts): readonly Ailment[] {
-  if (hasLeader && inSync >= replicas) return NONE;
-  const found = {
-    offline: !hasLeader,
-    'below-minimum': inSync < minInSync,
-    'under-replicated': inSync < replicas,
-  };
-  return ailments.filter((each) => found[each]);
-}
-
-const NONE: readonly Ailment[] = [];
-
-/** A partition as a client sees it. */
-interface DescribedPartition {
-  readonly leaderId: number;
-  readonly replicaIds: readonly number[];
-  readonly addingIds: readonly number[];
-  readonly isrIds: readonly number[];
-  readonly minInSync: number;
-}
-
-export const problemsOf = (partition: DescribedPartition): readonly Ailment[] =>
-  ailmentsOf({
-    hasLeader: partition.leaderId >= 0,
-    replicas: partition.replicaIds.length - partition.addingIds.length,
-    inSync: partition.isrIds.length,
-    minInSync: partition.minInSync,
-  });
-
 /**
  * How many replicas of a broker have to catch up with their leader. New replicas of a move do not
  * count, as the partition does not depend on them yet.
+ *
+ * @param filter chooses the partitions that count
  */
-export function countLagging(image: MetadataImage, node: NodeId): number {
+export function countLagging(
+  image: MetadataImage,
+  node: NodeId,
+  filter: (image: MetadataImage, partition: PartitionImage) => boolean = () => true,
+): number {
   let count = 0;
   for (const { partitions } of liveTopics(image)) {
-    for (const { leader, replicas, adding, isr } of partitions) {
+    for (const partition of partitions) {
+      const { leader, replicas, adding, isr } = partition;
       const isNeeded = replicas.includes(node) && !adding.includes(node);
-      if (leader !== null && isNeeded && !isr.includes(node)) count++;
+      if (leader !== null && isNeeded && !isr.includes(node) && filter(image, partition)) count++;
     }
   }
   return count;
+}
+
+/**
+ * Whether the elected leader may be waiting for a node that is down. Only the leader knows for sure.
+ * No follower can catch up during such a wait.
+ */
+export function mayAwaitNode(image: MetadataImage, partition: PartitionImage): boolean {
+  const { inSync, offline } = replicaStates(image, partition);
+  return inSync.length <= 1 && offline.length > 0;
 }
 
 export const isMoving = ({

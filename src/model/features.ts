@@ -1,4 +1,5 @@
 import { nameList } from './name-list.ts';
+import { type Advice, adviceText } from './problems.ts';
 
 /** The levels of a feature that a broker supports (KIP-584). */
 export interface FeatureRange {
@@ -121,6 +122,14 @@ export function unfinishedUpgrade(
   level: number | undefined,
   brokers: readonly SupportedLevel[],
 ): string | undefined {
+  const advice = upgradeAdvice(level, brokers);
+  return advice && adviceText(advice);
+}
+
+export function upgradeAdvice(
+  level: number | undefined,
+  brokers: readonly SupportedLevel[],
+): Advice | undefined {
   const newest = Math.max(...brokers.map(({ maxLevel = 0 }) => maxLevel));
   if (level === undefined || newest <= level) return undefined;
   const older = brokers
@@ -130,5 +139,8 @@ export function unfinishedUpgrade(
     older.length === 0
       ? ''
       : `update ${older.length === 1 ? 'node' : 'nodes'} ${nameList(older)}, then `;
-  return `the upgrade from ${METADATA_VERSION} ${level} to ${newest} is not finished; ${first}run "varve cluster upgrade"`;
+  return {
+    cause: `the upgrade from ${METADATA_VERSION} ${level} to ${newest} is not finished`,
+    nextStep: `${first}run "varve cluster upgrade"`,
+  };
 }

@@ -1,12 +1,8 @@
 import type { Broker } from '../broker/broker.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { fencedBrokers } from '../metadata/image.ts';
-import {
-  ailments,
-  countAilments,
-  countLagging,
-  countMoving,
-} from '../metadata/partition-health.ts';
+import { countAilments, countLagging, countMoving } from '../metadata/partition-health.ts';
+import { ailments } from '../model/ailments.ts';
 import type { RaftStorage } from '../quorum/storage/raft-storage.ts';
 import { type Metrics, readGauge, readGauges } from '../telemetry/metrics.ts';
 import { SERVER_VERSION } from './version.ts';

@@ -12,9 +12,10 @@ import type { LogDirectoryOwner } from '../log/log-directory.ts';
 import type { RecoveryState } from '../log/recovery/recovery-progress.ts';
 import { topicLogDefaultSettings } from '../log/topic-config.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';
-import { countLagging } from '../metadata/partition-health.ts';
+import { nodeCaller } from '../model/caller.ts';
 import { supportedFeatures } from '../model/features.ts';
-import { nodeId, partitionName } from '../model/ids.ts';
+import { nodeId } from '../model/ids.ts';
+import type { Problem } from '../model/problems.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { parseAddress } from '../rpc/address.ts';
 import type { OnRefused, Transport } from '../rpc/transport.ts';
@@ -24,6 +25,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
 import { tierSettings } from '../tier/tier-config.ts';
 import { allSettings } from './all-settings.ts';
+import { HealthMetric } from './health-metric.ts';
 import type { ServingNode } from './listeners/console-client.ts';
 import type { Readiness } from './listeners/http.ts';
 import { type ListenerPlan, planListeners } from './listeners/listener-plan.ts';
@@ -32,6 +34,7 @@ import { MetadataNode } from './metadata-node.ts';
 import type { NodeRoutes } from './peers/node-routes.ts';
 import { PeerRefusals } from './peers/peer-refusals.ts';
 import type { PeerServer } from './peers/peer-server.ts';
+import { replicaReadiness } from './replica-readiness.ts';
 import type { CheckedAccess } from './security/access-file.ts';
 import { CertificateWatch } from './security/certificate-watch.ts';
 import { NodeAccess } from './security/node-access.ts';
@@ -80,8 +83,6 @@ export interface ServerParts {
 }
 
 const DEFAULT_IO_THREADS = 4;
-/** `/readyz` names at most this many partitions. */
-const UNSERVED_MAX = 100;
 /** How long a stop waits until the controller has taken the broker out of service. */
 const LEAVE_MS = 2_000;
 /** A stop waits at least this long for the disk. */
@@ -94,6 +95,7 @@ export class Server {
   readonly #listeners: Listeners;
   readonly #onRefused: OnRefused;
   readonly #incarnationId: string;
+  readonly #stopping = new AbortController();
   #data: DataDirectory | undefined;
   #broker: Broker | undefined;
   /** Why the node is not ready; empty when it is. */
@@ -115,9 +117,18 @@ export class Server {
     this.#incarnationId = randomId(parts.env.random);
     const refusals = new PeerRefusals(parts.env.clock, parts.logger, parts.metrics);
     this.#onRefused = (...refused) => refusals.note(...refused);
+    const health = new HealthMetric({
+      ...parts,
+      ...parts.env,
+      isReporter: () =>
+        this.#notReady.length === 0 &&
+        (this.#metadata!.replica.leaderId ?? config.nodeId) === config.nodeId,
+      check: () => this.#checkHealth(),
+    });
     this.#listeners = new Listeners(config, settings, {
       ...parts,
       onRefused: this.#onRefused,
+      beforeScrape: () => health.refresh(),
       readiness: () => this.readiness,
       serving: () => this.#serving(),
       throwIfEnding: () => this.#throwIfEnding(),
@@ -229,15 +240,10 @@ export class Server {
     const apart = this.#metadata?.apartFromCluster(isStarted) ?? [];
     const reasons = [...this.#notReady, ...apart];
     const recovery = this.#recovery;
-    const unserved = isStarted
-      ? this.#broker!.services.replicas.unserved().slice(0, UNSERVED_MAX).map(partitionName)
-      : [];
-    const lagging = isStarted ? countLagging(this.#broker!.image, this.#broker!.nodeId) : 0;
     return {
       ready: reasons.length === 0,
       reasons,
-      ...(unserved.length === 0 ? {} : { unservedPartitions: unserved }),
-      ...(lagging === 0 ? {} : { laggingReplicas: lagging }),
+      ...(isStarted && replicaReadiness(this.#broker!.services.replicas)),
       ...(recovery === undefined ? {} : { recovery }),
     };
   }
@@ -444,11 +450,25 @@ export class Server {
     return { broker: this.#broker!, routes: this.#listeners.routes! };
   }
 
+  async #checkHealth(): Promise<readonly Problem[]> {
+    const signal = this.#stopping.signal;
+    const client = await this.routes!.openClient(nodeCaller);
+    try {
+      return (await client.admin().checkHealth({ signal })).problems;
+    } catch (error) {
+      if (signal.aborted) return [];
+      throw error;
+    } finally {
+      await client.close();
+    }
+  }
+
   async renewCertificates(): Promise<void> {
     await this.#certificates?.renew();
   }
 
   async #close(): Promise<void> {
+    this.#stopping.abort();
     this.#certificates?.close();
     const wasReady = this.#notReady.length === 0;
     if (!this.#isFailed) this.#notReady = ['stopping'];

@@ -10,7 +10,7 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
   await admin.createTopics([{ name: 'one', partitionCount: 3, replicationFactor: 1 }]);
   expect(await cluster.try(1, 'cluster', 'health')).toMatchObject({
     code: 0,
-    stdout: 'all is well with 4 partitions, but 3 have few copies\n',
+    stdout: '4 partitions in sync, with 1 warning\n',
     stderr: expect.stringMatching(/^warning: a single copy, .*: one-0, one-1, one-2;/),
   });
 
@@ -27,9 +27,15 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
   expect(text.code).toBe(1);
   expect(text.stdout).toMatch(/^three +0 +[12] .* 3 +under-replicated$/m);
   expect(text.stdout).toMatch(/^one +\d +none +3 .* 3 +offline,below-minimum,under-replicated$/m);
-  expect(text.stderr).toBe(
-    'varve: of 4 partitions are 1 offline, 1 below-minimum, 2 under-replicated\n',
-  );
+  expect(text.stderr.trimEnd().split('\n')).toEqual([
+    expect.stringMatching(
+      /^critical: no leader for one-(\d); start node 3; .*elect one \1 --unclean/,
+    ),
+    'error: not all replicas of three-0 are in sync; start node 3; stop no other node',
+    expect.stringMatching(/^warning: node 3 is out of service/),
+    expect.stringMatching(/^warning: a single copy/),
+    'varve: of 4 partitions are 1 offline, 1 below-minimum, 2 under-replicated',
+  ]);
   const json = await cluster.try(1, 'cluster', 'health', '--json');
   expect(json.code).toBe(1);
   expect(JSON.parse(json.stdout)).toMatchObject({
@@ -40,8 +46,16 @@ test('what a cluster lacks without one of its brokers is told everywhere', async
     partitions: [{ topic: 'one' }, { topic: 'three', problems: ['under-replicated'] }],
   });
 
-  const get = async (path) => (await fetch(`http://${cluster.node(1).httpAddress}${path}`)).text();
-  const metrics = await get('/metrics');
+  const { problems } = await admin.checkHealth();
+  expect(JSON.parse(json.stdout).problems).toEqual(problems);
+
+  const { httpAddress } = cluster.node((await admin.describeCluster()).controllerId);
+  const scrape = async () => (await fetch(`http://${httpAddress}/metrics`)).text();
+  await until('it has checked', async () => (await scrape()).includes('varve_cluster_problems{'));
+  const metrics = await scrape();
+  expect(metrics.match(/(?<=^varve_cluster_problems).* [^0]$/gm)).toEqual(
+    problems.map(({ kind, severity }) => `{kind="${kind}",severity="${severity}"} 1`),
+  );
   expect(metrics).toContain('varve_broker_ailing_partitions{problem="offline"} 1\n');
   expect(metrics).toContain('varve_broker_ailing_partitions{problem="below-minimum"} 1\n');
   expect(metrics).toContain('varve_broker_ailing_partitions{problem="under-replicated"} 2\n');

@@ -29,6 +29,7 @@ const acl = {
 /** The input, and the status for a user without rights. */
 const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
   cluster: [{}, 200],
+  health: [{}, 200],
   contact: [{}, 200],
   events: [{}, 403],
   broker: [{ nodeId: 1 }, 200],

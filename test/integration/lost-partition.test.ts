@@ -114,7 +114,7 @@ test('a partition whose only copy is damaged is seen to be offline, and can be r
   expect(preview.lostIds).toEqual([2]);
   await cluster.ask(1, 'partition', 'begin-anew', 't', `${partition}`, '--yes');
   await producer.send({ topic: 't', partition, value: 'b' });
-  expect(await cluster.ask(1, 'cluster', 'health')).toContain('all is well');
+  expect(await cluster.ask(1, 'cluster', 'health')).toContain('in sync, with 1 warning');
   await producer.close();
   await client.close();
 });

@@ -89,7 +89,7 @@ spec:
           {{- else }}
           # Updates and the disruption budget wait until the replicas of this node are in sync.
           readinessProbe:
-            httpGet: {path: /readyz/replicas, port: http{{ $scheme }}}
+            httpGet: {path: "/readyz/replicas?unless-waiting", port: http{{ $scheme }}}
             periodSeconds: 5
             timeoutSeconds: 5
           # This also succeeds while the node recovers its logs or waits for other nodes.

@@ -134,6 +134,10 @@ export class GroupCoordinator implements Dependant {
     this.#host.stop();
   }
 
+  whyStopped(partition: TopicPartition): string | undefined {
+    return this.#host.whyStopped(partition);
+  }
+
   /**
    * The broker that coordinates a group. The topic of the groups is created when the first one
    * comes.

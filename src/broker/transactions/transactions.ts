@@ -151,6 +151,10 @@ export class Transactions implements Dependant {
     this.#sender.stop();
   }
 
+  whyStopped(partition: TopicPartition): string | undefined {
+    return this.#host.whyStopped(partition);
+  }
+
   hasFailed(index: number): boolean {
     return this.#host.hasFailed(index);
   }

@@ -6,9 +6,11 @@ import type {
   ClusterEvent,
   DescribeBrokerRequest,
   DescribeBrokerResponse,
+  ListBrokerProblemsResponse,
   ListClusterEventsResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { describeLogDirs } from '../describe-logs.ts';
+import { ownProblems } from '../own-problems.ts';
 import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
 import type { Context, UseCaseTable } from './use-case.ts';
 
@@ -23,6 +25,7 @@ export interface IncidentUseCases {
    */
   confirmMetadata(): Promise<ClusterConfirmation>;
   describeBroker(request: DescribeBrokerRequest): Promise<DescribeBrokerResponse>;
+  listBrokerProblems(): Promise<ListBrokerProblemsResponse>;
   listClusterEvents(): ListClusterEventsResponse;
 }
 
@@ -60,6 +63,16 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
           .filter(({ topic }) => access.shows(caller, onTopic('Describe', topic)))
           .map(({ topic, partition, sizeInBytes: sizeBytes }) => ({ topic, partition, sizeBytes })),
       };
+    },
+  },
+  listBrokerProblems: {
+    needs: () => [],
+    async run(context) {
+      const { logs, access, caller } = context;
+      // Without appends, nothing else may have looked at the free space for long.
+      if (!logs.isStalled) await logs.space();
+      const isVisible = (topic: string) => access.shows(caller, onTopic('Describe', topic));
+      return { problems: ownProblems(context, isVisible) };
     },
   },
   listClusterEvents: {

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
+import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
 import { moveHarms } from '../../operations/harm-survey.ts';
-import { observer, STALE, stateOf } from '../../operations/observed.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { listPartitions } from '../../client/admin/partitions.ts';
+import { stateOf } from '../../client/health/observed.ts';
 import { changesText, headlineOf } from '../../model/event-text.ts';
 import { printable } from '../../model/printable.ts';
-import { stateOf } from '../../operations/observed.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';

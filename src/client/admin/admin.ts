@@ -6,6 +6,7 @@ import { clusterMethods } from './cluster-methods.ts';
 import { configMethods } from './config-methods.ts';
 import { GroupAdmin } from './group-admin.ts';
 import { groupMethods } from './group-methods.ts';
+import { healthMethods } from './health-methods.ts';
 import { jobMethods } from './job-methods.ts';
 import type { QueueAdmin } from './queue-admin.ts';
 import { queueMethods } from './queue-methods.ts';
@@ -29,6 +30,7 @@ export function createAdmin(calls: AdminCalls, queues: QueueAdmin): Admin {
     ...clusterMethods(calls, admin),
     ...configMethods(calls),
     ...groupMethods(calls, groups),
+    ...healthMethods(calls, admin),
     ...jobMethods(calls, admin, queues),
     ...queueMethods(calls, queues),
     ...quorumMethods(calls),

@@ -1,3 +1,4 @@
+import type { Advice } from '../../model/problems.ts';
 import { utcText } from '../../model/quantities.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
@@ -8,7 +9,7 @@ import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts'
  *
  * @param replaced deleted topics whose names are taken
  */
-export function replacedHistories(replaced: readonly DeletedTopicListing[]): string[] {
+export function historyAdvice(replaced: readonly DeletedTopicListing[]): Advice[] {
   const stores = replaced.filter(({ keyIndex }) => keyIndex === 'events');
   const snapshots = new Set(stores.map(({ name }) => snapshotTableOf(name)));
   // An older broker does not tell the kind.
@@ -20,12 +21,23 @@ export function replacedHistories(replaced: readonly DeletedTopicListing[]): str
   return [...new Map(kept.map((topic) => [topic.name, topic])).values()].map(warningOf);
 }
 
-function warningOf(topic: DeletedTopicListing): string {
+export const replacedHistories = (replaced: readonly DeletedTopicListing[]): string[] =>
+  historyAdvice(replaced).map(
+    ({ cause, nextStep }) => `${cause}. ${nextStep[0]!.toUpperCase()}${nextStep.slice(1)}`,
+  );
+
+function warningOf(topic: DeletedTopicListing): Advice {
   const { name, topicId, deletedAtMs, purgeAtMs } = topic;
   const deleted = `the ${name} that was deleted at ${utcText(deletedAtMs)}, which is kept until ${utcText(purgeAtMs)}`;
   const undelete = `varve topic undelete ${name} --id ${topicId}`;
   const purge = `varve topic purge ${name} --id ${topicId}`;
   return topic.isRestored
-    ? `the ${name} in use was restored from a backup of ${deleted}. The deleted one may have later records. To read them, run "${undelete} --as ${name}-old". If you need none, run "${purge}"`
-    : `a history waits to be undeleted: the ${name} in use lacks the records of ${deleted}. To get it back, stop its programs, and run "varve topic delete ${name}" and "${undelete}". If the deletion was meant, run "${purge}"`;
+    ? {
+        cause: `the ${name} in use was restored from a backup of ${deleted}. The deleted one may have later records`,
+        nextStep: `to read them, run "${undelete} --as ${name}-old". If you need none, run "${purge}"`,
+      }
+    : {
+        cause: `a history waits to be undeleted: the ${name} in use lacks the records of ${deleted}`,
+        nextStep: `to get it back, stop its programs, and run "varve topic delete ${name}" and "${undelete}". If the deletion was meant, run "${purge}"`,
+      };
 }

@@ -2,6 +2,7 @@ import type { AccessMethods } from './admin-access.ts';
 import type { ClusterMethods } from './admin-cluster.ts';
 import type { ConfigMethods } from './admin-configs.ts';
 import type { GroupMethods } from './admin-groups.ts';
+import type { HealthMethods } from './admin-health.ts';
 import type { JobMethods } from './admin-jobs.ts';
 import type { QueueMethods } from './admin-queues.ts';
 import type { QuorumMethods } from './admin-quorum.ts';
@@ -28,6 +29,7 @@ export interface Admin
     TransactionMethods,
     AccessMethods,
     ClusterMethods,
+    HealthMethods,
     ReplicaMethods,
     TierMethods,
     QuorumMethods {}

@@ -1,17 +1,18 @@
 import type { VNode } from 'preact';
 import type { QuorumDescription, QuorumMember } from '../../client/api/admin-quorum.ts';
 import { counted } from '../../model/quantities.ts';
-import type { BrokerRow, ClusterView, PartitionState } from '../api.ts';
+import type { BrokerRow, PartitionState } from '../api.ts';
 import { ActionMenu, menuColumn } from './actions.tsx';
 import { BrokerBadge, brokerActions, isUp } from './broker.tsx';
 import { Chart } from './chart.tsx';
 import { partitionColumns, partitionMenu, topicColumn, usageStats } from './columns.tsx';
 import { Show, useCall } from './data.tsx';
 import { Events } from './events.tsx';
-import { age, capital, count, rate, UNKNOWN } from './format.ts';
+import { age, count, rate, UNKNOWN } from './format.ts';
 import { direct } from './forms.tsx';
 import { Moves, rebalance } from './moves.tsx';
-import { Badge, Card, Health, Missing, Notice, Scope, Stats, Title } from './parts.tsx';
+import { Badge, Card, Missing, Notice, Scope, Stats, Title } from './parts.tsx';
+import { Problems, Verdict } from './problems.tsx';
 import { href } from './route.ts';
 import { type Column, numbers, Table, wide } from './table.tsx';
 
@@ -23,42 +24,28 @@ const clusterActions = [
 
 export function ClusterPage(): VNode {
   const loaded = useCall('cluster', {});
-  // A call of its own: without a majority it takes long.
+  // Calls of their own: without a majority they take long.
+  const health = useCall('health', {});
   const quorum = useCall('quorum', {});
   const oldest = useCall('transactions', {}).data?.oldest;
   return (
     <>
-      <Title
-        text="Cluster"
-        badge={
-          loaded.data &&
-          !loaded.error && <Verdict {...loaded.data} isHeldBack={oldest?.isOverdue ?? false} />
-        }
-      >
+      <Title text="Cluster" badge={health.data && !health.error && <Verdict {...health.data} />}>
         <code class="note wide">{loaded.data?.clusterId}</code>
         <ActionMenu of="the cluster" actions={clusterActions} />
       </Title>
       <Show loaded={loaded}>
         {(cluster) => (
           <>
-            {oldest?.isOverdue && (
-              <Notice tone="bad">
-                An overdue transaction has held back the readers of {oldest.partition} for{' '}
-                {age(oldest.ageMs)}. <a href={href('transactions')}>Show transactions</a>
-              </Notice>
-            )}
+            {health.error === undefined
+              ? health.data && <Problems {...health.data} />
+              : !loaded.error && <Notice tone="bad">Health is unknown: {health.error}</Notice>}
             {cluster.blockedCount > 0 && (
               <Notice tone="bad">
                 Writes with acks=all wait in {count(cluster.blockedCount)} of{' '}
                 {counted(cluster.partitionCount, 'partition')}.
               </Notice>
             )}
-            {cluster.fewCopies !== '' && (
-              <Notice tone="warn">
-                A single copy, or fewer than the rest of the topic: {cluster.fewCopies}.
-              </Notice>
-            )}
-            {cluster.upgrade !== '' && <Notice tone="warn">{capital(cluster.upgrade)}.</Notice>}
             <Scope
               isPartial={cluster.isPartial}
               denied={quorum.isDenied && 'Events and the quorum'}
@@ -101,27 +88,6 @@ export function ClusterPage(): VNode {
         )}
       </Show>
     </>
-  );
-}
-
-function Verdict({
-  controllerId,
-  problem,
-  partitionCount,
-  brokers,
-  isHeldBack,
-  isPartial,
-}: ClusterView & { isHeldBack: boolean }): VNode {
-  if (controllerId < 0) return <Badge tone="bad">No controller</Badge>;
-  const isShort = problem === null && !brokers.every(isUp);
-  if (problem === null && !isShort && isHeldBack)
-    return <Badge tone="warn">Transaction overdue</Badge>;
-  if (problem === null && !isShort && isPartial)
-    return <Badge tone="good">Your topics are healthy</Badge>;
-  return isShort ? (
-    <Badge tone="warn">Broker down</Badge>
-  ) : (
-    <Health {...{ problem, partitionCount }} />
   );
 }
 

@@ -2,14 +2,13 @@ import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { describesAll } from '../../client/admin/describes-all.ts';
 import { isMoving, listPartitions } from '../../client/admin/partitions.ts';
 import { replacedHistories } from '../../client/admin/replaced-histories.ts';
+import { topicPages } from '../../client/admin/topic-pages.ts';
 import type { ClusterSurvey, SurveyedBroker } from '../../client/api/admin-cluster.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
-import { unfinishedUpgrade } from '../../model/features.ts';
+import { silenceText, stateOf } from '../../client/health/observed.ts';
 import { partitionName } from '../../model/ids.ts';
-import { nameList } from '../../model/name-list.ts';
 import { measureCopies, sumOfProgress } from '../../operations/copy-progress.ts';
-import { silenceText, stateOf, withFewCopies } from '../../operations/observed.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import type { DescribeBrokerResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import type {
@@ -24,8 +23,7 @@ import type {
 import type { Session } from '../login/session.ts';
 import { isDenial, Refusal } from '../refusal.ts';
 import { ALL_TOPICS } from './monitor.ts';
-import { type ObservedState, statesOf, troubledOf, worstOf } from './partition-states.ts';
-import { topicPages } from './topic-pages.ts';
+import { type ObservedState, statesOf, troubledOf } from './partition-states.ts';
 import { totalOf } from './usage.ts';
 
 const TROUBLED_MAX = 200;
@@ -42,15 +40,11 @@ export async function clusterView(session: Session): Promise<ClusterView> {
   const { polling: admin, monitor, sampled } = session;
   const [survey] = await Promise.all([session.surveyCluster(), sampled]);
   const partitions: ObservedState[] = [];
-  const fewCopies: string[] = [];
   const totals: Usage[] = [];
   let topicCount = 0;
   for await (const topics of topicPages(admin)) {
     const states = topics.map((topic) => statesOf(survey, topic));
     partitions.push(...states.flat());
-    fewCopies.push(
-      ...states.flatMap((each) => withFewCopies(each, survey.brokers.length)).map(partitionName),
-    );
     totals.push(totalOf(states.flat().map((each) => monitor.usageOf(each))));
     topicCount += topics.filter(({ internal }) => !internal).length;
   }
@@ -58,7 +52,6 @@ export async function clusterView(session: Session): Promise<ClusterView> {
   return {
     isPartial: !(await describesAll(admin, 'topic')),
     metadataVersion: survey.metadataVersion ?? null,
-    upgrade: unfinishedUpgrade(survey.metadataVersion, survey.brokers) ?? '',
     clusterId: survey.clusterId,
     controllerId: survey.controllerId,
     brokers: await withHidden(
@@ -67,11 +60,9 @@ export async function clusterView(session: Session): Promise<ClusterView> {
     ),
     topicCount,
     partitionCount: partitions.length,
-    problem: worstOf(troubled),
     troubledCount: troubled.length,
     troubled: troubled.slice(0, TROUBLED_MAX),
     blockedCount: partitions.filter(({ isBlocked }) => isBlocked).length,
-    fewCopies: nameList(fewCopies),
     moves: await movesView(session, partitions.filter(isMoving)),
     rates: monitor.rates.of(ALL_TOPICS),
     ...totalOf(totals),

@@ -1,5 +1,6 @@
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { type LogExtent, measureLogs } from '../../client/admin/measure-logs.ts';
+import { topicPages } from '../../client/admin/topic-pages.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { GroupDescription } from '../../client/api/admin-groups.ts';
 import type { TopicDescription } from '../../client/api/admin-topics.ts';
@@ -9,7 +10,6 @@ import type { QueueRow, Usage } from '../api.ts';
 import { History } from './history.ts';
 import { deadOf, isHeldUp } from './obstacles.ts';
 import { Samples } from './samples.ts';
-import { topicPages } from './topic-pages.ts';
 import { lagOf, totalOf, usageOf } from './usage.ts';
 
 /** The name of the whole cluster among the rates; no topic has it. */

@@ -1,7 +1,7 @@
 import type { ClusterSurvey } from '../../client/api/admin-cluster.ts';
 import type { TopicDescription } from '../../client/api/admin-topics.ts';
-import { type Ailment, ailments, problemsOf } from '../../metadata/partition-health.ts';
-import { observer } from '../../operations/observed.ts';
+import { observer } from '../../client/health/observed.ts';
+import { type Ailment, ailments, problemsOf } from '../../model/ailments.ts';
 import type { PartitionState } from '../api.ts';
 
 export type ObservedState = PartitionState & {

@@ -1,5 +1,6 @@
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { measureLogs } from '../../client/admin/measure-logs.ts';
+import { topicPages } from '../../client/admin/topic-pages.ts';
 import { oldestOf } from '../../client/admin/transaction-survey.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { TopicDescription } from '../../client/api/admin-topics.ts';
@@ -21,7 +22,6 @@ import type {
 import type { Session } from '../login/session.ts';
 import { Refusal } from '../refusal.ts';
 import { statesOf, worstOf } from './partition-states.ts';
-import { topicPages } from './topic-pages.ts';
 import { lagOf, totalOf, usageOf } from './usage.ts';
 
 const TRANSACTIONS_MAX = 500;

@@ -30,12 +30,17 @@ export interface Readiness {
   readonly unservedPartitions?: readonly string[];
   /** How many replicas of the node have to catch up; missing if none. */
   readonly laggingReplicas?: number;
+  /** How many of those cannot, if their leader waits for a node that is down; missing if none. */
+  readonly waitingReplicas?: number;
+  /** How many partitions the node is elected for, and does not lead yet; missing if none. */
+  readonly waitingLeaders?: number;
   /** How far the recovery of the logs is, while it goes on. */
   readonly recovery?: RecoveryState;
 }
 
 export interface HttpSources {
   readonly metrics: Metrics;
+  readonly beforeScrape?: () => Promise<void>;
   readonly readiness: () => Readiness;
   readonly logger: Logger;
   readonly console?: AnswersHttp;
@@ -60,7 +65,8 @@ export interface HttpEndpoint {
  * - `/healthz`: 200 as long as the event loop turns.
  * - `/readyz`: 200 when ready, 503 with the reasons when not (a cluster without a majority is one),
  *   how far the recovery of the logs is, and which partitions are not served.
- * - `/readyz/replicas`: the same, but also 503 while replicas of the node have to catch up.
+ * - `/readyz/replicas`: the same, but also 503 while replicas of the node have to catch up, or
+ *   wait to lead. With `?unless-waiting`, partitions that wait for another node do not count.
  *
  * `address` is `host:port`, an IPv6 host in brackets; port 0 picks a free one. Fails with the
  * system's error when it cannot listen there.
@@ -198,10 +204,10 @@ async function route(
       error: 'other machines read metrics and health only with http.insecure=true',
     });
   }
-  return page(sources);
+  return page(sources, new URLSearchParams(request.url!.slice(path.length)));
 }
 
-type Page = (sources: HttpSources) => Answer | Promise<Answer>;
+type Page = (sources: HttpSources, query: URLSearchParams) => Answer | Promise<Answer>;
 
 const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
   ['/metrics', exposeMetrics],
@@ -210,7 +216,8 @@ const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
   ['/readyz/replicas', reportReplicas],
 ]);
 
-async function exposeMetrics({ metrics }: HttpSources): Promise<Answer> {
+async function exposeMetrics({ metrics, beforeScrape }: HttpSources): Promise<Answer> {
+  await beforeScrape?.();
   return { status: 200, type: metrics.contentType, body: await metrics.expose() };
 }
 
@@ -219,12 +226,22 @@ function reportReadiness({ readiness }: HttpSources): Answer {
   return json(state.ready ? 200 : 503, state);
 }
 
-/** A rolling restart waits for this before it stops the next node. */
-function reportReplicas({ readiness }: HttpSources): Answer {
+/**
+ * A rolling restart waits for this before it stops the next node. An orchestrator also unroutes or
+ * restarts a node that fails its probe. While a partition waits, that could hit all running nodes,
+ * and nobody could end the wait. So it asks with `unless-waiting`, and the node that is down holds
+ * its updates back.
+ */
+function reportReplicas({ readiness }: HttpSources, query: URLSearchParams): Answer {
   const state = readiness();
-  if (state.laggingReplicas === undefined) return json(state.ready ? 200 : 503, state);
-  const reasons = [...state.reasons, 'replicas have to catch up'];
-  return json(503, { ...state, ready: false, reasons });
+  const { laggingReplicas = 0, waitingReplicas = 0, waitingLeaders = 0 } = state;
+  const countsWaits = !query.has('unless-waiting');
+  const reasons = [...state.reasons];
+  if (laggingReplicas > (countsWaits ? 0 : waitingReplicas))
+    reasons.push('replicas have to catch up');
+  if (countsWaits && waitingLeaders > 0) reasons.push('partitions wait for other replicas');
+  const ready = reasons.length === 0;
+  return json(ready ? 200 : 503, { ...state, ready, reasons });
 }
 
 export const json = (status: number, body: unknown): Answer => ({

@@ -42,6 +42,7 @@ export interface ListenersParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly onRefused: OnRefused;
+  beforeScrape(): Promise<void>;
   readiness(): Readiness;
   /** The node if it serves, and otherwise why it does not. */
   serving(): ServingNode | string;
@@ -91,7 +92,7 @@ export class Listeners {
   async openHttp({ tls }: ListenerPlan, loginConfig: LoginConfig): Promise<void> {
     const { httpListener, insecure, httpInsecure } = this.#config;
     if (httpListener === '') return;
-    const { env, metrics, logger, readiness, serving } = this.#parts;
+    const { env, metrics, logger, beforeScrape, readiness, serving } = this.#parts;
     this.console = new ConsoleHandler(
       { ...this.#config, ...parseSettings(consoleSettings, this.#settings) },
       { env, logger, serving },
@@ -101,6 +102,7 @@ export class Listeners {
     await this.console.open(loginConfig);
     const endpoint = serveHttp(httpListener, {
       metrics,
+      beforeScrape,
       readiness,
       logger,
       console: this.console,

@@ -376,7 +376,7 @@ export const alertSuite: Suite<Scene> = {
     'a segment that has lost its end': async (scene) => {
       truncateSync(segmentOf(scene), 10);
       await scene.cluster.start(scene.holder);
-      await expectAlerts(scene, ['VarvePartitionDamaged']);
+      await expectAlerts(scene, ['VarvePartitionDamaged', 'VarvePartitionsBlocked']);
     },
     'a lost majority': async (scene) => {
       await Promise.all([2, 3].map((id) => scene.cluster.node(id).kill()));

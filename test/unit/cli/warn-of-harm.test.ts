@@ -107,7 +107,7 @@ test('fewer copies are announced, and health and the list of brokers tell what i
   await cluster.pass(1_000);
   expect(await run('cluster health')).toMatchObject({
     code: 0,
-    stdout: 'all is well with 1 partitions, but 1 has few copies\n',
+    stdout: '1 partition in sync, with 1 warning\n',
   });
   await run('broker drain 2');
   const states = JSON.parse((await run('broker list --json')).stdout).map(({ state }) => state);

@@ -104,6 +104,7 @@ const rows: readonly Row[] = [
   [a.replaceBroker, 'CLUSTER', node],
   [a.unregisterBroker, 'CLUSTER', node],
   [a.beginPartitionAnew, 'CLUSTER', (n) => at(n.topic)],
+  [a.listBrokerProblems, 'open'],
   [a.describeTiers, 'open'],
   [a.verifyTier, 'CLUSTER', (n) => at(n.topic)],
   [a.adoptBucket, 'CLUSTER'],

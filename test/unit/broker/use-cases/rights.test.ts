@@ -141,6 +141,7 @@ test('few use cases begin without a right', () => {
     'allowedOperations',
     'may',
     'confirmMetadata',
+    'listBrokerProblems',
     'describeTiers',
     'describeCluster',
   ]);

@@ -32,13 +32,17 @@ test('without a majority the views count silent brokers as down, and say what th
   await pass(15_000);
   expect(await call('cluster', {})).toMatchObject({
     controllerId: -1,
-    problem: 'offline',
     troubledCount: 3,
     blockedCount: 3,
     records: 10,
     missing: 2,
     brokers: [{ state: 'answers' }, { state: 'no answer', leaders: 0 }, { state: 'no answer' }],
   });
+  expect((await call('health', {})).problems.map(({ kind }) => kind).sort()).toEqual([
+    'below-minimum',
+    'no-controller',
+    'partition-offline',
+  ]);
   const topic = { problem: 'offline', records: 10, missing: 2 };
   expect([...(await call('topics', {})), await call('topic', { topic: 't' })]).toMatchObject([
     topic,
@@ -71,12 +75,14 @@ test('the problems of users come before those of internal topics', async () => {
   await make('createTopic', { topic: '__own', partitions: 3, replicationFactor: 1 });
   cluster.crash(3);
   await pass(15_000);
-  const { troubled, problem, fewCopies } = await call('cluster', {});
+  const { troubled } = await call('cluster', {});
   expect(troubled.map(({ topic }) => topic)).toEqual(['t', 't', 't', '__own']);
-  expect({ problem, fewCopies }).toEqual({
-    problem: 'offline',
-    fewCopies: '__own-0, __own-1, __own-2',
-  });
+  expect((await call('health', {})).problems).toMatchObject([
+    { kind: 'partition-offline' },
+    { kind: 'under-replicated' },
+    { kind: 'broker-down' },
+    { kind: 'few-copies', partitions: ['__own-0', '__own-1', '__own-2'] },
+  ]);
 });
 
 test('a broker shows its replicas and its traffic, and the list of topics what they keep', async () => {

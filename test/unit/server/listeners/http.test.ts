@@ -154,3 +154,15 @@ test.each(['', 'localhost', ':80', '127.0.0.1:', '127.0.0.1:65536', '::1:80', 'a
     ).rejects.toThrow('is not HOST:PORT');
   },
 );
+
+test.for([
+  [{}, 200, 200],
+  [{ laggingReplicas: 2, waitingReplicas: 1 }, 503, 503],
+  [{ laggingReplicas: 2, waitingReplicas: 2 }, 503, 200],
+  [{ waitingLeaders: 1 }, 503, 200],
+  [{ ready: false, reasons: ['starting'] }, 503, 503],
+])('a wait holds back a rolling restart, and unroutes no node: %j', async ([state, ...codes]) => {
+  const url = await start({ readiness: () => ({ ready: true, reasons: [], ...state }) });
+  const probe = async (query) => (await fetch(`${url}/readyz/replicas${query}`)).status;
+  expect([await probe(''), await probe('?unless-waiting')]).toEqual(codes);
+});

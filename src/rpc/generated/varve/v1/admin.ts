@@ -108,6 +108,22 @@ export interface ReplicaSize {
   readonly sizeBytes: number;
 }
 
+export interface ListBrokerProblemsRequest {
+}
+
+export interface ListBrokerProblemsResponse {
+  readonly problems: readonly HealthProblem[];
+}
+
+export interface HealthProblem {
+  readonly kind: string;
+  readonly severity: string;
+  readonly cause: string;
+  readonly nextStep: string;
+  readonly nodeIds: readonly number[];
+  readonly partitions: readonly string[];
+}
+
 export interface ListClusterEventsRequest {
 }
 
@@ -894,6 +910,7 @@ export interface AdminService {
   getCapabilities(request: GetCapabilitiesRequest): Promise<GetCapabilitiesResponse>;
   describeCluster(request: DescribeClusterRequest): Promise<DescribeClusterResponse>;
   describeBroker(request: DescribeBrokerRequest): Promise<DescribeBrokerResponse>;
+  listBrokerProblems(request: ListBrokerProblemsRequest): Promise<ListBrokerProblemsResponse>;
   listClusterEvents(request: ListClusterEventsRequest): Promise<ListClusterEventsResponse>;
   listTopics(request: ListTopicsRequest): Promise<ListTopicsResponse>;
   describeTopics(request: DescribeTopicsRequest): Promise<DescribeTopicsResponse>;

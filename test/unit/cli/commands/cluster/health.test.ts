@@ -13,6 +13,7 @@ test('a cluster that lacks nothing is told so', async () => {
   });
   expect(JSON.parse((await run(['cluster', 'health', '--json'])).stdout)).toEqual({
     healthy: true,
+    problems: [],
     controllerId: 1,
     partitionCount: 2,
     offlineCount: 0,
@@ -39,6 +40,9 @@ test('a queue with an obstacle is named, and fails nothing', async () => {
   await run(['topic', 'delete', 'stuck.dead-letters']);
   const { code, stdout, stderr } = await run(['cluster', 'health', '--json']);
   expect(code).toBe(0);
+  expect((await run(['cluster', 'health'])).stdout).toMatch(
+    /^\d+ partitions in sync, with 1 warning\n$/,
+  );
   expect(stderr).toMatch(/^warning: queue stuck is held up: .*stuck\.dead-letters.*\n$/);
   expect(JSON.parse(stdout).queues).toEqual([
     { name: 'stuck', heldTopics: [], obstacles: [expect.any(String)] },

@@ -1,11 +1,12 @@
-import { PAGE_PARTITIONS } from '../../client/admin/measure-logs.ts';
-import type { Admin } from '../../client/api/admin.ts';
-import type { TopicDescription } from '../../client/api/admin-topics.ts';
+import type { Admin } from '../api/admin.ts';
+import type { TopicDescription } from '../api/admin-topics.ts';
+import type { CallOptions } from '../api/calls.ts';
+import { PAGE_PARTITIONS } from './measure-logs.ts';
 
 /** All topics in the order of their names, a few at a time. */
 export async function* topicPages(
   admin: Admin,
-  options: { readonly timeoutMs?: number } = {},
+  options: CallOptions = {},
 ): AsyncIterable<TopicDescription[]> {
   const listed = await admin.listTopics(options);
   for (let at = 0; at < listed.length; ) {

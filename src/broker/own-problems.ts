@@ -1,0 +1,121 @@
+import { partitionName } from '../model/ids.ts';
+import { nameList } from '../model/name-list.ts';
+import {
+  type Advice,
+  type Problem,
+  type ProblemKind,
+  partitionArguments,
+  problem,
+} from '../model/problems.ts';
+import type { Partition } from '../replication/partition.ts';
+import type { BrokerServices } from './broker-services.ts';
+
+type Services = Pick<BrokerServices, 'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions'>;
+
+/** What is wrong with one replica. Replicas with the same cause make one problem. */
+interface Finding extends Advice {
+  readonly kind: ProblemKind;
+  /** The nodes that need attention, if not this one. */
+  readonly nodeIds?: readonly number[];
+}
+
+/**
+ * The problems that only this broker knows, as the metadata do not show them. Every user may read
+ * the texts, so they name no path.
+ */
+export function ownProblems(services: Services, isVisible: (topic: string) => boolean): Problem[] {
+  const found: (Finding & { readonly name: string })[] = [];
+  for (const replica of services.replicas.partitions()) {
+    const finding = examine(services, replica);
+    if (finding !== undefined && isVisible(replica.topicPartition.topic))
+      found.push({ ...finding, name: partitionName(replica.topicPartition) });
+  }
+  const ofReplicas = Array.from(Map.groupBy(found, ({ cause }) => cause).values(), (alike) => {
+    const { kind, cause, nextStep, nodeIds = [services.nodeId] } = alike[0]!;
+    const partitions = alike.map(({ name }) => name);
+    return problem(kind, {
+      cause: `${nameList(partitions)}: ${cause}`,
+      nextStep: nextStep.replaceAll('TOPIC PARTITION', partitionArguments(partitions)),
+      nodeIds,
+      partitions,
+    });
+  });
+  return [...ofDisk(services), ...ofReplicas];
+}
+
+function* ofDisk({ nodeId, logs }: Services): Iterable<Problem> {
+  if (logs.isFull)
+    yield problem('disk-full', {
+      cause: `the disk of node ${nodeId} is full, so the node takes no records`,
+      nextStep: 'enlarge the disk, shorten retention, delete a topic, or move partitions away',
+      nodeIds: [nodeId],
+    });
+  if (logs.isStalled)
+    yield problem('disk-stalled', {
+      cause: `a write to the disk of node ${nodeId} hangs`,
+      nextStep: 'check the device and the kernel log',
+      nodeIds: [nodeId],
+    });
+}
+
+function examine(services: Services, replica: Partition): Finding | undefined {
+  const { nodeId, replicas } = services;
+  const { log, topicId, topicPartition } = replica;
+  const topic = replicas.image.topics.get(topicId);
+  if (topic === undefined || replica.isDeleted || topic.restore?.isRunning) return undefined;
+  const { leader, replicas: replicaIds } = topic.partitions[topicPartition.partition]!;
+  if (log.corruption !== null) {
+    const cause = `node ${nodeId} has stopped its damaged replica`;
+    const giveUp =
+      replicas.image.brokers.size > replicaIds.length
+        ? 'give up the records with "varve partition recreate TOPIC PARTITION"'
+        : 'delete the topic, and restore it from a backup or create it again';
+    return leader === nodeId || leader === null
+      ? {
+          kind: 'partition-stopped',
+          cause: `${cause}, and no other leads`,
+          nextStep: `the log of the node says where; start the nodes of other replicas, if there are any; otherwise save what "varve log dump" reads, and then ${giveUp}`,
+        }
+      : {
+          kind: 'replica-stopped',
+          cause,
+          nextStep: 'it is copied again from the leader; check the disk',
+        };
+  }
+  return (
+    (leader === nodeId ? examineLeader(services, replica) : undefined) ??
+    (log.isDamaged
+      ? {
+          kind: 'replica-damaged',
+          cause: `node ${nodeId} cannot read some records`,
+          nextStep:
+            'its log says which; it copies them again once another replica can take over; check the disk',
+        }
+      : undefined)
+  );
+}
+
+function examineLeader(
+  { nodeId, replicas, groups, transactions }: Services,
+  { isLed, topicPartition }: Partition,
+): Finding | undefined {
+  const reason =
+    replicas.whyUnusable(topicPartition.topic) ??
+    groups.whyStopped(topicPartition) ??
+    transactions.whyStopped(topicPartition);
+  if (reason !== undefined) {
+    // These are the errors that clients get, which end with their advice.
+    const at = reason.lastIndexOf('; ');
+    return {
+      kind: 'partition-stopped',
+      cause: reason.slice(0, at),
+      nextStep: reason.slice(at + 2),
+    };
+  }
+  if (isLed) return undefined;
+  return {
+    kind: 'partition-waiting',
+    cause: `node ${nodeId} is elected, and first compares its log with other replicas or the bucket`,
+    nextStep: 'if this lasts, check that it reaches them',
+  };
+}

@@ -1,0 +1,49 @@
+import type { CallOptions } from './calls.ts';
+
+/**
+ * - `critical`: clients wait or fail.
+ * - `error`: a copy is missing, so stop no other node.
+ * - `warning`: it needs attention, and does not hold back a rolling restart.
+ */
+export type Severity = 'critical' | 'error' | 'warning';
+
+/** Something that is wrong with a cluster. */
+export interface HealthProblem {
+  /** A stable name for programs, such as `partition-offline`. More kinds may be added. */
+  readonly kind: string;
+  /** How urgent it is. */
+  readonly severity: Severity;
+  /** What is wrong, for people. */
+  readonly cause: string;
+  /** What the operator should do. */
+  readonly nextStep: string;
+  /** The nodes that need attention. */
+  readonly nodeIds: readonly number[];
+  /** The first 100 partitions that it concerns, as `TOPIC-N`. */
+  readonly partitions: readonly string[];
+}
+
+/** The verdict on a cluster. */
+export interface ClusterHealth {
+  /** It has no problem worse than a warning. */
+  readonly isHealthy: boolean;
+  /** The caller may not describe all topics and groups, so problems may be missing. */
+  readonly isPartial: boolean;
+  /** The most severe first. */
+  readonly problems: readonly HealthProblem[];
+}
+
+/** The methods of `Admin` that find out what is wrong. */
+export interface HealthMethods {
+  /**
+   * All problems of the cluster, as `varve cluster health` and the console show them. It asks every
+   * broker, and takes several seconds if some hang.
+   */
+  checkHealth(options?: CallOptions): Promise<ClusterHealth>;
+
+  /**
+   * The part of `checkHealth` that the brokers in service report of their own disks and replicas.
+   * It takes one call to each. Brokers before version 0.4.0 report nothing.
+   */
+  listBrokerProblems(options?: CallOptions): Promise<readonly HealthProblem[]>;
+}

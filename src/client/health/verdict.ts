@@ -1,0 +1,163 @@
+import type { Ailment } from '../../model/ailments.ts';
+import { upgradeAdvice } from '../../model/features.ts';
+import { partitionName } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import {
+  nodesText,
+  type Problem,
+  partitionArguments,
+  problem,
+  severities,
+} from '../../model/problems.ts';
+import { spanText } from '../../model/quantities.ts';
+import { historyAdvice } from '../admin/replaced-histories.ts';
+import type { OldestTransaction } from '../admin/transaction-survey.ts';
+import type { AilingPartition, HealthFacts } from './facts.ts';
+import { STALE, silenceText, silentIdsOf } from './observed.ts';
+
+/**
+ * The one list of problems that the command, the console, `checkHealth` and the metric show, the
+ * most severe first. Pure.
+ */
+export function findProblems(facts: HealthFacts): Problem[] {
+  const rank = ({ severity }: Problem): number => severities.indexOf(severity);
+  return [ofBrokers, ofPartitions, ofTopics, ofQueues, ofTransactions, ofMissedChecks]
+    .flatMap((find) => [...find(facts)])
+    .sort((a, b) => rank(a) - rank(b));
+}
+
+function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
+  const silent = silentIdsOf(survey);
+  const down = survey.brokers.filter(({ isInService }) => !isInService).map(({ nodeId }) => nodeId);
+  const absent = [...silent, ...down];
+  if (survey.isStale)
+    yield problem('no-controller', {
+      cause:
+        silent.length === 0 ? STALE : `${STALE}; ${silenceText(survey)}, which counts as down here`,
+      nextStep:
+        'start a majority of the voters that "varve quorum describe" lists, and check the network between them',
+      nodeIds: absent,
+    });
+  else if (silent.length > 0)
+    yield problem('broker-silent', {
+      cause: `${silenceText(survey)} from here, although the controller has not fenced ${silent.length === 1 ? 'it' : 'them'}`,
+      nextStep:
+        'check the network and the advertised addresses; behind one address, give --load-balanced',
+      nodeIds: silent,
+    });
+  for (const id of down)
+    yield problem('broker-down', {
+      cause: `node ${id} is out of service`,
+      nextStep: `"varve cluster events" and its log say why; start it, or if it is drained, run "varve broker remove ${id}"`,
+      nodeIds: [id],
+    });
+  yield* reported.filter(
+    ({ kind, nodeIds }) => kind !== 'not-checked' || !absent.includes(nodeIds[0]!),
+  );
+  const upgrade = upgradeAdvice(survey.metadataVersion, survey.brokers);
+  if (upgrade !== undefined) yield problem('upgrade-unfinished', upgrade);
+}
+
+/** Each partition counts once, under its worst ailment. */
+function* ofPartitions({ ailing }: HealthFacts): Iterable<Problem> {
+  for (const [ailment, alike] of Map.groupBy(ailing, ({ problems }) => problems[0]!))
+    yield ofAilment(ailment, alike);
+}
+
+function ofAilment(ailment: Ailment, alike: readonly AilingPartition[]): Problem {
+  const idsOf = (pick: (each: AilingPartition) => readonly number[]): number[] =>
+    [...new Set(alike.flatMap(pick))].sort((a, b) => a - b);
+  const partitions = alike.map(partitionName);
+  const names = nameList(partitions);
+  const down = idsOf(({ offlineIds }) => offlineIds);
+  const start = down.length === 0 ? [] : [`start ${nodesText(down)}`];
+  if (ailment === 'offline') {
+    const place = partitionArguments(partitions);
+    const giveUp = `if no replica with all records can return, "varve partition elect ${place} --unclean" goes on with fewer records, and "varve partition recreate ${place}" with none`;
+    return problem('partition-offline', {
+      cause: `no leader for ${names}`,
+      nextStep: [...start, giveUp].join('; '),
+      nodeIds: down,
+      partitions,
+    });
+  }
+  const nodeIds = idsOf(({ replicaIds, isrIds, addingIds }) =>
+    replicaIds.filter((id) => !isrIds.includes(id) && !addingIds.includes(id)),
+  );
+  const behind = nodeIds.filter((id) => !down.includes(id));
+  const watch =
+    behind.length === 0
+      ? []
+      : [`watch ${nodesText(behind)} catch up with "varve partition describe"`];
+  return problem(ailment, {
+    cause:
+      ailment === 'below-minimum'
+        ? `too few replicas of ${names} are in sync for writes with acks=all`
+        : `not all replicas of ${names} are in sync`,
+    nextStep: [...start, ...watch, 'stop no other node'].join('; '),
+    nodeIds,
+    partitions,
+  });
+}
+
+function* ofTopics({
+  fewCopies,
+  restoring,
+  deleted,
+  tierProblems,
+}: HealthFacts): Iterable<Problem> {
+  const partitions = fewCopies.map(partitionName);
+  if (partitions.length > 0)
+    yield problem('few-copies', {
+      cause: `a single copy, or fewer than the rest of the topic: ${nameList(partitions)}`,
+      nextStep: 'add copies with "varve topic alter NAME --replication-factor N"',
+      partitions,
+    });
+  if (restoring.length > 0)
+    yield problem('restore-unfinished', {
+      cause: `no client can use ${nameList(restoring)} until "varve backup restore" has ended`,
+      nextStep: 'if it was interrupted, run it again',
+    });
+  for (const advice of historyAdvice(deleted.filter(({ isNameTaken }) => isNameTaken)))
+    yield problem('history-replaced', advice);
+  if (tierProblems.length > 0)
+    yield problem('tiered-storage', {
+      cause: `tiered storage: ${tierProblems[0]}`,
+      nextStep: 'see varve tier status',
+    });
+}
+
+function* ofQueues({ queues }: HealthFacts): Iterable<Problem> {
+  for (const { name, obstacles, heldTopics, paused } of queues) {
+    if (paused)
+      yield problem('queue-paused', {
+        cause: `queue ${name} is paused`,
+        nextStep: `to go on, run: varve queue resume ${name}`,
+      });
+    if (obstacles.length > 0)
+      yield problem('queue-held-up', {
+        cause: `queue ${name} is held up: ${obstacles[0]}`,
+        nextStep: `see varve queue describe ${name}`,
+      });
+    if (heldTopics.length > 0)
+      yield problem('queue-holds-retention', {
+        cause: `queue ${name} holds back the retention of ${heldTopics.join(', ')}`,
+        nextStep: `${paused ? 'resume it' : 'start workers'}, or reset or delete the queue`,
+      });
+  }
+}
+
+function* ofTransactions({ oldestTransaction: oldest }: HealthFacts): Iterable<Problem> {
+  if (oldest?.isOverdue)
+    yield problem('transaction-overdue', {
+      cause: `an overdue transaction holds readers back: ${transactionName(oldest)}, open for ${spanText(oldest.ageMs)}`,
+      nextStep: 'see varve transaction list',
+      partitions: oldest.partition === null ? [] : [oldest.partition],
+    });
+}
+
+export const transactionName = ({ transactionalId, partition }: OldestTransaction): string =>
+  `${transactionalId ?? 'one without a known id'}${partition === null ? '' : ` in ${partition}`}`;
+
+const ofMissedChecks = ({ missed }: HealthFacts): Problem[] =>
+  missed.map((cause) => problem('not-checked', { cause, nextStep: 'check again' }));

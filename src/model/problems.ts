@@ -1,0 +1,74 @@
+import { nameList } from './name-list.ts';
+
+/** The most severe first. `varve cluster health` fails for all but warnings. */
+export const severities = ['critical', 'error', 'warning'] as const;
+type Severity = (typeof severities)[number];
+
+/** Every kind of problem that a check of health can find. The manual has a row for each. */
+export const problemKinds = {
+  'no-controller': 'critical',
+  'partition-offline': 'critical',
+  'partition-waiting': 'critical',
+  'partition-stopped': 'critical',
+  'below-minimum': 'critical',
+  'disk-full': 'critical',
+  'disk-stalled': 'critical',
+  'replica-stopped': 'error',
+  'under-replicated': 'error',
+  'broker-down': 'warning',
+  'broker-silent': 'warning',
+  'replica-damaged': 'warning',
+  'few-copies': 'warning',
+  'restore-unfinished': 'warning',
+  'history-replaced': 'warning',
+  'upgrade-unfinished': 'warning',
+  'tiered-storage': 'warning',
+  'queue-paused': 'warning',
+  'queue-held-up': 'warning',
+  'queue-holds-retention': 'warning',
+  'transaction-overdue': 'warning',
+  'not-checked': 'warning',
+} as const;
+export type ProblemKind = keyof typeof problemKinds;
+
+export interface Advice {
+  readonly cause: string;
+  readonly nextStep: string;
+}
+
+interface Subjects {
+  readonly nodeIds: readonly number[];
+  readonly partitions: readonly string[];
+}
+
+export interface Problem extends Advice, Subjects {
+  /** A newer node may report a kind that this program does not know. */
+  readonly kind: string;
+  readonly severity: Severity;
+}
+
+const LISTED_PARTITIONS_MAX = 100;
+
+export const problem = (
+  kind: ProblemKind,
+  { cause, nextStep, nodeIds = [], partitions = [] }: Advice & Partial<Subjects>,
+): Problem => ({
+  kind,
+  severity: problemKinds[kind],
+  cause,
+  nextStep,
+  nodeIds,
+  partitions: partitions.slice(0, LISTED_PARTITIONS_MAX),
+});
+
+export const isWarning = ({ severity }: Problem): boolean => severity === 'warning';
+
+export const adviceText = ({ cause, nextStep }: Advice): string => `${cause}; ${nextStep}`;
+
+/** `node 2`, `nodes 2, 3` */
+export const nodesText = (ids: readonly number[]): string =>
+  `${ids.length === 1 ? 'node' : 'nodes'} ${nameList(ids.map(String))}`;
+
+/** The arguments of a `varve partition` command: real ones if there is only one partition. */
+export const partitionArguments = (names: readonly string[]): string =>
+  names.length === 1 ? names[0]!.replace(/-(\d+)$/, ' $1') : 'TOPIC PARTITION';

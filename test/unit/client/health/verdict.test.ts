@@ -1,0 +1,108 @@
+import { readFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { openClient } from '../../../../src/client/client.ts';
+import { nodeCaller } from '../../../../src/model/caller.ts';
+import { problemKinds } from '../../../../src/model/problems.ts';
+import { rotFile } from '../../../simulation/env/bit-rot.ts';
+import { DATA_DIR, hostOf, ServerCluster } from '../../../support/server-cluster.ts';
+import { varve } from '../../cli/run-varve.ts';
+
+/** Each partition of `t` has a record. A single node has no peers. */
+async function world(ids = [1, 2, 3], login = undefined) {
+  const cluster = new ServerCluster(1, ids.length === 1 ? [] : ids);
+  cluster.admin = login;
+  const run = (promise) => cluster.run(promise);
+  await run(Promise.all(ids.map((id) => cluster.start(id))));
+  const { env } = cluster.clients;
+  const brokers = ids.map((id) => `${hostOf(id)}:9095`);
+  const connect = () =>
+    openClient({ brokers, ...(login && { auth: login }) }, { env, transport: cluster.transport });
+  const client = await run(connect());
+  const admin = client.admin();
+  await run(admin.createTopic({ name: 't', partitionCount: 3 }));
+  const producer = client.producer();
+  const send = () =>
+    producer.sendBatch([0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'v' })));
+  await run(send());
+  return {
+    cluster,
+    admin,
+    run,
+    send,
+    disk: (id) => cluster.node(id).machine.disk,
+    problems: async () => (await run(admin.checkHealth())).problems,
+    command: (line = 'cluster health') => run(varve(line.split(' '), { env, connect })),
+  };
+}
+
+async function damage(cluster, ...partitions) {
+  await cluster.stop(1);
+  for (const name of partitions)
+    rotFile(cluster.node(1).machine.disk.state, `${DATA_DIR}/${name}/${'0'.repeat(20)}.log`, {
+      type: 'cut',
+      size: 10,
+    });
+  await cluster.run(cluster.start(1));
+}
+
+test('a single node with stopped partitions fails the check, until its advice is followed', async () => {
+  const { cluster, problems, command } = await world([1]);
+  expect(await problems()).toEqual([]);
+  await damage(cluster, 't-0', 't-2');
+  expect(await problems()).toMatchObject([
+    { kind: 'partition-stopped', severity: 'critical', nodeIds: [1], partitions: ['t-0', 't-2'] },
+  ]);
+  expect(await command()).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringMatching(/^critical: t-0, t-2: node 1 has stopped .* delete the topic/),
+  });
+  await command('topic delete t --yes');
+  expect(await problems()).toEqual([]);
+});
+
+test('a node sees all problems, and a user only those of topics that it may describe', async () => {
+  const { cluster, run } = await world([1], { username: 'root', password: 'a long password' });
+  await damage(cluster, 't-0');
+  const checkAs = async (principal) => {
+    const client = await run(
+      cluster.node(1).server.routes.openClient({ ...nodeCaller, principal }),
+    );
+    return await run(client.admin().checkHealth());
+  };
+  expect(await checkAs(nodeCaller.principal)).toMatchObject({ isHealthy: false, isPartial: false });
+  expect(await checkAs('User:eve')).toEqual({ isHealthy: true, isPartial: true, problems: [] });
+});
+
+test('a full disk is named although nobody writes, and no longer once it has space', async () => {
+  const { disk, problems } = await world([1]);
+  Object.assign(disk(1).faults, { diskBytes: 1e9, spaceLeft: 1e7 });
+  expect(await problems()).toMatchObject([{ kind: 'disk-full', nodeIds: [1] }]);
+  disk(1).faults.spaceLeft = 5e8;
+  expect(await problems()).toEqual([]);
+});
+
+test('a disk that hangs is named', async () => {
+  const { cluster, disk, send, problems } = await world([1]);
+  disk(1).plan({ operation: 'sync', path: /./, isStuck: true, times: Infinity });
+  send().catch(() => {});
+  await cluster.pass(29_000);
+  expect(await problems()).toMatchObject([{ kind: 'disk-stalled', nodeIds: [1] }]);
+});
+
+test('a broker that only this client cannot reach is a warning', async () => {
+  const { cluster, command } = await world();
+  cluster.wires.cut('clients', hostOf(3));
+  expect(await command()).toMatchObject({
+    code: 0,
+    stdout: expect.not.stringContaining('all is well'),
+    stderr: expect.stringMatching(/^warning: broker 3 does not answer from here/),
+  });
+});
+
+test('the manual has each kind of problem with its severity', () => {
+  const rows = readFileSync('src/manual/operating/check.md', 'utf8').matchAll(
+    /^\| `([a-z-]+)` \| (critical|error|warning) \|/gm,
+  );
+  expect(Object.fromEntries(rows.map((row) => row.slice(1)))).toEqual(problemKinds);
+});

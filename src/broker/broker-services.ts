@@ -4,6 +4,7 @@ import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
+import type { Patience } from '../env/patience.ts';
 import type { Clock, FileSystem, PasswordHashing, Random, Timers } from '../env/ports.ts';
 import { Lanes } from '../env/serial-lane.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
@@ -82,6 +83,7 @@ export interface BrokerParts extends Pick<TierParts, 'tierConfig' | 'remoteStore
   readonly groupConfig: GroupConfig;
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
+  readonly patience: Patience;
   /** All settings of the node, for clients that ask for them. */
   settings(): readonly SettingValue[];
   /**

@@ -125,13 +125,17 @@ export class Broker {
 
   /** Resolves when the controller has brought the broker into service. */
   async #live(brokerEpoch: BrokerEpoch): Promise<void> {
-    const { timers, logger, controller, metadata, events } = this.services;
+    const { timers, logger, controller, metadata, events, patience } = this.services;
     const identity = { nodeId: this.nodeId, brokerEpoch };
     this.#lifecycle = new BrokerLifecycle(identity, this.services.config.heartbeatIntervalMs, {
       timers,
       logger,
       heartbeat: async (beat) => {
-        const answer = await controller.heartbeat({ ...beat, lastEventId: events.lastId });
+        const answer = await controller.heartbeat({
+          ...beat,
+          lastEventId: events.lastId,
+          pauseMs: patience.pauseMs,
+        });
         if (answer.news !== undefined) events.copy(answer.news.events);
         this.#controllerHeardMs = this.services.clock.monotonicMs();
         return answer;

@@ -41,7 +41,7 @@ export const controllerSettings: SettingGroup<
     default: 1_500,
     min: 100,
     max: 2 ** 31 - 1,
-    doc: 'The active controller fences a broker after this long without a heartbeat. The broker then leads nothing until its next heartbeat. Use several times broker.heartbeat.interval.ms.',
+    doc: 'The active controller fences a broker after this long without a heartbeat. The broker then leads nothing until its next heartbeat. Use several times broker.heartbeat.interval.ms. It grows up to four times while nodes wait for the CPU.',
   }),
   balanceIntervalMs: setting.ms({
     key: 'leader.imbalance.check.interval.ms',

@@ -1,7 +1,7 @@
 import type { AnySettingGroup } from '../config/parse-settings.ts';
 import type { CommitListener, WriteResult } from '../coordinator/coordinator-runtime.ts';
 import type { ShardLog } from '../coordinator/shard-log.ts';
-import type { Clock, Random, Timers } from '../env/ports.ts';
+import type { Random } from '../env/ports.ts';
 import { inertTopicSettings } from '../log/inert-settings.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
@@ -16,7 +16,7 @@ import {
   reasonOfHeartbeat,
   wantsToLeave,
 } from './brokers/heartbeat.ts';
-import { SessionKeeper } from './brokers/session-keeper.ts';
+import { SessionKeeper, type SessionKeeperParts } from './brokers/session-keeper.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import { planConsequences } from './consequences.ts';
 import type { ControllerConfig } from './controller-config.ts';
@@ -114,17 +114,17 @@ export class Controller {
    * Starts to fence brokers that are silent for the session timeout, and to return partitions to
    * their preferred leaders. For clusters of several nodes.
    */
-  keepSessions(parts: { readonly clock: Clock; readonly timers: Timers }): void {
+  keepSessions(parts: Pick<SessionKeeperParts, 'clock' | 'timers' | 'patience'>): void {
     const { replica } = this;
     const { sessionTimeoutMs } = this.#context.config;
-    const why = {
-      silent: `no heartbeat for ${sessionTimeoutMs} ms (broker.session.timeout.ms)`,
+    const why = (first: NodeId) => ({
+      silent: `no heartbeat for ${sessions.timeoutOf(first)} ms (broker.session.timeout.ms)`,
       gone: 'the process has ended, as its peer port refuses connections',
-    };
-    const sessions = new SessionKeeper(sessionTimeoutMs, {
+    });
+    const sessions: SessionKeeper = new SessionKeeper(sessionTimeoutMs, {
       ...parts,
       image: () => replica.image,
-      fence: (ids, cause) => this.fenceBrokers(ids, why[cause]),
+      fence: (ids, cause) => this.fenceBrokers(ids, why(ids[0]!)[cause]),
     });
     this.#sessions = sessions;
     const { balanceIntervalMs } = this.#context.config;
@@ -186,7 +186,11 @@ export class Controller {
       for (;;) {
         const answer = await this.writeFor(
           beat.nodeId,
-          (image) => heartbeatStep(image, beat, RESIGNED_AT_A_TIME),
+          (image) => {
+            const step = heartbeatStep(image, beat, RESIGNED_AT_A_TIME);
+            this.#sessions?.paused(beat.nodeId, beat.pauseMs ?? 0);
+            return step;
+          },
           (records) => reasonOfHeartbeat(beat, records),
           // A broker that stays in service does nothing because of the answer.
           (response) => response?.isFenced === false && !isResigning,

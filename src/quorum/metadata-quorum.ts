@@ -1,4 +1,5 @@
 import type { ShardLog } from '../coordinator/shard-log.ts';
+import type { Patience } from '../env/patience.ts';
 import type { Env } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -30,6 +31,8 @@ export interface QuorumOptions {
   /** After this many new entries, a snapshot replaces them. */
   readonly snapshotIntervalEntries: number;
   readonly timing?: QuorumTiming;
+  /** Stretches the election timeout. */
+  readonly patience?: Patience | undefined;
   /** These replace the defaults of Raft. */
   readonly limits?: RaftLimits;
   /** The metadata can no longer be stored or read, and the process has to end. Called once. */
@@ -118,6 +121,7 @@ export class MetadataQuorum implements ShardLog {
       {
         self,
         tickMs,
+        patience: this.#options.patience,
         raft: { ...raft, ...limits },
         snapshotIntervalEntries,
         onFatal,

@@ -1,4 +1,5 @@
 import { nextTurn } from '../env/abortable.ts';
+import type { Patience } from '../env/patience.ts';
 import type { Clock, Random, Timers } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -63,6 +64,7 @@ export interface DriverOptions {
   readonly self: Member;
   readonly raft: RaftConfig;
   readonly tickMs: number;
+  readonly patience?: Patience | undefined;
   /** After this many new entries, a snapshot replaces them. */
   readonly snapshotIntervalEntries: number;
   /** Storing or applying failed, and the process has to end. Called once. */
@@ -141,7 +143,8 @@ export class QuorumDriver {
     this.#ticker = new Ticker(options.tickMs, parts, {
       ticksAtOnce: () => (this.#stoppedBy === null ? this.#node.ticksAtOnce : 0),
       tick: (isLate) => {
-        if (this.#stoppedBy === null) this.#perform(this.#node.tick(isLate));
+        if (this.#stoppedBy === null)
+          this.#perform(this.#node.tick(isLate, options.patience?.factor));
       },
     });
   }

@@ -59,7 +59,8 @@ export class Follower implements Role {
 
   tick(): void {
     this.#ticks++;
-    if (this.#ticks < this.#timeoutTicks) return;
+    const patience = this.#leader === null ? 1 : this.#context.patience;
+    if (this.#ticks < this.#timeoutTicks * patience) return;
     if (this.#context.mayCampaign) this.#transitions.becomePreCandidate();
     else if (this.#leader !== null) this.#transitions.becomeFollower(this.#context.epoch, null);
   }

@@ -99,14 +99,14 @@ export class Leader implements Role {
       this.#transitions.becomeFollower(this.#context.epoch, null);
       return;
     }
+    const { config, patience } = this.#context;
     if (--this.#ticksToQuorumCheck <= 0) {
-      this.#ticksToQuorumCheck = this.#context.config.electionTicks;
+      this.#ticksToQuorumCheck = Math.ceil(config.electionTicks * patience);
       if (!this.#hasQuorum()) {
         this.#transitions.becomeFollower(this.#context.epoch, null);
         return;
       }
     }
-    const { config } = this.#context;
     const interval = this.#isQuiet ? config.quietHeartbeatTicks : config.heartbeatTicks;
     if (++this.#ticksSinceHeartbeat >= interval) this.#sendHeartbeats();
   }

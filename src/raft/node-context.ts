@@ -25,6 +25,8 @@ export class NodeContext {
   hurriedRounds = 0;
   /** For how many more ticks this node counts as overloaded. See `RaftNode.tick`. */
   overloadedTicks = 0;
+  /** See `RaftNode.tick`. */
+  patience = 1;
 
   constructor(self: Member, config: RaftConfig, stored: StoredState, random: () => number) {
     this.self = self;

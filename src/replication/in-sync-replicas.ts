@@ -82,6 +82,8 @@ export class InSyncReplicas {
   readonly #catchUps = new Map<NodeId, CatchUp>();
   /** Members of the committed ISR that have lagged for too long. */
   readonly #slow = new Set<NodeId>();
+  /** Members of the committed ISR that hold up records and send nothing. */
+  #silent: readonly NodeId[] = [];
   /** Members of the sets that were proposed since the committed one. */
   readonly #proposed = new Set<NodeId>();
   /** The outcome of a proposal is unknown. Only another change of the partition rules it out. */
@@ -189,6 +191,17 @@ export class InSyncReplicas {
     }
   }
 
+  /**
+   * Finds the silent followers that have lagged since `sinceMs` or longer. The controller does not
+   * fence one whose only broken link is to this leader. Call it after `checkLag`.
+   */
+  checkSilence(sinceMs: number, isSilent: (node: NodeId) => boolean): void {
+    this.#silent = this.#sets.isr.filter((node) => {
+      const catchUp = this.#catchUps.get(node);
+      return catchUp !== undefined && catchUp.sinceMs <= sinceMs && isSilent(node);
+    });
+  }
+
   /** Whether all replicas are in sync and have the whole log. Time alone then changes nothing. */
   isComplete(logEndOffset: Offset): boolean {
     const { replicas, isr } = this.#sets;
@@ -200,8 +213,11 @@ export class InSyncReplicas {
   /** The ISR change that is needed; `undefined` if the ISR is right. */
   wanted(view: LeaderView): IsrProposal | undefined {
     if (this.#isOutdated) return undefined;
-    const { replicas, isr, partitionEpoch } = this.#sets;
-    const stays = isr.filter((node) => !this.#slow.has(node));
+    const { replicas, isr, partitionEpoch, minInSync } = this.#sets;
+    const timely = isr.filter((node) => !this.#slow.has(node));
+    const heard = timely.filter((node) => !this.#silent.includes(node));
+    // Below the minimum writes stop anyway, so a silent follower gets the whole lag limit.
+    const stays = heard.length >= minInSync ? heard : timely;
     const joins = replicas.filter((node) => !isr.includes(node) && this.#hasCaughtUp(node, view));
     if (joins.length === 0 && stays.length === isr.length && !this.#isUncertain) return undefined;
     const followers = [...stays, ...joins]

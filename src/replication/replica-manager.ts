@@ -1,3 +1,4 @@
+import type { Patience } from '../env/patience.ts';
 import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
@@ -91,6 +92,7 @@ export interface ReplicaManagerParts
   readonly logger: Logger;
   readonly background: Background;
   readonly controller: IsrController;
+  readonly patience: Patience;
   /** When the controller last answered a heartbeat, in monotonic ms. */
   controllerHeardMs(): number;
   /** Called inside each change in which a replica begins to lead in a new epoch. */
@@ -431,6 +433,9 @@ export class ReplicaManager implements LookupState {
       this.#network?.tick();
       this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
       const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
+      const sessionMs = this.#sessionMs;
+      const isSilent = (node: NodeId): boolean =>
+        this.#network!.isSilent(node, sessionMs / TICK_MS);
       const busy = this.#busy;
       this.#busy = new Set();
       this.#visitInTurns(busy.values(), (partition) => {
@@ -440,6 +445,7 @@ export class ReplicaManager implements LookupState {
         if (!partition.isIdle) this.#busy.add(partition);
         if (inSync === null || inSync.sets.replicas.length === 1) return;
         inSync.checkLag(nowMs, log.logEndOffset, this.#settings.lagMaxMs, hasStoodStill);
+        inSync.checkSilence(nowMs - sessionMs, isSilent);
         this.#isrChanges.check(partition);
       });
     });
@@ -462,9 +468,14 @@ export class ReplicaManager implements LookupState {
    * Whether this broker has heard from neither the controller nor a follower for a session timeout.
    */
   #isCutOff(nowMs: number): boolean {
-    const { sessionTimeoutMs } = this.#settings;
+    const sessionTimeoutMs = this.#sessionMs;
     if (nowMs - this.#parts.controllerHeardMs() <= sessionTimeoutMs) return false;
     return this.#network?.isAnyFollowerAlive(Math.ceil(sessionTimeoutMs / TICK_MS)) === false;
+  }
+
+  /** The session timeout, stretched by the recent pauses of this process. */
+  get #sessionMs(): number {
+    return this.#settings.sessionTimeoutMs * this.#parts.patience.factor;
   }
 
   #isCatchingUp({ topicId, partition }: PartitionId): boolean {

@@ -21,6 +21,8 @@ import {
 } from './replicate-messages.ts';
 
 const SILENT_TICKS_MAX = 6;
+/** This many ticks may pass between two pings of a healthy follower. */
+const PING_TICKS = 3;
 
 /** This broker as the others know it. */
 export interface BrokerIdentity {
@@ -99,6 +101,12 @@ export class ReplicaNetwork {
   isFollowerAlive(node: NodeId): boolean {
     const feed = this.#feeds.get(node);
     return feed !== undefined && !feed.isClosed && feed.silentTicks <= SILENT_TICKS_MAX;
+  }
+
+  /** Whether a follower has sent no message for more than this many ticks, and has missed a ping. */
+  isSilent(node: NodeId, ticks: number): boolean {
+    const feed = this.#feeds.get(node);
+    return feed === undefined || feed.silentTicks > Math.max(ticks, PING_TICKS);
   }
 
   /** Whether any follower has sent a message within this many ticks. */

@@ -6,6 +6,7 @@ import type { ControllerConfig } from '../controller/controller-config.ts';
 import { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
+import type { Patience } from '../env/patience.ts';
 import type { Env } from '../env/ports.ts';
 import { clusterDefaults, type TopicLogConfig, topicLogSettings } from '../log/topic-config.ts';
 import { isActive } from '../metadata/image.ts';
@@ -90,7 +91,7 @@ export class MetadataNode {
    * Forms or joins a cluster if the directory belongs to none, without a time limit. Resolves when
    * this node has all committed metadata. Rejects after `giveUp`.
    */
-  async enter(broker: () => Broker | undefined): Promise<void> {
+  async enter(broker: () => Broker | undefined, patience: Patience): Promise<void> {
     const { quorum, identity } = this.#data;
     this.#data.checkRecoveryEnded();
     const registrations = lastRegistrations(quorum.storedRecords());
@@ -103,7 +104,7 @@ export class MetadataNode {
     }
     await this.#peers.listen(this.#local, broker);
     await this.#peers.enter(registrations);
-    this.#local.controller.keepSessions(this.#env);
+    this.#local.controller.keepSessions({ ...this.#env, patience });
     this.#peers.takePart(this.#local.controller);
     await this.#caughtUp();
     await this.#data.refuseOlderCopy(

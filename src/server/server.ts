@@ -6,6 +6,7 @@ import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse
 import { lazySettingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
+import { PauseWatch } from '../env/patience.ts';
 import type { Env } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
 import type { LogDirectoryOwner } from '../log/log-directory.ts';
@@ -96,6 +97,7 @@ export class Server {
   readonly #onRefused: OnRefused;
   readonly #incarnationId: string;
   readonly #stopping = new AbortController();
+  readonly #pauses: PauseWatch;
   #data: DataDirectory | undefined;
   #broker: Broker | undefined;
   /** Why the node is not ready; empty when it is. */
@@ -115,6 +117,8 @@ export class Server {
     this.#config = config;
     this.#parts = parts;
     this.#incarnationId = randomId(parts.env.random);
+    const { sessionTimeoutMs } = parseSettings(controllerSettings, settings);
+    this.#pauses = new PauseWatch(sessionTimeoutMs, parts.env);
     const refusals = new PeerRefusals(parts.env.clock, parts.logger, parts.metrics);
     this.#onRefused = (...refused) => refusals.note(...refused);
     const health = new HealthMetric({
@@ -280,6 +284,7 @@ export class Server {
         hasPeers: plan.voters.size > 0,
         settings: options.settings,
         ioThreads: options.ioThreads ?? DEFAULT_IO_THREADS,
+        patience: this.#pauses,
       },
       env,
       logger,
@@ -291,7 +296,7 @@ export class Server {
     this.#throwIfEnding();
     const { replica } = metadata;
     registerQuorumMetrics(metrics, replica, this.#data.quorum.storage);
-    await metadata.enter(() => this.#broker);
+    await metadata.enter(() => this.#broker, this.#pauses);
     await access.applyFirst(metadata);
     access.warnOfSlips(replica.image);
     this.#throwIfEnding();
@@ -334,6 +339,7 @@ export class Server {
         whyNotEnforce: () => this.#peers?.gate.whyNotEnforce,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
+        patience: this.#pauses,
         tierConfig,
         remoteStore,
         groupConfig: parseSettings(groupSettings, options.settings),
@@ -363,6 +369,7 @@ export class Server {
     this.#throwIfEnding();
     this.#listeners.begin();
     registerBrokerMetrics(metrics, this.#broker);
+    if (this.#peers !== undefined) this.#pauses.start();
     this.#notReady = [];
   }
 
@@ -470,6 +477,7 @@ export class Server {
   async #close(): Promise<void> {
     this.#stopping.abort();
     this.#certificates?.close();
+    this.#pauses.stop();
     const wasReady = this.#notReady.length === 0;
     if (!this.#isFailed) this.#notReady = ['stopping'];
     // Only a caller that can go on at another node gains by the wait.

@@ -1,3 +1,4 @@
+import { PATIENCE_MAX } from '../env/patience.ts';
 import { randomId } from '../env/random-id.ts';
 import { type BrokerImage, listedBrokers, sortedBrokers } from '../metadata/image.ts';
 import type { BucketClaim } from '../metadata/tiers.ts';
@@ -167,7 +168,7 @@ export class Ownership {
   #checkOwnPlace(): void {
     const { clock, replicas, sessionTimeoutMs } = this.#parts;
     this.#firstAskedMs ??= clock.monotonicMs();
-    if (clock.monotonicMs() - this.#firstAskedMs >= 2 * sessionTimeoutMs) return;
+    if (clock.monotonicMs() - this.#firstAskedMs >= 2 * PATIENCE_MAX * sessionTimeoutMs) return;
     const own = replicas.image.brokers.get(replicas.nodeId);
     if (own && this.#claim?.places.includes(this.#placesOf([own])[0]!) === false)
       throw new StoreError('this node has a new address, and waits to see that it is no copy');

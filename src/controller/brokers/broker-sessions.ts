@@ -1,9 +1,11 @@
+import { NO_PAUSES, type Patience, patientSessionMs } from '../../env/patience.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
 
 /**
  * When the active controller last heard from each broker, in memory only. A broker that is silent
- * for the session timeout is fenced. Times are from a monotonic clock, in ms.
+ * for the session timeout is fenced. That timeout grows with the recent pauses of the broker and of
+ * this node. Times are from a monotonic clock, in ms.
  *
  * Safety does not depend on sessions. They only decide when a broker is fenced; its broker epoch
  * keeps it out.
@@ -12,9 +14,22 @@ export class BrokerSessions {
   readonly #timeoutMs: number;
   /** The broker that has been silent longest comes first. */
   readonly #heardMs = new Map<NodeId, number>();
+  readonly #pausesMs = new Map<NodeId, number>();
+  readonly #patience: Patience;
 
-  constructor(timeoutMs: number) {
+  constructor(timeoutMs: number, patience: Patience = NO_PAUSES) {
     this.#timeoutMs = timeoutMs;
+    this.#patience = patience;
+  }
+
+  /** Records the longest recent pause that a broker reports. */
+  paused(nodeId: NodeId, pauseMs: number): void {
+    this.#pausesMs.set(nodeId, pauseMs);
+  }
+
+  timeoutOf(nodeId: NodeId): number {
+    const pauseMs = Math.max(this.#pausesMs.get(nodeId) ?? 0, this.#patience.pauseMs);
+    return patientSessionMs(this.#timeoutMs, pauseMs);
   }
 
   /**
@@ -42,22 +57,17 @@ export class BrokerSessions {
 
   isAlive(nodeId: NodeId, nowMs: number): boolean {
     const heardMs = this.#heardMs.get(nodeId);
-    return heardMs !== undefined && nowMs < heardMs + this.#timeoutMs;
+    return heardMs !== undefined && nowMs < heardMs + this.timeoutOf(nodeId);
   }
 
   /** The brokers with expired sessions, longest silent first. They stay until `end`. */
   expired(nowMs: number): NodeId[] {
-    const ids: NodeId[] = [];
-    for (const [nodeId, heardMs] of this.#heardMs) {
-      if (nowMs < heardMs + this.#timeoutMs) break;
-      ids.push(nodeId);
-    }
-    return ids;
+    return [...this.#heardMs.keys()].filter((nodeId) => !this.isAlive(nodeId, nowMs));
   }
 
   /** The time at which the next session expires; null if there is none. */
   get nextExpiryMs(): number | null {
-    for (const heardMs of this.#heardMs.values()) return heardMs + this.#timeoutMs;
-    return null;
+    const ends = Array.from(this.#heardMs, ([nodeId, heardMs]) => heardMs + this.timeoutOf(nodeId));
+    return ends.length === 0 ? null : Math.min(...ends);
   }
 }

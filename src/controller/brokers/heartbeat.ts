@@ -20,6 +20,8 @@ export interface BrokerHeartbeat {
   readonly damaged: readonly DamagedReplica[];
   /** The newest event of the cluster that the broker has. Older brokers want none. */
   readonly lastEventId?: number | undefined;
+  /** The longest recent pause of the broker's event loop. Older brokers report none. */
+  readonly pauseMs?: number | undefined;
 }
 
 export interface HeartbeatAnswer {

@@ -1,3 +1,4 @@
+import type { Patience } from '../../env/patience.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
@@ -6,6 +7,7 @@ import { BrokerSessions } from './broker-sessions.ts';
 export interface SessionKeeperParts {
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly patience?: Patience;
   /** The committed metadata. */
   image(): MetadataImage;
   /** Rejects if this node is no longer the active controller. */
@@ -24,7 +26,7 @@ export class SessionKeeper {
   constructor(timeoutMs: number, parts: SessionKeeperParts) {
     this.#timeoutMs = timeoutMs;
     this.#parts = parts;
-    this.#sessions = new BrokerSessions(timeoutMs);
+    this.#sessions = new BrokerSessions(timeoutMs, parts.patience);
   }
 
   activeIs(isActive: boolean): void {
@@ -43,6 +45,15 @@ export class SessionKeeper {
     if (this.#timer === null) this.#arm();
   }
 
+  /** Records the longest recent pause that a broker reports, which lengthens its session. */
+  paused(nodeId: NodeId, pauseMs: number): void {
+    this.#sessions.paused(nodeId, pauseMs);
+  }
+
+  timeoutOf(nodeId: NodeId): number {
+    return this.#sessions.timeoutOf(nodeId);
+  }
+
   /** Fences a broker whose process has ended, without waiting for its session to expire. */
   gone(nodeId: NodeId): void {
     const state = this.#parts.image().brokers.get(nodeId)?.state ?? 'fenced';
@@ -54,8 +65,10 @@ export class SessionKeeper {
     this.#timer = null;
     const { nextExpiryMs } = this.#sessions;
     if (!this.#isActive || nextExpiryMs === null) return;
-    this.#dueMs = nextExpiryMs;
-    const waitMs = Math.max(0, nextExpiryMs - this.#parts.clock.monotonicMs());
+    const nowMs = this.#parts.clock.monotonicMs();
+    // A session that begins meanwhile may be shorter than those of now.
+    this.#dueMs = Math.min(nextExpiryMs, nowMs + this.#timeoutMs);
+    const waitMs = Math.max(0, this.#dueMs - nowMs);
     this.#timer = this.#parts.timers.after(waitMs, () => this.#expireSessions());
   }
 

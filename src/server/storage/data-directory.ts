@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
+import type { Patience } from '../../env/patience.ts';
 import { type Env, FileError, type FileSystem, StoreLockedError } from '../../env/ports.ts';
 import {
   type Identity,
@@ -31,6 +32,7 @@ export interface DataDirectoryOptions {
   readonly settings: GivenSettings;
   /** Threads of the pool that does file I/O. */
   readonly ioThreads: number;
+  readonly patience?: Patience;
 }
 
 /** The flusher leaves this many threads to other work. */
@@ -77,7 +79,7 @@ export class DataDirectory {
     logger: Logger,
     onFatal: (error: unknown) => void,
   ): Promise<DataDirectory> {
-    const { path, nodeId, clusterId, settings, hasPeers = false } = options;
+    const { path, nodeId, clusterId, settings, patience, hasPeers = false } = options;
     await makeDirectories(env.files, path);
     if ((await env.files.stat(path))?.isOpenToAll) {
       const message = 'every user of this machine can read the data directory; chmod 700 ends that';
@@ -86,7 +88,7 @@ export class DataDirectory {
     const config = parseSettings(quorumSettings, settings);
     const { snapshotIntervalEntries } = config;
     const quorum = await openQuorum(
-      { dataDirectory: path, snapshotIntervalEntries, timing: config, onFatal },
+      { dataDirectory: path, snapshotIntervalEntries, timing: config, patience, onFatal },
       env,
       logger,
     );

@@ -1,3 +1,4 @@
+import type { FileNode } from '../../../src/env/file-tree.ts';
 import type { DiskOperation } from './simulated-disk.ts';
 
 /** Something that will go wrong with operations on matching paths. */
@@ -31,6 +32,10 @@ export class DiskFaults {
   spaceLeft: number = Number.POSITIVE_INFINITY;
   /** As large as the disk says that it is. */
   diskBytes: number = Number.POSITIVE_INFINITY;
+  /** Added to every sync, as on a throttled volume. `clear` leaves it. */
+  syncDelayMs = 0;
+  /** A byte of each of these files that no read can pass. `clear` leaves them. */
+  readonly badSectors: WeakMap<FileNode, number> = new WeakMap();
   #planned: { readonly fault: DiskFault; left: number }[] = [];
 
   plan(fault: DiskFault): void {

@@ -145,7 +145,8 @@ export class SimulatedDisk {
       const inFlight = { incarnation, action };
       this.#inFlight.add(inFlight);
       if (fault?.isStuck === true) return;
-      const durationMs = this.#drawDurationMs(operation) + (fault?.delayMs ?? 0);
+      const throttledMs = operation.startsWith('sync') ? this.faults.syncDelayMs : 0;
+      const durationMs = this.#drawDurationMs(operation) + throttledMs + (fault?.delayMs ?? 0);
       this.#beginWith(inFlight, durationMs);
       this.#scheduler.after(durationMs, () => {
         if (this.#inFlight.delete(inFlight)) finish();

@@ -207,8 +207,14 @@ class SimulatedFile implements File {
   }
 
   read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array> {
-    const { node } = this.#file;
-    return this.#perform('read', { effect: () => node.content.read(position, length, into) });
+    const { node, disk, path } = this.#file;
+    const effect = (): Uint8Array => {
+      const bad = disk.faults.badSectors.get(node) ?? -1;
+      const end = Math.min(position + length, node.content.size);
+      if (position <= bad && bad < end) throw new FileError('EIO', path, 'read');
+      return node.content.read(position, length, into);
+    };
+    return this.#perform('read', { effect });
   }
 
   size(): Promise<number> {

@@ -1,3 +1,4 @@
+import { NO_PAUSES } from '../../../src/env/patience.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { nodeId, topicId } from '../../../src/model/ids.ts';
 import type { IsrChange } from '../../../src/replication/isr-changes.ts';
@@ -46,6 +47,7 @@ export class ManagerWorld {
           },
         },
         connect: () => undefined,
+        patience: NO_PAUSES,
         controllerHeardMs: () => world.controllerHeardMs,
       },
     );

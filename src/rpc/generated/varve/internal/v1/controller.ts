@@ -208,6 +208,7 @@ export interface HeartbeatRequest {
   readonly wantsShutdown: boolean;
   readonly damaged: readonly DamagedPartition[];
   readonly lastEventId?: number | undefined;
+  readonly pauseMs?: number | undefined;
 }
 
 export interface DamagedPartition {

@@ -1,0 +1,77 @@
+import type { Clock, Timer, Timers } from './ports.ts';
+
+/** A timeout grows to at most this many times its configured value. */
+export const PATIENCE_MAX = 4;
+/** A session outlasts this many of the longest recent pause. */
+const PAUSES_PER_SESSION = 3;
+const REMEMBERED_MS = 300_000;
+
+/** The session timeout for a node whose event loop has recently paused for `pauseMs`. */
+export const patientSessionMs = (sessionMs: number, pauseMs: number): number =>
+  Math.min(Math.max(sessionMs, PAUSES_PER_SESSION * pauseMs), PATIENCE_MAX * sessionMs);
+
+/** What timeouts need to know of the pauses of this process. */
+export interface Patience {
+  /** The longest recent pause of the event loop, in whole ms; 0 if none was long enough to matter. */
+  readonly pauseMs: number;
+  /** By how much to stretch timeouts, from 1 to `PATIENCE_MAX`. */
+  readonly factor: number;
+}
+
+export const NO_PAUSES: Patience = { pauseMs: 0, factor: 1 };
+
+/**
+ * Measures the pauses of the event loop by how late a timer fires. A node that waits for the CPU
+ * cannot tell a dead peer from one that waits too, so it stretches its timeouts.
+ */
+export class PauseWatch implements Patience {
+  readonly #sessionMs: number;
+  /** The period of the timer, and the longest pause that changes no timeout. */
+  readonly #intervalMs: number;
+  readonly #clock: Clock;
+  readonly #timers: Timers;
+  /** Oldest and longest first: a pause replaces all shorter ones before it. */
+  #pauses: { readonly ms: number; readonly endMs: number }[] = [];
+  #dueMs = Number.POSITIVE_INFINITY;
+  #timer: Timer | undefined;
+
+  constructor(sessionMs: number, env: { readonly clock: Clock; readonly timers: Timers }) {
+    this.#sessionMs = sessionMs;
+    this.#intervalMs = sessionMs / PAUSES_PER_SESSION;
+    this.#clock = env.clock;
+    this.#timers = env.timers;
+  }
+
+  get pauseMs(): number {
+    // After a pause, other timers may ask before the one of this class has fired.
+    this.#update();
+    return this.#pauses[0]?.ms ?? 0;
+  }
+
+  get factor(): number {
+    return patientSessionMs(this.#sessionMs, this.pauseMs) / this.#sessionMs;
+  }
+
+  /** Call it after start-up, whose pauses say nothing about the machine. */
+  start(): void {
+    this.#dueMs = this.#clock.monotonicMs() + this.#intervalMs;
+    this.#timer = this.#timers.after(this.#intervalMs, () => {
+      this.#update();
+      this.start();
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#dueMs = Number.POSITIVE_INFINITY;
+  }
+
+  #update(): void {
+    const endMs = this.#clock.monotonicMs();
+    while (endMs - (this.#pauses[0]?.endMs ?? endMs) > REMEMBERED_MS) this.#pauses.shift();
+    const ms = Math.round(endMs - this.#dueMs);
+    // No session would outlast a longer pause, such as that of a suspended machine.
+    if (ms <= this.#intervalMs || ms > PATIENCE_MAX * this.#sessionMs) return;
+    this.#pauses = [...this.#pauses.filter((pause) => pause.ms > ms), { ms, endMs }];
+  }
+}

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { connect, fileCheckpoints, levelCheckpoints } from '../../src/client/main.ts';
+import { NEWEST_LEVEL } from '../../src/model/features.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { releasedClient, releasedProgram } from '../support/released-program.ts';
 import { archiveOf, readContent } from './directory-content.ts';
@@ -95,15 +96,16 @@ test('a released node and client work beside new nodes, and get no setting that 
   }
 
   // The controller is the released node now, and takes its level for the newest.
-  const unfinished = 'from metadata.version 4 to 6 is not finished; update node 3, then';
+  const unfinished = `from metadata.version 4 to ${NEWEST_LEVEL} is not finished; update node 3, then`;
   await expect(admin.upgradeCluster()).rejects.toThrow(unfinished);
   for (const asked of [1, 3]) {
     const { code, stderr } = await cluster.try(asked, 'cluster', 'upgrade');
     expect([code === 0, stderr]).toEqual([false, expect.stringContaining(unfinished)]);
     expect((await cluster.try(asked, 'broker', 'list')).stdout).toMatch(
-      /4 of 6\n.*4 of 6\n.*4 of 4\n/,
+      new RegExp(`(4 of ${NEWEST_LEVEL}\n.*){2}4 of 4\n`),
     );
     const health = await cluster.try(asked, 'cluster', 'health');
+    expect(health.stderr).not.toContain('checked');
     expect(health.stderr).toContain(unfinished);
     expect(health.stderr).toMatch(/node 3: [\d.]+, up to level 4/);
   }

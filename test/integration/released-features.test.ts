@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { afterEach, expect, test, vi } from 'vitest';
-import { connect } from '../../src/client/main.ts';
+import { type Client, connect } from '../../src/client/main.ts';
+import { NEWEST_LEVEL } from '../../src/model/features.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { command } from '../support/command.ts';
 import {
@@ -15,11 +16,15 @@ import {
   useEveryFeature,
   valuesOf,
 } from '../support/every-feature.ts';
-import { finished, varveWith } from '../support/processes.ts';
+import { allEvicted, bucketOptions, checkLevel6 } from '../support/level-6-features.ts';
+import { finished, TemporaryFolder, varveWith } from '../support/processes.ts';
 import { releasedClient, releasedProgram } from '../support/released-program.ts';
 import { archiveOf } from './directory-content.ts';
 
 const OPTIONS = [...FEW_SHARDS, ...LONG_SESSIONS];
+const LEVELS = { ef47f196: 5, d656a34e: 6 } as const;
+type Release = keyof typeof LEVELS;
+const RELEASES = Object.keys(LEVELS) as Release[];
 const realNow = Date.now;
 
 afterEach(() => {
@@ -36,10 +41,31 @@ function setClock(nowMs: number): void {
 }
 
 /** Goes back to the time of the fixture, when its schedules and its deleted topic still wait. */
-function unpack({ folder: { path } }: ClusterProcesses): string {
-  execFileSync('tar', ['-xzf', archiveOf('every-feature-v5'), '-C', path]);
+function unpack(release: Release): TemporaryFolder {
+  const folder = new TemporaryFolder();
+  const { path } = folder;
+  execFileSync('tar', ['-xzf', archiveOf(`every-feature-v${LEVELS[release]}`), '-C', path]);
   setClock(JSON.parse(readFileSync(`${path}/fixture.json`, 'utf8')).madeMs + 60_000);
-  return path;
+  return folder;
+}
+
+function optionsWith(bucket: string): string[] {
+  mkdirSync(bucket, { recursive: true });
+  return [...OPTIONS, ...bucketOptions(bucket)];
+}
+
+async function checkFixture(client: Client, release: Release): Promise<void> {
+  await checkEveryFeature(client);
+  if (LEVELS[release] >= 6) await checkLevel6(client);
+}
+
+async function expectBucketInUse(cluster: ClusterProcesses, client: Client): Promise<void> {
+  // All nodes have new addresses.
+  await cluster.ask(1, 'tier', 'adopt');
+  await client.producer().send({ topic: 'history', value: 'new' });
+  await allEvicted(client);
+  for (const topic of ['history', 'archive']) await cluster.ask(1, 'tier', 'verify', topic);
+  expect((await valuesOf(client, 'history')).slice(29)).toEqual(['record 29', 'new']);
 }
 
 async function expectOnlyKeptReminders(cluster: ClusterProcesses): Promise<void> {
@@ -62,76 +88,82 @@ async function expectOnlyKeptReminders(cluster: ClusterProcesses): Promise<void>
   expect(await arrived(false)).toEqual(['new early', 'new', 'kept']);
 }
 
-test.each(['killed', 'cluster'])(
-  'the data of release ef47f196 (%s) is whole before and after the upgrade',
-  async (name) => {
-    await using cluster =
-      name === 'killed'
-        ? ClusterProcesses.alone(...OPTIONS)
-        : await ClusterProcesses.prepared([1, 2, 3], ...OPTIONS);
-    const folder = unpack(cluster);
-    cpSync(`${folder}/${name}`, folder, { recursive: true });
-    await cluster.start(...cluster.nodes.keys());
-    await using client = await connect({ brokers: [cluster.node(1).address], auth: ANN });
-    const admin = client.admin();
-    expect((await admin.describeCaller()).principal).toBe('User:ann');
-    await checkEveryFeature(client);
-    await changeReminders(client, ' early');
-    expect(await cluster.ask(1, 'cluster', 'upgrade')).toMatch(/5.*6/s);
-    await checkEveryFeature(client);
-    expect([await snapshotOf(client, 'ann'), await snapshotOf(client, 'erased')]).toEqual([70, 0]);
-    await until(
-      'no transaction is open',
-      async () => (await admin.listOpenTransactions()).transactions.length === 0,
-    );
-    await finishEveryFeature(client);
-    await admin.undeleteTopic('deleted');
-    expect(await valuesOf(client, 'deleted')).toEqual(['comes back']);
-    await client.close();
-    await expectOnlyKeptReminders(cluster);
-  },
-);
+test.each(
+  RELEASES.flatMap((release) => ['killed', 'cluster'].map((name) => [release, name] as const)),
+)('the data of release %s (%s) is whole before and after the upgrade', async (release, name) => {
+  using fixture = unpack(release);
+  const options = optionsWith(`${fixture.path}/${name}-bucket`);
+  await using cluster =
+    name === 'killed'
+      ? ClusterProcesses.alone(...options)
+      : await ClusterProcesses.prepared([1, 2, 3], ...options);
+  cpSync(`${fixture.path}/${name}`, cluster.folder.path, { recursive: true });
+  await cluster.start(...cluster.nodes.keys());
+  await using client = await connect({ brokers: [cluster.node(1).address], auth: ANN });
+  const admin = client.admin();
+  expect((await admin.describeCaller()).principal).toBe('User:ann');
+  await checkFixture(client, release);
+  await changeReminders(client, ' early');
+  expect(await cluster.ask(1, 'cluster', 'upgrade')).toMatch(
+    new RegExp(`${LEVELS[release]}.*${NEWEST_LEVEL}`, 's'),
+  );
+  await checkFixture(client, release);
+  if (LEVELS[release] >= 6) await expectBucketInUse(cluster, client);
+  expect([await snapshotOf(client, 'ann'), await snapshotOf(client, 'erased')]).toEqual([70, 0]);
+  await until(
+    'no transaction is open',
+    async () => (await admin.listOpenTransactions()).transactions.length === 0,
+  );
+  await finishEveryFeature(client);
+  await admin.undeleteTopic('deleted');
+  expect(await valuesOf(client, 'deleted')).toEqual(['comes back']);
+  await client.close();
+  await expectOnlyKeptReminders(cluster);
+});
 
-test('a backup of release ef47f196 is restored whole', async () => {
-  await using cluster = ClusterProcesses.alone(...OPTIONS);
-  const folder = unpack(cluster);
+test.each(RELEASES)('a backup of release %s is restored whole', async (release) => {
+  using fixture = unpack(release);
+  await using cluster = ClusterProcesses.alone(...optionsWith(`${fixture.path}/new-bucket`));
   await cluster.start(1);
-  await cluster.ask(1, 'backup', 'restore', `${folder}/backup`);
+  await cluster.ask(1, 'backup', 'restore', `${fixture.path}/backup`);
   await using client = await cluster.connect();
-  await checkEveryFeature(client);
+  await checkFixture(client, release);
   await changeReminders(client, ' early');
   await finishEveryFeature(client);
   await client.close();
   await expectOnlyKeptReminders(cluster);
 });
 
-test('a node of release ef47f196 works beside new ones, and goes on with all that they wrote', async () => {
-  await using cluster = await ClusterProcesses.prepared([1, 2, 3], ...OPTIONS);
-  const released = releasedProgram(cluster.folder.path, 'ef47f196');
-  const restart = async (ids: number[], program?: string): Promise<void> => {
-    await Promise.all(ids.map((id) => cluster.node(id).kill()));
-    for (const id of ids) cluster.node(id).program = program;
-    await cluster.start(...ids);
-  };
-  await restart([1, 2, 3], released);
-  await restart([1, 2]);
-  {
+test.each(RELEASES)(
+  'a node of release %s works beside new ones, and goes on with all that they wrote',
+  async (release) => {
+    await using cluster = await ClusterProcesses.prepared([1, 2, 3], ...OPTIONS);
+    const released = releasedProgram(cluster.folder.path, release);
+    const restart = async (ids: number[], program?: string): Promise<void> => {
+      await Promise.all(ids.map((id) => cluster.node(id).kill()));
+      for (const id of ids) cluster.node(id).program = program;
+      await cluster.start(...ids);
+    };
+    await restart([1, 2, 3], released);
+    await restart([1, 2]);
+    {
+      await using client = await cluster.connect();
+      await until('a new node is the controller', async () => {
+        await cluster.try(1, 'quorum', 'transfer', '1');
+        return (await client.admin().describeQuorum()).leaderId === 1;
+      });
+      await useEveryFeature(client);
+      await checkEveryFeature(client);
+      await changeReminders(client, ' early');
+      expect((await cluster.try(1, 'cluster', 'upgrade')).code).not.toBe(0);
+      expect((await client.admin().describeTopic('wallets')).partitions[0].isrIds).toContain(3);
+    }
+    await restart([1, 2], released);
     await using client = await cluster.connect();
-    await until('a new node is the controller', async () => {
-      await cluster.try(1, 'quorum', 'transfer', '1');
-      return (await client.admin().describeQuorum()).leaderId === 1;
-    });
-    await useEveryFeature(client);
     await checkEveryFeature(client);
-    await changeReminders(client, ' early');
-    expect((await cluster.try(1, 'cluster', 'upgrade')).code).not.toBe(0);
-    expect((await client.admin().describeTopic('wallets')).partitions[0].isrIds).toContain(3);
-  }
-  await restart([1, 2], released);
-  await using client = await cluster.connect();
-  await checkEveryFeature(client);
-  await finishEveryFeature(client);
-});
+    await finishEveryFeature(client);
+  },
+);
 
 test('a backup of a node of release ef47f196 is loose, and that release backs up a new node', async () => {
   await using cluster = ClusterProcesses.alone(...OPTIONS);
@@ -178,16 +210,19 @@ test('a backup of a node of release ef47f196 is loose, and that release backs up
   await checkEveryFeature(client);
 });
 
-test('the client of release ef47f196 uses every feature of a new node', async () => {
-  await using cluster = ClusterProcesses.alone(...OPTIONS);
-  releasedProgram(cluster.folder.path, 'ef47f196');
-  await cluster.start(1);
-  const released = releasedClient(cluster.folder.path);
-  await using client = await released.connect({ brokers: [cluster.node(1).address] });
-  await useEveryFeature(client);
-  await checkEveryFeature(client);
-  await finishEveryFeature(client);
-});
+test.each(RELEASES)(
+  'the client of release %s uses every feature of a new node',
+  async (release) => {
+    await using cluster = ClusterProcesses.alone(...OPTIONS);
+    releasedProgram(cluster.folder.path, release);
+    await cluster.start(1);
+    const released = releasedClient(cluster.folder.path);
+    await using client = await released.connect({ brokers: [cluster.node(1).address] });
+    await useEveryFeature(client);
+    await checkEveryFeature(client);
+    await finishEveryFeature(client);
+  },
+);
 
 test('the upgrade carries an erasure of release ef47f196 to the dead letters that it has left', async () => {
   await using cluster = ClusterProcesses.alone(...OPTIONS, '--set', 'log.cleaner.backoff.ms=100');

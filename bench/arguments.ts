@@ -1,3 +1,4 @@
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { figuresOfAims } from './aims.ts';
 import { compared } from './compare.ts';
@@ -64,7 +65,7 @@ export function parseArguments(argv: readonly string[], today: string): Argument
     scenarios: compare === undefined ? named : ofVarve.map(compared),
     compare,
     peers: chosenPeers(peers),
-    json: values.json ?? (full ? new URL(`${today}.jsonl`, RESULTS).pathname : undefined),
+    json: values.json ?? (full ? fileURLToPath(new URL(`${today}.jsonl`, RESULTS)) : undefined),
     seconds: numberUpTo(MAX_SECONDS, '--seconds', values.seconds ?? '10'),
     rounds: Math.ceil(numberUpTo(MAX_ROUNDS, '--rounds', values.rounds ?? '1')),
     minutes: numberUpTo(MAX_MINUTES, '--minutes', values.minutes ?? '120'),

@@ -150,7 +150,8 @@ export function buildPackage(folder: string, tree: string = ROOT): string {
   for (const name of ['proto', 'package.json']) {
     cpSync(join(tree, name), join(folder, name), { recursive: true });
   }
-  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+  // On Windows only a junction needs no special right.
+  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'junction');
   return folder;
 }
 

@@ -1,7 +1,8 @@
 import { lchown, mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { FileError, type Random } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
+import { isDesktopFile } from '../model/desktop-files.ts';
 import type { GetOptions, Store, StoredObject } from './store.ts';
 
 /** Objects have records and the hashes of passwords, so only their owner may read them. */
@@ -73,7 +74,8 @@ export class FolderStore implements Store {
     for (const name of names?.map((each) => folder + each) ?? []) {
       const found = await ifThere(join(this.location, name), (path) => stat(path));
       if (found?.isDirectory()) yield* this.list(`${name}/`);
-      else if (found !== undefined) yield { name, bytes: found.size, modifiedMs: found.mtimeMs };
+      else if (found !== undefined && !isDesktopFile(basename(name)))
+        yield { name, bytes: found.size, modifiedMs: found.mtimeMs };
     }
   }
 

@@ -28,7 +28,8 @@ export function filesUnder(folder: string, extensions: readonly string[]): Sourc
       .filter((entry) => entry.isFile() && extensions.some((ext) => entry.name.endsWith(ext)))
       .map((entry) => {
         const absolute = `${entry.parentPath}/${entry.name}`;
-        return { path: absolute.slice(root.length), text: readFileSync(absolute, 'utf8') };
+        const path = absolute.slice(root.length).replaceAll('\\', '/');
+        return { path, text: readFileSync(absolute, 'utf8') };
       })
       // The examples are users' programs, to which the rules of the source do not apply.
       .filter(({ path }) => !/^src\/manual\/examples\/\w+\//.test(path))

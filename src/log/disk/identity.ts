@@ -2,6 +2,7 @@ import { crc32c } from '../../codec/crc32c.ts';
 import { FileError, type FileSystem, type Random } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
 import { replaceFile, swapFile } from '../../env/replace-file.ts';
+import { isDesktopFile } from '../../model/desktop-files.ts';
 import { type NodeId, nodeId } from '../../model/ids.ts';
 import { CHECKPOINT_FILE, IDENTITY_FILE } from '../format/file-names.ts';
 
@@ -100,7 +101,7 @@ async function createIdentity(
   ports: { readonly files: FileSystem; readonly random: Random },
 ): Promise<Identity> {
   const names = await ports.files.list(directory);
-  const foreign = names.find((name) => !namesBeforeIdentity.test(name));
+  const foreign = names.find((name) => !namesBeforeIdentity.test(name) && !isDesktopFile(name));
   if (foreign !== undefined) {
     const hint =
       foreign === CHECKPOINT_FILE

@@ -65,3 +65,12 @@ test.runIf(process.geteuid?.() === 0)(
       expect(await fs.stat(`${folder.path}/${name}`)).toMatchObject({ uid: 1234, gid: 4321 });
   },
 );
+
+test('what a file manager leaves in a folder is no object', async () => {
+  using folder = new TemporaryFolder();
+  const store = new FolderStore(folder.path, new SimulatedRandom(1));
+  await store.put('runs/1.json', Buffer.from('{}'));
+  for (const name of ['.DS_Store', 'runs/.DS_Store'])
+    await fs.writeFile(`${folder.path}/${name}`, '');
+  expect(await Array.fromAsync(store.list(''), ({ name }) => name)).toEqual(['runs/1.json']);
+});

@@ -66,6 +66,14 @@ describe('the identity of a data directory', () => {
     await expect(open()).resolves.toMatchObject({ nodeId: 1 });
   });
 
+  it.each(['.DS_Store', 'Thumbs.db', 'desktop.ini'])(
+    'ignores the %s of a file manager',
+    async (name) => {
+      await write(name, 'icons');
+      await expect(open()).resolves.toMatchObject({ nodeId: 1 });
+    },
+  );
+
   it('is not given to a folder that holds something else', async () => {
     await env.files.makeDirectory('data/orders-0');
     await expect(open()).rejects.toThrow(

@@ -2,6 +2,7 @@ import { copyFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, type PeerCertificate } from 'node:tls';
+import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { nodeEnv } from '../../../../src/env/node-env.ts';
 import { parseAddress } from '../../../../src/rpc/address.ts';
@@ -17,7 +18,7 @@ const DAY_MS = 86_400_000;
 let folder: string;
 const own = (name: string): string => join(folder, name);
 const fixture = (name: string): string =>
-  new URL(`../../../fixtures/tls/${name}`, import.meta.url).pathname;
+  fileURLToPath(new URL(`../../../fixtures/tls/${name}`, import.meta.url));
 
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'varve-certificates-'));

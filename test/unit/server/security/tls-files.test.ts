@@ -1,13 +1,14 @@
 import { chmod, copyFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { nodeEnv } from '../../../../src/env/node-env.ts';
 import { readTlsFiles } from '../../../../src/server/security/tls-files.ts';
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { type LogLine, recordingLogger } from '../../../support/recording-logger.ts';
 
-const folder = new URL('../../../fixtures/tls/', import.meta.url).pathname;
+const folder = fileURLToPath(new URL('../../../fixtures/tls/', import.meta.url));
 const cert = { certFile: `${folder}server.crt` };
 const key = { keyFile: `${folder}server.key` };
 const ca = { clientCaFile: `${folder}ca.crt` };

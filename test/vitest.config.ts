@@ -1,14 +1,8 @@
+import './support/compile-cache.ts';
 import { availableParallelism } from 'node:os';
-import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 import { PROJECTS } from './runner/tiers.ts';
 import { effort } from './support/effort.ts';
-
-// Workers, and the programs that tests start, inherit this. Each would otherwise strip the types of
-// all sources again.
-process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(
-  new URL('../node_modules/.cache/varve/compiled', import.meta.url),
-);
 
 // No test, and no program that it starts, may ask the machine for its credentials.
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';

@@ -93,7 +93,7 @@ test('all TypeScript compiles with `strict`', async () => {
 test('a deleted topic comes back as the manual says, also when a producer has taken its name', async () => {
   const script = `
     set -euo pipefail
-    varve() { ${process.execPath} ${entryOf('cli')} "\${@//orders/undone}"; }
+    varve() { "${process.execPath}" "${entryOf('cli')}" "\${@//orders/undone}"; }
     varve topic create orders
     echo old | varve produce orders
     varve topic delete orders
@@ -121,7 +121,7 @@ test('the commands can be typed one after another', async () => {
   const script = `
     set -euo pipefail
     cd ${folder.path}
-    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
+    varve() { "${process.execPath}" "${entryOf('cli')}" "$@"; }
     npx() { "$@"; }
     ${example('README.md', 'Try it')}
     varve topic delete greetings
@@ -139,7 +139,7 @@ test('the commands can be typed one after another', async () => {
 test('the commands for events and tables do what their comments say', async () => {
   const script = `
     set -euo pipefail
-    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
+    varve() { "${process.execPath}" "${entryOf('cli')}" "$@"; }
     ${example('src/manual/guides/command-line.md', 'Events and tables')}`;
 
   const env = { ...process.env, VARVE_BROKERS: broker.address };
@@ -155,7 +155,7 @@ test('the commands for events and tables do what their comments say', async () =
 test('the commands for queues do what their comments say', async () => {
   const script = `
     set -euo pipefail
-    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
+    varve() { "${process.execPath}" "${entryOf('cli')}" "$@"; }
     ${example('src/manual/guides/command-line.md', 'Queues')}`;
   const env = { ...process.env, VARVE_BROKERS: broker.address };
   const { code, stdout, stderr } = await finished(
@@ -175,7 +175,7 @@ test('the commands for queues do what their comments say', async () => {
 test('the commands for schedules do what their comments say', async () => {
   const script = `
     set -euo pipefail
-    varve() { ${process.execPath} ${entryOf('cli')} "$@"; }
+    varve() { "${process.execPath}" "${entryOf('cli')}" "$@"; }
     ${example('src/manual/guides/command-line.md', 'Schedules')}`;
   const env = { ...process.env, VARVE_BROKERS: broker.address };
   const { code, stdout, stderr } = await finished(

@@ -17,6 +17,8 @@ import type { Verdict } from './verdicts.ts';
 const ROOT = join(import.meta.dirname, '../..');
 /** What a suite needs of the repository. */
 const PARTS = ['src', 'test', 'proto', '.ci', 'bench', 'package.json', 'tsconfig.json'];
+/** Much more than one run of a suite takes. */
+const LIMIT_MS = 600_000;
 
 /**
  * A copy of the repository in the folder for temporary files, in which one mutant at a time lives.
@@ -46,12 +48,11 @@ export class Copy {
     }
   }
 
-  /** Runs a suite on the copy as it is now; a run that takes longer than `limitMs` is red. */
-  async run(suite: Suite, seed: number, seeds: number, limitMs: number): Promise<Verdict> {
-    const output = await this.#spawn(suite, seed, seeds, limitMs);
+  /** Runs a suite on the copy as it is now. */
+  async run(suite: Suite, seed: number, seeds: number): Promise<Verdict> {
+    const output = await this.#spawn(suite, seed, seeds);
     if (output !== 'late') return suite.verdict(output);
-    const check = `it ends within ${limitMs / 1000} s`;
-    return { kind: 'red', check, problem: 'it was still running', seed: seeds === 1 ? seed : null };
+    return { kind: 'timeout', problem: `it was still running after ${LIMIT_MS / 1000} s` };
   }
 
   remove(): void {
@@ -59,18 +60,14 @@ export class Copy {
     rmSync(this.#path, { recursive: true, force: true });
   }
 
-  #spawn(
-    suite: Suite,
-    seed: number,
-    seeds: number,
-    limitMs: number,
-  ): Promise<SuiteOutput | 'late'> {
+  #spawn(suite: Suite, seed: number, seeds: number): Promise<SuiteOutput | 'late'> {
     const { args, env } = suite.command(seed, seeds);
     const report = join(this.#path, REPORT_FILE);
     rmSync(report, { force: true });
     const child = spawn(process.execPath, args, {
       cwd: this.#path,
-      env: { ...process.env, ...env },
+      // Node caches by path, so the cache must go with the copy.
+      env: { ...process.env, NODE_COMPILE_CACHE: join(this.#path, 'compiled'), ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
       // A group of its own, so that what it starts ends with it.
       detached: true,
@@ -90,7 +87,7 @@ export class Copy {
       const watch = setTimeout(() => {
         isLate = true;
         this.#stop();
-      }, limitMs);
+      }, LIMIT_MS);
       child.once('error', reject);
       child.once('close', (exitCode) => {
         clearTimeout(watch);

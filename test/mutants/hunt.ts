@@ -1,28 +1,25 @@
 import type { Copy } from './copy.ts';
 import type { Mutant } from './mutant.ts';
-import { type Suite, suites } from './suites.ts';
+import { type Suite, scenarioSuite, suites } from './suites.ts';
 import type { Verdict } from './verdicts.ts';
 
 export interface HuntOptions {
-  /** Hunts from the first seed on, whatever is stored. */
+  /** Hunts from the first seed on, without the cached seed and the scenario. */
   readonly search: boolean;
 }
 
-/** What became of a mutant. */
-export interface Hunted {
-  readonly mutant: Mutant;
-  readonly verdict: Verdict;
-  /** The seed that catches it: the first of those that the suite is to be given. */
+/** One run of a suite, from `seed` on. */
+interface Attempt {
+  readonly by: 'cache' | 'scenario' | 'hunt';
+  readonly suite: Suite;
   readonly seed: number;
-  /** How many seeds were looked at. */
-  readonly seeds: number;
 }
 
-/** How long one command may take; it takes seconds, and what never ends is a bug, too. */
-const REPLAY_LIMIT_MS = 120_000;
-const HUNT_LIMIT_MS = 300_000;
-
-type Red = Extract<Verdict, { kind: 'red' }>;
+/** What became of a mutant in its last attempt. If it was caught, `seed` catches it again. */
+export interface Hunted extends Attempt {
+  readonly mutant: Mutant;
+  readonly verdict: Verdict;
+}
 
 /** What the suites say of the program without a bug, each seed asked once. */
 export class Control {
@@ -31,8 +28,7 @@ export class Control {
   /** Whether the suite is green under a seed, on a copy without a mutant. */
   verdict(copy: Copy, suite: Suite, seed: number): Promise<Verdict> {
     const key = `${suite.name} ${seed}`;
-    const known =
-      this.#known.get(key) ?? copy.run(suite, seed, suite.replayedSeeds, REPLAY_LIMIT_MS);
+    const known = this.#known.get(key) ?? copy.run(suite, seed, suite.replayedSeeds);
     this.#known.set(key, known);
     return known;
   }
@@ -46,59 +42,41 @@ export const suiteOf = ({ name, suite }: Mutant): Suite => {
   );
 };
 
-/** Where the replay of a mutant begins. */
-export const seedOf = ({ seed }: Mutant): number => seed ?? 1;
-
-/**
- * Replays the stored seed of a mutant. If that does not catch it any more, since what a seed stands
- * for changes with the suite, or if asked to, hunts from seed 1 on.
- */
+/** Tries to catch a mutant. A failure counts only if the same run passes without the bug. */
 export async function hunt(
   copy: Copy,
   mutant: Mutant,
   control: Control,
   options: HuntOptions,
 ): Promise<Hunted> {
-  const suite = suiteOf(mutant);
-  const seed = seedOf(mutant);
-  let seeds = 0;
-  if (!options.search) {
-    const verdict = await copy.with(mutant, () =>
-      copy.run(suite, seed, suite.replayedSeeds, REPLAY_LIMIT_MS),
-    );
-    seeds = seedsUntil(verdict, seed, suite.replayedSeeds);
-    if (verdict.kind !== 'green') return { mutant, verdict, seed, seeds };
-  }
-  for (let at = 0, first = 1; at < suite.mostHunts; at++, first += suite.huntedSeeds) {
-    const verdict = await copy.with(mutant, () =>
-      copy.run(suite, first, suite.huntedSeeds, HUNT_LIMIT_MS),
-    );
-    seeds += seedsUntil(verdict, first, suite.huntedSeeds);
+  const attempts = attemptsFor(mutant, options);
+  for (const attempt of attempts) {
+    const { by, suite } = attempt;
+    const seeds = by === 'hunt' ? suite.huntedSeeds : suite.replayedSeeds;
+    const verdict = await copy.with(mutant, () => copy.run(suite, attempt.seed, seeds));
     if (verdict.kind === 'green') continue;
-    if (verdict.kind === 'broken') return { mutant, verdict, seed: first, seeds };
-    const caught = suite.replayedSeeds === 1 ? (verdict.seed ?? first) : first;
-    return {
-      mutant,
-      verdict: await confirmed(copy, suite, caught, control, verdict),
-      seed: caught,
-      seeds,
-    };
+    if (verdict.kind !== 'red') return { ...attempt, mutant, verdict };
+    const seed = seeds > suite.replayedSeeds ? (verdict.seed ?? attempt.seed) : attempt.seed;
+    const clean = await control.verdict(copy, suite, seed);
+    if (clean.kind === 'green') return { ...attempt, seed, mutant, verdict };
+    const problem = `it does not pass without the bug either: ${clean.problem}`;
+    return { ...attempt, seed, mutant, verdict: { kind: 'broken', problem } };
   }
-  return { mutant, verdict: { kind: 'green' }, seed, seeds };
+  return { ...attempts.at(-1)!, mutant, verdict: { kind: 'green' } };
 }
 
-/** What is red without the bug, too, says nothing of the bug. */
-async function confirmed(
-  copy: Copy,
-  suite: Suite,
-  seed: number,
-  control: Control,
-  verdict: Red,
-): Promise<Verdict> {
-  const clean = await control.verdict(copy, suite, seed);
-  if (clean.kind === 'green') return verdict;
-  return { kind: 'broken', problem: `seed ${seed} is red without the bug, too: ${clean.problem}` };
+/** A seed names a schedule only for one version of the code, so a hunt follows the cached one. */
+function attemptsFor(mutant: Mutant, { search }: HuntOptions): Attempt[] {
+  const { seed, scenario } = mutant;
+  if (!search && scenario !== undefined)
+    return [{ by: 'scenario', suite: scenarioSuite(scenario), seed: 1 }];
+  const suite = suiteOf(mutant);
+  const hunts = Array.from(
+    { length: suite.mostHunts },
+    (_, at): Attempt => ({ by: 'hunt', suite, seed: 1 + at * suite.huntedSeeds }),
+  );
+  return search || seed === null ? hunts : [{ by: 'cache', suite, seed }, ...hunts];
 }
 
-const seedsUntil = (verdict: Verdict, first: number, seeds: number): number =>
-  verdict.kind === 'red' && verdict.seed !== null ? verdict.seed - first + 1 : seeds;
+/** Whether the first run of a hunt would miss the mutant. The next change may then lose it. */
+export const isRare = ({ suite, seed }: Attempt): boolean => seed > suite.huntedSeeds;

@@ -1,12 +1,8 @@
 import { parseArguments, selected, USAGE } from './arguments.ts';
 import { allMutants, keepSeed } from './catalogue.ts';
 import { Copy } from './copy.ts';
-import { Control, type Hunted, hunt, seedOf, suiteOf } from './hunt.ts';
-import type { Mutant } from './mutant.ts';
-import type { Suite } from './suites.ts';
-
-/** As many copies of the program are tried at a time. */
-const COPIES = 2;
+import { Control, type Hunted, hunt, isRare, suiteOf } from './hunt.ts';
+import type { Verdict } from './verdicts.ts';
 
 /** `npm run mutants`: bugs put into the program, one at a time, until a check sees each. */
 async function main(args: readonly string[]): Promise<number> {
@@ -21,45 +17,23 @@ async function main(args: readonly string[]): Promise<number> {
   process.once('SIGINT', stop);
   process.once('SIGTERM', stop);
   try {
-    for (let count = 0; count < COPIES; count++) copies.push(new Copy());
+    for (let count = 0; count < options.workers; count++) copies.push(new Copy());
     const control = new Control();
-    if (!options.search && !(await isGreen(copies, mutants, control))) return 1;
-    let caught = 0;
+    const counts = { red: 0, green: 0, timeout: 0, broken: 0 };
     await shared(copies, mutants, async (copy, mutant) => {
       const hunted = await hunt(copy, mutant, control, options);
-      if (hunted.verdict.kind === 'red') {
-        caught++;
-        if (options.search) keepSeed(mutant, hunted.seed);
-      }
+      counts[hunted.verdict.kind]++;
+      if (hunted.verdict.kind === 'red' && hunted.by === 'hunt') keepSeed(mutant, hunted.seed);
       console.log(describe(hunted));
     });
-    console.log(`${mutants.length} mutants, ${caught} caught`);
-    return caught === mutants.length ? 0 : 1;
+    const { red, green, timeout, broken } = counts;
+    console.log(
+      `${mutants.length} mutants, ${red} caught, ${green} survived, ${timeout} timed out, ${broken} broken`,
+    );
+    return red === mutants.length ? 0 : 1;
   } finally {
     for (const copy of copies) copy.remove();
   }
-}
-
-/** Runs what is replayed below on the program without a bug. */
-async function isGreen(
-  copies: readonly Copy[],
-  mutants: readonly Mutant[],
-  control: Control,
-): Promise<boolean> {
-  const runs = new Map<string, { readonly suite: Suite; readonly seed: number }>();
-  for (const mutant of mutants) {
-    const run = { suite: suiteOf(mutant), seed: seedOf(mutant) };
-    runs.set(`${run.suite.name}, seed ${run.seed}`, run);
-  }
-  let red = 0;
-  await shared(copies, [...runs], async (copy, [name, { suite, seed }]) => {
-    const verdict = await control.verdict(copy, suite, seed);
-    if (verdict.kind === 'green') return;
-    red++;
-    console.log(`${name} is ${verdict.kind} without any bug: ${verdict.problem}`);
-  });
-  if (red === 0) console.log(`without any bug all is green: ${[...runs.keys()].join('; ')}`);
-  return red === 0;
 }
 
 /** Does `work` for all items, with each copy one at a time. */
@@ -76,14 +50,24 @@ async function shared<T>(
   );
 }
 
-function describe({ mutant, verdict, seed, seeds }: Hunted): string {
-  const { name, bug, suite } = mutant;
-  const what = `${name}: ${bug}`;
-  const tried = `${seeds} ${seeds === 1 ? 'seed' : 'seeds'}`;
-  if (verdict.kind === 'green') return `NOT CAUGHT ${what}\n    → ${suite}, ${tried}`;
-  if (verdict.kind === 'broken') return `BROKEN ${what}\n    → ${suite}: ${verdict.problem}`;
-  const stale = mutant.seed === null || mutant.seed === seed ? '' : `, not under ${mutant.seed}`;
-  return `${what}\n    → ${suite}: ${verdict.check}\n    → seed ${seed}${stale}, after ${tried}: ${verdict.problem}`;
+const LABELS: Readonly<Record<Verdict['kind'], string>> = {
+  red: 'caught',
+  green: 'SURVIVED',
+  timeout: 'TIMED OUT',
+  broken: 'BROKEN',
+};
+
+function describe(hunted: Hunted): string {
+  const { mutant, verdict, suite, seed, by } = hunted;
+  const lines = [`${LABELS[verdict.kind]} ${mutant.name}: ${mutant.bug}`];
+  const hasSeed = verdict.kind !== 'green' && by !== 'scenario';
+  lines.push(hasSeed ? `${suite.name}, seed ${seed} from the ${by}` : suite.name);
+  if (verdict.kind === 'red') {
+    lines.push(`${verdict.check}: ${verdict.problem}`);
+    if (isRare(hunted) && mutant.scenario === undefined)
+      lines.push('RARE: draw its fault more often, or give it a scenario');
+  } else if (verdict.kind !== 'green') lines.push(verdict.problem);
+  return lines.join('\n    → ');
 }
 
 try {

@@ -10,6 +10,8 @@ export interface Mutant {
   readonly suite: string;
   /** Under which seed it does; `null` before that was found. */
   readonly seed: number | null;
+  /** A test file that catches it without luck, if its suite rarely does. */
+  readonly scenario: string | undefined;
   /** Stands in the file exactly once. */
   readonly find: string;
   readonly replace: string;
@@ -45,7 +47,8 @@ export function parseMutant(name: string, text: string, seed: number | null = nu
   }
   const [, find = '', replace = ''] = body;
   if (find === replace) throw new MutantError(`${name}: it changes nothing`);
-  return { name, bug: bug!, file: file!, suite: suite!, seed, find, replace };
+  const scenario = fields.get('scenario');
+  return { name, bug: bug!, file: file!, suite: suite!, seed, scenario, find, replace };
 }
 
 /** The source with the bug in it. @throws MutantError unless there is exactly one place for it */

@@ -34,7 +34,7 @@ const simulation =
   (suite: string): Suite['command'] =>
   (seed, seeds) => ({
     args: [
-      ...['test/simulation/main.ts', '--suite', suite, '--whole', '--workers', '1'],
+      ...['test/simulation/main.ts', '--suite', suite, '--brief', '--workers', '1'],
       ...['--from', `${seed}`, '--seeds', `${seeds}`],
     ],
   });
@@ -173,6 +173,8 @@ const vitest = (name: string, args: readonly string[]): Suite => ({
   }),
   verdict: verdictOfVitest,
 });
+
+export const scenarioSuite = (file: string): Suite => vitest(file, [file]);
 
 /** What Kafka's own client wrote and hashed. */
 const kafkaVectors = vitest('kafka-vectors', [

@@ -11,6 +11,8 @@ export type Verdict =
       /** `null` if the suite does not go from seed to seed. */
       readonly seed: number | null;
     }
+  /** A busy machine may be the cause, so this catches nothing. */
+  | { readonly kind: 'timeout'; readonly problem: string }
   /** It did not come to judge anything: that catches nothing. */
   | { readonly kind: 'broken'; readonly problem: string };
 
@@ -40,6 +42,9 @@ interface VitestReport {
   }[];
 }
 
+/** The limits in real time: vitest's own, and those of `until` and `within`. */
+const TIMEOUT = /(?:Test|Hook) timed out in \d+ms|waited in vain: .*/;
+
 /** Vitest's JSON: the first test that failed, and the seed if its message names one. */
 export function verdictOfVitest({ report: text, stderr }: SuiteOutput): Verdict {
   if (text === undefined) return { kind: 'broken', problem: lastLine(stderr) };
@@ -48,6 +53,8 @@ export function verdictOfVitest({ report: text, stderr }: SuiteOutput): Verdict 
   const failed = tests.find(({ status }) => status === 'failed');
   if (failed !== undefined) {
     const message = failed.failureMessages.join('\n');
+    const timeout = TIMEOUT.exec(message)?.[0];
+    if (timeout !== undefined) return { kind: 'timeout', problem: `${failed.title}: ${timeout}` };
     const seed = /\bseed (\d+)\b/.exec(message)?.[1];
     return {
       kind: 'red',

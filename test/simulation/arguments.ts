@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { type Part, parsePart } from '../support/part.ts';
 
 export interface SimulationOptions {
   readonly firstSeed: number;
@@ -9,6 +10,7 @@ export interface SimulationOptions {
   readonly lives: number;
   readonly dropSyncs: boolean;
   readonly crashStates: boolean;
+  readonly part: Part;
   readonly aim: string | undefined;
   readonly drop: string | undefined;
 }
@@ -21,6 +23,7 @@ export const USAGE = `npm run sim -- [options]
   --lives N       how often the broker is crashed or stopped in a seed (8)
   --drop-syncs    take each fsync out of the program, one at a time, until that is noticed
   --crash-states  open every state that a crash may leave of the logs and the metadata (10000 seeds)
+  --part K/N      only the Kth of N parts of --drop-syncs or --crash-states
   --drop SITE     take the fsyncs of one site out (as --drop-syncs prints it); with it, try that one alone
   --aim SITE      let more of the crashes come at that site
   --suite raft    the metadata quorum in place of the broker, with options of its own
@@ -39,6 +42,7 @@ export function parseArguments(args: readonly string[]): SimulationOptions {
       lives: { type: 'string' },
       'drop-syncs': { type: 'boolean', default: false },
       'crash-states': { type: 'boolean', default: false },
+      part: { type: 'string' },
       aim: { type: 'string' },
       drop: { type: 'string' },
     },
@@ -53,6 +57,8 @@ export function parseArguments(args: readonly string[]): SimulationOptions {
     if (Number.isFinite(value) && value > 0) return value;
     throw new Error(`--${name} is a number above 0, not ${text}`);
   };
+  if (values.part !== undefined && !values['drop-syncs'] && !values['crash-states'])
+    throw new Error('--part needs --drop-syncs or --crash-states');
   const isBounded = [values.seed, values.seeds, values.minutes].some((text) => text !== undefined);
   return {
     firstSeed: number('seed', 1),
@@ -63,6 +69,7 @@ export function parseArguments(args: readonly string[]): SimulationOptions {
     lives: number('lives', 8),
     dropSyncs: values['drop-syncs'],
     crashStates: values['crash-states'],
+    part: parsePart(values.part),
     aim: values.aim,
     drop: values.drop,
   };

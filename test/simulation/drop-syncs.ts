@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { type Part, partOf } from '../support/part.ts';
 import { runSeed } from './run-seed.ts';
 import { playScenario, syncScenarios } from './scenarios/sync-scenarios.ts';
 
@@ -10,6 +11,7 @@ export interface DropSyncsOptions {
   readonly lives: number;
   /** Only this site. */
   readonly drop: string | undefined;
+  readonly part: Part;
   readonly print: (line: string) => void;
 }
 
@@ -51,7 +53,9 @@ export async function dropSyncs(options: DropSyncsOptions): Promise<boolean> {
   }
   const missing = unreached([...reachedBy.keys()]);
   for (const line of missing) print(`not reached: ${line}`);
-  const sites = [...reachedBy.keys()].filter((site) => site === (drop ?? site)).sort();
+  const wanted = [...reachedBy.keys()].filter((site) => site === (drop ?? site)).sort();
+  const sites = partOf(wanted, options.part);
+  print(`trying ${sites.length} of ${reachedBy.size} syncs`);
   let caught = 0;
   for (const site of sites) {
     const result = await dropSite(site, reachedBy.get(site)!, options.firstSeed);

@@ -27,10 +27,10 @@ const MIXED_SEEDS = 10_000;
 
 /** `npm run sim`: power cuts of the whole broker, seed after seed. True if all is well. */
 async function simulate(options: SimulationOptions): Promise<boolean> {
-  const { firstSeed, lives, aim, drop } = options;
+  const { firstSeed, lives, aim, drop, part } = options;
   if (options.dropSyncs) {
     const seeds = Number.isFinite(options.seeds) ? options.seeds : SEEDS_PER_SITE;
-    return await dropSyncs({ firstSeed, seeds, lives, drop, print: console.log });
+    return await dropSyncs({ firstSeed, seeds, lives, drop, part, print: console.log });
   }
   if (options.crashStates) return await crashStates(options);
   const sites = {
@@ -58,10 +58,11 @@ async function simulate(options: SimulationOptions): Promise<boolean> {
   return reason === null;
 }
 
-async function crashStates({ firstSeed, seeds }: SimulationOptions): Promise<boolean> {
+async function crashStates({ firstSeed, seeds, part }: SimulationOptions): Promise<boolean> {
   const startedMs = performance.now();
   const { short, mixed, violations } = await runCrashStates({
     firstSeed,
+    part,
     orders: 4,
     mostWays: [20_000, 12],
     mixedSeeds: Number.isFinite(seeds) ? seeds : MIXED_SEEDS,
@@ -75,7 +76,7 @@ async function crashStates({ firstSeed, seeds }: SimulationOptions): Promise<boo
   console.log(
     `${short.states + mixed.states} states, ${violations.length} violations, ${seconds} s of ours, ${cpuSeconds} s of a core`,
   );
-  return violations.length === 0;
+  return violations.length === 0 && short.states + mixed.states > 0;
 }
 
 function describeSeed({ seed, history, virtualMs, traceHash }: SeedResult): string {

@@ -53,6 +53,7 @@ export const SUITE_USAGE = `npm run sim -- --suite raft|cluster|moves|client|key
   --seed S       this one alone; with --trace all that happens in it
   --workers N    how many run at once (one a core)
   --whole        a red seed is not made smaller
+  --brief        a red seed is not run again at all
 npm run sim -- --suite scale [--brokers N] [--partitions N]`;
 
 const TOLD_EVERY = 500;
@@ -66,6 +67,7 @@ interface SuiteOptions {
   readonly workers: number;
   readonly isTraced: boolean;
   readonly isMinimised: boolean;
+  readonly isBrief: boolean;
 }
 
 /** Seed after seed until one is red. The exit code. */
@@ -101,6 +103,7 @@ function parseOptions(args: readonly string[]): SuiteOptions {
       seed: { type: 'string' },
       workers: { type: 'string', default: `${availableParallelism()}` },
       trace: { type: 'boolean', default: false },
+      brief: { type: 'boolean', default: false },
       whole: { type: 'boolean', default: false },
     },
   });
@@ -115,6 +118,7 @@ function parseOptions(args: readonly string[]): SuiteOptions {
     workers: whole('workers', 1),
     isTraced: values.trace,
     isMinimised: !values.whole,
+    isBrief: values.brief,
   };
 }
 
@@ -186,6 +190,7 @@ async function explain<Plan extends PlannedParts, Result extends SeedOutcome>(
   for (const { checker, problem } of violations.slice(0, SHOWN_VIOLATIONS)) {
     console.log(`  ${checker}: ${problem}`);
   }
+  if (options.isBrief) return;
   const whole = suite.drawPlan(seed);
   const plan = options.isMinimised ? await smaller(suite, whole, first.checker) : whole;
   if (!options.isTraced) await showEnd(suite, plan);

@@ -1,3 +1,4 @@
+import { type Part, partOf, WHOLE } from '../../support/part.ts';
 import {
   type CrashScript,
   Explorer,
@@ -25,6 +26,8 @@ export interface CrashStatesOptions {
   readonly oneMomentIn?: number;
   /** Long scripts of logs, and as many of metadata. */
   readonly mixedSeeds: number;
+  /** Of the runs of short scripts, and of the seeds of long ones. */
+  readonly part?: Part;
   readonly print: (line: string) => void;
 }
 
@@ -45,22 +48,25 @@ export async function runCrashStates(options: CrashStatesOptions): Promise<Crash
   const { firstSeed, orders, mostWays, samples = 60, oneMomentIn = 1, mixedSeeds, print } = options;
   const result = { short: noTotals(), mixed: noTotals(), violations: [] as string[] };
   const isEnough = (): boolean => result.violations.length >= ENOUGH_VIOLATIONS;
-  for (const play of shortScripts) {
+  const part = options.part ?? WHOLE;
+  const seeds = (length: number): number[] => Array.from({ length }, (_, at) => firstSeed + at);
+  const runs = shortScripts.flatMap((play) => seeds(orders).map((seed) => ({ play, seed })));
+  for (const { play, seed } of partOf(runs, part)) {
+    if (isEnough()) break;
     const own = noTotals();
-    let name = '';
-    for (let seed = firstSeed; seed < firstSeed + orders && !isEnough(); seed++) {
-      name = await attempt({ seed, mostWays, samples, oneMomentIn }, play, own, result.violations);
-    }
-    print(`${name}: ${describeStates(own)}`);
+    const settings = { seed, mostWays, samples, oneMomentIn };
+    const name = await attempt(settings, play, own, result.violations);
+    print(`${name}, seed ${seed}: ${describeStates(own)}`);
     add(result.short, own);
   }
-  for (let seed = firstSeed; seed < firstSeed + mixedSeeds && !isEnough(); seed++) {
+  for (const [at, seed] of partOf(seeds(mixedSeeds), part).entries()) {
+    if (isEnough()) break;
     const settings = { seed, mostWays: [0], oneMomentIn: ONE_MIXED_MOMENT_IN, samples: 2 };
     for (const play of [playOf(mixedLogScript(seed)), playOf(mixedMetadataScript(seed))]) {
       await attempt(settings, play, result.mixed, result.violations);
     }
-    if ((seed - firstSeed + 1) % 500 === 0) {
-      print(`${seed - firstSeed + 1} seeds of long scripts: ${describeStates(result.mixed)}`);
+    if ((at + 1) % 500 === 0) {
+      print(`${at + 1} seeds of long scripts: ${describeStates(result.mixed)}`);
     }
   }
   return result;

@@ -53,6 +53,14 @@ describe('what vitest reports', () => {
     expect(verdictOfVitest(output({ report: text }))).toEqual(red);
   });
 
+  test.each(['Test timed out in 5000ms.', 'waited in vain: a leader'])(
+    '"%s" is no catch',
+    (message) => {
+      const text = report(false, [`Error: ${message}`]);
+      expect(verdictOfVitest(output({ report: text })).kind).toBe('timeout');
+    },
+  );
+
   test('has no seed if the message has none', () => {
     const text = report(false, ['Error: Property failed after 3 tests\n{ seed: 1 }']);
     expect(verdictOfVitest(output({ report: text }))).toMatchObject({ kind: 'red', seed: null });

@@ -438,9 +438,19 @@ function decodeOrRefuse<T>(codec: MessageCodec<T>, encoded: Uint8Array): T | und
   }
 }
 
+const fieldNumbersIn = (space: Partial<protobuf.Type>): number[] => [
+  ...(space.fieldsArray ?? []).map(({ id }) => id),
+  ...(space.nestedArray ?? []).flatMap(fieldNumbersIn),
+];
+const firstUnknown = Math.max(...Object.values(roots).flatMap(fieldNumbersIn)) + 1;
+
 /** One field that no version knows, of every wire type that there is. */
 const unknownField = fc
-  .tuple(fc.integer({ min: 13, max: 100_000 }), fc.constantFrom(0, 1, 2, 5), fc.uint8Array())
+  .tuple(
+    fc.integer({ min: firstUnknown, max: 100_000 }),
+    fc.constantFrom(0, 1, 2, 5),
+    fc.uint8Array(),
+  )
   .map(([field, wireType, content]) => {
     const writer = protobuf.Writer.create().uint32(((field << 3) | wireType) >>> 0);
     if (wireType === 0) writer.int64(-content.length);

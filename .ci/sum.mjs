@@ -1,18 +1,29 @@
-// Adds up what the parts of `.ci/run` counted, prints the closing line, and fails if anything did
-// or if a part left no count behind.
+// Adds up what the stages of `.ci/run` counted, prints the closing line, and fails if anything did
+// or if a stage left no count behind.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const folder = process.argv[2];
+/** These leave only an exit code, and count as one test each. */
+const SAMPLES = ['mutants', 'crash-states', 'drop-syncs', 'full-effort'];
+
+const [folder, ...stages] = process.argv.slice(2);
 let passed = 0;
 let failed = 0;
 let skipped = 0;
 // Named once more at the end: whoever sees only that has to know which it was.
 const failures = [];
 
-for (const part of ['tests', 'heavy', 'package', 'conformance']) {
+for (const stage of stages) {
+  if (!existsSync(join(folder, `${stage}.status`))) {
+    console.log(`${stage}: .ci/run has no such stage`);
+    failed++;
+    continue;
+  }
+  const read = (ending) => readFileSync(join(folder, `${stage}.${ending}`), 'utf8').trim();
+  console.log(read('time'));
+  const status = read('status');
   const failedBefore = failed;
-  const file = join(folder, `${part}.json`);
+  const file = join(folder, `${stage}.json`);
   if (existsSync(file)) {
     const result = JSON.parse(readFileSync(file, 'utf8'));
     // Vitest's JSON reporter has its own names.
@@ -26,14 +37,15 @@ for (const part of ['tests', 'heavy', 'package', 'conformance']) {
           failures.push(`${name}: ${fullName}\n${failureMessages.join('\n')}`);
       }
     }
+  } else if (SAMPLES.includes(stage)) {
+    if (status === '0') passed++;
   } else {
-    console.log(`${part}: left no result`);
+    console.log(`${stage}: left no result`);
     failed++;
   }
   // What breaks off, and a file of tests that does not load, has nothing to count.
-  const status = readFileSync(join(folder, `${part}.status`), 'utf8').trim();
   if (status !== '0' && failed === failedBefore) {
-    console.log(`${part}: ended with ${status}`);
+    console.log(`${stage}: ended with ${status}`);
     failed++;
   }
 }

@@ -13,6 +13,7 @@ import { celerySuite } from './examples/celery.ts';
 import { exampleSuite } from './examples/commands.ts';
 import { accessSuite } from './kafka/access/suite.ts';
 import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
+import { CLIENTS } from './kafka/clients.ts';
 import { clusterSuite } from './kafka/cluster/cluster-suite.ts';
 import { copiedStoreSuite } from './kafka/copied-store.ts';
 import { copySuite } from './kafka/disk/copy-suite.ts';
@@ -40,6 +41,7 @@ import { shopSuite } from './postgres/shop-suite.ts';
 import { pythonSuite } from './python.ts';
 import { queueSuite } from './queue/suite.ts';
 import { tierSuite } from './tiers/suite.ts';
+import { wineSuite } from './wine/suite.ts';
 
 type Run = (folder: string) => Promise<Result[]>;
 
@@ -47,6 +49,14 @@ const of =
   <Prepared extends AsyncDisposable>(suite: Suite<Prepared>): Run =>
   (folder) =>
     runSuite(suite, folder);
+
+/** Kafka's own, one of librdkafka, and one for Node. */
+const MAIN_CLIENTS = ['java', 'tools', 'confluent-kafka', 'kafkajs'];
+
+const clients =
+  (ids: readonly string[]): Run =>
+  () =>
+    runKafkaClients({ server: undefined, ids, writesTable: false });
 
 /** The suites of one list run in turn. The lists run side by side, as most suites wait a lot. */
 export const SUITES: readonly Readonly<Record<string, Run>>[] = [
@@ -77,10 +87,12 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     'tiers-large': of(tierSuite({ diskMb: 2_000, isEncrypted: false })),
     queue: of(queueSuite),
     'lost-site': of(lostSiteSuite),
+    wine: of(wineSuite),
   },
   // These share the installations of Kafka and Maven.
   {
-    clients: () => runKafkaClients({ server: undefined, ids: undefined, writesTable: false }),
+    clients: clients(MAIN_CLIENTS),
+    'more-clients': clients(CLIENTS.map(({ id }) => id).filter((id) => !MAIN_CLIENTS.includes(id))),
     schemas: of(schemaSuite),
     exchange: of(exchangeSuite),
     copy: of(copySuite),
@@ -105,6 +117,15 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
 
 /** These take long, and run only with `--long` or when `--suite` names them. */
 export const LONG: readonly string[] = [
+  'containers',
+  'alerts',
+  'cut-networks',
+  'backup',
+  'tiers',
+  'more-clients',
+  'group-rules',
+  'access',
+  'copied-store',
   'pipeline',
   'queue',
   'shop',
@@ -120,4 +141,5 @@ export const LONG: readonly string[] = [
   'flink-cluster',
   'franz-go-etl',
   'franz-go-etl-cluster',
+  'wine',
 ];

@@ -22,7 +22,7 @@ export const USAGE = `npm run mutants [-- options]
 export const SAMPLE: readonly string[] = [
   'log/segment-sync-skipped',
   'raft/conflict-not-cut',
-  'rpc/unset-epoch-as-zero',
+  'codec/negative-long',
   'replication/acknowledged-by-the-leader-alone',
 ];
 

@@ -13,7 +13,7 @@ const anchorsOf = (path: string): string[] =>
       .replaceAll(' ', '-'),
   );
 
-const pages = ['src', 'test', 'bench', 'deploy']
+const pages = ['src', 'test', 'bench', 'deploy', '.github']
   .flatMap((folder) => filesUnder(folder, ['.md']))
   .map(({ path }) => path)
   .filter((path) => !path.includes('/node_modules/'));

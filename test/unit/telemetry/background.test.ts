@@ -1,6 +1,5 @@
 import { spawnSync } from 'node:child_process';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { makeBackground } from '../../../src/telemetry/background.ts';
 import { pinoLogger } from '../../../src/telemetry/pino-logger.ts';
@@ -44,8 +43,7 @@ test('work that ends well leaves no trace', async () => {
 });
 
 test('a broken invariant is logged and then ends the process', () => {
-  const from = (path: string) =>
-    JSON.stringify(fileURLToPath(new URL(`../../../src/${path}`, import.meta.url)));
+  const from = (path: string) => JSON.stringify(new URL(`../../../src/${path}`, import.meta.url));
   const script = `
     import { assert } from ${from('model/assert.ts')};
     import { makeBackground } from ${from('telemetry/background.ts')};

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { NEWEST_LEVEL } from '../../../src/model/features.ts';
 import { varveAtBroker } from './at-broker.ts';
 
 const { broker, run } = await varveAtBroker();
@@ -14,7 +15,8 @@ test('brokers are listed with what they hold', async () => {
   const { stdout } = await run(['broker', 'list']);
   const [head, row] = stdout.trimEnd().split('\n');
   expect(head).toMatch(/^BROKER +ADDRESS +STATE +REPLICAS +LEADS +RACK +VERSION +LEVEL$/);
-  expect(row).toMatch(/^ +1 +\S+ +in service +2 +2 +- +[\d.]+ +6 of 6$/);
+  expect(row).toMatch(/^ +1 +\S+ +in service +2 +2 +- +[\d.]+ +\d+ of \d+$/);
+  expect(row).toContain(` ${NEWEST_LEVEL} of ${NEWEST_LEVEL}`);
   expect(await json('broker', 'list')).toMatchObject([
     { nodeId: 1, address: broker.address, inService: true, replicas: 2, leads: 2 },
   ]);

@@ -217,7 +217,7 @@ const all: readonly Suite[] = [
   vitest('transaction-shards', ['test/unit/broker/transactions']),
   vitest('requests', ['test/unit/client/request']),
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),
-  vitest('transaction-log', ['test/property/transaction-log.test.ts']),
+  property('transaction-log', 60),
   property('access', 1),
   vitest('logins', ['test/unit/login']),
   vitest('access-schedules', ['test/unit/broker/access']),

@@ -17,8 +17,8 @@ test('a shard begins with what is committed, and not before all is', async () =>
   expect(await written[0]).toBe('after ');
   expect(runtime.committed).toBe('a');
   await partition.resign();
-  await lost;
   expect([first.shard.runtime, first.ends()]).toEqual([null, 1]);
+  await lost;
   const second = partition.lead();
   await settled();
   expect(second.shard.runtime).toBeNull();
@@ -89,4 +89,17 @@ test('an error in a timer ends the shard and not the process, and the next shard
   timers.fire();
   expect([failures, ends(), shard.runtime]).toEqual([[bug], 1, null]);
   expect((await partition.lead().shard.loaded).committed).toBe('');
+});
+
+test('a record that only the leader has is not committed', async () => {
+  const partition = new MemoryPartition();
+  const runtime = await partition.lead().shard.loaded;
+  const written = write(runtime, 'a');
+  await settled();
+  for (const listener of partition.listeners) listener.appended();
+  await settled();
+  expect(runtime.committed).toBe('');
+  await partition.commit();
+  await written;
+  expect(runtime.committed).toBe('a');
 });

@@ -84,3 +84,15 @@ test('an answer that waits for the disk does not leave in another epoch', () => 
   context.writes.persisted(1);
   expect(context.takeEffects().filter(({ kind }) => kind === 'send')).toEqual([]);
 });
+
+test('a snapshot that another has replaced before it was durable is not restored', () => {
+  const context = contextOf(three);
+  const writes = [5, 9].flatMap((index) => {
+    // Something must be written, as the last chunk of a snapshot is.
+    context.setHardState(e(index), null);
+    context.install({ last: at(index, 1), configuration: three, configurationIndex: 0 });
+    return context.takeEffects();
+  });
+  for (const { sequence } of writes) context.writes.persisted(sequence);
+  expect(context.takeEffects()).toMatchObject([{ kind: 'restore', snapshot: { last: at(9, 1) } }]);
+});

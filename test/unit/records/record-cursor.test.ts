@@ -214,3 +214,12 @@ function emptied(codec: number): BatchView {
   view.setInt32(BatchField.lastOffsetDelta, 4);
   return new BatchView(bytes, 0);
 }
+
+test('a record that ends where its one header should begin is corrupt', () => {
+  // Long enough for the fast path.
+  const value = [2 * 30, ...Array(30).fill(7)];
+  const claiming = (headers: number) =>
+    batchOf(record(0, NULL, ...value, 2 * headers), { recordCount: 1 });
+  expect(walk(claiming(0))).toBe(1);
+  expect(() => walk(claiming(1))).toThrow(CorruptError);
+});

@@ -337,3 +337,13 @@ test('of two producers that wait for an abort, the later one gets the id', async
   await producer.finish(true);
   expect(await t.values()).toEqual(['b']);
 });
+
+test('a coordinator that may be deposed does not take a commit for a repeat', async () => {
+  const writer = await t.producer();
+  await run(writer.send('a'));
+  const commit = { ...writer.epoch, commits: true, raisesEpoch: true };
+  await writer.finish(true);
+  await run(t.api.endTransaction('billing', commit));
+  t.partition(0, '__transaction_state').isCurrent = async () => false;
+  await expect(run(t.api.endTransaction('billing', commit))).rejects.toThrow('cannot confirm');
+});

@@ -199,3 +199,17 @@ test('a snapshot is read in pieces until another takes its place', async () => {
   await storage.saveSnapshot(metaAt(2, 0), arrived(2, 0, []).chunks);
   expect(await storage.readPiece(1, 0, 10)).toBeNull();
 });
+
+test("a leader's snapshot also replaces the entries beyond it", async () => {
+  const env = memoryEnv();
+  await env.files.makeDirectory('/data');
+  const { storage } = await RaftStorage.open(env, '/data');
+  await storage.begin(threeVoters);
+  const entries = [1, 2, 3, 4].map((index) => command(index, 1));
+  await storage.write(batchOf({ hardState: vote(1, 1), entries }));
+  await storage.write(
+    batchOf({ hardState: vote(2, null), snapshot: arrived(2, 2, ['1@1', '2@2']) }),
+  );
+  await storage.close();
+  expect(memoryOf((await RaftStorage.open(env, '/data')).loaded)).toBe('e2 v- 1@1 2@2');
+});

@@ -10,6 +10,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import { pinoLogger } from '../telemetry/pino-logger.ts';
 import { PrometheusMetrics } from '../telemetry/prometheus-metrics.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
+import { fitMemory } from './memory-limit.ts';
 import { Server } from './server.ts';
 import { openFileLimit, writersWithin } from './storage/open-files.ts';
 
@@ -79,7 +80,7 @@ export async function startServer(options: StartServerOptions): Promise<RunningS
   const server = await Server.start(
     {
       dataDir: resolve(options.dataDir),
-      settings: await fitOpenFiles(given, logger),
+      settings: await fitOpenFiles(fitMemory(given, process.constrainedMemory(), logger), logger),
       ioThreads: ioThreads(),
       ...(options.signal === undefined ? {} : { signal: options.signal }),
     },

@@ -273,7 +273,7 @@ word, and nothing is deleted.
   one. It logs that, and counts it in \`varve_log_rebuilt_files_total\`.
 - **unharmed**: the file is not read, there is a second copy, or what was added is truncated.
 - **start moved back**: records that were deleted from the start of a partition within the lost time are there again.
-- **start refused**: nothing is changed; the message names the file and says what to restore.
+- **start refused**: nothing is changed; the message names the file and says what to do. In a cluster, that is to replace the node.
 
 `;
 

@@ -2,6 +2,7 @@ import { crc32c } from '../../codec/crc32c.ts';
 import { FileError, type FileSystem, type Random } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
 import { replaceFile, swapFile } from '../../env/replace-file.ts';
+import { replaceOrRepair } from '../../model/damage-advice.ts';
 import { isDesktopFile } from '../../model/desktop-files.ts';
 import { type NodeId, nodeId } from '../../model/ids.ts';
 import { CHECKPOINT_FILE, IDENTITY_FILE } from '../format/file-names.ts';
@@ -28,6 +29,11 @@ export interface IdentityClaim {
 export class IdentityError extends Error {
   override readonly name = 'IdentityError';
 }
+
+/** Unlike all other files, this one does not change while a node serves. */
+export const IDENTITY_ADVICE: string = replaceOrRepair(
+  `put back ${IDENTITY_FILE}, and no other file, from a copy of this folder`,
+);
 
 const FORMAT_VERSION = 1;
 
@@ -103,12 +109,9 @@ async function createIdentity(
   const names = await ports.files.list(directory);
   const foreign = names.find((name) => !namesBeforeIdentity.test(name) && !isDesktopFile(name));
   if (foreign !== undefined) {
-    const hint =
-      foreign === CHECKPOINT_FILE
-        ? 'restore it from a backup of this folder'
-        : 'give an empty folder';
+    const hint = foreign === CHECKPOINT_FILE ? `. ${IDENTITY_ADVICE}` : '; give an empty folder';
     throw new IdentityError(
-      `${directory} holds ${foreign}, but no ${IDENTITY_FILE} says whose it is; ${hint}`,
+      `${directory} holds ${foreign}, but no ${IDENTITY_FILE} says whose it is${hint}`,
     );
   }
   const identity: Identity = {
@@ -160,7 +163,7 @@ const checksum = (fields: object): string =>
 
 const unreadable = (path: string, cause?: unknown): IdentityError =>
   new IdentityError(
-    `${path} is damaged, so it cannot be told whose data this is; restore it from a backup, or give an empty folder and let the node catch up from its peers`,
+    `${path} is damaged, so it cannot be told whose data this is. ${IDENTITY_ADVICE}`,
     { cause },
   );
 

@@ -1,5 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { FileSystem } from '../../env/ports.ts';
+import { replaceOrRepair } from '../../model/damage-advice.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
@@ -65,7 +66,7 @@ export async function readJournal(
     !names.includes(named) && (await TruncatedTails.open(files, directory, names)).givesUp(named);
   const unusable = (problem: string): StorageError =>
     new StorageError(
-      `${problem}; it may hold acknowledged records of partitions that are not in their own files yet. Restore it. Or, to go on without those records, write ${named} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files: the node then leads only after it has asked the other replicas for more`,
+      `${problem}; it may hold acknowledged records of partitions that are not in their own files yet. ${replaceOrRepair(`go on without those records: write ${named} into a file ${TRUNCATED_TAILS_FILE} in that folder and remove all commit-journal files; the node then leads only after it has asked the other replicas for more`)}`,
     );
   const damaged = (path: string, problem: string): StorageError =>
     unusable(`${path} is damaged: ${problem}`);

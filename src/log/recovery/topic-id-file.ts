@@ -1,5 +1,6 @@
 import type { FileSystem } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
+import { replaceOrRepair } from '../../model/damage-advice.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { StorageError } from '../disk/disk-health.ts';
 import { formatTopicId, parseTopicId, TOPIC_ID_FILE } from '../format/file-names.ts';
@@ -45,6 +46,6 @@ export async function readTopicId(
   const names = await files.list(folder);
   if (!names.some((file) => file.endsWith('.log'))) return undefined;
   throw new StorageError(
-    `${folder} has segments, but its ${TOPIC_ID_FILE} does not say of which topic; restore that file, or move the folder away`,
+    `${folder} has segments, but its ${TOPIC_ID_FILE} does not say of which topic. ${replaceOrRepair('copy that file from another partition of the topic, or move that folder away and go on without its records')}`,
   );
 }

@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { FileSystem, Timer, Timers } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
+import { replaceOrRepair } from '../../model/damage-advice.ts';
 import { type DiskHealth, StorageError } from '../disk/disk-health.ts';
 import {
   type Checkpoints,
@@ -122,7 +123,7 @@ export async function readCheckpoints(files: FileSystem, directory: string): Pro
   } catch (cause) {
     if (!(cause instanceof CorruptError)) throw cause;
     throw new StorageError(
-      `${path} is damaged (${cause.message}): it tells torn tails from lost records, and where logs start; restore it, or remove it to have every log checked from its first segment and cut at the first bad batch of its last, which also brings back records that delete-records removed inside a segment`,
+      `${path} is damaged (${cause.message}): it tells torn tails from lost records, and where logs start. ${replaceOrRepair(`remove ${CHECKPOINT_FILE}: each log then loses all from the first bad batch of its last segment on, and records that delete-records removed inside a segment come back`)}`,
       { cause },
     );
   }

@@ -1,3 +1,5 @@
+import { REPLACE_OR_RESTORE } from '../../model/damage-advice.ts';
+
 /**
  * The disk has lost or changed metadata that was durable. The node must not go on: a vote or a
  * committed change may be missing.
@@ -8,8 +10,7 @@ export class DamagedMetadataError extends Error {
   /** @param what is wrong, such as `entry 17 is missing` */
   constructor(dataDirectory: string, what: string, options?: ErrorOptions) {
     super(
-      `the metadata in ${dataDirectory} is damaged: ${what}; nothing was changed: put back a copy of the ` +
-        'whole data directory, or keep it aside and start this node with an empty one',
+      `the metadata in ${dataDirectory} is damaged: ${what}; nothing was changed. ${REPLACE_OR_RESTORE}`,
       options,
     );
   }

@@ -3,6 +3,7 @@ import { type GivenSettings, parseSettings } from '../../config/parse-settings.t
 import type { Patience } from '../../env/patience.ts';
 import { type Env, FileError, type FileSystem, StoreLockedError } from '../../env/ports.ts';
 import {
+  IDENTITY_ADVICE,
   type Identity,
   IdentityError,
   nameCluster,
@@ -14,10 +15,12 @@ import { LogDirectory, type LogDirectoryOwner } from '../../log/log-directory.ts
 import { ALL_LOGS, TruncatedTails } from '../../log/recovery/truncated-tails.ts';
 import type { BrokerImage } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
+import { REPLACE_OR_RESTORE } from '../../model/damage-advice.ts';
 import type { BrokerEpoch, NodeId } from '../../model/ids.ts';
 import { type MetadataMachine, MetadataQuorum, NO_PEERS } from '../../quorum/metadata-quorum.ts';
 import { quorumSettings } from '../../quorum/quorum-config.ts';
 import { isRecoveredFrom } from '../../quorum/recovered-cluster-id.ts';
+import { DamagedMetadataError } from '../../quorum/storage/damaged-metadata-error.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import { checkRefused, refuseOlderCopy } from './older-copy.ts';
@@ -95,14 +98,14 @@ export class DataDirectory {
     try {
       if (quorum.isBegun && (await env.files.stat(`${path}/${IDENTITY_FILE}`)) === undefined) {
         throw new IdentityError(
-          `${path} holds the metadata of a cluster, but ${IDENTITY_FILE} is missing; restore it from a backup of this folder`,
+          `${path} holds the metadata of a cluster, but ${IDENTITY_FILE} is missing. ${IDENTITY_ADVICE}`,
         );
       }
       // An earlier start has synced the name of a folder that was used before.
       if (!quorum.isBegun) await syncNames(env.files, path);
       if (!quorum.isBegun && (await env.files.stat(`${path}/${CHECKPOINT_FILE}`)) !== undefined) {
         throw new IdentityError(
-          `${path} holds logs of a cluster, but its metadata is gone; restore metadata/ and hard-state from a backup of this folder, or give an empty folder`,
+          `${path} holds logs of a cluster, but its metadata is gone. ${REPLACE_OR_RESTORE}`,
         );
       }
       // A folder without a cluster id was begun with other nodes, whatever the settings say now.
@@ -111,7 +114,7 @@ export class DataDirectory {
       const identity = await openIdentity(path, claim, env);
       if (hasPeers && identity.clusterId !== '' && !quorum.isBegun) {
         throw new IdentityError(
-          `${path} is of cluster ${identity.clusterId}, but its metadata is gone: what this node has voted for is not known; restore metadata/ and hard-state from a backup of this folder, or give an empty folder and take node ${nodeId} out of the cluster and in again`,
+          `${path} is of cluster ${identity.clusterId}, but its metadata is gone: what this node has voted for is not known. ${REPLACE_OR_RESTORE}`,
         );
       }
       await checkRefused(path, env.files);
@@ -228,6 +231,8 @@ async function openQuorum(
         { cause },
       );
     }
+    if (cause instanceof FileError && ['LEVEL_CORRUPTION', 'EIO'].includes(cause.code))
+      throw new DamagedMetadataError(options.dataDirectory, cause.message, { cause });
     if (!(cause instanceof StoreLockedError)) throw cause;
     throw new Error(
       `the data directory ${options.dataDirectory} is in use by another broker; stop that one, or give another --data-dir`,

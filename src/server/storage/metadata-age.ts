@@ -1,5 +1,6 @@
 import type { Log } from '../../log/log.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import { REPLACE_OR_RESTORE } from '../../model/damage-advice.ts';
 import { partitionName } from '../../model/ids.ts';
 
 /**
@@ -13,7 +14,7 @@ export function checkMetadataAge(image: MetadataImage, logs: Iterable<Log>): voi
     const epoch = known?.leaderEpoch ?? -1;
     if (leaderEpochs.latestEpoch <= epoch) continue;
     throw new Error(
-      `the metadata is older than the log of ${partitionName(topicPartition)}: that has leader epoch ${leaderEpochs.latestEpoch}, the metadata knows ${epoch}; restore metadata/ and hard-state together with the logs, from one copy of the folder; if the log was copied in from another cluster, run varve log adopt`,
+      `the metadata is older than the log of ${partitionName(topicPartition)}: that has leader epoch ${leaderEpochs.latestEpoch}, the metadata knows ${epoch}; if the log was copied in from another cluster, run varve log adopt; otherwise the folder is damaged. ${REPLACE_OR_RESTORE}`,
     );
   }
 }

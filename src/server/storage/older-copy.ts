@@ -2,6 +2,7 @@ import type { FileSystem } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
 import { IdentityError } from '../../log/disk/identity.ts';
 import type { BrokerImage } from '../../metadata/image.ts';
+import { replaceOrRepair } from '../../model/damage-advice.ts';
 import type { BrokerEpoch } from '../../model/ids.ts';
 
 const FILE = 'older-copy';
@@ -32,5 +33,5 @@ export async function checkRefused(directory: string, files: FileSystem): Promis
 
 const refusal = (directory: string): IdentityError =>
   new IdentityError(
-    `${directory} is an older copy: its node has served since the copy was made; start the node with the folder that it had when it stopped, or, if that is lost or only a backup, delete ${directory}/${FILE} to go on without the records that were stored since`,
+    `${directory} is an older copy: its node has served since the copy was made; start the node with the folder that it had when it stopped, unless that is lost or only a backup. ${replaceOrRepair(`delete ${directory}/${FILE} to go on without the records that were stored since`)}`,
   );

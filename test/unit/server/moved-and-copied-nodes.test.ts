@@ -140,7 +140,7 @@ test('after a backup has served in its place, the steps of the manual bring the 
   await cluster.stop(leader);
   await cluster.run(cluster.start(leader));
   await expect(cluster.run(cluster.start(id))).rejects.toThrow(
-    'only a backup, delete /data/older-copy',
+    'cannot replace it, delete /data/older-copy',
   );
   if (machine.incarnation.isAlive) cluster.crash(id);
   machine.restart();

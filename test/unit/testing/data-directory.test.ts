@@ -46,7 +46,7 @@ test('logs whose metadata is gone are not taken for a new cluster', () =>
     await rm(join(dataDir, 'metadata'), { recursive: true });
     await rm(join(dataDir, 'hard-state'));
     await expect(startBroker({ dataDir })).rejects.toThrow(
-      /its metadata is gone; restore metadata/,
+      /its metadata is gone.* a copy of its whole data directory/,
     );
     expect(await readdir(dataDir)).toContain('t-0');
   }));

@@ -68,7 +68,7 @@ test('metadata without an identity are refused, and not given a new one', async 
   await run((await open()).close());
   await run(machine.env.files.removeFile('/data/identity.json'));
   await expect(open()).rejects.toThrow(
-    '/data holds the metadata of a cluster, but identity.json is missing; restore it from a backup of this folder',
+    '/data holds the metadata of a cluster, but identity.json is missing. In a cluster, replace this node',
   );
   expect(await run(machine.env.files.stat('/data/identity.json'))).toBeUndefined();
 });

@@ -29,6 +29,7 @@ import { DerivedKeys } from './derived/keys/derived-keys.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import type { ProducerState } from './derived/producers/producer-states.ts';
 import type { OpenTransaction } from './derived/producers/transaction-index.ts';
+import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
 import type { DiskUse } from './disk/disk-space.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
@@ -687,7 +688,8 @@ export class Log {
       const { baseOffset: segmentBase, syncedBytes: position } = this.#state.active!;
       this.writer.flushed(endOffset, { endOffset, segmentBase, position });
     } catch (error) {
-      if (!(error instanceof CorruptError || error instanceof LogCorruptError)) throw error;
+      const isCorrupt = error instanceof CorruptError || error instanceof LogCorruptError;
+      if (!isCorrupt && !(error instanceof BadSectorError)) throw error;
       // The log now ends somewhere between its old and its new end.
       this.#state.corrupt = { problem: error.message, checkpoint: this.checkpoint() };
     }

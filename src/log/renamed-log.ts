@@ -1,5 +1,6 @@
 import { SerialLane } from '../env/serial-lane.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../model/ids.ts';
+import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError } from './disk/disk-health.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
 import { Log } from './log.ts';
@@ -124,7 +125,7 @@ export class RenamedLog {
       );
       return { recovered };
     } catch (error) {
-      if (!(error instanceof LogCorruptError)) throw error;
+      if (!(error instanceof LogCorruptError || error instanceof BadSectorError)) throw error;
       reporter.outOfService(name, error.message);
       return damaged(error.message);
     }

@@ -3,6 +3,7 @@ import { FileError } from '../../env/ports.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Offset, offset, partitionName } from '../../model/ids.ts';
 import type { Refused } from '../../model/refusal.ts';
+import { BadSectorError } from '../disk/bad-sectors.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { BatchRange } from '../format/batch-slice.ts';
 import { DamagedError } from '../format/segment-survey.ts';
@@ -160,7 +161,7 @@ export class LogReader {
     const { reporter } = this.#shared;
     if (error instanceof DamagedError) reporter.damaged(error.path, error.damage, 'read');
     else reporter.error({ partition, err: error }, 'cannot read a log');
-    if (isCorrupt) this.#state.isDamaged = true;
+    if (isCorrupt || error instanceof BadSectorError) this.#state.isDamaged = true;
     const told = isCorrupt ? Errors.CORRUPT_MESSAGE : Errors.KAFKA_STORAGE_ERROR;
     // Clients may see this text, so it names no path.
     const what = error instanceof DamagedError ? `is damaged: ${error.lost}` : 'cannot be read';

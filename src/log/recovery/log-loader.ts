@@ -1,5 +1,6 @@
 import { forEachLimited } from '../../env/serial-lane.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
+import { BadSectorError } from '../disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { RetiredFolders } from '../disk/retired-folders.ts';
 import type { LogCheckpoint } from '../format/checkpoints.ts';
@@ -205,7 +206,7 @@ export class LogLoader {
       });
       this.#directory.add(identity, config, { recovered });
     } catch (error) {
-      if (!(error instanceof LogCorruptError)) throw error;
+      if (!(error instanceof LogCorruptError || error instanceof BadSectorError)) throw error;
       this.#addDamaged(identity, config, {
         problem: error.message,
         checkpoint: raisedCheckpoint(checkpoint ?? null, { topicPartition, topicId }, journaled),

@@ -6,6 +6,7 @@ import {
   type Timers,
 } from '../../env/ports.ts';
 import type { Counter, Metrics } from '../../telemetry/metrics.ts';
+import { BadSectorError, withReadRetry } from '../disk/bad-sectors.ts';
 import { SegmentSurvey } from '../format/segment-survey.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { ScrubTarget } from './scrub-target.ts';
@@ -120,7 +121,7 @@ export class Scrubber {
   async #scrub(target: ScrubTarget): Promise<number> {
     const { path, isCurrent } = target;
     try {
-      const file = await this.#ports.files.open(path, 'read');
+      const file = withReadRetry(await this.#ports.files.open(path, 'read'));
       try {
         return await this.#walk(target, new SegmentSurvey(file, target.range, CHUNK_BYTES));
       } finally {
@@ -130,7 +131,7 @@ export class Scrubber {
       if (!(error instanceof FileError)) throw error;
       if (!isCurrent()) return 0;
       this.#reports.error({ file: path, err: error }, 'cannot scrub a segment');
-      if (error.code === 'ENOENT') target.damaged();
+      if (error.code === 'ENOENT' || error instanceof BadSectorError) target.damaged();
       return 0;
     }
   }

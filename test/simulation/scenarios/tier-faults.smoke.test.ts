@@ -39,7 +39,9 @@ test('a leader that cannot read a file of its seed says so, and the follower ask
   const { servers, fill, start, until, replica } = await tierCluster();
   servers.crash(3);
   await fill(20);
-  servers.node(1).machine.disk.plan({ operation: 'read', path: /\.producers$/, code: 'EIO' });
+  servers
+    .node(1)
+    .machine.disk.plan({ operation: 'read', path: /\.producers$/, code: 'EIO', times: 2 });
   await start(3);
   await until(() => replica(3).log.logEndOffset === 20);
   expect(servers.errors).toEqual([]);

@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest';
+import type { FileNode } from '../../../src/env/file-tree.ts';
+import { DATA_DIR } from '../../support/server-cluster.ts';
+import { IDS, SickCluster } from './sick-cluster.ts';
+
+const SEGMENT = `${DATA_DIR}/t-0/${'0'.repeat(20)}.log`;
+const FROM_DISK = { 'log.tail.cache.bytes': '0', 'log.journal.commit.max.bytes': '0' };
+const SCRUBBING = { 'log.scrub.bytes.per.second': '4194304', 'log.scrub.interval.ms': '1000' };
+
+const segmentOf = (cluster: SickCluster, id: number) =>
+  cluster.node(id).machine.disk.tree.find(SEGMENT, 'find') as FileNode;
+
+const FINDERS: Record<string, (cluster: SickCluster, id: number) => Promise<unknown>> = {
+  'a reader': (cluster) => cluster.expectAllRecords(),
+  'the scrubber': async () => {},
+  recovery: (cluster, id) => {
+    cluster.crash(id);
+    return cluster.run(cluster.start(id));
+  },
+};
+
+test.each(Object.keys(FINDERS))('a replica is refilled when %s meets a bad sector', async (by) => {
+  const cluster = await SickCluster.open({ ...FROM_DISK, ...(by === 'the scrubber' && SCRUBBING) });
+  const id = cluster.partitions[0]!.leader!;
+  const bad = segmentOf(cluster, id);
+  cluster.disk(id).badSectors.set(bad, bad.content.size - 1);
+  await FINDERS[by]!(cluster, id);
+  await cluster.pass(15_000);
+  expect(segmentOf(cluster, id) === bad).toBe(false);
+  cluster.expectInSync(...IDS);
+  expect(cluster.partitions[0]!.leader).toBe(id);
+  await cluster.expectAllRecords();
+});
+
+test('a read that fails only once is no damage', async () => {
+  const cluster = await SickCluster.open(FROM_DISK);
+  const before = cluster.partitions;
+  cluster.disk(before[0]!.leader!).plan({ operation: 'read', path: /\.log$/, code: 'EIO' });
+  await cluster.expectAllRecords();
+  await cluster.pass(2_000);
+  expect(cluster.partitions).toEqual(before);
+});

@@ -1,6 +1,6 @@
 import type { BrokerRegistration } from '../controller/brokers/register-broker.ts';
 import type { Log } from '../log/log.ts';
-import type { MetadataImage } from '../metadata/image.ts';
+import { canDegrade, type MetadataImage } from '../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId, type Offset } from '../model/ids.ts';
 import { type BrokerApi, brokerApi } from './broker-api.ts';
@@ -135,6 +135,7 @@ export class Broker {
           ...beat,
           lastEventId: events.lastId,
           pauseMs: patience.pauseMs,
+          disk: canDegrade(metadata.image) ? this.services.logs.probe.report() : undefined,
         });
         if (answer.news !== undefined) events.copy(answer.news.events);
         this.#controllerHeardMs = this.services.clock.monotonicMs();

@@ -43,7 +43,22 @@ export function ownProblems(services: Services, isVisible: (topic: string) => bo
   return [...ofDisk(services), ...ofReplicas];
 }
 
-function* ofDisk({ nodeId, logs }: Services): Iterable<Problem> {
+function* ofDisk({ nodeId, logs, replicas }: Services): Iterable<Problem> {
+  const flag = replicas.image.degradedBrokers.get(nodeId);
+  if (flag !== undefined) {
+    const [state, repair] =
+      flag === 'slow-disk'
+        ? [
+            `slow, and now takes ${Math.round(logs.probe.latencyMs)} ms for a small write`,
+            'check the device, its I/O limits and its other users',
+          ]
+        : ['full', 'free twice its reserve (log.disk.free.min.bytes)'];
+    yield problem('broker-degraded', {
+      cause: `node ${nodeId} is degraded: its disk was found ${state}`,
+      nextStep: `${repair}; the node then returns after broker.degraded.recovery.ms, or at a restart`,
+      nodeIds: [nodeId],
+    });
+  }
   if (logs.isFull)
     yield problem('disk-full', {
       cause: `the disk of node ${nodeId} is full, so the node takes no records`,

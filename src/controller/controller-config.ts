@@ -7,6 +7,9 @@ export interface ControllerConfig {
   readonly maxPartitionsPerTopic: number;
   readonly sessionTimeoutMs: number;
   readonly balanceIntervalMs: number;
+  readonly degradedLatencyMs: number;
+  readonly degradedDetectionMs: number;
+  readonly degradedRecoveryMs: number;
   /** Detected, not configured. Topics are folders, so names must then differ in more than case. */
   readonly diskIgnoresCase?: boolean;
   /** Missing if the controller works on a stopped node. */
@@ -42,6 +45,27 @@ export const controllerSettings: SettingGroup<
     min: 100,
     max: 2 ** 31 - 1,
     doc: 'The active controller fences a broker after this long without a heartbeat. The broker then leads nothing until its next heartbeat. Use several times broker.heartbeat.interval.ms. It grows up to four times while nodes wait for the CPU.',
+  }),
+  degradedLatencyMs: setting.ms({
+    key: 'broker.degraded.latency.ms',
+    default: 200,
+    min: 2,
+    max: 2 ** 31 - 1,
+    doc: 'A disk is slow if a small durable write takes longer than this, and five times as long as on the other brokers.',
+  }),
+  degradedDetectionMs: setting.ms({
+    key: 'broker.degraded.detection.ms',
+    default: 6_000,
+    min: 100,
+    max: 2 ** 31 - 1,
+    doc: 'A broker whose disk has been slow for this long is degraded: others lead its partitions, and acknowledgements do not wait for it.',
+  }),
+  degradedRecoveryMs: setting.ms({
+    key: 'broker.degraded.recovery.ms',
+    default: 60_000,
+    min: 100,
+    max: 600_000,
+    doc: 'A broker stays degraded until its disk has been healthy for this long. Each relapse doubles the time, up to 10 minutes.',
   }),
   balanceIntervalMs: setting.ms({
     key: 'leader.imbalance.check.interval.ms',

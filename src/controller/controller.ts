@@ -7,6 +7,7 @@ import type { MetadataImage } from '../metadata/image.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
+import { DegradedBrokers, type DegradedDependencies } from './brokers/degraded-brokers.ts';
 import { fenceStep } from './brokers/fence-brokers.ts';
 import { FlapDamping } from './brokers/flap-damping.ts';
 import {
@@ -61,6 +62,7 @@ export class Controller {
   readonly #log: MetadataLog;
   readonly #topicDefaults: ReadonlyMap<string, string>;
   #sessions: SessionKeeper | undefined;
+  #degraded: DegradedBrokers | undefined;
   readonly #leaving = new Set<NodeId>();
   /**
    * The brokers that leave at their own wish. Unlike `#leaving`, they may still have to be fenced.
@@ -130,7 +132,8 @@ export class Controller {
     const { balanceIntervalMs } = this.#context.config;
     const damping = new FlapDamping(balanceIntervalMs);
     replica.onImage((before, after) => damping.follow(before, after, parts.clock.monotonicMs()));
-    const mayLead = (node: NodeId): boolean => damping.mayLead(node, parts.clock.monotonicMs());
+    const mayLead = (node: NodeId): boolean =>
+      !replica.image.degradedBrokers.has(node) && damping.mayLead(node, parts.clock.monotonicMs());
     const balancer = new LeaderBalancer(balanceIntervalMs, parts.timers, () =>
       this.write(
         (image) => ({
@@ -146,6 +149,14 @@ export class Controller {
       // If this is refused, another node has become the active controller and writes its own
       // defaults.
       if (isActive) this.keepTopicDefaults().catch(() => {});
+    });
+  }
+
+  /** Starts to move work away from brokers with slow or full disks. For clusters of several nodes. */
+  watchDisks(dependencies: Omit<DegradedDependencies, 'controller'>): void {
+    this.#degraded = new DegradedBrokers(this.#context.config, {
+      ...dependencies,
+      controller: this,
     });
   }
 
@@ -167,13 +178,13 @@ export class Controller {
     isHarmless?: (response: Response) => boolean,
   ): Promise<Response> {
     const hasSession = this.#sessions?.isAlive(nodeId) ?? false;
+    let release: (() => void) | undefined;
     const operation = (image: MetadataImage, position: number) => {
       const decided = decide(image, position, hasSession);
-      // The answer may wait long for a busy quorum, and the broker sends nothing new before it.
-      this.#sessions?.heard(nodeId);
+      release = this.#sessions?.hold(nodeId);
       return decided;
     };
-    const response = await this.write(operation, reason, isHarmless);
+    const response = await this.write(operation, reason, isHarmless).finally(() => release?.());
     this.#sessions?.heard(nodeId);
     return response;
   }
@@ -195,6 +206,7 @@ export class Controller {
           // A broker that stays in service does nothing because of the answer.
           (response) => response?.isFenced === false && !isResigning,
         );
+        if (beat.disk !== undefined) this.#degraded?.reported(beat.nodeId, beat.disk);
         if (answer !== null) return answer;
       }
     } finally {

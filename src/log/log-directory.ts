@@ -15,6 +15,7 @@ import { timedFile } from '../telemetry/timed-file.ts';
 import { LogCleaner } from './compaction/log-cleaner.ts';
 import type { KeyIndex } from './derived/keys/key-index.ts';
 import { DiskHealth } from './disk/disk-health.ts';
+import { DiskProbe } from './disk/disk-probe.ts';
 import { DiskSpace } from './disk/disk-space.ts';
 import { RetiredFolders } from './disk/retired-folders.ts';
 import { retryingFiles } from './disk/retrying-files.ts';
@@ -116,6 +117,7 @@ export class LogDirectory {
   readonly #retired: RetiredFolders;
   readonly #scrubber: Scrubber;
   readonly cleaner: LogCleaner<Log>;
+  readonly probe: DiskProbe;
   readonly #retention: RetentionChecks;
   #isClosed = false;
   #lossyTopics: readonly TopicId[] = [];
@@ -165,6 +167,7 @@ export class LogDirectory {
         onChecked: (spareBytes) => this.#shared.journal.fitInto(spareBytes),
       },
     );
+    this.probe = new DiskProbe(path, { files: ports.files, clock, reporter, space });
     this.#shared = {
       config,
       space,
@@ -260,6 +263,11 @@ export class LogDirectory {
       'varve_log_disk_full',
       '1 while records are refused for lack of space.',
       () => space.isShort,
+    );
+    gauge(
+      'varve_log_disk_latency_seconds',
+      'Median time of the latest small durable writes that probe the disk.',
+      () => this.probe.latencyMs / 1000,
     );
     gauge('varve_log_disk_stalled', '1 while a write or fsync hangs.', () => this.isStalled);
     ports.metrics.beforeExpose(() => {
@@ -476,6 +484,7 @@ export class LogDirectory {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#retention.stop();
+    await this.probe.close();
     await this.#scrubber.stop();
     await this.cleaner.stop();
     await this.#checkpointFile.stop();

@@ -4,6 +4,7 @@ import type { FeatureRange } from '../model/features.ts';
 import { brokerEpoch, nodeId } from '../model/ids.ts';
 import type {
   BrokerChangeRecord,
+  BrokerDegradedRecord,
   BrokerListener,
   BrokerState,
   RegisterBrokerRecord,
@@ -21,9 +22,10 @@ import {
 /** The size of a listener and of a feature whose texts are empty. */
 const MIN_LISTENER_BYTES = 16;
 const MIN_FEATURE_BYTES = 8;
-/** The index of a state or role is its number on disk. */
+/** The index of a state, role or cause is its number on disk. */
 const states: readonly BrokerState[] = ['fenced', 'unfenced', 'shutting-down'];
 const lostRoles = ['voter', 'observer'] as const;
+const causes: readonly BrokerDegradedRecord['cause'][] = [null, 'slow-disk', 'full-disk'];
 
 /**
  * Version 3 is only written for a lost data directory. Nodes that know only metadata version 2 can
@@ -46,7 +48,7 @@ export function writeRegisterBroker(out: ByteWriter, record: RegisterBrokerRecor
 
 export function writeIncarnation(
   out: ByteWriter,
-  { nodeId: node, brokerEpoch: epoch }: BrokerChangeRecord | UnregisterBrokerRecord,
+  { nodeId: node, brokerEpoch: epoch }: Pick<BrokerChangeRecord, 'nodeId' | 'brokerEpoch'>,
 ): void {
   out.int32(node);
   out.int64(epoch);
@@ -132,6 +134,19 @@ function readRegistrationDetails(reader: ByteReader): RegistrationDetails {
 
 export function readBrokerChange(reader: ByteReader): BrokerChangeRecord {
   return { type: 'broker-change', ...readIncarnation(reader), state: readState(reader) };
+}
+
+export function writeBrokerDegraded(out: ByteWriter, record: BrokerDegradedRecord): void {
+  writeIncarnation(out, record);
+  out.int8(causes.indexOf(record.cause));
+}
+
+export function readBrokerDegraded(reader: ByteReader): BrokerDegradedRecord {
+  const incarnation = readIncarnation(reader);
+  const number = reader.int8();
+  const cause = causes[number];
+  if (cause === undefined) throw new CorruptError(`a broker is degraded for cause ${number}`);
+  return { type: 'broker-degraded', ...incarnation, cause };
 }
 
 export function readUnregisterBroker(reader: ByteReader): UnregisterBrokerRecord {

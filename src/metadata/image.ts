@@ -1,5 +1,6 @@
 import { assert, unreachable } from '../model/assert.ts';
 import {
+  DEGRADED_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   JOB_DETAILS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
@@ -26,6 +27,7 @@ import type {
   BrokerChangeRecord,
   BrokerConfigRecord,
   ClusterRecord,
+  DegradedCause,
   FeatureLevelRecord,
   GroupConfigRecord,
   MetadataRecord,
@@ -118,6 +120,8 @@ export interface MetadataImage {
   readonly snapshotTables: readonly SnapshotTableRecord[];
   /** Defaults for topics without the setting. They replace those in the nodes' settings. */
   readonly topicDefaults: ReadonlyMap<string, string>;
+  /** The brokers whose disks are much worse than the others. A new registration ends the flag. */
+  readonly degradedBrokers: ReadonlyMap<NodeId, DegradedCause>;
   /** Dynamic settings by node; under null those for all brokers. */
   readonly brokerConfigs: ReadonlyMap<NodeId | null, ReadonlyMap<string, string>>;
   /** The own settings of consumer groups, by group id. */
@@ -150,6 +154,7 @@ export const emptyImage: MetadataImage = {
   removedTopics: new RemovedTopics(),
   snapshotTables: [],
   topicDefaults: new Map(),
+  degradedBrokers: new Map(),
   brokerConfigs: new Map(),
   groupConfigs: new PersistentMap(),
   queues: new PersistentMap(),
@@ -182,6 +187,9 @@ export const hasLifeCycle = ({ features }: MetadataImage): boolean =>
 
 export const hasJobDetails = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= JOB_DETAILS_LEVEL;
+
+export const canDegrade = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= DEGRADED_LEVEL;
 
 /** Whether a broker can lead partitions and get new ones. */
 export const isActive = (broker: BrokerImage | undefined): boolean => broker?.state === 'unfenced';
@@ -321,6 +329,10 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   if (image.cluster !== null) yield { type: 'cluster', ...image.cluster };
   for (const [name, level] of image.features) yield { type: 'feature-level', name, level };
   for (const broker of image.brokers.values()) yield { type: 'register-broker', ...broker };
+  for (const [nodeId, cause] of image.degradedBrokers) {
+    const { brokerEpoch } = image.brokers.get(nodeId)!;
+    yield { type: 'broker-degraded', nodeId, brokerEpoch, cause };
+  }
   if (image.nextProducerId > 0) {
     yield { type: 'producer-ids', nextProducerId: image.nextProducerId };
   }
@@ -368,6 +380,9 @@ function changes(
       return withBroker(image, record, position);
     case 'broker-change':
       return withBrokerChange(image, record, position);
+    case 'broker-degraded':
+      knownBroker(image, record.nodeId, record.brokerEpoch);
+      return withDegraded(image, record.nodeId, record.cause);
     case 'unregister-broker':
       return withoutBroker(image, record);
     case 'feature-level':
@@ -468,7 +483,10 @@ function withBroker(
   assert(record.brokerEpoch <= position, 'a broker epoch is the position of a registration');
   assert(known === undefined || record.brokerEpoch > known.brokerEpoch, 'broker epochs rise');
   const { type: _, ...broker } = record;
-  return { brokers: image.brokers.set(record.nodeId, broker) };
+  return {
+    brokers: image.brokers.set(record.nodeId, broker),
+    ...withDegraded(image, record.nodeId, null),
+  };
 }
 
 function withBrokerChange(
@@ -482,12 +500,23 @@ function withBrokerChange(
   return { brokers: image.brokers.set(nodeId, changed) };
 }
 
+function withDegraded(
+  image: MetadataImage,
+  nodeId: NodeId,
+  cause: DegradedCause | null,
+): Partial<MetadataImage> {
+  const degradedBrokers = new Map(image.degradedBrokers);
+  if (cause === null) degradedBrokers.delete(nodeId);
+  else degradedBrokers.set(nodeId, cause);
+  return { degradedBrokers };
+}
+
 function withoutBroker(
   image: MetadataImage,
   { nodeId, brokerEpoch }: UnregisterBrokerRecord,
 ): Partial<MetadataImage> {
   knownBroker(image, nodeId, brokerEpoch);
-  return { brokers: image.brokers.delete(nodeId) };
+  return { brokers: image.brokers.delete(nodeId), ...withDegraded(image, nodeId, null) };
 }
 
 function withFeatureLevel(

@@ -3,6 +3,7 @@ import { ByteWriter } from '../codec/writer.ts';
 import { unreachable } from '../model/assert.ts';
 import {
   ACCESS_LEVEL,
+  DEGRADED_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   includesLevel,
   KAFKA_SETTINGS_LEVEL,
@@ -25,9 +26,11 @@ import {
 import { readTopicRestore, writeTopicRestore } from './backups.ts';
 import {
   readBrokerChange,
+  readBrokerDegraded,
   readRegisterBroker,
   readUnregisterBroker,
   registrationVersion,
+  writeBrokerDegraded,
   writeIncarnation,
   writeRegisterBroker,
   writeState,
@@ -113,6 +116,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'bucket-claim': 31,
   'tier-pointer': 32,
   'tier-purge': 33,
+  'broker-degraded': 40,
 };
 
 /**
@@ -147,6 +151,7 @@ function versionOf(record: MetadataRecord): number {
  */
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
+  if (type === 'broker-degraded') return DEGRADED_LEVEL;
   if (typeNumbers[type] >= typeNumbers['snapshot-table']) return LIFE_CYCLE_LEVEL;
   if (type === 'queue' && queueVersion(record) > 1) return LIFE_CYCLE_LEVEL;
   if (type === 'rename-topic')
@@ -244,6 +249,7 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         evicted to int64 | largest evicted timestamp int64 |
  *                         0 int8, or 1 int8 and the sweep's revision int64 | root text | generation int64
  *     33 tier-purge       topic id | generation int64
+ *     40 broker-degraded  node int32 | broker epoch int64 | cause int8 (0 none, 1 slow disk, 2 full disk)
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -266,6 +272,9 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
     case 'broker-change':
       writeIncarnation(out, record);
       writeState(out, record.state);
+      break;
+    case 'broker-degraded':
+      writeBrokerDegraded(out, record);
       break;
     case 'unregister-broker':
       writeIncarnation(out, record);
@@ -419,6 +428,7 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
   [typeNumbers['remove-topic'], readRemoveTopic],
   [typeNumbers['producer-ids'], readProducerIds],
   [typeNumbers['broker-change'], readBrokerChange],
+  [typeNumbers['broker-degraded'], readBrokerDegraded],
   [typeNumbers['unregister-broker'], readUnregisterBroker],
   [typeNumbers['feature-level'], readFeatureLevel],
   [typeNumbers['topic-default'], readTopicDefault],

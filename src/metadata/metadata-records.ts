@@ -82,6 +82,17 @@ export interface BrokerChangeRecord {
   readonly state: BrokerState;
 }
 
+export type DegradedCause = 'slow-disk' | 'full-disk';
+
+/** Flags an incarnation of a broker as degraded: it stays in service, but others do its work. */
+export interface BrokerDegradedRecord {
+  readonly type: 'broker-degraded';
+  readonly nodeId: NodeId;
+  readonly brokerEpoch: BrokerEpoch;
+  /** Null ends the flag. */
+  readonly cause: DegradedCause | null;
+}
+
 /** Removes a broker that is gone for good. */
 export interface UnregisterBrokerRecord {
   readonly type: 'unregister-broker';
@@ -332,6 +343,7 @@ export type MetadataRecord =
   | ClusterRecord
   | RegisterBrokerRecord
   | BrokerChangeRecord
+  | BrokerDegradedRecord
   | UnregisterBrokerRecord
   | FeatureLevelRecord
   | TopicRecord

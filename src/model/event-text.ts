@@ -30,6 +30,7 @@ export function headlineOf({ kind, subject, count }: Told): string {
   if (kind === 'leaders-moved') return `${counted(count, 'partition')} got a new leader`;
   if (kind === 'leaders-lost') return `${counted(count, 'partition')} lost the leader`;
   if (kind === 'broker-unfenced') return `broker ${subject} came into service`;
+  if (kind === 'broker-recovered') return `broker ${subject} is no longer degraded`;
   // A newer broker may know more kinds.
   return noun === 'broker' ? `broker ${subject} was ${what}` : `${kind} ${subject}`;
 }

@@ -86,6 +86,9 @@ export const JOB_DETAILS_LEVEL = 6;
 /** From this level on, every broker reads the records that have moved to a bucket. */
 export const TIERS_LEVEL = 6;
 
+/** From this level on, brokers report their disks, and the metadata say which are degraded. */
+export const DEGRADED_LEVEL = 7;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

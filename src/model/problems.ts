@@ -17,6 +17,7 @@ export const problemKinds = {
   'under-replicated': 'error',
   'broker-down': 'warning',
   'broker-silent': 'warning',
+  'broker-degraded': 'warning',
   'replica-damaged': 'warning',
   'few-copies': 'warning',
   'restore-unfinished': 'warning',

@@ -57,8 +57,12 @@ export interface LeaderView {
   /** Where the log ended when the leadership began. */
   readonly epochStartOffset: Offset;
   readonly logStartOffset: Offset;
-  /** Whether this incarnation of a broker is in service, and still follows this one. */
-  canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch): boolean;
+  /**
+   * Whether this incarnation of a broker is in service, and still follows this one.
+   *
+   * @param isNeeded the ISR is below its minimum, so even a degraded broker may join
+   */
+  canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch, isNeeded: boolean): boolean;
 }
 
 /** The log end offset that a follower has to reach, and since when. */
@@ -265,7 +269,7 @@ export class InSyncReplicas {
       report.logStartOffset >= logStartOffset &&
       report.flushedOffset >= highWatermark &&
       report.flushedOffset >= epochStartOffset &&
-      canJoin(node, report.brokerEpoch)
+      canJoin(node, report.brokerEpoch, !this.hasMinInSync)
     );
   }
 

@@ -1,9 +1,9 @@
 import { type Backoff, backoffMs } from '../env/backoff.ts';
 import type { Random, Timers } from '../env/ports.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
-import type { BrokerEpoch, LeaderEpoch, NodeId, TopicId } from '../model/ids.ts';
+import type { LeaderEpoch, TopicId } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { InSyncMember, IsrProposal } from './in-sync-replicas.ts';
+import type { InSyncMember, IsrProposal, LeaderView } from './in-sync-replicas.ts';
 import type { Partition } from './partition.ts';
 
 /** The in-sync set that the leader of a partition asks for. */
@@ -27,13 +27,11 @@ export interface IsrController {
   changeIsr(changes: readonly IsrChange[]): Promise<readonly ProtocolError[]>;
 }
 
-export interface IsrChangesParts {
+export interface IsrChangesParts extends Pick<LeaderView, 'canJoin'> {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
   readonly controller: IsrController;
-  /** Whether this incarnation of a broker is in service, and still follows this one. */
-  canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch): boolean;
 }
 
 /** The most changes in one request. Every node applies them in one turn of the event loop. */

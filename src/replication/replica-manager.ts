@@ -172,7 +172,8 @@ export class ReplicaManager implements LookupState {
     });
     this.#isrChanges = new IsrChanges({
       ...parts,
-      canJoin: (nodeId, brokerEpoch) => {
+      canJoin: (nodeId, brokerEpoch, isNeeded) => {
+        if (!isNeeded && this.#image.degradedBrokers.has(nodeId)) return false;
         const broker = this.#image.brokers.get(nodeId);
         const isSame = isActive(broker) && broker?.brokerEpoch === brokerEpoch;
         // Its last report may be old. In the ISR, a follower that cannot reach this leader would

@@ -12,12 +12,12 @@ import { clusterDefaults, type TopicLogConfig, topicLogSettings } from '../log/t
 import { isActive } from '../metadata/image.ts';
 import { lastRegistrations } from '../metadata/registrations.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { type BrokerEpoch, NO_BROKER_EPOCH } from '../model/ids.ts';
+import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { PeerServer } from './peers/peer-server.ts';
 import type { DataDirectory } from './storage/data-directory.ts';
 
-/** How long a stopping node waits for another one to lead the metadata. */
+/** How long a node waits for another one to lead the metadata. */
 const HAND_OVER_MS = 2_000;
 
 /**
@@ -105,6 +105,10 @@ export class MetadataNode {
     await this.#peers.listen(this.#local, broker);
     await this.#peers.enter(registrations);
     this.#local.controller.keepSessions({ ...this.#env, patience });
+    this.#local.controller.watchDisks({
+      clock: this.#env.clock,
+      transferLeadership: (isSuitable) => this.handOver(isSuitable),
+    });
     this.#peers.takePart(this.#local.controller);
     await this.#caughtUp();
     await this.#data.refuseOlderCopy(
@@ -129,16 +133,17 @@ export class MetadataNode {
     return isFenced ? ['the active controller has this broker out of service'] : [];
   }
 
-  /** Lets another node lead the metadata, before this one stops. Gives up after a while. */
-  async handOver(): Promise<void> {
+  /** Lets another voter lead the metadata. Gives up after a while. False if it has asked none. */
+  async handOver(isSuitable: (voter: NodeId) => boolean = () => true): Promise<boolean> {
     const { quorum } = this.#data;
-    if (this.#peers === undefined || this.replica.runtime === null) return;
-    const [next] = successors(quorum.status);
-    if (next === undefined) return;
+    if (this.#peers === undefined || this.replica.runtime === null) return false;
+    const next = successors(quorum.status).find(({ member }) => isSuitable(member.id));
+    if (next === undefined) return false;
     const late = Promise.withResolvers<void>();
     const timer = this.#env.timers.after(HAND_OVER_MS, () => late.resolve());
     await Promise.race([quorum.transferLeadership(next.member).catch(() => {}), late.promise]);
     timer.cancel();
+    return true;
   }
 
   /** Stops waiting for other nodes, so that `enter` rejects. */

@@ -306,6 +306,7 @@ const records: readonly MetadataRecord[] = [
     state: 'fenced',
   }),
   { type: 'broker-change', nodeId: nodeId(2), brokerEpoch: brokerEpoch(2), state: 'unfenced' },
+  { type: 'broker-degraded', nodeId: nodeId(2), brokerEpoch: brokerEpoch(2), cause: 'slow-disk' },
   { type: 'unregister-broker', nodeId: nodeId(2), brokerEpoch: brokerEpoch(2) },
 ];
 

@@ -130,6 +130,11 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
   }),
   registration,
   fc.record({ type: fc.constant('broker-change' as const), ...incarnation, state }),
+  fc.record({
+    type: fc.constant('broker-degraded' as const),
+    ...incarnation,
+    cause: fc.constantFrom(null, 'slow-disk', 'full-disk'),
+  }),
   fc.record({ type: fc.constant('unregister-broker' as const), ...incarnation }),
   fc.record({
     type: fc.constant('feature-level' as const),
@@ -347,7 +352,7 @@ function nextRecord(image: MetadataImage, pick: number, serial: number): Metadat
     return { type: 'cluster', format: 1, clusterId: 'c', directoryId: 'd' };
   }
   if (image.features.size === 0) {
-    return { type: 'feature-level', name: 'metadata.version', level: 3 };
+    return { type: 'feature-level', name: 'metadata.version', level: 7 };
   }
   const topics = [...image.topics.values()];
   const topic = topics[pick % Math.max(topics.length, 1)];
@@ -364,6 +369,12 @@ function nextRecord(image: MetadataImage, pick: number, serial: number): Metadat
     if (broker === undefined) return nextRegistration(image, pick);
     const of = { nodeId: broker.nodeId, brokerEpoch: broker.brokerEpoch };
     if (pick % 5 === 0) return { type: 'unregister-broker', ...of };
+    if (pick % 5 === 1)
+      return {
+        type: 'broker-degraded',
+        ...of,
+        cause: ([null, 'slow-disk', 'full-disk'] as const)[pick % 3]!,
+      };
     return { type: 'broker-change', ...of, state: states[pick % 3]! };
   }
   const { topicId: of, partitions } = topic!;

@@ -23,6 +23,9 @@ const config = {
   defaultReplicationFactor: 1,
   maxPartitionsPerTopic: 100,
   sessionTimeoutMs: 9000,
+  degradedLatencyMs: 200,
+  degradedDetectionMs: 6_000,
+  degradedRecoveryMs: 60_000,
   balanceIntervalMs: 10_000,
 };
 const options = { maxMessageBytes: 64 * 1024 * 1024 };

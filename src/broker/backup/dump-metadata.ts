@@ -6,7 +6,8 @@ import { BACKUP_LEVEL } from '../../model/features.ts';
 
 /** The records of a snapshot that a command can read. Its backups must not stop at an upgrade. */
 export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array[] {
-  const records = [...imageRecords(image)];
+  // No backup needs the flags of brokers, and released commands cannot read them.
+  const records = [...imageRecords({ ...image, degradedBrokers: new Map() })];
   return (maxLevel > BACKUP_LEVEL ? records : records.flatMap(atBackupLevel)).map(
     encodeMetadataRecord,
   );

@@ -116,7 +116,7 @@ function visible(event: ClusterEvent, has: (need: Need) => boolean): ClusterEven
   if (kind === 'group-settings')
     return has(onGroup('DescribeConfigs', subject || '*')) ? [event] : [];
   // A newer controller may know kinds whose rights this broker does not.
-  return /^broker-(fenced|unfenced|removed)$/.test(kind) ||
+  return /^broker-(fenced|unfenced|removed|degraded|recovered)$/.test(kind) ||
     (kind === 'broker-settings' && has(onCluster('DescribeConfigs')))
     ? [event]
     : [];

@@ -136,7 +136,8 @@ export interface ClusterEvent {
   /** By the clock of the controller, in milliseconds since 1970. */
   readonly timeMs: number;
   /**
-   * `broker-fenced`, `broker-unfenced`, `broker-removed`, `leaders-moved`, `leaders-lost`,
+   * `broker-fenced`, `broker-unfenced`, `broker-removed`, `broker-degraded`, `broker-recovered`,
+   * `leaders-moved`, `leaders-lost`,
    * `topic-settings`, `group-settings` or `broker-settings`. More kinds may be added.
    */
   readonly kind: string;

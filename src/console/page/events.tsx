@@ -13,7 +13,7 @@ const columns: readonly Column<ClusterEvent>[] = [
     kind: 'name',
     cell: (row) => (
       <>
-        <span class={/-(fenced|lost)$/.test(row.kind) ? 'bad' : ''}>
+        <span class={/-(fenced|degraded|lost)$/.test(row.kind) ? 'bad' : ''}>
           {capital(headlineOf(row))}
         </span>
         <small>{changesText(row).replaceAll(' -> ', '\u00a0→\u00a0')}</small>

@@ -208,6 +208,8 @@ export interface OperationContext extends ControllerNode {
 export interface Operation<Args extends readonly unknown[], Result> {
   /** Whether repeating the operation does no harm. */
   isRepeatable(...args: Args): boolean;
+  /** See `Forwarded.attemptMs`. */
+  readonly attemptMs?: number;
   /** The search for a controller has no time limit if the caller gives a signal. */
   readonly waitsForController?: boolean;
   /** How long the caller waits in all, if not 30 s. */
@@ -342,6 +344,8 @@ export const operations: {
   allocateProducerIds: {
     // If the answer is lost, its ids simply stay unused.
     isRepeatable: always,
+    // Each retry needs a commit of its own, so on slow disks no short attempt would ever succeed.
+    attemptMs: 10_000,
     run: ({ controller }, count) => controller.write((image) => allocateProducerIds(image, count)),
   },
   reassignPartitions: {

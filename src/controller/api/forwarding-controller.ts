@@ -61,6 +61,7 @@ export function forwardingController(
             signal: caller.signal,
             here: () => operation.run({ ...node, caller }, ...args),
             isRepeatable: operation.isRepeatable(...args),
+            attemptMs: operation.attemptMs,
             ...(timeoutMs !== undefined && { timeoutMs }),
             ...(isEndless && { timeoutMs: Number.POSITIVE_INFINITY }),
             ...(withoutController && { timeoutMs: withoutController.afterMs }),

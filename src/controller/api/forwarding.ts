@@ -28,6 +28,8 @@ export interface Forwarded<Request, Response> {
   here(): Promise<Response>;
   /** Whether repeating the operation does no harm. */
   readonly isRepeatable: boolean;
+  /** How long one attempt of a repeatable operation may take; 2 s by default. */
+  readonly attemptMs?: number | undefined;
   /** How long to search for a controller; 30 s by default. */
   readonly timeoutMs?: number;
   /** Stops the search. The call then rejects with the signal's reason. */
@@ -115,10 +117,17 @@ export class Forwarding {
   async #attemptAt<Request, Response>(
     leaderId: NodeId,
     channel: Channel,
-    { method, request, onBehalfOf, isRepeatable, signal }: Forwarded<Request, Response>,
+    {
+      method,
+      request,
+      onBehalfOf,
+      isRepeatable,
+      attemptMs = ATTEMPT_MS,
+      signal,
+    }: Forwarded<Request, Response>,
     leftMs: number,
   ): Promise<Attempt<Response>> {
-    const timeoutMs = Math.max(1, isRepeatable ? Math.min(leftMs, ATTEMPT_MS) : leftMs);
+    const timeoutMs = Math.max(1, isRepeatable ? Math.min(leftMs, attemptMs) : leftMs);
     const given = new AbortController();
     const giveUp = (): void => given.abort();
     const release = this.#whenReplaced(leaderId, giveUp);

@@ -1,6 +1,7 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import { type BrokerImage, isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { BrokerState, MetadataRecord } from '../../metadata/metadata-records.ts';
+import type { DiskReport } from '../../model/disk-report.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../../model/ids.ts';
 import type { ListClusterEventsResponse } from '../../rpc/generated/varve/v1/admin.ts';
@@ -22,6 +23,8 @@ export interface BrokerHeartbeat {
   readonly lastEventId?: number | undefined;
   /** The longest recent pause of the broker's event loop. Older brokers report none. */
   readonly pauseMs?: number | undefined;
+  /** Missing until the broker has measured its disk. */
+  readonly disk?: DiskReport | undefined;
 }
 
 export interface HeartbeatAnswer {

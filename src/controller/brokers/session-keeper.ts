@@ -19,6 +19,8 @@ export class SessionKeeper {
   readonly #timeoutMs: number;
   readonly #parts: SessionKeeperParts;
   readonly #sessions: BrokerSessions;
+  /** One entry for each request whose response a broker waits for. */
+  readonly #holds = new Set<{ readonly nodeId: NodeId }>();
   #isActive = false;
   #timer: Timer | null = null;
   #dueMs = 0;
@@ -43,6 +45,17 @@ export class SessionKeeper {
   heard(nodeId: NodeId): void {
     this.#sessions.heard(nodeId, this.#parts.clock.monotonicMs());
     if (this.#timer === null) this.#arm();
+  }
+
+  /**
+   * Keeps a session alive until the result is called. A broker sends nothing while it waits for a
+   * response, so a quorum with slow disks would otherwise fence all brokers again and again.
+   */
+  hold(nodeId: NodeId): () => void {
+    const hold = { nodeId };
+    this.#holds.add(hold);
+    this.heard(nodeId);
+    return () => this.#holds.delete(hold);
   }
 
   /** Records the longest recent pause that a broker reports, which lengthens its session. */
@@ -79,6 +92,9 @@ export class SessionKeeper {
     // and all sessions start again.
     const stoodStill = nowMs - this.#dueMs > this.#timeoutMs / 2;
     if (stoodStill) this.#sessions.begin(this.#parts.image(), nowMs);
+    const held = new Set(Array.from(this.#holds, ({ nodeId }) => nodeId));
+    for (const id of this.#sessions.expired(nowMs))
+      if (held.has(id)) this.#sessions.heard(id, nowMs);
     const ids = this.#sessions.expired(nowMs);
     if (ids.length > 0) this.#fence(ids, 'silent');
     this.#arm();

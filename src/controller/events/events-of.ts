@@ -8,6 +8,8 @@ export type EventKind =
   | 'broker-fenced'
   | 'broker-unfenced'
   | 'broker-removed'
+  | 'broker-degraded'
+  | 'broker-recovered'
   | 'leaders-moved'
   | 'leaders-lost'
   | 'topic-settings'
@@ -47,6 +49,8 @@ export const eventsOf = (
 function brokerEvent(image: MetadataImage, record: MetadataRecord): Happening | undefined {
   const of = (kind: EventKind, id: NodeId) => ({ kind, subject: `${id}`, count: 1, changes: [] });
   if (record.type === 'unregister-broker') return of('broker-removed', record.nodeId);
+  if (record.type === 'broker-degraded')
+    return of(record.cause === null ? 'broker-recovered' : 'broker-degraded', record.nodeId);
   if (record.type !== 'broker-change' && record.type !== 'register-broker') return undefined;
   const wasFenced = !isOnline(image, record.nodeId);
   if (wasFenced === (record.state === 'fenced')) return undefined;

@@ -137,5 +137,9 @@ function elect(
     const detail = `${shown} cannot be led by broker ${preferred}, which is not in sync`;
     return refuse('PREFERRED_LEADER_NOT_AVAILABLE', detail);
   }
+  if (image.degradedBrokers.has(preferred)) {
+    const detail = `${shown} cannot be led by broker ${preferred}, whose disk is slow or full`;
+    return refuse('PREFERRED_LEADER_NOT_AVAILABLE', detail);
+  }
   return plan.add([changePartition(image, topic, index, { isr, leader: preferred })!]);
 }

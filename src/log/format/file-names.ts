@@ -14,6 +14,7 @@ import {
 export const IDENTITY_FILE = 'identity.json';
 export const CHECKPOINT_FILE = 'durable-marks';
 export const TRUNCATED_TAILS_FILE = 'cut-tails';
+export const PROBE_FILE = 'disk-probe';
 export const TOPIC_ID_FILE = 'partition.metadata';
 export const EPOCHS_FILE = 'leader-epoch-checkpoint';
 

@@ -3,6 +3,7 @@ import type { DiskFault } from '../env/disk-faults.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { FaultKind, PlannedFault } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
+import { SickNodes } from './sick-nodes.ts';
 
 /**
  * How long what is broken stays so: too short to be noticed, or long enough for others to take
@@ -32,6 +33,7 @@ const REPLACING_MS = 3_000;
 /** Does what is planned, each fault at its time, and ends it after a while. */
 export class ClusterFaults {
   readonly #world: ClusterWorld;
+  readonly #sick: SickNodes;
   /** By kind, how many took place. */
   readonly done = new Map<FaultKind, number>();
   /** How many commands to replace a disk may still take effect. */
@@ -40,6 +42,7 @@ export class ClusterFaults {
 
   constructor(world: ClusterWorld) {
     this.#world = world;
+    this.#sick = new SickNodes(world);
   }
 
   /** How many took place. */
@@ -132,6 +135,10 @@ export class ClusterFaults {
       this.#disk(id).plan({ path: /./, delayMs, times: random.between(2, 30) });
       return true;
     },
+    'throttled disk': ({ id, random }) => this.#sick.throttle(id, random),
+    'disk at its reserve': ({ id, random }) => this.#sick.fill(id, random),
+    'bad sector': ({ random }) => this.#sick.spoilSector(this.#world.rottingId!, random),
+    'starved nodes': ({ random }) => this.#sick.starve(random),
     'hanging disk': ({ id, random }) => {
       const operation = random.pick(['sync', 'sync', 'syncStore', 'write'] as const);
       return this.#breakDisk(id, random, { operation, path: /./, isStuck: true });

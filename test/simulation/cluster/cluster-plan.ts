@@ -1,4 +1,5 @@
 import { SimulatedRandom } from '../env/simulated-random.ts';
+import type { SickKind } from './sick-nodes.ts';
 
 export const VOTERS = [1, 2, 3];
 
@@ -49,7 +50,7 @@ export const FAULT_KINDS = [
   'move',
 ] as const;
 
-export type FaultKind = (typeof FAULT_KINDS)[number];
+export type FaultKind = (typeof FAULT_KINDS)[number] | SickKind;
 
 const FLIPS: readonly FaultKind[] = ['flipped bit', 'flipped bit before a blackout'];
 const ACCIDENTS: readonly FaultKind[] = ['copies apart', 'copy beside', 'move'];
@@ -103,6 +104,8 @@ function drawShape(random: SimulatedRandom): ClusterShape {
       'broker.session.timeout.ms': random.pick(['1500', '3000']),
       'replica.lag.time.max.ms': random.pick(['1000', '2500']),
       'leader.imbalance.check.interval.ms': random.pick(['1500', '6000']),
+      'broker.degraded.detection.ms': '1000',
+      'broker.degraded.recovery.ms': '1000',
       'shutdown.timeout.ms': '200',
       'log.retention.check.interval.ms': random.pick(['300', '1500']),
       'log.marks.interval.ms': random.pick(['50', '500', '3000']),

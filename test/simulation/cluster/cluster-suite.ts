@@ -3,6 +3,7 @@ import type { SeedSuite } from '../seed-suite.ts';
 import { type ClusterPlan, drawPlan } from './cluster-plan.ts';
 import { ClusterTotals, SEEDS_FOR_TOTALS } from './cluster-totals.ts';
 import { type ClusterResult, runPlan, voidReason } from './run-cluster-seed.ts';
+import { withSickNodes } from './sick-nodes.ts';
 
 /** Whole clusters and those who use them. */
 export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
@@ -10,7 +11,7 @@ export const clusterSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   worker: new URL('./seed-worker.ts', import.meta.url),
   seedsForTotals: SEEDS_FOR_TOTALS,
   makeTotals: () => new ClusterTotals(),
-  drawPlan,
+  drawPlan: (seed) => withSickNodes(drawPlan(seed)),
   runPlan,
   voidReason,
   minimise: async (plan, runs, fails) => {

@@ -1,5 +1,6 @@
 import { FAULT_KINDS } from './cluster-plan.ts';
 import type { ClusterResult } from './run-cluster-seed.ts';
+import { SICK_KINDS } from './sick-nodes.ts';
 
 /** After so many seeds all that is needed has to have occurred. */
 export const SEEDS_FOR_TOTALS = 100;
@@ -8,6 +9,9 @@ export const ALL_FAULTS: readonly string[] = FAULT_KINDS.map((kind) => `fault ${
 
 const NEEDED: readonly string[] = [
   ...ALL_FAULTS,
+  ...SICK_KINDS.map((kind) => `fault ${kind}`),
+  'a broker is degraded',
+  'a broker is no longer degraded',
   'disks replaced',
   'copies refused',
   'copies that served apart',

@@ -67,7 +67,7 @@ export class ClusterWorld {
     };
     this.undeleted = new UndeletedTopic(
       this,
-      faults.some(({ kind }) => kind === 'full disk'),
+      faults.some(({ kind }) => kind === 'full disk' || kind === 'disk at its reserve'),
     );
     this.cluster.onLogged = (id, { level, message, fields }) => {
       if (message === 'a node does not answer') this.copies.silent(id, fields['address']);
@@ -77,6 +77,10 @@ export class ClusterWorld {
     this.cluster.onFatal = (node, error) => {
       if (this.ids.includes(node.id)) this.#giveUp(node, error);
     };
+  }
+
+  get rottingId(): number | null {
+    return this.#shape.rottingId;
   }
 
   get nowMs(): number {

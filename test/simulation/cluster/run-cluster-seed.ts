@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events';
-import { deletedTopics } from '../../../src/metadata/image.ts';
+import { deletedTopics, isActive } from '../../../src/metadata/image.ts';
 import { nodeCaller } from '../../../src/model/caller.ts';
-import { partitionName } from '../../../src/model/ids.ts';
+import { nodeId, partitionName } from '../../../src/model/ids.ts';
 import { adminMethods } from '../../../src/rpc/api/services.ts';
 import { RpcError } from '../../../src/rpc/transport.ts';
 import { hostOf, type ServerCluster } from '../../support/server-cluster.ts';
@@ -11,6 +11,7 @@ import { type ClusterLoad, recordsLoad } from './cluster-load.ts';
 import { type ClusterPlan, SCRUB_MS, VOTERS } from './cluster-plan.ts';
 import { ClusterWorld, type Print, textOf } from './cluster-world.ts';
 import { compareReplicas } from './compare-replicas.ts';
+import { dependingOn, FREE_BYTES } from './sick-nodes.ts';
 
 export interface ClusterResult {
   readonly seed: number;
@@ -124,8 +125,11 @@ async function play(
   running.catch(() => {});
   faults.schedule(plan.faults);
   await cluster.pass(plan.shape.stormMs);
-  // A move that has drawn the voter which stays never takes place.
-  const least = Math.min(LEAST.faults, plan.faults.filter(({ kind }) => kind !== 'move').length);
+  // A move that has drawn the voter which stays never takes place, nor a bad sector without records.
+  const least = Math.min(
+    LEAST.faults,
+    plan.faults.filter(({ kind }) => kind !== 'move' && kind !== 'bad sector').length,
+  );
   while (faults.count < least) await cluster.pass(STEP_MS);
   faults.heal();
   world.note(() => 'ALL IS HEALED');
@@ -136,6 +140,7 @@ async function play(
   const alone = await isolateOne(plan, world);
   // That node still takes its replicas for in sync.
   await untilInSync(world, alone === 1 ? 2 : 1);
+  await degradeOne(plan, world);
   await within(
     world,
     FINISHING_MS,
@@ -182,14 +187,45 @@ async function play(
 /**
  * In the storm too little works for a deposed leader to fall behind while clients still reach it.
  */
-async function isolateOne({ seed, shape }: ClusterPlan, world: ClusterWorld): Promise<number> {
+async function isolateOne({ seed }: ClusterPlan, world: ClusterWorld): Promise<number> {
   const { cluster, ids } = world;
   const alone = ids[seed % ids.length]!;
   world.note(() => `node ${alone} is cut off from the other nodes`);
   for (const id of ids) if (id !== alone) cluster.wires.cut(hostOf(alone), hostOf(id));
-  await cluster.pass(Number(shape.settings['broker.session.timeout.ms']) + DEPOSED_MS);
+  const witness = cluster.node(alone === 1 ? 2 : 1);
+  await within(
+    world,
+    HEALING_MS,
+    `node ${alone} is not fenced`,
+    () => !isActive(witness.server?.image.brokers.get(nodeId(alone))),
+  );
+  await cluster.pass(DEPOSED_MS);
   cluster.wires.mend();
   return alone;
+}
+
+/** In the storm a node seldom lives long enough for the others to work around its disk. */
+async function degradeOne({ faults }: ClusterPlan, world: ClusterWorld): Promise<void> {
+  const fault = faults.find(
+    ({ kind }) => kind === 'throttled disk' || kind === 'disk at its reserve',
+  );
+  if (fault === undefined) return;
+  const id = world.ids[fault.draw % world.ids.length]!;
+  const disk = world.cluster.node(id).machine.disk.faults;
+  const setSick = (isSick: boolean): void => {
+    if (fault.kind === 'throttled disk') disk.syncDelayMs = isSick ? 400 : 0;
+    else disk.spaceLeft = isSick ? FREE_BYTES : Infinity;
+  };
+  world.note(() => `node ${id} alone has a ${fault.kind}`);
+  setSick(true);
+  await within(
+    world,
+    HEALING_MS,
+    () => `${dependingOn(world, id)} still wait for the ${fault.kind} of node ${id}`,
+    () => dependingOn(world, id).length === 0,
+  );
+  setSick(false);
+  await untilInSync(world, id === 1 ? 2 : 1);
 }
 
 /**

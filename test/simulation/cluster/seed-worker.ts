@@ -1,5 +1,5 @@
 import { parentPort } from 'node:worker_threads';
-import { drawPlan } from './cluster-plan.ts';
+import { clusterSuite } from './cluster-suite.ts';
 import { runPlan } from './run-cluster-seed.ts';
 
 // A seed makes thousands of errors. One that is run alone has their stacks.
@@ -8,5 +8,5 @@ Error.stackTraceLimit = 0;
 /** Runs the seed it is sent and sends what became of it, one after another. */
 const port = parentPort!;
 port.on('message', (seed: number) => {
-  void runPlan(drawPlan(seed)).then((result) => port.postMessage(result));
+  void runPlan(clusterSuite.drawPlan(seed)).then((result) => port.postMessage(result));
 });

@@ -5,6 +5,7 @@ import {
   type FaultKind,
   stretched,
 } from '../cluster/cluster-plan.ts';
+import { SICK_KINDS, withSickNodes } from '../cluster/sick-nodes.ts';
 import { DELETED_PARTITIONS_MAX } from './team-events.ts';
 import { DELETE_DELAY_MS } from './tiering.ts';
 import { DELETED_MS, RESERVE_BYTES } from './world-events.ts';
@@ -13,12 +14,14 @@ import { DELETED_MS, RESERVE_BYTES } from './world-events.ts';
 const LEFT_OUT: readonly FaultKind[] = [
   'wall clock jump',
   'full disk',
+  'disk at its reserve',
   'copies apart',
   'copy beside',
   'flipped bit',
   'flipped bit before a blackout',
 ];
-export const KINDS = FAULT_KINDS.filter((kind) => !LEFT_OUT.includes(kind));
+const isDrawn = (kind: FaultKind): boolean => !LEFT_OUT.includes(kind);
+export const KINDS = [...FAULT_KINDS, ...SICK_KINDS].filter(isDrawn);
 
 const SETTINGS = {
   'default.replication.factor': '3',
@@ -26,7 +29,6 @@ const SETTINGS = {
   'delete.topic.partitions.max': `${DELETED_PARTITIONS_MAX}`,
   'schedule.partition.max.bytes': '16384',
   'log.disk.free.min.bytes': `${RESERVE_BYTES}`,
-  'log.scrub.bytes.per.second': '0',
   'offsets.retention.check.interval.ms': '500',
   'offsets.topic.num.partitions': '1',
   'remote.log.manager.task.interval.ms': '250',
@@ -38,9 +40,10 @@ const SETTINGS = {
 /** A step needs many leaders at once. So faults are fewer and further apart, and steps go on. */
 export function drawWholePlan(seed: number): ClusterPlan {
   const { shape, faults } = stretched(drawPlan(seed), 1.75);
-  return {
+  const plan = {
     seed,
-    shape: { ...shape, rottingId: null, settings: { ...shape.settings, ...SETTINGS } },
+    shape: { ...shape, settings: { ...shape.settings, ...SETTINGS } },
     faults: faults.filter(({ kind }) => KINDS.includes(kind)).filter((_, at) => at % 5 === 2),
   };
+  return withSickNodes(plan, SICK_KINDS.filter(isDrawn));
 }

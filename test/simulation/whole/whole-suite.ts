@@ -49,6 +49,7 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
       ...LEDGER_COUNTS,
       ...COPY_COUNTS,
       ...TIER_COUNTS,
+      'a broker is degraded',
       ...KINDS.map((kind) => `fault ${kind}`),
     ]),
   drawPlan: drawWholePlan,

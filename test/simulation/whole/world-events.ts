@@ -96,8 +96,10 @@ function letSchedulesWork(company: Company): Promise<void> {
 /** All disks fall below their reserve. Whatever frees space must go on. */
 export async function fillDisks(company: Company): Promise<void> {
   const { model, world, random } = company;
+  // One disk may fill long enough before the others for its broker to be degraded.
+  let fullIds: readonly number[] = [random.pick(world.ids)];
   const setSpace = (bytes: number): void => {
-    for (const { machine } of world.cluster.nodes.values()) machine.disk.faults.spaceLeft = bytes;
+    for (const id of fullIds) world.cluster.node(id).machine.disk.faults.spaceLeft = bytes;
   };
   const whileFull = async (): Promise<void> => {
     const store = model.live(CUSTOMERS);
@@ -117,6 +119,8 @@ export async function fillDisks(company: Company): Promise<void> {
     setSpace(Number.POSITIVE_INFINITY);
   })();
   try {
+    await company.pause(random.pick([0, 5_000]));
+    fullIds = world.ids;
     await untilDisks(company, true);
     company.reach(
       'full disk',

@@ -129,6 +129,8 @@ describe('a deleted topic', () => {
     await run(admin.deleteTopic('u'));
     await run(admin.undeleteTopic('u'));
     await cluster.move('u', 0, 2, 3);
+    // An attempt at a broker that does not lead yet would leave the outcome unknown.
+    await w.pass(1_000);
     await run(producer.send({ topic: 'u', value: 'as u' }));
     expect(await w.values('u')).toEqual(['a', 'b', 'as t', 'as u']);
   });

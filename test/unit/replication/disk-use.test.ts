@@ -142,6 +142,9 @@ test('a follower that is full before its leader deletes what its leader deletes'
   await run(admin.alterConfigs([{ name: 't', set: { 'retention.bytes': MIB } }]));
   await pass(30_000);
   expect(disk(follower).spaceLeft).toBeGreaterThan(RESERVE);
+  // It is degraded until twice its reserve has been free for a minute.
+  disk(follower).spaceLeft += RESERVE;
+  await pass(65_000);
   expect((await partition()).isrIds).toContain(follower);
 });
 

@@ -126,9 +126,12 @@ test('after a backup has served in its place, the steps of the manual bring the 
   const place = { topic: 't', partition: (await cluster.leaders(1, 't')).indexOf(id) };
   const end = async () =>
     (await cluster.run(client.admin().listOffsets([{ ...place, at: 'latest' }])))[0].offset;
+  // Its producer id changes the metadata, and a backup with older metadata would be refused.
+  const producer = client.producer({ value: 'string' });
+  await cluster.run(producer.send({ topic: 't', partition: (place.partition + 1) % 3, value: '' }));
   await cluster.pass(2_000);
   const backup = cluster.node(id).machine.disk.state.clone();
-  await cluster.run(client.producer({ value: 'string' }).send({ ...place, value: 'only here' }));
+  await cluster.run(producer.send({ ...place, value: 'only here' }));
   cluster.crash(id);
   const real = cluster.node(id).machine.disk.state.clone();
   cluster.add(id, backup);

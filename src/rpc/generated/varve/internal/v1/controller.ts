@@ -209,6 +209,13 @@ export interface HeartbeatRequest {
   readonly damaged: readonly DamagedPartition[];
   readonly lastEventId?: number | undefined;
   readonly pauseMs?: number | undefined;
+  readonly disk?: DiskReport | undefined;
+}
+
+export interface DiskReport {
+  readonly latencyMs: number;
+  readonly isFull: boolean;
+  readonly hasSpace: boolean;
 }
 
 export interface DamagedPartition {

@@ -1,0 +1,9 @@
+/** What a broker tells the controller about its disk. */
+export interface DiskReport {
+  /** The median time of its latest small durable writes, in whole ms. */
+  readonly latencyMs: number;
+  /** It refuses records for lack of space. */
+  readonly isFull: boolean;
+  /** Twice its reserve is free. */
+  readonly hasSpace: boolean;
+}

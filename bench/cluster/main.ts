@@ -5,6 +5,7 @@ import { parseArgs } from 'node:util';
 import { runAccess } from './access.ts';
 import { runBackup } from './backup.ts';
 import { runCuts } from './cuts.ts';
+import { DEGRADED_PARTS, runDegraded } from './degraded.ts';
 import { failover } from './failover.ts';
 import { runIdle } from './idle.ts';
 import { runJobs } from './jobs.ts';
@@ -23,10 +24,12 @@ import { runTiers } from './tiers.ts';
 import { runUnary } from './unary.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
+  degraded  what a slow or full disk and a broken link (as root) cost, whether overload flags a node, and failover beside --compare
+            parts: ${DEGRADED_PARTS.join(', ')}
   rolling   stops and starts one node after the other under a load that must not notice
   topics    makes many topics; what a failover, a start and the memory come to then
   groups    commits 100 offsets for each of many groups; the size of their topic, and the time and memory of a failover
@@ -51,6 +54,7 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
 const MEASURES = [
   'failover',
   'records',
+  'degraded',
   'rolling',
   'topics',
   'refill',
@@ -79,6 +83,7 @@ async function main(): Promise<number> {
       keys: { type: 'string', default: '1000000' },
       records: { type: 'string', default: '1000000' },
       compare: { type: 'string' },
+      minutes: { type: 'string', default: '10' },
       gib: { type: 'string', default: '2' },
     },
   });
@@ -95,6 +100,13 @@ async function main(): Promise<number> {
   const wires = canCut ? new NamespaceWires(ids, 'varve-bench', '10.77.77') : loopback;
   const nodes = new ClusterNodes(folder, ids, wires, { servesHttp: what === 'backup' });
   try {
+    if (what === 'degraded')
+      return await runDegraded(loads, {
+        folder,
+        rounds: Number(values.rounds ?? 5),
+        minutes: Number(values.minutes),
+        compare: values.compare,
+      });
     if (what === 'idle') return await runIdle(folder, values.compare);
     if (what === 'tiers')
       return await runTiers(folder, loads.map(Number), Number(values.rounds ?? 3), values.compare);

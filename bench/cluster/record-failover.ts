@@ -3,8 +3,8 @@ import { type Client, connect, type Producer } from '../../src/client/main.ts';
 import type { ClusterNodes } from './nodes.ts';
 import type { Wires } from './wires.ts';
 
-const TOPIC = 'records';
-const PARTITIONS = 6;
+export const TOPIC = 'records';
+export const PARTITIONS = 6;
 /** A record goes to each partition so often, whatever became of those before. */
 const EVERY_MS = 10;
 /** So long the load runs undisturbed before a fault, and after all partitions have got over it. */
@@ -94,7 +94,7 @@ async function inject(
   return async () => {};
 }
 
-async function untilInSync(client: Client, replicas: number): Promise<void> {
+export async function untilInSync(client: Client, replicas: number): Promise<void> {
   for (let attempt = 0; attempt < 600; attempt++) {
     const [topic] = await client.admin().describeTopics([TOPIC]);
     if (topic!.partitions.every(({ isrIds }) => isrIds.length === replicas)) return;
@@ -113,7 +113,7 @@ async function readBack(client: Client): Promise<Map<string, number>> {
 }
 
 /** Sends records in an open loop. */
-class RecordLoad {
+export class RecordLoad {
   readonly #producer: Producer<unknown, string>;
   readonly #acknowledged = new Set<string>();
   /** When each partition has acknowledged something. */

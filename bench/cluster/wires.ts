@@ -70,6 +70,12 @@ export class NamespaceWires implements Wires {
     for (const other of this.#ids) if (other !== id) this.#route('add', id, other);
   }
 
+  /** These two do not hear each other, until both are mended. */
+  cutLink(one: number, other: number): void {
+    this.#route('add', one, other);
+    this.#route('add', other, one);
+  }
+
   mend(id: number): void {
     ip('link', 'set', this.#linkOf(id), 'up');
     for (const other of this.#ids) if (other !== id) this.#route('del', id, other);

@@ -20,7 +20,9 @@ const isShared = ({ place, method }: Frame): boolean =>
 
 /** Files whose functions hand each call on as it is; no part of a site. */
 const handsOn = ({ place }: Frame): boolean =>
-  /^src\/(?:log\/disk\/retrying-files|cli\/counted-files|telemetry\/timed-file)\./.test(place);
+  /^src\/(?:log\/disk\/(?:retrying-files|bad-sectors)|cli\/counted-files|telemetry\/timed-file)\./.test(
+    place,
+  );
 
 const frameLine = /^ *at (?:async )?(?:(\S+) )?.*[/\\](src[/\\][\w/\\-]+\.ts):(\d+):\d+\)?$/gm;
 

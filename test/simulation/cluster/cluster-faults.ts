@@ -4,6 +4,7 @@ import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { FaultKind, PlannedFault } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import { SickNodes } from './sick-nodes.ts';
+import { snapshotLogs } from './older-disk.ts';
 
 /**
  * How long what is broken stays so: too short to be noticed, or long enough for others to take
@@ -158,6 +159,7 @@ export class ClusterFaults {
       return true;
     },
     'lost disk': ({ id, random }) => this.#loseDisk(id, random),
+    'older disk': (context) => this.#rollBackDisk(context),
     'flipped bit': ({ random }) => this.#world.rot(random, false),
     'flipped bit before a blackout': (context) =>
       this.#world.rot(context.random, true) && this.#actions.blackout(context),
@@ -176,6 +178,21 @@ export class ClusterFaults {
       return true;
     },
   };
+
+  /** The disk returns to its present state after a while, mostly in an outage of all nodes. */
+  #rollBackDisk(context: Context): boolean {
+    const { random, spanMs } = context;
+    const id = this.#world.olderId!;
+    const rollBack = snapshotLogs(this.#disk(id).state);
+    this.#after(spanMs, () => {
+      // It starts first, so that it is often elected.
+      this.#crash(id, 'power', 1);
+      if (random.chance(0.8)) this.#actions.blackout(context);
+      this.#world.note(() => `the logs of node ${id} are ${spanMs} ms older`);
+      rollBack();
+    });
+    return true;
+  }
 
   #loseDisk(id: number, random: SimulatedRandom): boolean {
     if (!this.#world.isAlive(id)) return false;

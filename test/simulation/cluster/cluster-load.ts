@@ -32,8 +32,10 @@ export interface ClusterLoad {
 }
 
 /** Producers, consumers, a group and the owners of topics. */
-export function recordsLoad({ scene, history, risky, undeleted }: ClusterWorld): ClusterLoad {
-  const workload = new Workload(scene, drawClusterTopics);
+export function recordsLoad(world: ClusterWorld): ClusterLoad {
+  const { scene, history, risky, undeleted } = world;
+  const hasOlderDisk = world.olderId !== null;
+  const workload = new Workload(scene, (random) => drawClusterTopics(random, hasOlderDisk));
   const compacted = new Map<string, ReplicaCheck>();
   return {
     get busy() {
@@ -52,7 +54,7 @@ export function recordsLoad({ scene, history, risky, undeleted }: ClusterWorld):
       const [table] = await Promise.all([
         writeTable(scene),
         workload.run(),
-        risky.run(scene),
+        hasOlderDisk || risky.run(scene),
         undeleted.run(),
       ]);
       compacted.set(`${TABLE}-0`, holdsTable(table));

@@ -20,6 +20,8 @@ export interface ClusterShape {
   readonly slowDisk: { readonly id: number; readonly delayMs: number };
   /** The one node on whose disk bits flip; null for none. */
   readonly rottingId: number | null;
+  /** The one node whose disk comes back older; null for none. */
+  readonly olderId: number | null;
   /** How long the faults last. */
   readonly stormMs: number;
 }
@@ -43,6 +45,7 @@ export const FAULT_KINDS = [
   'disk error',
   'wall clock jump',
   'lost disk',
+  'older disk',
   'flipped bit',
   'flipped bit before a blackout',
   'copies apart',
@@ -54,7 +57,7 @@ export type FaultKind = (typeof FAULT_KINDS)[number] | SickKind;
 
 const FLIPS: readonly FaultKind[] = ['flipped bit', 'flipped bit before a blackout'];
 const ACCIDENTS: readonly FaultKind[] = ['copies apart', 'copy beside', 'move'];
-const RARE: readonly FaultKind[] = ['lost disk', ...FLIPS, ...ACCIDENTS];
+const RARE: readonly FaultKind[] = ['lost disk', 'older disk', ...FLIPS, ...ACCIDENTS];
 
 export interface PlannedFault {
   readonly atMs: number;
@@ -95,9 +98,11 @@ export function stretched({ seed, shape, faults }: ClusterPlan, factor: number):
 
 function drawShape(random: SimulatedRandom): ClusterShape {
   const rot = random.fork('rot');
+  const older = random.fork('older');
   const rottingId = rot.chance(0.35) ? rot.between(1, 3) : null;
   return {
     rottingId,
+    olderId: rottingId === null && older.chance(0.5) ? older.between(1, 3) : null,
     nodes: random.pick([3, 3, 3, 4]),
     settings: {
       'broker.heartbeat.interval.ms': '400',
@@ -143,14 +148,16 @@ function drawFaults(random: SimulatedRandom, { stormMs }: ClusterShape): Planned
 }
 
 /**
- * A seed has lost disks or flipped bits, never both: together they can destroy the only two copies
- * of a record. Lost disks are rare, as an operator has to do something each time.
+ * A seed has only one of lost disks, older disks and flipped bits: together they can destroy the
+ * only two copies of a record. Lost disks are rare, as an operator has to do something each time.
  */
 function drawDestructive(random: SimulatedRandom, shape: ClusterShape): PlannedFault[] {
   const rots = shape.rottingId !== null;
-  return Array.from({ length: rots ? random.between(1, 6) : random.pick([0, 1, 2]) }, () => ({
+  const kind = shape.olderId === null ? 'lost disk' : 'older disk';
+  const length = rots || kind === 'older disk' ? random.between(1, 6) : random.pick([0, 1, 2]);
+  return Array.from({ length }, () => ({
     atMs: random.between(CALM_MS, shape.stormMs),
-    kind: rots ? random.pick(FLIPS) : 'lost disk',
+    kind: rots ? random.pick(FLIPS) : kind,
     draw: random.uint32(),
   }));
 }

@@ -5,8 +5,9 @@ import { type LastingTopic, lasting } from '../topics.ts';
  * Topics of three replicas that promise different things; always one that is as topics are by
  * default, and one that loses records on request.
  */
-export function drawClusterTopics(random: SimulatedRandom): LastingTopic[] {
-  const kinds = [loose, strict, cached, capped].filter(() => random.chance(0.35));
+export function drawClusterTopics(random: SimulatedRandom, hasOlderDisk = false): LastingTopic[] {
+  const possible = hasOlderDisk ? [strict, capped] : [loose, strict, cached, capped];
+  const kinds = possible.filter(() => random.chance(0.35));
   return [plain, trimmed, ...kinds].map((draw) => draw(random));
 }
 

@@ -91,6 +91,11 @@ export class ClusterWorld {
     return this.#shape.settings;
   }
 
+  /** The node whose disk comes back older. Topics with a minimum of 1 promise nothing then. */
+  get olderId(): number | null {
+    return this.#shape.olderId ?? null;
+  }
+
   /** The list of voters, as it is now. */
   get voters(): string {
     return VOTERS.map((id) => `${id}@${this.peerAddress(id)}`).join();

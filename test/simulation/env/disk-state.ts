@@ -65,6 +65,16 @@ export class DiskState {
     this.#contents.set(node, new UnsyncedContent(content.clone()));
   }
 
+  /** What a name stands for from now on, for good. The node comes from a clone. */
+  replaceEntry(folder: FolderNode, name: string, node: TreeNode | undefined): void {
+    if (node === undefined) folder.entries.delete(name);
+    else folder.entries.set(name, node);
+    this.#names.record([{ folder, name, node }]);
+    this.#names.synced(this.#names.capture(folder));
+    if (node?.kind === 'file') this.replaceContent(node, node.content);
+    else for (const [inner, child] of node?.entries ?? []) this.replaceEntry(node!, inner, child);
+  }
+
   /** How many changes a power cut may take, each whole or in part. */
   get pendingCount(): number {
     let count = this.#names.pendingCount;

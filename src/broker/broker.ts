@@ -64,6 +64,7 @@ export class Broker {
   async start(registration: Omit<BrokerRegistration, 'nodeId'>): Promise<void> {
     const { controller, metadata, logger } = this.services;
     const { signal } = this.#ending;
+    const servedEpoch = metadata.image.brokers.get(this.nodeId)?.servedEpoch ?? NO_BROKER_EPOCH;
     const presented = { nodeId: this.nodeId, ...registration };
     const brokerEpoch = await controller
       .registerBroker(presented, signal)
@@ -82,7 +83,7 @@ export class Broker {
       this.services.dependants.follow(image);
       this.services.topicPurges.follow();
     });
-    this.services.replicas.start(brokerEpoch, metadata.image);
+    this.services.replicas.start(brokerEpoch, metadata.image, servedEpoch);
     this.services.uncleanElections.start();
     this.services.dependants.follow(metadata.image);
     this.services.topicPurges.follow();

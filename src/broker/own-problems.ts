@@ -2,6 +2,7 @@ import { partitionName } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import {
   type Advice,
+  nodesText,
   type Problem,
   type ProblemKind,
   partitionArguments,
@@ -97,6 +98,12 @@ function examine(services: Services, replica: Partition): Finding | undefined {
           nextStep: 'it is copied again from the leader; check the disk',
         };
   }
+  if (replica.follower.conflict !== undefined && !log.isGivenUp)
+    return {
+      kind: 'replica-stopped',
+      cause: `node ${nodeId} has acknowledged records that the leader lacks, and has stopped its replica to keep them`,
+      nextStep: `run "varve partition refill TOPIC PARTITION ${nodeId}", which sets those files aside and copies the leader's log`,
+    };
   return (
     (leader === nodeId ? examineLeader(services, replica) : undefined) ??
     (log.isDamaged
@@ -112,8 +119,9 @@ function examine(services: Services, replica: Partition): Finding | undefined {
 
 function examineLeader(
   { nodeId, replicas, groups, transactions }: Services,
-  { isLed, topicPartition }: Partition,
+  replica: Partition,
 ): Finding | undefined {
+  const { isLed, topicPartition } = replica;
   const reason =
     replicas.whyUnusable(topicPartition.topic) ??
     groups.whyStopped(topicPartition) ??
@@ -128,6 +136,14 @@ function examineLeader(
     };
   }
   if (isLed) return undefined;
+  const nodeIds = replicas.awaitedBy(replica);
+  if (nodeIds.length > 0)
+    return {
+      kind: 'partition-waiting',
+      cause: `node ${nodeId} has returned from a crash, and waits to compare its log with ${nodesText(nodeIds)}`,
+      nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve partition elect TOPIC PARTITION --unclean", which gives up the records that the running nodes lack`,
+      nodeIds,
+    };
   return {
     kind: 'partition-waiting',
     cause: `node ${nodeId} is elected, and first compares its log with other replicas or the bucket`,

@@ -6,7 +6,14 @@ import {
   uncleanCandidates,
 } from '../controller/partitions/elect-leaders.ts';
 import type { Timer, Timers } from '../env/ports.ts';
-import { liveTopics, type MetadataImage, topicByName } from '../metadata/image.ts';
+import {
+  isActive,
+  liveTopics,
+  type MetadataImage,
+  type PartitionImage,
+  type TopicImage,
+  topicByName,
+} from '../metadata/image.ts';
 import { allowsUncleanElection } from '../metadata/topic-safety.ts';
 import { type Caller, nodeCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -39,6 +46,7 @@ export interface UncleanElectionParts {
 interface Candidate extends ReplicaEnd {
   readonly nodeId: NodeId;
   readonly isAdding: boolean;
+  readonly isLeader: boolean;
 }
 
 interface Ranked extends Ranking {
@@ -76,16 +84,16 @@ export class UncleanElections {
   }
 
   async elect(request: ElectionRequest, caller: Caller): Promise<readonly ElectedLeader[]> {
-    const asked = request.partitions.length > 0 ? request.partitions : this.#leaderless();
+    const asked = request.partitions.length > 0 ? request.partitions : this.#partitions(() => true);
     const rankings = (await this.#rank(asked)).slice(0, RANKED_MAX);
     return await this.#parts.controller.electLeaders({ ...request, rankings }, caller);
   }
 
   async #electAllowed(): Promise<void> {
     const { controller, logger } = this.#parts;
-    const ranked = await this.#rank(this.#leaderless(allowsUncleanElection));
+    const ranked = await this.#rank(this.#allowed());
     // Meanwhile the setting may have been switched off.
-    const allowed = new Set(this.#leaderless(allowsUncleanElection).map(partitionName));
+    const allowed = new Set(this.#allowed().map(partitionName));
     const rankings = ranked
       .filter((each) => !each.needsOperator && allowed.has(partitionName(each)))
       .slice(0, RANKED_MAX);
@@ -107,42 +115,62 @@ export class UncleanElections {
     }
   }
 
-  #leaderless(isChosen: typeof allowsUncleanElection = () => true): TopicPartition[] {
+  /** A leader needs no help while another replica that is in sync or eligible is in service. */
+  #allowed(): TopicPartition[] {
     const image = this.#parts.image();
-    return liveTopics(image)
-      .filter((topic) => isChosen(image, topic))
-      .flatMap(({ name: topic, partitions }) =>
-        partitions.flatMap(({ leader }, partition) =>
-          leader === null ? { topic, partition } : [],
-        ),
-      );
+    return this.#partitions(
+      (topic, { leader, replicas, isr, eligible }) =>
+        replicas.length > 1 &&
+        allowsUncleanElection(image, topic) &&
+        (leader === null ||
+          ![...isr, ...eligible].some(
+            (node) => node !== leader && isActive(image.brokers.get(node)),
+          )),
+    );
   }
 
-  /** Leaves out partitions that have no candidate, or one that does not answer. */
+  #partitions(isChosen: (topic: TopicImage, state: PartitionImage) => boolean): TopicPartition[] {
+    return liveTopics(this.#parts.image()).flatMap((topic) =>
+      topic.partitions.flatMap((state, partition) =>
+        isChosen(topic, state) ? { topic: topic.name, partition } : [],
+      ),
+    );
+  }
+
+  /** Leaves out partitions that are served, have no candidate, or have one that does not answer. */
   async #rank(partitions: readonly TopicPartition[]): Promise<Ranked[]> {
     const image = this.#parts.image();
     const open = partitions.flatMap(({ topic, partition }) => {
       const state = topicByName(image, topic)?.partitions[partition];
-      if (state?.leader !== null) return [];
+      if (state === undefined) return [];
       const nodes = uncleanCandidates(image, state);
-      return { topic, partition, nodes, adding: state.adding, answers: [] as Candidate[] };
+      return { topic, partition, nodes, state, answers: [] as Candidate[] };
     });
     const asking = [...new Set(open.flatMap(({ nodes }) => nodes))].map(async (nodeId) => {
       const held = open.filter(({ nodes }) => nodes.includes(nodeId));
       const ends = await this.#parts.logEnds(nodeId, held);
-      for (const [at, { answers, adding }] of held.slice(0, ends.length).entries()) {
-        answers.push({ ...ends[at]!, nodeId, isAdding: adding.includes(nodeId) });
+      for (const [at, { answers, state }] of held.slice(0, ends.length).entries()) {
+        answers.push({
+          ...ends[at]!,
+          nodeId,
+          isAdding: state.adding.includes(nodeId),
+          isLeader: nodeId === state.leader,
+        });
       }
     });
     await Promise.all(asking);
     return open
       .filter(({ nodes, answers }) => nodes.length > 0 && answers.length === nodes.length)
-      .map(({ topic, partition, answers }) => {
+      .filter(({ answers }) => answers.every(({ isLeader, unchecked }) => !isLeader || unchecked))
+      .map(({ topic, partition, state, answers }) => {
         const ranked = bestFirst(answers);
+        const best = ranked[0]!;
         // An empty leader loses all records. One that a reassignment is adding can complete it,
         // which deletes the old replicas.
-        const needsOperator = isEmpty(ranked[0]!) || ranked[0]!.isAdding;
-        return { topic, partition, replicas: ranked.map(({ nodeId }) => nodeId), needsOperator };
+        const needsOperator = !best.isLeader && (isEmpty(best) || best.isAdding);
+        const replicas = ranked.map(({ nodeId }) => nodeId);
+        const waitingEpoch = state.leader === null ? undefined : state.leaderEpoch;
+        return { topic, partition, replicas, waitingEpoch, needsOperator };
       });
   }
 }
@@ -154,6 +182,7 @@ function bestFirst(candidates: readonly Candidate[]): Candidate[] {
       byRecords(a, b) ||
       Number(isEmpty(b)) - Number(isEmpty(a)) ||
       Number(a.damaged) - Number(b.damaged) ||
+      Number(b.isLeader) - Number(a.isLeader) ||
       Number(a.isAdding) - Number(b.isAdding) ||
       a.nodeId - b.nodeId,
   );

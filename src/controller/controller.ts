@@ -17,6 +17,7 @@ import {
   reasonOfHeartbeat,
   wantsToLeave,
 } from './brokers/heartbeat.ts';
+import type { BrokerRegistration } from './brokers/register-broker.ts';
 import { SessionKeeper, type SessionKeeperParts } from './brokers/session-keeper.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import { planConsequences } from './consequences.ts';
@@ -116,12 +117,13 @@ export class Controller {
    * Starts to fence brokers that are silent for the session timeout, and to return partitions to
    * their preferred leaders. For clusters of several nodes.
    */
-  keepSessions(parts: Pick<SessionKeeperParts, 'clock' | 'timers' | 'patience'>): void {
+  keepSessions(parts: Pick<SessionKeeperParts, 'clock' | 'timers' | 'patience' | 'self'>): void {
     const { replica } = this;
     const { sessionTimeoutMs } = this.#context.config;
     const why = (first: NodeId) => ({
       silent: `no heartbeat for ${sessions.timeoutOf(first)} ms (broker.session.timeout.ms)`,
       gone: 'the process has ended, as its peer port refuses connections',
+      outage: 'the process has not outlasted an outage of the controller',
     });
     const sessions: SessionKeeper = new SessionKeeper(sessionTimeoutMs, {
       ...parts,
@@ -187,6 +189,11 @@ export class Controller {
     const response = await this.write(operation, reason, isHarmless).finally(() => release?.());
     this.#sessions?.heard(nodeId);
     return response;
+  }
+
+  /** See `SessionKeeper.beforeRegistration`. */
+  async beforeRegistration(registration: BrokerRegistration): Promise<void> {
+    await this.#sessions?.beforeRegistration(registration);
   }
 
   /** A broker that asks to leave service leaves many partitions in several steps. */

@@ -1,5 +1,6 @@
 import { nextTurn } from '../env/abortable.ts';
 import type { Clock, FileSystem, Random, DiskSpace as Space, Timers } from '../env/ports.ts';
+import { randomId } from '../env/random-id.ts';
 import { forEachLimited, SerialLane } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
@@ -20,7 +21,7 @@ import { DiskSpace } from './disk/disk-space.ts';
 import { RetiredFolders } from './disk/retired-folders.ts';
 import { retryingFiles } from './disk/retrying-files.ts';
 import { StallWatch } from './disk/stall-watch.ts';
-import type { LogCheckpoint } from './format/checkpoints.ts';
+import type { CleanStop, LogCheckpoint } from './format/checkpoints.ts';
 import { retiredFolder } from './format/file-names.ts';
 import { Log } from './log.ts';
 import { ignoredSettings, type LogConfig } from './log-config.ts';
@@ -119,7 +120,14 @@ export class LogDirectory {
   readonly cleaner: LogCleaner<Log>;
   readonly probe: DiskProbe;
   readonly #retention: RetentionChecks;
+  /**
+   * How the last process has stopped, until the owner replaces it with what `close` is to record.
+   * Undefined after the clean stop of a version that kept no such record.
+   */
+  cleanStop: CleanStop | undefined;
   #isClosed = false;
+  /** All logs are closed and durable. */
+  #isClean = false;
   #lossyTopics: readonly TopicId[] = [];
   #truncatedTails!: TruncatedTails;
 
@@ -434,7 +442,7 @@ export class LogDirectory {
    * nothing if the partition has no log of that topic.
    *
    * @param isDamaged the files stay until `removeDamaged`, or until the next log of the partition
-   *   needs their space
+   *   needs their space. Those of a log that was given up stay for good
    */
   async delete(topicPartition: TopicPartition, topicId: TopicId, isDamaged = false): Promise<void> {
     const name = partitionName(topicPartition);
@@ -449,6 +457,7 @@ export class LogDirectory {
       await Promise.all([settled, log.discard()]);
       // An older log of the same name may still be on its way out of this folder.
       await earlier;
+      if (log instanceof Log && log.isGivenUp) await this.#setAside(name);
       isKept = isDamaged && (await this.#retired.retire(name, topicId, 'damaged'));
       if (!isKept) await this.#retired.retire(name, topicId, 'delete');
       // This also makes the new folder name durable. If a power cut keeps only the rename or only
@@ -501,6 +510,7 @@ export class LogDirectory {
       );
       await this.#retired.settled();
       // Last, so that a crash before this point counts as an unclean stop.
+      this.#isClean = true;
       await this.#checkpointFile.save();
       await this.#shared.journal.clear();
     } catch (error) {
@@ -522,6 +532,7 @@ export class LogDirectory {
       add: (...log) => this.#add(...log),
     }).load();
     this.#lossyTopics = loaded.lossyTopics;
+    this.cleanStop = loaded.cleanStop;
     this.#truncatedTails = loaded.truncatedTails;
     // From here on the checkpoints no longer call the logs clean. Nothing is served before that is
     // durable. This also makes the renames of folders durable.
@@ -543,6 +554,14 @@ export class LogDirectory {
       },
       'opened the data directory',
     );
+  }
+
+  /** The id in the new name is random, as an earlier log of the partition may be there, too. */
+  async #setAside(name: string): Promise<void> {
+    const id = randomId(this.#ports.random) as TopicId;
+    if (!(await this.#retired.retire(name, id, 'stray'))) return;
+    const folder = retiredFolder(name, id, 'stray');
+    this.#reporter.warn({ folder }, 'the files of a replica are set aside');
   }
 
   /** Takes the log of this topic away from its name. */
@@ -623,7 +642,8 @@ export class LogDirectory {
       if (checkpoint !== null) logs.push(checkpoint);
     }
     const unsyncedTopics = [...new Set([...this.#lossyTopics, ...this.#shared.unsynced.ids])];
-    return { logs, journal: this.#shared.journal.point, unsyncedTopics };
+    const cleanStop = this.#isClean ? this.cleanStop : undefined;
+    return { logs, journal: this.#shared.journal.point, unsyncedTopics, cleanStop };
   }
 
   /** Returns whether the directory is still in service. */

@@ -6,7 +6,7 @@ import type { ProducerStates } from './derived/producers/producer-states.ts';
 import type { TransactionIndex } from './derived/producers/transaction-index.ts';
 import { type DurablePoint, type LogCheckpoint, localStartOf } from './format/checkpoints.ts';
 import type { EvictedPart } from './format/evicted-part.ts';
-import { LeaderEpochs } from './format/leader-epochs.ts';
+import { type EpochStart, LeaderEpochs } from './format/leader-epochs.ts';
 import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
 import { AbortedBatches } from './read/aborted-batches.ts';
@@ -40,6 +40,8 @@ export class LogState {
   /** In order of offsets; the last one is active. Empty before the first append. */
   readonly segments: Segment[];
   readonly epochs: LeaderEpochs;
+  /** See `Log.markEpoch`. */
+  marker: EpochStart | undefined;
   readonly tail: LogTail;
   derived: DerivedStates;
   config: TopicLogConfig;
@@ -84,6 +86,7 @@ export class LogState {
     const endOffset = recovered.durable?.endOffset ?? recovered.logStartOffset;
     this.segments = recovered.segments;
     this.epochs = recovered.epochs;
+    this.marker = recovered.marker;
     this.derived = recovered.derived;
     this.config = config;
     this.corrupt = corrupt ?? null;
@@ -211,6 +214,7 @@ export class LogState {
       segmentCount: segments.length,
       totalBytes: this.sizeInBytes,
       epochs: epochs.entries.filter((entry) => entry.startOffset <= durable.endOffset),
+      marker: this.marker,
     };
   }
 

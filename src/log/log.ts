@@ -33,7 +33,7 @@ import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from './disk/disk-health.ts';
 import type { DiskUse } from './disk/disk-space.ts';
 import type { LogCheckpoint } from './format/checkpoints.ts';
-import type { LeaderEpochs } from './format/leader-epochs.ts';
+import type { EpochStart, LeaderEpochs } from './format/leader-epochs.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
 import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
@@ -61,7 +61,7 @@ export type { AppendOrigin, AppendOutcome } from './write/log-appender.ts';
 export class Log {
   readonly topicPartition: TopicPartition;
   readonly topicId: TopicId;
-  /** Called after `flushedOffset` has risen. */
+  /** Called after `flushedOffset` has risen, or a marker has become durable. */
   onFlushed: (flushedOffset: Offset) => void = () => {};
   /** Called after `logStartOffset` has risen durably. */
   onStartRaised: () => void = () => {};
@@ -84,7 +84,10 @@ export class Log {
   #isClosed = false;
   /** The log was closed cleanly, and everything is on disk. */
   #isClean = false;
+  #isGivenUp = false;
   #rewrites = 0;
+  /** The marker that is on its way to the disk. */
+  #unsavedMarker: EpochStart | undefined;
 
   constructor(
     identity: LogIdentity,
@@ -292,6 +295,16 @@ export class Log {
     return this.#state.corrupt !== null || this.#state.isDamaged;
   }
 
+  /** An operator has given up these records. The log counts as damaged until it is closed. */
+  giveUp(): void {
+    this.#state.isDamaged = true;
+    this.#isGivenUp = true;
+  }
+
+  get isGivenUp(): boolean {
+    return this.#isGivenUp;
+  }
+
   updateConfig(config: TopicLogConfig): void {
     const isStricter =
       config.durability === 'durable' && this.#state.config.durability !== 'durable';
@@ -306,6 +319,41 @@ export class Log {
   beginLeaderEpoch(epoch: LeaderEpoch): void {
     this.#state.epochs.assign(epoch, this.#state.logEndOffset);
     if (this.#state.durable !== null) this.#shared.checkpoints.changed(this.writer);
+  }
+
+  /**
+   * Stores a marker, which says that this log has all records with which a leader began its epoch.
+   * It takes no offset, and ranks the log in an election as a record of that epoch would. Does
+   * nothing unless the log is flushed exactly to `startOffset`: beyond it, it has such a record.
+   */
+  markEpoch(epoch: LeaderEpoch, startOffset: Offset): void {
+    const state = this.#state;
+    if (state.flushedOffset !== startOffset || state.marker?.epoch === epoch) return;
+    if (state.isTruncating || this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null) return;
+    const marker = { epoch, startOffset };
+    state.marker = marker;
+    this.#unsavedMarker = marker;
+    this.#shared.checkpoints.save().then(
+      () => {
+        if (this.#unsavedMarker !== marker) return;
+        this.#unsavedMarker = undefined;
+        this.onFlushed(state.flushedOffset);
+      },
+      // The data directory is out of service, which was reported.
+      () => {},
+    );
+  }
+
+  /** Whether the marker of this leader epoch is durable. */
+  hasMarker(epoch: LeaderEpoch): boolean {
+    const { marker } = this.#state;
+    return marker?.epoch === epoch && marker !== this.#unsavedMarker;
+  }
+
+  /** The leader epoch of a marker that no record follows. */
+  get markerEpoch(): LeaderEpoch | undefined {
+    const { marker, logEndOffset } = this.#state;
+    return marker?.startOffset === logEndOffset ? marker.epoch : undefined;
   }
 
   /**

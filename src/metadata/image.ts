@@ -2,6 +2,7 @@ import { assert, unreachable } from '../model/assert.ts';
 import {
   DEGRADED_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
+  EPOCH_MARKERS_LEVEL,
   JOB_DETAILS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
   LIFE_CYCLE_LEVEL,
@@ -92,6 +93,8 @@ export interface PartitionImage {
    * younger. Before it, leaders stored transactional batches that no coordinator knew.
    */
   readonly transactionsFrom?: LeaderEpoch | undefined;
+  /** The leader epoch of the last election that gave up records; missing if none is recorded. */
+  readonly uncleanEpoch?: LeaderEpoch | undefined;
 }
 
 /**
@@ -178,6 +181,9 @@ export const canSchedule = ({ features }: MetadataImage): boolean =>
 
 export const canTransact = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= TRANSACTIONS_LEVEL;
+
+export const hasEpochMarkers = ({ features }: MetadataImage): boolean =>
+  (features.get(METADATA_VERSION) ?? 0) >= EPOCH_MARKERS_LEVEL;
 
 export const canUndelete = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= UNDELETE_LEVEL;
@@ -602,7 +608,7 @@ function withPartition(
   const { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch } = record;
   const partitions = ownPartitions(topic, copies);
   const added = { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch };
-  partitions.push(checked(withEpochOf(record, added)));
+  partitions.push(checked(withEpochsOf(record, added)));
   return partitions === topic.partitions ? IN_PLACE : changedTopic(image, { ...topic, partitions });
 }
 
@@ -624,15 +630,18 @@ function withPartitionChange(
   const { replicas, adding, removing } = record.assignment ?? before;
   const partitions = ownPartitions(topic, copies);
   const after = { replicas, isr, eligible, adding, removing, leader, leaderEpoch, partitionEpoch };
-  partitions[record.index] = checked(withEpochOf(before, after));
+  const epochs = record.isUnclean ? { ...before, uncleanEpoch: leaderEpoch } : before;
+  partitions[record.index] = checked(withEpochsOf(epochs, after));
   return partitions === topic.partitions ? IN_PLACE : changedTopic(image, { ...topic, partitions });
 }
 
-const withEpochOf = (
-  { transactionsFrom }: Pick<PartitionImage, 'transactionsFrom'>,
+function withEpochsOf(
+  { transactionsFrom, uncleanEpoch }: Pick<PartitionImage, 'transactionsFrom' | 'uncleanEpoch'>,
   partition: PartitionImage,
-): PartitionImage =>
-  transactionsFrom === undefined ? partition : { ...partition, transactionsFrom };
+): PartitionImage {
+  const some = transactionsFrom === undefined ? partition : { ...partition, transactionsFrom };
+  return uncleanEpoch === undefined ? some : { ...some, uncleanEpoch };
+}
 
 function withTopicConfig(image: MetadataImage, record: TopicConfigRecord): Partial<MetadataImage> {
   const topic = knownTopic(image, record.topicId);

@@ -5,6 +5,7 @@ import {
   ACCESS_LEVEL,
   DEGRADED_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
+  EPOCH_MARKERS_LEVEL,
   includesLevel,
   KAFKA_SETTINGS_LEVEL,
   LIFE_CYCLE_LEVEL,
@@ -125,9 +126,9 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
  */
 const releasedVersions: ReadonlyMap<number, readonly [oldest: number, newest: number]> = new Map([
   [typeNumbers['register-broker'], [2, 3]],
-  [typeNumbers.partition, [1, 3]],
+  [typeNumbers.partition, [1, 4]],
   [typeNumbers.queue, [1, 3]],
-  [typeNumbers['partition-change'], [1, 2]],
+  [typeNumbers['partition-change'], [1, 3]],
 ]);
 
 function versionOf(record: MetadataRecord): number {
@@ -160,6 +161,8 @@ export const levelOf = (record: MetadataRecord): number => {
   if (type === 'broker-config') return DYNAMIC_SETTINGS_LEVEL;
   if (type === 'group-config' || type === 'queue' || type === 'remove-queue')
     return KAFKA_SETTINGS_LEVEL;
+  if (type === 'partition' && record.uncleanEpoch !== undefined) return EPOCH_MARKERS_LEVEL;
+  if (type === 'partition-change' && record.isUnclean) return EPOCH_MARKERS_LEVEL;
   if (type === 'partition' && record.transactionsFrom !== undefined) return TRANSACTIONS_LEVEL;
   const isNew =
     type === 'topic-default' ||
@@ -195,10 +198,12 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     4 partition         topic id | index int32 | replicas nodes | isr nodes | leader int32 (-1: none) |
  *                         leader epoch int32 | partition epoch int32; in version 2 also
  *                         eligible nodes | adding nodes | removing nodes; in version 3 also
- *                         first leader epoch with transactions int32
+ *                         first leader epoch with transactions int32 (-1: none); in version 4 also
+ *                         leader epoch of the last unclean election int32
  *     5 partition-change  topic id | index int32 | isr nodes | leader int32 (-1: none) |
  *                         leader epoch int32 | partition epoch int32; in version 2 also
- *                         eligible nodes | 0 int8, or 1 int8 and replicas nodes | adding nodes | removing nodes
+ *                         eligible nodes | 0 int8, or 1 int8 and replicas nodes | adding nodes | removing nodes;
+ *                         version 3 has the same fields, and is an unclean election
  *     6 topic-config      topic id | key text | 0 int8, or 1 int8 and value text
  *     7 remove-topic      topic id
  *     8 producer-ids      next producer id int64

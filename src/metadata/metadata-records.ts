@@ -133,6 +133,8 @@ export interface PartitionRecord {
   readonly partitionEpoch: number;
   /** See `PartitionImage`. */
   readonly transactionsFrom?: LeaderEpoch | undefined;
+  /** See `PartitionImage`. */
+  readonly uncleanEpoch?: LeaderEpoch | undefined;
 }
 
 /** The replicas of a partition, and its move if there is one. */
@@ -154,6 +156,8 @@ export interface PartitionChangeRecord {
   readonly partitionEpoch: number;
   /** Missing if the replicas stay the same. */
   readonly assignment?: ReplicaAssignment;
+  /** The change gives up the records that the new leader lacks. */
+  readonly isUnclean?: true;
 }
 
 export interface TopicConfigRecord {

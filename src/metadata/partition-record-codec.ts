@@ -12,15 +12,19 @@ import { NO_NODES, NONE, readCount, readNodes, readTopicId, writeNodes } from '.
  * The fields of `partition` and `partition-change` records; `metadata-record-codec.ts` lists them.
  * Version 2 adds eligible replicas and moves. Records without those are written in version 1, so
  * that nodes that know only metadata version 2 can read them. Version 3 of `partition` adds
- * `transactionsFrom`.
+ * `transactionsFrom`, and version 4 `uncleanEpoch`. Version 3 of `partition-change` says that the
+ * election is unclean.
  */
 export const partitionVersion = (record: PartitionRecord): number => {
+  if (record.uncleanEpoch !== undefined) return 4;
   if (record.transactionsFrom !== undefined) return 3;
   return record.eligible.length + record.adding.length + record.removing.length > 0 ? 2 : 1;
 };
 
-export const partitionChangeVersion = (record: PartitionChangeRecord): number =>
-  record.eligible.length > 0 || record.assignment !== undefined ? 2 : 1;
+export const partitionChangeVersion = (record: PartitionChangeRecord): number => {
+  if (record.isUnclean) return 3;
+  return record.eligible.length > 0 || record.assignment !== undefined ? 2 : 1;
+};
 
 export function writePartition(out: ByteWriter, record: PartitionRecord): void {
   writeKey(out, record);
@@ -30,7 +34,8 @@ export function writePartition(out: ByteWriter, record: PartitionRecord): void {
   writeNodes(out, record.eligible);
   writeNodes(out, record.adding);
   writeNodes(out, record.removing);
-  if (record.transactionsFrom !== undefined) out.int32(record.transactionsFrom);
+  if (partitionVersion(record) > 2) out.int32(record.transactionsFrom ?? NONE);
+  if (record.uncleanEpoch !== undefined) out.int32(record.uncleanEpoch);
 }
 
 // Hot path: one entry may have 10,000 of these records, and spreads take several times as long.
@@ -50,7 +55,8 @@ export function readPartition(reader: ByteReader, version: number): PartitionRec
     eligible: version === 1 ? NO_NODES : readNodes(reader),
     adding: version === 1 ? NO_NODES : readNodes(reader),
     removing: version === 1 ? NO_NODES : readNodes(reader),
-    transactionsFrom: version < 3 ? undefined : (readCount(reader) as LeaderEpoch),
+    transactionsFrom: version < 3 ? undefined : readOptionalEpoch(reader),
+    uncleanEpoch: version < 4 ? undefined : readOptionalEpoch(reader),
   };
   if (!isr.every((node) => replicas.includes(node))) {
     throw new CorruptError('a partition has in-sync replicas that are not its replicas');
@@ -85,9 +91,16 @@ export function readPartitionChange(reader: ByteReader, version: number): Partit
     partitionEpoch,
     eligible: version === 1 ? NO_NODES : readNodes(reader),
     ...(version === 1 ? {} : readAssignment(reader)),
+    ...(version === 3 && { isUnclean: true }),
   };
   checkVersion(version, partitionChangeVersion(record));
   return record;
+}
+
+function readOptionalEpoch(reader: ByteReader): LeaderEpoch | undefined {
+  const epoch = reader.int32();
+  if (epoch < NONE) throw new CorruptError(`a partition claims the leader epoch ${epoch}`);
+  return epoch === NONE ? undefined : leaderEpoch(epoch);
 }
 
 function readAssignment(reader: ByteReader): { readonly assignment?: ReplicaAssignment } {

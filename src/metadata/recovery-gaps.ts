@@ -1,5 +1,5 @@
 import { type LeaderEpoch, leaderEpoch } from '../model/ids.ts';
-import type { TopicImage } from './image.ts';
+import type { PartitionImage, TopicImage } from './image.ts';
 
 /**
  * A lost majority may have handed out numbers that the survivor never saw. Clients and the logs of
@@ -14,7 +14,13 @@ export const PRODUCER_ID_GAP = 1_000_000_000;
  * The leader epoch of a new partition: 0, unless the topic has been through a recovery. Then the
  * lost metadata may have had that partition already, and its old logs must not pass for new ones.
  */
-export function firstLeaderEpoch(topic: TopicImage | undefined): LeaderEpoch {
-  const epoch = topic?.partitions[0]?.leaderEpoch ?? 0;
-  return leaderEpoch(epoch - (epoch % EPOCH_GAP));
-}
+export const firstLeaderEpoch = (topic: TopicImage | undefined): LeaderEpoch =>
+  recoveryEpoch(topic?.partitions[0]?.leaderEpoch ?? 0);
+
+/** Lower leader epochs are from before the last recovery; 0 if there was none. */
+export const recoveryEpoch = (current: number): LeaderEpoch =>
+  leaderEpoch(current - (current % EPOCH_GAP));
+
+/** Records of lower leader epochs may have been given up, by an election or by a recovery. */
+export const lastUncleanEpoch = (partition: PartitionImage): LeaderEpoch =>
+  leaderEpoch(Math.max(partition.uncleanEpoch ?? 0, recoveryEpoch(partition.leaderEpoch)));

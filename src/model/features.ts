@@ -89,6 +89,9 @@ export const TIERS_LEVEL = 6;
 /** From this level on, brokers report their disks, and the metadata say which are degraded. */
 export const DEGRADED_LEVEL = 7;
 
+/** From this level on, replicas store epoch markers, and unclean elections are recorded. */
+export const EPOCH_MARKERS_LEVEL = 7;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

@@ -9,6 +9,12 @@ export interface LogEnd {
   readonly lastEpoch: LeaderEpoch;
 }
 
+/** The end of a log, as elections compare it. */
+export interface MarkedEnd extends LogEnd {
+  /** See `Log.markerEpoch`. */
+  readonly markerEpoch?: LeaderEpoch | undefined;
+}
+
 /** The part of a log that is needed to compare two logs by their leader epochs. */
 export type EpochLog = Pick<Log, 'leaderEpochs' | 'logStartOffset' | 'logEndOffset'>;
 
@@ -24,11 +30,13 @@ export const isEmpty = ({ lastEpoch }: LogEnd): boolean => lastEpoch === NO_LEAD
  * Compares these logs so that the one with the newest records comes first. The epoch counts before
  * the length, as a former leader may have many records that were never safe.
  */
-export function newestFirst(ends: readonly LogEnd[]): (a: LogEnd, b: LogEnd) => number {
+export function newestFirst(ends: readonly LogEnd[]): (a: MarkedEnd, b: MarkedEnd) => number {
   // An empty log knows that everything below its end is deleted. Such records count for nothing.
   const deletedBefore = Math.max(0, ...ends.filter(isEmpty).map((each) => each.nextOffset));
-  const epochOf = (each: LogEnd): number =>
-    each.nextOffset > deletedBefore ? each.lastEpoch : NO_LEADER_EPOCH;
+  const epochOf = ({ nextOffset, lastEpoch, markerEpoch }: MarkedEnd): number => {
+    if (markerEpoch !== undefined && nextOffset >= deletedBefore) return markerEpoch;
+    return nextOffset > deletedBefore ? lastEpoch : NO_LEADER_EPOCH;
+  };
   return (a, b) => epochOf(b) - epochOf(a) || b.nextOffset - a.nextOffset;
 }
 

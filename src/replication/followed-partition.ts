@@ -1,6 +1,12 @@
 import type { AppendOutcome } from '../log/write/log-appender.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { type LeaderEpoch, type Offset, offset, partitionName } from '../model/ids.ts';
+import {
+  type LeaderEpoch,
+  NO_LEADER_EPOCH,
+  type Offset,
+  offset,
+  partitionName,
+} from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
 import { BatchView } from '../records/batch-view.ts';
 import { batchesFrom } from '../records/compacted-batches.ts';
@@ -8,7 +14,12 @@ import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { endOf, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
-import type { Divergence, ReplicaPosition, ReplicaPush } from './replicate-messages.ts';
+import type {
+  Divergence,
+  ReplicaPosition,
+  ReplicaProgress,
+  ReplicaPush,
+} from './replicate-messages.ts';
 import { SeedCopy } from './seeds.ts';
 
 /**
@@ -34,6 +45,7 @@ export class FollowedPartition {
   readonly #logger: Logger;
   #unflushed: Unflushed[] = [];
   #leaderLogStart: Offset = offset(0);
+  #markerOffset: Offset = offset(0);
   #isRaisingStart = false;
   #isOver = false;
   #seedCopy: SeedCopy | undefined;
@@ -60,12 +72,20 @@ export class FollowedPartition {
       ...endOf(log),
       flushedOffset,
       logStartOffset,
+      hasMarker: log.hasMarker(this.leaderEpoch),
     };
+  }
+
+  progress(): ReplicaProgress {
+    const { log } = this.partition;
+    const { flushedOffset, logStartOffset } = log;
+    const hasMarker = log.hasMarker(this.leaderEpoch);
+    return { session: this.session, flushedOffset, logStartOffset, hasMarker, ended: false };
   }
 
   /**
    * Prepares the log for the leader's records. It removes a last epoch in which this broker led and
-   * wrote nothing, because the leader's log does not have that epoch.
+   * wrote nothing, because the leader's log does not have that epoch. Its marker stays.
    */
   async prepare(): Promise<void> {
     await this.partition.follower.whenTruncated();
@@ -101,10 +121,18 @@ export class FollowedPartition {
     return 'goes on';
   }
 
-  #learnBounds({ highWatermark, logStartOffset }: ReplicaPush): void {
+  #learnBounds({ highWatermark, logStartOffset, markerOffset }: ReplicaPush): void {
+    this.partition.follower.conflict = undefined;
     this.partition.follower.learnHighWatermark(highWatermark);
     this.#leaderLogStart = logStartOffset;
-    this.raiseStart();
+    this.#markerOffset = markerOffset;
+    this.followBounds();
+  }
+
+  /** Takes over the leader's marker and log start, as far as the log is flushed. */
+  followBounds(): void {
+    if (this.#markerOffset > 0) this.partition.log.markEpoch(this.leaderEpoch, this.#markerOffset);
+    this.#raiseStart();
   }
 
   #append(bytes: Uint8Array, hasClaimedTimes: boolean): AppendOutcome {
@@ -159,7 +187,7 @@ export class FollowedPartition {
     }
   }
 
-  /** Truncates the log so that it can be a prefix of the leader's. */
+  /** Truncates the log so that it can be a prefix of the leader's, unless that loses safe records. */
   async mend(divergence: Divergence): Promise<void> {
     const { partition } = this;
     const { log, highWatermark } = partition;
@@ -171,6 +199,16 @@ export class FollowedPartition {
       to: log.logEndOffset,
       highWatermark,
     };
+    // Without a common epoch, retention or compaction has made the records obsolete.
+    if (divergence.epoch !== NO_LEADER_EPOCH && fields.from < highWatermark && this.#isProtected) {
+      this.#isOver = true;
+      partition.follower.conflict = { from: fields.from, to: highWatermark };
+      this.#logger.error(
+        fields,
+        'a replica stops and keeps its files, as its leader lacks acknowledged records; see varve cluster health',
+      );
+      return;
+    }
     if (target === undefined) {
       this.#logger.warn(
         { ...fields, startOffset: divergence.endOffset },
@@ -188,6 +226,12 @@ export class FollowedPartition {
         ? log.truncateFullyAndStartAt(log.logStartOffset)
         : log.truncateTo(target),
     );
+  }
+
+  get #isProtected(): boolean {
+    const { log, follower } = this.partition;
+    if (follower.protectedFrom === null || log.config.durability !== 'durable') return false;
+    return (log.markerEpoch ?? endOf(log).lastEpoch) >= follower.protectedFrom;
   }
 
   /** The bytes of records that were flushed since the last call. */
@@ -227,7 +271,7 @@ export class FollowedPartition {
    * Raises the log start to the leader's, but not beyond the flushed offset. Only the leader
    * decides where a log starts.
    */
-  raiseStart(): void {
+  #raiseStart(): void {
     const { log } = this.partition;
     const start = offset(Math.min(this.#leaderLogStart, log.flushedOffset));
     if (this.#isRaisingStart || this.#isOver || start <= log.logStartOffset) return;
@@ -236,7 +280,7 @@ export class FollowedPartition {
       () => {
         this.#isRaisingStart = false;
         // Meanwhile the leader may have raised it again.
-        this.raiseStart();
+        this.#raiseStart();
       },
       (err: unknown) => {
         this.#isRaisingStart = false;

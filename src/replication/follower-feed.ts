@@ -211,11 +211,11 @@ export class FollowerFeed {
 
   #report(
     { id, partition }: Session,
-    { flushedOffset, logStartOffset }: Pick<ReplicaProgress, 'flushedOffset' | 'logStartOffset'>,
+    { flushedOffset, logStartOffset, hasMarker }: Omit<ReplicaProgress, 'ended'>,
   ): void {
     this.#releaseCopies(id, flushedOffset);
     const report = { brokerEpoch: this.#brokerEpoch, flushedOffset, logStartOffset };
-    partition.leader?.followerIsAt(this.#follower, report);
+    partition.leader?.followerIsAt(this.#follower, report, hasMarker);
     this.#parts.reported(partition);
   }
 
@@ -417,10 +417,12 @@ const NOTHING = {
   records: [],
   errorCode: 0,
   hasClaimedTimes: false,
+  markerOffset: 0 as Offset,
 } as const;
 
 function pushOf(session: Session, records: readonly Uint8Array[]): ReplicaPush {
   session.hasStaleOffsets = false;
   const { highWatermark, logStartOffset } = session.partition.offsets;
-  return { ...NOTHING, session: session.id, highWatermark, logStartOffset, records };
+  const { markerOffset } = session.partition.leader ?? NOTHING;
+  return { ...NOTHING, session: session.id, highWatermark, logStartOffset, records, markerOffset };
 }

@@ -23,6 +23,13 @@ export class FollowerRole {
    * reported.
    */
   newestEpoch: LeaderEpoch = NO_LEADER_EPOCH;
+  /**
+   * A durable log that has reached this leader epoch never gives up safe records. It is that of the
+   * last unclean election; null while the cluster does not record those.
+   */
+  protectedFrom: LeaderEpoch | null = null;
+  /** The safe records that the leader lacks. The replica keeps them, and does not follow. */
+  conflict: { readonly from: Offset; readonly to: Offset } | undefined;
   /** Called when more of the log is flushed, or its start has risen. */
   onProgress: () => void = () => {};
   /** A reader has come since this follower last began to serve. */

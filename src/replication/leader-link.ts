@@ -275,14 +275,13 @@ export class LeaderLink {
     this.#progress.delete(followed);
     this.#connection?.sessions.delete(session);
     if (!isToBeTold || this.#connection === null) return;
-    const { flushedOffset, logStartOffset } = followed.partition.log;
-    this.#ended.push({ session, flushedOffset, logStartOffset, ended: true });
+    this.#ended.push({ ...followed.progress(), session, ended: true });
     this.#sendSoon();
   }
 
   #progressed(followed: FollowedPartition): void {
     if (followed.session === 0) return;
-    followed.raiseStart();
+    followed.followBounds();
     this.#progress.add(followed);
     this.#sendSoon();
   }
@@ -306,8 +305,7 @@ export class LeaderLink {
     if (connection !== null) {
       for (const followed of this.#progress) {
         connection.window.taken(followed.takeFlushedBytes());
-        const { flushedOffset, logStartOffset } = followed.partition.log;
-        progress.push({ session: followed.session, flushedOffset, logStartOffset, ended: false });
+        progress.push(followed.progress());
       }
     }
     this.#progress.clear();

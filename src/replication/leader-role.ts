@@ -5,6 +5,7 @@ import {
   NO_LEADER_EPOCH,
   type NodeId,
   type Offset,
+  offset,
   partitionName,
 } from '../model/ids.ts';
 import type { LogEnd } from './divergence.ts';
@@ -16,6 +17,8 @@ import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
  */
 export interface Leadership extends ReplicaSets {
   readonly leaderEpoch: LeaderEpoch;
+  /** Whether all replicas can store epoch markers. */
+  readonly hasMarkers: boolean;
 }
 
 /**
@@ -46,6 +49,12 @@ export class LeaderRole {
   readonly leaderEpoch: LeaderEpoch;
   /** Where the log ended when the leadership began. */
   readonly epochStartOffset: Offset;
+  /**
+   * Where the replicas store the marker of this epoch; 0 if they need none. Without it, records of
+   * an earlier epoch could become safe, and still lose an election against an older disk that ends
+   * in an epoch in between (figure 8 of the Raft paper).
+   */
+  readonly markerOffset: Offset;
   readonly inSync: InSyncReplicas;
   readonly subscriptions: Set<Subscription> = new Set();
   /** When a follower last asked for a part of a seed, in monotonic ms. */
@@ -59,6 +68,8 @@ export class LeaderRole {
   constructor(self: NodeId, leadership: Leadership, log: Log, waiters: PartitionWaiters) {
     this.leaderEpoch = leadership.leaderEpoch;
     this.epochStartOffset = log.logEndOffset;
+    const needsMarker = leadership.hasMarkers && leadership.replicas.length > 1;
+    this.markerOffset = needsMarker ? log.logEndOffset : offset(0);
     this.inSync = new InSyncReplicas(self, leadership);
     this.#log = log;
     this.#waiters = waiters;
@@ -114,8 +125,9 @@ export class LeaderRole {
   }
 
   /** Takes in the progress of a follower whose log agrees with this one. */
-  followerIsAt(node: NodeId, report: FollowerReport): void {
-    this.inSync.report(node, report);
+  followerIsAt(node: NodeId, report: FollowerReport, hasMarker: boolean): void {
+    const flushedOffset = this.#counted(report.flushedOffset, hasMarker);
+    this.inSync.report(node, { ...report, flushedOffset });
     this.advance();
   }
 
@@ -151,10 +163,12 @@ export class LeaderRole {
     if (waiters.logStart.size > 0) {
       waiters.logStart.release(this.inSync.lowestLogStart(log.logStartOffset));
     }
+    if (this.markerOffset > 0) log.markEpoch(this.leaderEpoch, this.markerOffset);
     if (this.#isHeld) return;
+    const flushedOffset = this.#counted(log.flushedOffset, log.hasMarker(this.leaderEpoch));
     const before = log.highWatermark;
-    const highWatermark = this.inSync.highWatermark(before, log.flushedOffset);
-    if (highWatermark === before) return;
+    const highWatermark = this.inSync.highWatermark(before, flushedOffset);
+    if (highWatermark === before || highWatermark < this.markerOffset) return;
     log.highWatermark = highWatermark;
     releaseReadable(waiters, log);
     this.offsetsMoved();
@@ -181,6 +195,12 @@ export class LeaderRole {
     // A later release must not move the high watermark of a log that has another role by then.
     this.#isHeld = false;
     for (const subscription of this.subscriptions) subscription.ended(error);
+  }
+
+  /** A replica that lacks only the marker is behind: it holds up commits, and cannot join the ISR. */
+  #counted(flushedOffset: Offset, hasMarker: boolean): Offset {
+    const lacksMarker = flushedOffset === this.markerOffset && flushedOffset > 0 && !hasMarker;
+    return lacksMarker ? offset(flushedOffset - 1) : flushedOffset;
   }
 
   #tooFewInSync(): AppendOutcome {

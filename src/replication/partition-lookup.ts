@@ -149,7 +149,11 @@ function notLed(
   const { leader, leaderEpoch } = state;
   if (leader === null) return refusal(Errors.LEADER_NOT_AVAILABLE, `${name} has no leader`);
   // This broker is elected, but first compares its log with those of the other replicas.
-  if (leader === nodeId) return refusal(Errors.LEADER_NOT_AVAILABLE, `${name} begins to be led`);
+  if (leader === nodeId)
+    return refusal(
+      Errors.LEADER_NOT_AVAILABLE,
+      `${name} waits until node ${nodeId} has compared its log with other replicas; see varve cluster health`,
+    );
   const detail = `node ${leader} leads ${name}, not node ${nodeId}`;
   return { ...refusal(Errors.NOT_LEADER_OR_FOLLOWER, detail), leaderId: leader, leaderEpoch };
 }

@@ -6,6 +6,7 @@ import type { TopicLogConfig } from '../log/topic-config.ts';
 import {
   canTransact,
   emptyImage,
+  hasEpochMarkers,
   isActive,
   liveTopics,
   type MetadataImage,
@@ -13,6 +14,7 @@ import {
   type TopicImage,
 } from '../metadata/image.ts';
 import { changedTopics } from '../metadata/image-delta.ts';
+import { lastUncleanEpoch } from '../metadata/recovery-gaps.ts';
 import { pointerOf } from '../metadata/tiers.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
@@ -37,7 +39,6 @@ import { Backlog } from './backlog.ts';
 import { type ConfirmationParts, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
 import { diskUseOf } from './disk-use.ts';
-import { continues, endOf } from './divergence.ts';
 import { copyRateSetting, logConfigOf, moveRateSetting, rateOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
 import { Partition } from './partition.ts';
@@ -112,6 +113,7 @@ interface Renaming {
 const NO_LOG: ReplicaEnd = {
   nextOffset: -1 as Offset,
   lastEpoch: NO_LEADER_EPOCH,
+  logStartOffset: 0 as Offset,
   damaged: true,
   continues: false,
   unchecked: false,
@@ -193,8 +195,12 @@ export class ReplicaManager implements LookupState {
     return this.#outOfService;
   }
 
-  /** Begins to follow the metadata as this incarnation of the broker. */
-  start(brokerEpoch: BrokerEpoch, image: MetadataImage): void {
+  /**
+   * Begins to follow the metadata as this incarnation of the broker.
+   *
+   * @param servedEpoch the last broker epoch in which an earlier incarnation was in service
+   */
+  start(brokerEpoch: BrokerEpoch, image: MetadataImage, servedEpoch: BrokerEpoch): void {
     const { timers, random, logger, background } = this.#parts;
     const { servesNearby: servesReaders } = this.#settings;
     const clusterId = image.cluster?.clusterId ?? '';
@@ -220,10 +226,11 @@ export class ReplicaManager implements LookupState {
     this.#lastTickMs = this.#parts.clock.monotonicMs();
     this.#scheduleTick();
     this.#removeForgotten(image);
-    this.#renameOutdated(image);
-    this.follow(image);
-    this.#backlog.finishAll();
-    this.#tailChecks.start();
+    this.#tailChecks.start(brokerEpoch, servedEpoch, () => {
+      this.#renameOutdated(image);
+      this.follow(image);
+      this.#backlog.finishAll();
+    });
   }
 
   /** Applies the changes since the previous image. */
@@ -334,6 +341,11 @@ export class ReplicaManager implements LookupState {
     );
   }
 
+  /** See `TailChecks.awaitedBy`. */
+  awaitedBy(partition: Partition): NodeId[] {
+    return this.#tailChecks.awaitedBy(partition);
+  }
+
   /**
    * Where the logs of this broker end; nothing while it is out of service, or one of them is not
    * settled.
@@ -351,12 +363,7 @@ export class ReplicaManager implements LookupState {
     return named.map(({ topic, partition, end }) => {
       const log = this.partition(topic, partition)?.log;
       if (log?.corruption !== null || (end && end.topicId !== log.topicId)) return NO_LOG;
-      return {
-        ...endOf(log),
-        damaged: log.isDamaged,
-        continues: !!end && continues(log, end),
-        unchecked: this.#tailChecks.isUnchecked(log),
-      };
+      return this.#tailChecks.report(log, end);
     });
   }
 
@@ -661,12 +668,15 @@ export class ReplicaManager implements LookupState {
     partition.log.transactionsFrom = canTransact(this.#image)
       ? (state.transactionsFrom ?? (0 as LeaderEpoch))
       : null;
+    const hasMarkers = hasEpochMarkers(this.#image);
+    partition.follower.protectedFrom = hasMarkers ? lastUncleanEpoch(state) : null;
     const mustWait = this.#tailChecks.holdsBack(partition, state);
     if (leader === this.nodeId) {
       this.#network?.unfollow(partition);
+      partition.follower.conflict = undefined;
       if (!partition.isLed) this.#parts.logs.hastenRetention();
       if (mustWait) partition.resign(Errors.LEADER_NOT_AVAILABLE);
-      else partition.lead({ leaderEpoch, replicas, isr, partitionEpoch, minInSync });
+      else partition.lead({ leaderEpoch, replicas, isr, partitionEpoch, minInSync, hasMarkers });
       return;
     }
     if (partition.isLed || partition.refusal !== Errors.NOT_LEADER_OR_FOLLOWER) {

@@ -60,6 +60,7 @@ const replicateRequestCodec: MessageCodec<ReplicateRequest> = {
       writer.integerField(2, each.flushedOffset);
       writer.integerField(3, each.logStartOffset);
       writer.boolField(4, each.ended);
+      writer.boolField(5, each.hasMarker);
     }
     writer.integerField(5, round);
     return writer.finish();
@@ -178,7 +179,8 @@ const positionSize = (position: ReplicaPosition): number =>
   integerFieldSize(position.nextOffset) +
   integerFieldSize(position.lastEpoch + 1) +
   integerFieldSize(position.flushedOffset) +
-  integerFieldSize(position.logStartOffset);
+  integerFieldSize(position.logStartOffset) +
+  boolFieldSize(position.hasMarker);
 
 function writePosition(writer: ProtobufWriter, position: ReplicaPosition): void {
   writer.integerField(1, position.session);
@@ -189,6 +191,7 @@ function writePosition(writer: ProtobufWriter, position: ReplicaPosition): void 
   writer.integerField(6, position.lastEpoch + 1);
   writer.integerField(7, position.flushedOffset);
   writer.integerField(8, position.logStartOffset);
+  writer.boolField(9, position.hasMarker);
 }
 
 function readPosition(reader: ProtobufReader): ReplicaPosition {
@@ -200,6 +203,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
   let lastEpochPlusOne = 0;
   let flushedOffset = 0;
   let logStartOffset = 0;
+  let hasMarker = false;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -211,6 +215,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     else if (tag === integerTag(6)) lastEpochPlusOne = reader.int32();
     else if (tag === integerTag(7)) flushedOffset = reader.int64();
     else if (tag === integerTag(8)) logStartOffset = reader.int64();
+    else if (tag === integerTag(9)) hasMarker = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -226,6 +231,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     lastEpoch: leaderEpoch(lastEpochPlusOne - 1),
     flushedOffset: offset(flushedOffset),
     logStartOffset: offset(logStartOffset),
+    hasMarker,
   };
 }
 
@@ -233,13 +239,15 @@ const progressSize = (progress: ReplicaProgress): number =>
   integerFieldSize(progress.session) +
   integerFieldSize(progress.flushedOffset) +
   integerFieldSize(progress.logStartOffset) +
-  boolFieldSize(progress.ended);
+  boolFieldSize(progress.ended) +
+  boolFieldSize(progress.hasMarker);
 
 function readProgress(reader: ProtobufReader): ReplicaProgress {
   let session = 0;
   let flushedOffset = 0;
   let logStartOffset = 0;
   let ended = false;
+  let hasMarker = false;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -247,12 +255,14 @@ function readProgress(reader: ProtobufReader): ReplicaProgress {
     else if (tag === integerTag(2)) flushedOffset = reader.int64();
     else if (tag === integerTag(3)) logStartOffset = reader.int64();
     else if (tag === integerTag(4)) ended = reader.bool();
+    else if (tag === integerTag(5)) hasMarker = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
   return {
     session,
     ended,
+    hasMarker,
     flushedOffset: offset(flushedOffset),
     logStartOffset: offset(logStartOffset),
   };
@@ -291,6 +301,7 @@ function writeResponse(
       writer.integerField(2, push.divergence.endOffset);
     }
     writer.boolField(7, push.hasClaimedTimes);
+    writer.integerField(8, push.markerOffset);
   }
   writer.integerField(2, round);
   return writer;
@@ -303,7 +314,8 @@ const pushSize = (push: ReplicaPush): number =>
   bytesFieldSize(totalLength(push.records)) +
   integerFieldSize(push.errorCode) +
   (push.divergence === undefined ? 0 : messageFieldSize(divergenceSize(push.divergence))) +
-  boolFieldSize(push.hasClaimedTimes);
+  boolFieldSize(push.hasClaimedTimes) +
+  integerFieldSize(push.markerOffset);
 
 const divergenceSize = (divergence: Divergence): number =>
   integerFieldSize(divergence.epoch + 1) + integerFieldSize(divergence.endOffset);
@@ -316,6 +328,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
   let errorCode = 0;
   let divergence: Divergence | undefined;
   let hasClaimedTimes = false;
+  let markerOffset = 0;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -326,6 +339,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     else if (tag === integerTag(5)) errorCode = reader.int32();
     else if (tag === bytesTag(6)) divergence = readDivergence(reader);
     else if (tag === integerTag(7)) hasClaimedTimes = reader.bool();
+    else if (tag === integerTag(8)) markerOffset = reader.int64();
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -337,6 +351,7 @@ function readPush(reader: ProtobufReader): ReplicaPush {
     errorCode,
     divergence,
     hasClaimedTimes,
+    markerOffset: offset(markerOffset),
   };
 }
 

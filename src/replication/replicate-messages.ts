@@ -37,6 +37,7 @@ export interface ReplicaPosition {
   readonly lastEpoch: LeaderEpoch;
   readonly flushedOffset: Offset;
   readonly logStartOffset: Offset;
+  readonly hasMarker: boolean;
 }
 
 export interface ReplicaProgress {
@@ -44,6 +45,7 @@ export interface ReplicaProgress {
   readonly flushedOffset: Offset;
   readonly logStartOffset: Offset;
   readonly ended: boolean;
+  readonly hasMarker: boolean;
 }
 
 export interface ReplicateResponse {
@@ -61,6 +63,7 @@ export interface ReplicaPush {
   readonly divergence?: Divergence | undefined;
   /** The headers of the batches may have other timestamps than their records. */
   readonly hasClaimedTimes: boolean;
+  readonly markerOffset: Offset;
 }
 
 /** Where the follower's log diverges from the leader's. */

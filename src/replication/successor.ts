@@ -1,21 +1,19 @@
 import type { NodeId } from '../model/ids.ts';
-import { continues, type EpochLog, endOf, type LogEnd, newestFirst } from './divergence.ts';
+import { type MarkedEnd, newestFirst } from './divergence.ts';
 
 /** What another replica says of its log, compared with the log of the elected leader. */
-export interface TailReport extends LogEnd {
+export interface TailReport extends MarkedEnd {
   readonly nodeId: NodeId;
   /** The leader's log is a prefix of this one, or equal to it. */
   readonly continues: boolean;
   /** The log is damaged, so it may have fewer records than its end says. */
   readonly damaged: boolean;
-  /** That replica has truncated its tail too, so it may lack the same records. */
-  readonly unchecked: boolean;
 }
 
-/** The leader's log, and what it knows of the others. */
+/** The end of the elected leader's log, and what it knows of the others. */
 export interface TailCheck {
-  readonly log: EpochLog;
-  /** All other replicas. */
+  readonly own: MarkedEnd;
+  /** The other replicas, without those that a move is still adding. */
   readonly others: readonly NodeId[];
   /** The other replicas that are in sync or eligible. */
   readonly safe: readonly NodeId[];
@@ -24,38 +22,33 @@ export interface TailCheck {
   readonly reports: readonly TailReport[];
 }
 
-export interface TailVerdict {
-  /** The replica that should lead instead; undefined if the elected one may lead. */
-  readonly successor: NodeId | undefined;
-  /** False while a replica that has not reported may have more records. */
-  readonly isCertain: boolean;
+/**
+ * The replicas for which an elected, unchecked replica still waits; none if it can decide. Its own
+ * disk may be older, so it needs a witness: one other replica that had every safe record. If there
+ * is none, half of the replicas are the best evidence left.
+ */
+export function awaitedReplicas({ others, safe, active, reports }: TailCheck): NodeId[] {
+  const reportOf = (node: NodeId) => reports.find(({ nodeId }) => nodeId === node);
+  const isSound = (node: NodeId): boolean => reportOf(node)?.damaged === false;
+  const isSilent = (node: NodeId): boolean => reportOf(node) === undefined;
+  const witnesses = safe.filter((node) => isSilent(node) || isSound(node));
+  const [asked, needed] =
+    witnesses.length > 0 ? [witnesses, 1] : [others, Math.floor(others.length / 2)];
+  const hasEnough = asked.filter(isSound).length >= needed;
+  return [...new Set(hasEnough ? active : [...asked, ...active])].filter(isSilent);
 }
 
 /**
- * Decides whether a replica that has truncated its tail, or may be an older copy, may lead. A longer
- * log that continues its own has all its records, so that one can lead even if it is not in sync.
- * A log that has diverged from its own can lead only if it is in sync or eligible.
+ * The replica with the newest log; undefined if that is the elected one, which wins ties. A replica
+ * that is neither in sync nor eligible competes only if it has all records of the elected one.
  */
-export function findSuccessor({ log, others, safe, active, reports }: TailCheck): TailVerdict {
-  const own = endOf(log);
+export function findSuccessor({ own, safe, reports }: TailCheck): NodeId | undefined {
   const sound = reports.filter(({ damaged }) => !damaged);
-  const ofSafe = sound.filter(({ nodeId }) => safe.includes(nodeId));
-  const isLonger = (report: TailReport): boolean =>
-    report.continues && report.nextOffset > own.nextOffset;
-  // An older copy may end with records that were never safe, of any epoch. A checked replica has
-  // all safe records. Without one, the newest log is the best guess. All replicas guess by the same
-  // order, or they would hand over in a circle.
+  // All replicas must use the same order, or they would hand over in a circle.
   const order = newestFirst([own, ...sound]);
-  const mustGuess = ofSafe.every(({ unchecked }) => unchecked);
-  const isAhead = (report: TailReport): boolean =>
-    isLonger(report) ||
-    (!continues(log, report) && (!report.unchecked || (mustGuess && order(report, own) < 0)));
-  // An unchecked replica proves nothing. If it is ahead, it takes over and asks the others itself.
-  const isProven = ofSafe.some((report) => !report.unchecked || isAhead(report));
-  // Safe replicas come first, as the other logs may continue with records that were never safe.
-  const ahead = isProven ? ofSafe.filter(isAhead) : sound.filter(isLonger);
-  const [newest] = ahead.toSorted(newestFirst(ahead));
-  // Waits for all brokers in service, as a released one does not say that it is unchecked.
-  const hasWitness = isProven && reports.length === active.length;
-  return { successor: newest?.nodeId, isCertain: hasWitness || reports.length === others.length };
+  const [best] = [
+    ...sound.filter(({ nodeId }) => safe.includes(nodeId)),
+    ...sound.filter(({ continues }) => continues),
+  ].sort(order);
+  return best !== undefined && order(best, own) < 0 ? best.nodeId : undefined;
 }

@@ -1,28 +1,37 @@
-import type { Clock, Timer, Timers } from '../env/ports.ts';
+import type { Timer, Timers } from '../env/ports.ts';
+import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import { idOf } from '../log/log-identity.ts';
-import { isActive, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
+import {
+  hasEpochMarkers,
+  isActive,
+  type MetadataImage,
+  type PartitionImage,
+} from '../metadata/image.ts';
+import { recoveryEpoch } from '../metadata/recovery-gaps.ts';
 import { HAND_OVER_LEVEL, includesLevel, METADATA_VERSION, rangeOf } from '../model/features.ts';
 import {
   type BrokerEpoch,
   type LeaderEpoch,
   type NodeId,
+  type Offset,
+  offset,
   partitionName,
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { endOf, type LogEnd } from './divergence.ts';
+import { continues, endOf, type LogEnd, type MarkedEnd } from './divergence.ts';
 import type { InSyncMember } from './in-sync-replicas.ts';
 import type { Partition } from './partition.ts';
-import { findSuccessor, type TailReport } from './successor.ts';
+import { awaitedReplicas, findSuccessor, type TailCheck, type TailReport } from './successor.ts';
 
-/** How long an elected replica with a truncated tail waits for replicas that may have more. */
-const MAX_WAIT_MS = 30_000;
 const ASK_AGAIN_MS = 100;
 /** The most partitions in one request to the controller. */
 const HAND_OVERS_MAX = 1_000;
+/** The most partitions that are decided without a return to the event loop. */
+const DECIDED_AT_A_TIME = 2_000;
 
 /** The leader of a partition asks the controller to let another replica lead. */
 export interface HandOver {
@@ -43,21 +52,21 @@ interface CandidateEnd extends LogEnd {
   readonly leaderEpoch: number;
 }
 
-export interface ReplicaEnd extends LogEnd {
+export interface ReplicaEnd extends MarkedEnd {
+  readonly logStartOffset: Offset;
   /** Some of its records cannot be read. */
   readonly damaged: boolean;
   /** See `TailReport`; false if the question has no end. */
   readonly continues: boolean;
-  /** See `TailReport`. */
+  /** It may lack safe records. If it is elected, it does not lead yet. */
   readonly unchecked: boolean;
 }
 
 export interface TailCheckParts {
-  readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
   readonly background: Background;
-  readonly logs: Pick<LogDirectory, 'hasTruncatedTail' | 'tailsAreChecked'>;
+  readonly logs: Pick<LogDirectory, 'cleanStop' | 'hasTruncatedTail' | 'tailsAreChecked'>;
   image(): MetadataImage;
   /** Returns fewer answers than questions if the broker does not answer. */
   logEnds(nodeId: NodeId, questions: readonly LogEndQuestion[]): Promise<readonly ReplicaEnd[]>;
@@ -69,13 +78,16 @@ export interface TailCheckParts {
 
 type Replica = Pick<Partition, 'topicId' | 'topicPartition'>;
 
+type Report = TailReport & ReplicaEnd & { readonly brokerEpoch: BrokerEpoch };
+
 /** A replica that is elected, and does not lead yet. */
 interface Candidate {
   readonly partition: Partition;
   state: PartitionImage;
-  readonly sinceMs: number;
+  /** The brokers as they were at the last attempt to decide; undefined after any other news. */
+  triedWith?: MetadataImage['brokers'] | undefined;
   /** They hold for this leader epoch only: a replica that loses its log begins the next. */
-  readonly reports: Map<NodeId, TailReport & { readonly brokerEpoch: BrokerEpoch }>;
+  readonly reports: Map<NodeId, Report>;
   /**
    * Once it is requested, the controller may commit it at any time. So the replica never leads in
    * that epoch.
@@ -84,8 +96,9 @@ interface Candidate {
 }
 
 /**
- * Keeps an elected replica with a truncated tail from leading until it has compared its log with
- * the other replicas. Otherwise they would truncate acknowledged records to match it.
+ * Keeps a replica that returns from a crash from leading until it has compared its log with the
+ * others. Its disk may have lost acknowledged records without a trace, and the others would
+ * truncate their logs to match.
  */
 export class TailChecks {
   readonly #self: NodeId;
@@ -98,7 +111,14 @@ export class TailChecks {
   readonly #candidates = new Map<string, Candidate>();
   /** Brokers that have not answered the last question yet. */
   readonly #asked = new Set<NodeId>();
-  #isStarted = false;
+  /**
+   * The leader epochs that unclean elections were about to begin, by `idOf`. Before
+   * `metadata.version` 7 nothing else tells a replica that its election was unclean.
+   */
+  readonly #announced = new Map<string, number>();
+  /** Set while the replicas of the disk are added. */
+  #needsCheck: ((replica: Replica) => boolean) | undefined;
+  #brokerEpoch: BrokerEpoch | undefined;
   #isHandingOver = false;
   #timer: Timer | undefined;
 
@@ -108,23 +128,48 @@ export class TailChecks {
   }
 
   /**
-   * Adds a replica that the broker has opened. One that is created after `start` is empty on
-   * purpose and needs no check.
+   * @param servedEpoch the last broker epoch in which this broker was in service
+   * @param addAll adds the replicas that the broker has at its start
    */
-  add(partition: Replica): void {
-    if (!this.#isStarted && this.#parts.logs.hasTruncatedTail(partition.topicPartition))
-      this.#unchecked.add(idOf(partition));
-  }
-
-  /** Call it when all replicas that the broker had at its start are added. */
-  start(): void {
-    this.#isStarted = true;
+  start(brokerEpoch: BrokerEpoch, servedEpoch: BrokerEpoch, addAll: () => void): void {
+    const { logs } = this.#parts;
+    const { cleanStop } = logs;
+    const unchecked = new Set(cleanStop?.unchecked);
+    this.#needsCheck = (replica) =>
+      cleanStop === undefined
+        ? hasEpochMarkers(this.#parts.image()) || logs.hasTruncatedTail(replica.topicPartition)
+        : cleanStop.brokerEpoch < servedEpoch || unchecked.has(idOf(replica));
+    addAll();
+    this.#needsCheck = undefined;
+    this.#brokerEpoch = brokerEpoch;
     this.#clearIfDone();
   }
 
-  /** Whether the replica may still lack safe records at its end. */
-  isUnchecked(partition: Replica): boolean {
-    return this.#unchecked.has(idOf(partition));
+  /** A replica that is created after the start is empty on purpose, and needs no check. */
+  add(replica: Replica): void {
+    if (this.#needsCheck?.(replica)) this.#unchecked.add(idOf(replica));
+  }
+
+  /** Tells another broker where a log ends. Only an unclean election asks without its own `end`. */
+  report(log: Log, end: LogEnd | undefined): ReplicaEnd {
+    const unchecked = this.#unchecked.has(idOf(log));
+    const image = this.#parts.image();
+    const state = image.topics.get(log.topicId)?.partitions[log.topicPartition.partition];
+    if (unchecked && !end && state && !hasEpochMarkers(image))
+      this.#announced.set(idOf(log), state.leaderEpoch + 1);
+    return {
+      ...this.#markedEndOf(log),
+      logStartOffset: log.logStartOffset,
+      damaged: log.isDamaged,
+      continues: !!end && continues(log, end),
+      unchecked,
+    };
+  }
+
+  /** The nodes for which an elected replica waits before it leads. */
+  awaitedBy(replica: Replica): NodeId[] {
+    const candidate = this.#candidates.get(idOf(replica));
+    return candidate === undefined ? [] : awaitedReplicas(this.#checkOf(candidate));
   }
 
   /** The replica is gone, or needs no check any more. */
@@ -148,23 +193,23 @@ export class TailChecks {
       if (leader !== null && isr.includes(this.#self)) this.remove(partition);
       return false;
     }
-    if (replicas.length === 1 || !knowHandOver(this.#parts.image())) {
-      if (replicas.length > 1) {
-        const fields = { partition: partitionName(partition.topicPartition) };
-        this.#parts.logger.warn(
-          fields,
-          'a replica that has cut its tail leads unchecked, as a broker of an earlier version is registered: acknowledged records may be lost',
-        );
-      }
+    if (replicas.length === 1 || this.#isLossAccepted(partition, state)) {
+      this.remove(partition);
+      return false;
+    }
+    if (!knowHandOver(this.#parts.image())) {
+      this.#parts.logger.warn(
+        { partition: partitionName(partition.topicPartition) },
+        'a replica leads unchecked after a crash, as a broker of an earlier version is registered',
+      );
       this.remove(partition);
       return false;
     }
     const before = this.#candidates.get(idOf(partition));
-    if (before?.state.leaderEpoch === state.leaderEpoch) before.state = state;
-    else {
-      const sinceMs = this.#parts.clock.monotonicMs();
-      this.#candidates.set(idOf(partition), { partition, state, sinceMs, reports: new Map() });
-    }
+    if (before?.state.leaderEpoch === state.leaderEpoch) {
+      before.state = state;
+      before.triedWith = undefined;
+    } else this.#candidates.set(idOf(partition), { partition, state, reports: new Map() });
     this.#checkAfter(0);
     return true;
   }
@@ -172,10 +217,28 @@ export class TailChecks {
   stop(): void {
     this.#candidates.clear();
     this.#timer?.cancel();
+    const brokerEpoch = this.#brokerEpoch;
+    if (brokerEpoch !== undefined)
+      this.#parts.logs.cleanStop = { brokerEpoch, unchecked: [...this.#unchecked] };
+  }
+
+  /** Whether an unclean election, or a recovery of the quorum, has chosen the replica as it is. */
+  #isLossAccepted(partition: Partition, state: PartitionImage): boolean {
+    const { isr, eligible, leaderEpoch, uncleanEpoch } = state;
+    if (isr.length + eligible.length > 1) return false;
+    if (leaderEpoch === (uncleanEpoch ?? this.#announced.get(idOf(partition)))) return true;
+    return recoveryEpoch(leaderEpoch) > Math.max(0, partition.log.leaderEpochs.latestEpoch);
+  }
+
+  /** Markers count only when all replicas store them. */
+  #markedEndOf(log: Log): MarkedEnd {
+    const markerEpoch = hasEpochMarkers(this.#parts.image()) ? log.markerEpoch : undefined;
+    return { ...endOf(log), markerEpoch };
   }
 
   #clearIfDone(): void {
-    if (!this.#isStarted || this.#unchecked.size > 0) return;
+    if (this.#brokerEpoch === undefined || this.#unchecked.size > 0) return;
+    this.#announced.clear();
     this.#parts.background('forget the cut tails', this.#parts.logs.tailsAreChecked());
   }
 
@@ -209,53 +272,78 @@ export class TailChecks {
     const ends = await this.#parts
       .logEnds(nodeId, questions)
       .finally(() => this.#asked.delete(nodeId));
-    for (const [at, end] of ends.entries()) {
-      open[at]?.reports.set(nodeId, { ...end, nodeId, brokerEpoch });
+    for (const [at, candidate] of open.slice(0, ends.length).entries()) {
+      candidate.reports.set(nodeId, { ...ends[at]!, nodeId, brokerEpoch });
+      candidate.triedWith = undefined;
     }
     this.#decideAll();
   }
 
   #decideAll(): void {
-    for (const candidate of this.#candidates.values()) {
-      if (candidate.handOver === undefined) this.#decide(candidate);
+    const { brokers } = this.#parts.image();
+    // A partition may wait for days, and must cost little meanwhile.
+    const due = this.#candidates
+      .values()
+      .filter(({ handOver, triedWith }) => handOver === undefined && triedWith !== brokers);
+    for (const candidate of due.take(DECIDED_AT_A_TIME)) {
+      candidate.triedWith = brokers;
+      this.#decide(candidate);
     }
     this.#parts.background('hand partitions over', this.#handOver());
   }
 
-  #decide(candidate: Candidate): void {
-    const { partition, state, sinceMs } = candidate;
-    const { clock, logger } = this.#parts;
+  #checkOf({
+    partition,
+    state,
+    reports,
+  }: Candidate): Omit<TailCheck, 'reports'> & { reports: Report[] } {
     const { brokers } = this.#parts.image();
-    const isOther = (node: NodeId): boolean => node !== this.#self;
-    const others = state.replicas.filter(isOther);
-    const reports = [...candidate.reports.values()].filter(({ nodeId, brokerEpoch }) => {
-      const broker = brokers.get(nodeId);
-      return isActive(broker) && broker?.brokerEpoch === brokerEpoch && others.includes(nodeId);
-    });
-    const safe = [...state.isr, ...state.eligible].filter(isOther);
-    const { log, topicId, topicPartition } = partition;
+    const { replicas, adding, isr, eligible } = state;
+    const others = replicas.filter((node) => node !== this.#self);
     const active = others.filter((node) => isActive(brokers.get(node)));
-    const { successor, isCertain } = findSuccessor({ log, others, safe, active, reports });
-    const fields = { partition: partitionName(topicPartition), ...endOf(log), successor };
-    if (!isCertain) {
-      if (clock.monotonicMs() - sinceMs < MAX_WAIT_MS) return;
-      logger.warn(
-        fields,
-        'a replica that has cut its tail waits no longer for the others: acknowledged records may be lost',
-      );
-    }
+    return {
+      own: this.#markedEndOf(partition.log),
+      others: others.filter((node) => !adding.includes(node)),
+      safe: others.filter((node) => isr.includes(node) || eligible.includes(node)),
+      active,
+      reports: [...reports.values()].filter(
+        ({ nodeId, brokerEpoch }) =>
+          active.includes(nodeId) && brokers.get(nodeId)!.brokerEpoch === brokerEpoch,
+      ),
+    };
+  }
+
+  #decide(candidate: Candidate): void {
+    const { partition, state } = candidate;
+    const { topicId, topicPartition } = partition;
+    const check = this.#checkOf(candidate);
+    if (awaitedReplicas(check).length > 0) return;
+    const successor = findSuccessor(check);
     if (successor === undefined) {
+      const witnesses = check.reports.filter(({ nodeId }) => check.safe.includes(nodeId));
+      this.#raiseStart(partition, Math.max(0, ...witnesses.map((each) => each.logStartOffset)));
       this.remove(partition);
       this.#parts.passed(partition);
       return;
     }
-    logger.info(fields, 'a replica that has cut its tail lets a longer one lead');
+    const fields = { partition: partitionName(topicPartition), ...check.own, successor };
+    this.#parts.logger.info(fields, 'an unchecked replica lets a newer one lead');
     candidate.handOver = {
       topicId,
       partition: topicPartition.partition,
       leaderEpoch: state.leaderEpoch,
-      successor: { nodeId: successor, brokerEpoch: brokers.get(successor)!.brokerEpoch },
+      successor: { nodeId: successor, brokerEpoch: candidate.reports.get(successor)!.brokerEpoch },
     };
+  }
+
+  /** An older disk may have missed only a deletion. The replica leads when it has repeated that. */
+  #raiseStart({ log, follower }: Partition, witnessed: number): void {
+    const start = offset(Math.min(witnessed, log.flushedOffset));
+    if (start <= log.logStartOffset) return;
+    this.#parts.background(
+      'raise a log start',
+      follower.truncate(() => log.advanceLogStart(start)),
+    );
   }
 
   /** Asks until the metadata show that the leader epoch has ended. */

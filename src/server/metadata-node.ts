@@ -104,7 +104,8 @@ export class MetadataNode {
     }
     await this.#peers.listen(this.#local, broker);
     await this.#peers.enter(registrations);
-    this.#local.controller.keepSessions({ ...this.#env, patience });
+    const self = { ...identity, incarnationId: this.#peers.incarnationId };
+    this.#local.controller.keepSessions({ ...this.#env, patience, self });
     this.#local.controller.watchDisks({
       clock: this.#env.clock,
       transferLeadership: (isSuitable) => this.handOver(isSuitable),

@@ -75,6 +75,13 @@ export class ClusterNode {
     return this.#run?.server?.image;
   }
 
+  /** The nodes for which this one waits before it leads a partition. */
+  awaitedFor(topic: string, index: number): readonly number[] {
+    const replicas = this.#run?.server?.broker?.services.replicas;
+    const partition = replicas?.partition(topic, index);
+    return partition === undefined ? [] : replicas!.awaitedBy(partition);
+  }
+
   /** Why the node does not serve as it should. */
   get troubles(): readonly string[] {
     return this.#run?.server?.readiness.reasons ?? ['it has not started yet'];

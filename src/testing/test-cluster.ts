@@ -1,7 +1,7 @@
 import type { Client, ConnectOptions } from '../client/api/client.ts';
 import { argumentError } from '../client/errors.ts';
 import { onlyKnown, topicName, wholeNumber } from '../client/options.ts';
-import { isActive, type MetadataImage, topicByName } from '../metadata/image.ts';
+import { isActive, liveTopics, type MetadataImage, topicByName } from '../metadata/image.ts';
 import { countLagging } from '../metadata/partition-health.ts';
 import { nodeId } from '../model/ids.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
@@ -212,6 +212,12 @@ class Cluster implements TestCluster {
     if (partitions === undefined) throw argumentError(`the cluster has no topic ${topic}`);
     wholeNumber(`the partition of ${topic}`, partition, { min: 0, max: partitions.length - 1 });
     const { leader, replicas } = partitions[partition]!;
+    const absent = this.#absentWitnesses(image, topic, partition);
+    if (absent.length > 0) {
+      throw new Error(
+        `${topic}-${partition} has no leader: node ${leader} was killed, and waits to compare its log with node ${absent.join(' or ')}; restart that one`,
+      );
+    }
     if (leader !== null) return leader;
     throw new Error(
       `${topic}-${partition} has no leader: of its replicas (${replicas.join(', ')}), none that is in sync can be reached`,
@@ -248,15 +254,27 @@ class Cluster implements TestCluster {
   }
 
   #unsettled(image: MetadataImage, majority: readonly ClusterNode[]): string | undefined {
+    const waiting = new Set(
+      liveTopics(image).flatMap(({ name, partitions }) =>
+        partitions.filter((_, index) => this.#absentWitnesses(image, name, index).length > 0),
+      ),
+    );
     for (const node of this.#nodes) {
       const id = nodeId(node.id);
       const belongs = majority.includes(node);
       if (isActive(image.brokers.get(id)) !== belongs) {
         return `node ${id} is ${belongs ? 'not yet' : 'still'} in service`;
       }
-      if (belongs && countLagging(image, id) > 0) return `replicas of node ${id} are not in sync`;
+      if (belongs && countLagging(image, id, (_, partition) => !waiting.has(partition)) > 0)
+        return `replicas of node ${id} are not in sync`;
     }
     return undefined;
+  }
+
+  /** The nodes that a partition waits for, if none of them is in service. */
+  #absentWitnesses(image: MetadataImage, topic: string, index: number): readonly number[] {
+    const awaited = this.#nodes.flatMap((node) => node.awaitedFor(topic, index));
+    return awaited.some((id) => isActive(image.brokers.get(nodeId(id)))) ? [] : awaited;
   }
 
   /** The nodes that run and reach each other; none unless they are more than half. */

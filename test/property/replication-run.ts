@@ -428,8 +428,9 @@ export class ReplicationRun {
     const table = new HandlerTable(() => {});
     serveReplicas(table, () => manager.network);
     await this.#scheduler.complete(transport.listen(`${id}:1`, table, roomyListener));
+    const servedEpoch = this.#metadata.image.brokers.get(id)?.servedEpoch ?? -1;
     this.#metadata.register(id, `i${++this.#incarnations}`);
-    manager.start(this.#metadata.broker(id).brokerEpoch, this.#metadata.image);
+    manager.start(this.#metadata.broker(id).brokerEpoch, this.#metadata.image, servedEpoch);
     this.#startingId = 0;
     this.#publish();
   }

@@ -10,7 +10,6 @@ import { firstSeed } from '../support/property-seed.ts';
 const SEEDS = 300;
 const SELF = 1;
 const OTHERS = [2, 3, 4];
-const MAX_WAIT_MS = 30_000;
 const features = [{ name: METADATA_VERSION, min: 1, max: HAND_OVER_LEVEL }];
 
 /**
@@ -28,7 +27,7 @@ class Election {
   readonly #scheduler;
   readonly #checks;
   readonly #partitions;
-  readonly #brokers = new Map(
+  #brokers = new Map(
     [SELF, ...OTHERS].map((nodeId) => [
       nodeId,
       { nodeId, brokerEpoch: 1, state: 'unfenced', features },
@@ -41,7 +40,6 @@ class Election {
     const scheduler = new Scheduler(random);
     this.#scheduler = scheduler;
     this.#checks = new TailChecks(SELF, {
-      clock: { monotonicMs: () => scheduler.nowMs },
       timers: { after: (ms, happen) => scheduler.after(ms, happen) },
       logger: silentLogger,
       background: (_, work) => work.catch((error) => this.violations.push(`${error}`)),
@@ -51,7 +49,7 @@ class Election {
           this.isForgotten = true;
         },
       },
-      image: () => ({ brokers: this.#brokers }),
+      image: () => ({ brokers: this.#brokers, features: new Map() }),
       logEnds: (nodeId, questions) => this.#call(() => this.#answer(nodeId, questions), []),
       handOver: (all) => this.#call(() => all.map((each) => this.#handOver(each))),
       passed: (partition) => this.#lead(partition),
@@ -60,13 +58,14 @@ class Election {
       topicId: 'id',
       topicPartition: { topic: 't', partition },
       follower: {},
-      log: { corruption: null, ...epochLog('0'.repeat(random.below(8))) },
+      log: { corruption: null, flushedOffset: 0, ...epochLog('0'.repeat(random.below(8))) },
       ends: new Map(OTHERS.map((nodeId) => [nodeId, random.below(8)])),
       state: {
         leader: SELF,
         leaderEpoch: 0,
         replicas: [SELF, ...OTHERS],
         eligible: [],
+        adding: [],
         isr: [SELF, ...OTHERS.filter(() => random.chance(0.6))],
       },
       isDecided: false,
@@ -74,8 +73,9 @@ class Election {
   }
 
   async run() {
-    for (const partition of this.#partitions) this.#checks.add(partition);
-    this.#checks.start();
+    this.#checks.start(1, 0, () => {
+      for (const partition of this.#partitions) this.#checks.add(partition);
+    });
     for (const partition of this.#partitions) this.#beginEpoch(partition);
     for (let step = 0; step < 30; step++) {
       const nodeId = this.#random.pick(OTHERS);
@@ -84,7 +84,8 @@ class Election {
       await this.#pass(this.#random.pick([0, 20, 150, 150, 150, 11_000]));
     }
     this.#loss = 0;
-    await this.#pass(MAX_WAIT_MS + 2_000);
+    for (const nodeId of OTHERS) if (!this.#isActive(nodeId)) this.#stopOrStart(nodeId);
+    await this.#pass(2_000);
   }
 
   #pass(ms) {
@@ -94,7 +95,6 @@ class Election {
   #beginEpoch(partition, changes = {}) {
     const { state } = partition;
     partition.state = { ...state, leaderEpoch: state.leaderEpoch + 1, ...changes };
-    partition.sinceMs = this.#scheduler.nowMs;
     this.#checks.holdsBack(partition, partition.state);
   }
 
@@ -107,6 +107,8 @@ class Election {
 
   /** A broker that starts may have cut its tails, too. */
   #stopOrStart(nodeId) {
+    // The metadata are immutable.
+    this.#brokers = new Map(this.#brokers);
     const broker = this.#brokers.get(nodeId);
     if (broker.state === 'unfenced') {
       this.#brokers.set(nodeId, { ...broker, state: 'fenced' });
@@ -139,7 +141,13 @@ class Election {
     return questions.map(({ partition, end }) => {
       const nextOffset = this.#partitions[partition].ends.get(nodeId);
       const lastEpoch = nextOffset === 0 ? -1 : 0;
-      return { nextOffset, lastEpoch, damaged: false, continues: nextOffset >= end.nextOffset };
+      return {
+        nextOffset,
+        lastEpoch,
+        logStartOffset: 0,
+        damaged: false,
+        continues: nextOffset >= end.nextOffset,
+      };
     });
   }
 
@@ -157,10 +165,9 @@ class Election {
   }
 
   #lead(partition) {
-    const { state, ends, log, sinceMs } = partition;
-    const hasWaited = this.#scheduler.nowMs - sinceMs >= MAX_WAIT_MS;
+    const { state, ends, log } = partition;
     const isLonger = (nodeId) => this.#isActive(nodeId) && ends.get(nodeId) > log.logEndOffset;
-    if (!hasWaited && state.isr.some(isLonger))
+    if (state.isr.some(isLonger))
       this.violations.push('the broker leads although a replica in sync and in service has more');
     this.#decide(partition, 'led');
   }

@@ -1,6 +1,6 @@
 import { openClient } from '../../src/client/client.ts';
 import { Survivor } from '../../src/server/storage/quorum-recovery.ts';
-import { NODES, tierCluster } from '../simulation/tiers/tier-cluster.ts';
+import { tierCluster } from '../simulation/tiers/tier-cluster.ts';
 import { DATA_DIR, hostOf } from './server-cluster.ts';
 import { SWEPT_MS } from './tier-world.ts';
 
@@ -20,11 +20,13 @@ export async function recovered(configs, meanwhile, before = async (_world) => {
   await before(world);
   servers.crash(3);
   await meanwhile(world);
-  for (const id of [1, 2]) servers.crash(id);
+  for (const id of [1, 2]) if (servers.node(id).server) servers.crash(id);
   const clusterId = await offline(3, (node) => node.recover());
   for (const id of [1, 2]) await offline(id, (node) => node.rejoin(clusterId));
   await world.pass(100);
-  await world.start(...NODES);
+  // Node 1 is to be elected.
+  await world.start(1, 3);
+  await world.start(2);
   await world.pass(SWEPT_MS);
   const parts = { env: servers.clients.env, transport: servers.transport };
   return { ...world, client: await run(openClient({ brokers: [`${hostOf(1)}:9095`] }, parts)) };

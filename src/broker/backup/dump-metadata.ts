@@ -6,8 +6,10 @@ import { BACKUP_LEVEL } from '../../model/features.ts';
 
 /** The records of a snapshot that a command can read. Its backups must not stop at an upgrade. */
 export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array[] {
-  // No backup needs the flags of brokers, and released commands cannot read them.
-  const records = [...imageRecords({ ...image, degradedBrokers: new Map() })];
+  // No backup needs the flags of brokers or unclean epochs, and released commands cannot read them.
+  const records = [...imageRecords({ ...image, degradedBrokers: new Map() })].map((record) =>
+    record.type === 'partition' ? { ...record, uncleanEpoch: undefined } : record,
+  );
   return (maxLevel > BACKUP_LEVEL ? records : records.flatMap(atBackupLevel)).map(
     encodeMetadataRecord,
   );

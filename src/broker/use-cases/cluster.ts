@@ -13,9 +13,12 @@ import type { Refusal } from '../../model/refusal.ts';
 import type {
   BeginPartitionAnewRequest,
   BeginPartitionAnewResponse,
+  RefillReplicaRequest,
+  RefillReplicaResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { describeLogDirs, type LogDirDescription } from '../describe-logs.ts';
 import { describeReplicas, type ReplicasAnswer } from '../describe-replicas.ts';
+import { refillReplica } from '../refill-replica.ts';
 import { checkFeatureUpdates } from '../update-features.ts';
 import { onCluster, onTopic } from './rights.ts';
 import type { UseCaseTable } from './use-case.ts';
@@ -57,6 +60,7 @@ export interface ClusterUseCases {
   ): Promise<readonly ReassignedPartition[]>;
   /** Recreates a lost partition. It has the name of its gRPC call, so it needs no translation. */
   beginPartitionAnew(request: BeginPartitionAnewRequest): Promise<BeginPartitionAnewResponse>;
+  refillReplica(request: RefillReplicaRequest): Promise<RefillReplicaResponse>;
   unregisterBroker(nodeId: NodeId): Promise<void>;
   replaceBroker(nodeId: NodeId): Promise<void>;
   upgradeCluster(request: { readonly validateOnly: boolean }): Promise<UpgradedCluster>;
@@ -114,6 +118,11 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
     needs: alter,
     changes: ({ validateOnly, ...request }) => (validateOnly ? [] : [request]),
     run: ({ controller, caller }, request) => controller.beginPartitionAnew(request, caller),
+  },
+  refillReplica: {
+    needs: alter,
+    changes: ({ validateOnly, ...request }) => (validateOnly ? [] : [request]),
+    run: async ({ replicas }, request) => refillReplica(replicas, request),
   },
   unregisterBroker: {
     ...ofNode,

@@ -114,7 +114,7 @@ export function addPartition(program: Command, context: CommandContext): void {
     .argument('[PARTITION]', 'its number; all of the topic if there is none', wholeNumber(0))
     .option(
       '--unclean',
-      'give a leader to those that have none: records that only others have are lost',
+      'give a leader to those that have none or wait: records that only others have are lost',
     )
     .option('--yes', 'do not wait after a warning');
   addAdminOptions(elect).action((topic, partition, options) =>
@@ -144,9 +144,32 @@ export function addPartition(program: Command, context: CommandContext): void {
     }),
   );
 
+  addRefill(noun, context);
   addRecreate(noun.command('recreate'), context);
   // Scripts may use the name that the command had before.
   addRecreate(noun.command('begin-anew', { hidden: true }), context);
+}
+
+function addRefill(noun: Command, context: CommandContext): void {
+  const refill = noun
+    .command('refill')
+    .description('set aside a replica that conflicts with its leader, and copy it again')
+    .argument('<TOPIC>')
+    .argument('<PARTITION>', 'its number', wholeNumber(0))
+    .argument('<NODE-ID>', 'the node with that replica', wholeNumber(0))
+    .option('--dry-run', 'only say which records the leader lacks');
+  addAdminOptions(refill).action((topic, partition, nodeId, options) =>
+    withAdmin(context, options, async (admin, { signal }) => {
+      const { dryRun: validateOnly = false } = options;
+      const replica = { topic, partition, nodeId };
+      const lacking = await admin.refillReplica(replica, { signal, validateOnly });
+      const name = partitionName(replica);
+      return {
+        json: { ...replica, ...lacking },
+        text: `node ${nodeId} ${validateOnly ? 'would copy' : 'copies'} ${name} again; its old records, of which the leader lacks those from offset ${lacking.fromOffset} on, stay in the folder ${name}.*-stray until you remove it\n`,
+      };
+    }),
+  );
 }
 
 function addRecreate(command: Command, context: CommandContext): void {

@@ -2,6 +2,7 @@ import type { TopicPartition } from '../../model/ids.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ReplicaMethods } from '../api/admin-replicas.ts';
+import { argumentError } from '../errors.ts';
 import { topicName } from '../options.ts';
 import { type AdminCalls, checkedNodeId, outcome } from './admin-calls.ts';
 import { beginRebalance, cancelMoves, planRebalance } from './rebalance.ts';
@@ -65,6 +66,19 @@ export function replicaMethods(calls: AdminCalls, admin: Admin): ReplicaMethods 
       const { validateOnly = false } = options;
       const request = { topic: topicName(topic), partition, validateOnly };
       return await calls.call(adminMethods.beginPartitionAnew, request, options);
+    },
+
+    async refillReplica({ topic, partition, nodeId }, options = {}) {
+      calls.check('refillReplica', options, 'validateOnly');
+      const { validateOnly = false, ...given } = options;
+      const limits = { ...given, timeoutMs: given.timeoutMs ?? calls.timeoutMs };
+      const request = { topic: topicName(topic), partition, validateOnly };
+      const { brokers } = await admin.describeCluster(limits);
+      const ids = brokers.map((broker) => broker.nodeId);
+      if (!ids.includes(nodeId))
+        throw argumentError(`node ${nodeId} is not in service; these are: ${ids.join(', ')}`);
+      calls.channels.learn(brokers);
+      return await calls.channels.callNode(nodeId, adminMethods.refillReplica, request, limits);
     },
 
     async beginPartitionAnew(partition, options) {

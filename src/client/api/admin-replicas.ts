@@ -108,8 +108,8 @@ export interface ReplicaMethods {
    * Gives partitions their preferred leaders.
    *
    * @param partitions if empty, all partitions that need an election
-   * @param options `unclean` elects a leader for leaderless partitions. Records that only other
-   *   replicas have are lost
+   * @param options `unclean` elects a leader for partitions that have none, or whose leader waits
+   *   for another node. Records that only other replicas have are lost
    */
   electLeaders(
     partitions?: readonly TopicPartition[],
@@ -145,6 +145,17 @@ export interface ReplicaMethods {
     partition: TopicPartition,
     options?: CallOptions & ValidateOption,
   ): Promise<{ readonly replicaIds: readonly number[]; readonly lostIds: readonly number[] }>;
+
+  /**
+   * Repairs a replica that has stopped because its leader lacks acknowledged records. Its node sets
+   * the files aside, and copies the leader's log. Resolves when that has begun.
+   *
+   * @returns the records that the leader is known to lack; `toOffset` is exclusive
+   */
+  refillReplica(
+    replica: TopicPartition & { readonly nodeId: number },
+    options?: CallOptions & ValidateOption,
+  ): Promise<{ readonly fromOffset: number; readonly toOffset: number }>;
 
   /** @deprecated The older name of {@link recreatePartition}. */
   beginPartitionAnew(

@@ -141,7 +141,7 @@ export interface ControllerApi extends QuorumApi {
    */
   changeIsr(request: IsrRequest): Promise<readonly ProtocolError[]>;
   /**
-   * Ends leader epochs of a broker with truncated logs, in favour of replicas with more records.
+   * Ends leader epochs of a broker with unchecked logs, in favour of replicas with newer ones.
    */
   handOver(leader: NodeId, handOvers: readonly HandOver[]): Promise<void>;
   /** Reserves `count` producer ids for good, even after a crash, and returns the first. */
@@ -338,7 +338,7 @@ export const operations: {
       controller.plan(
         false,
         (plan) => handOver(plan, leader, all),
-        `broker ${leader} has lost the end of its logs, and other replicas have more`,
+        `broker ${leader} has returned from a crash, and other replicas have newer logs`,
       ),
   },
   allocateProducerIds: {

@@ -156,10 +156,11 @@ export const mappings: Mappings = {
       to: ([{ partitions, isUnclean, rankings = [] }]) => ({
         partitions,
         unclean: isUnclean,
-        rankings: rankings.map(({ topic, partition, replicas }) => ({
+        rankings: rankings.map(({ topic, partition, replicas, waitingEpoch }) => ({
           topic,
           partition,
           replicaIds: replicas,
+          waitingEpoch,
         })),
       }),
       from: ({ partitions, unclean, rankings }) => [

@@ -58,6 +58,7 @@ export async function registerNode(
   registration: BrokerRegistration,
 ): Promise<BrokerEpoch> {
   const { nodeId: id, directoryId } = registration;
+  await controller.beforeRegistration(registration);
   // A node that comes back with its disk just now would keep a vote that it is about to lose.
   await quorum.hasLeft(id);
   // First, because the registration deletes `lostAs`.

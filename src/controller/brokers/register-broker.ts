@@ -50,10 +50,14 @@ export function registerBroker(
   const lossy = new Set(lossyTopics);
   const hasLost = ({ topicId }: TopicImage): boolean => lossy.has(topicId);
   const record = recordOf(image, registration, epoch);
+  // A fenced broker has resigned already. To do it again would take it out of an in-sync set that
+  // it shares with the brokers that died with it.
+  const scope =
+    known?.state === 'fenced' ? { topics: [...image.topics.values()].filter(hasLost) } : {};
   const records =
     record.state === 'unfenced'
       ? [record, ...takeLeaderships(image, nodeId)]
-      : [...resignLeaderships(image, new Set([nodeId]), hasLost), record];
+      : [...resignLeaderships(image, new Set([nodeId]), hasLost, scope), record];
   return { records, response: epoch };
 }
 

@@ -1,17 +1,23 @@
 import type { Patience } from '../../env/patience.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
+import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { BrokerSessions } from './broker-sessions.ts';
+import { RollCall } from './roll-call.ts';
+
+type Process = Pick<BrokerImage, 'nodeId' | 'directoryId' | 'incarnationId'>;
+type Cause = 'silent' | 'gone' | 'outage';
 
 export interface SessionKeeperParts {
+  /** The broker of this process. */
+  readonly self?: Process;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly patience?: Patience;
   /** The committed metadata. */
   image(): MetadataImage;
   /** Rejects if this node is no longer the active controller. */
-  fence(ids: readonly NodeId[], cause: 'silent' | 'gone'): Promise<unknown>;
+  fence(ids: readonly NodeId[], cause: Cause): Promise<unknown>;
 }
 
 /** Fences the brokers that the active controller no longer hears from. */
@@ -21,6 +27,7 @@ export class SessionKeeper {
   readonly #sessions: BrokerSessions;
   /** One entry for each request whose response a broker waits for. */
   readonly #holds = new Set<{ readonly nodeId: NodeId }>();
+  #rollCall: RollCall | undefined;
   #isActive = false;
   #timer: Timer | null = null;
   #dueMs = 0;
@@ -35,6 +42,18 @@ export class SessionKeeper {
     this.#isActive = isActive;
     if (isActive) this.#sessions.begin(this.#parts.image(), this.#parts.clock.monotonicMs());
     this.#arm();
+    this.#rollCall?.cancel();
+    const { self } = this.#parts;
+    // Only a node that has restarted itself suspects an outage. Any other must fail over at once.
+    if (!isActive || self === undefined || !this.#hasRestarted(self)) return;
+    this.#rollCall = new RollCall(this.#parts.image(), (ids) => this.#fenceNow(ids, 'outage'));
+    this.gone(self.nodeId);
+  }
+
+  /** Resolves when a broker may register. That would fence its last process apart from others. */
+  async beforeRegistration(broker: Process): Promise<void> {
+    if (this.#rollCall?.isOpen && this.#hasRestarted(broker)) this.gone(broker.nodeId);
+    await this.#rollCall?.ended;
   }
 
   isAlive(nodeId: NodeId): boolean {
@@ -44,6 +63,7 @@ export class SessionKeeper {
   /** Records a registration, or a heartbeat that was accepted. */
   heard(nodeId: NodeId): void {
     this.#sessions.heard(nodeId, this.#parts.clock.monotonicMs());
+    this.#rollCall?.alive(nodeId);
     if (this.#timer === null) this.#arm();
   }
 
@@ -100,9 +120,19 @@ export class SessionKeeper {
     this.#arm();
   }
 
-  #fence(ids: readonly NodeId[], cause: 'silent' | 'gone'): void {
+  #hasRestarted({ nodeId, directoryId, incarnationId }: Process): boolean {
+    const known = this.#parts.image().brokers.get(nodeId);
+    return known?.directoryId === directoryId && known.incarnationId !== incarnationId;
+  }
+
+  #fence(ids: readonly NodeId[], cause: Cause): void {
     for (const id of ids) this.#sessions.end(id);
-    this.#parts.fence(ids, cause).catch(() => this.#notFenced(ids));
+    if (this.#rollCall?.isOpen) this.#rollCall.dead(ids);
+    else void this.#fenceNow(ids, cause);
+  }
+
+  async #fenceNow(ids: readonly NodeId[], cause: Cause): Promise<void> {
+    await this.#parts.fence(ids, cause).catch(() => this.#notFenced(ids));
   }
 
   /**

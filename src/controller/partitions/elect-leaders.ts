@@ -25,6 +25,8 @@ export interface ElectionRequest {
 export interface Ranking extends TopicPartition {
   /** All candidates, the one with the most records first. */
   readonly replicas: readonly NodeId[];
+  /** Set if the partition has a leader, which waits for a witness in this leader epoch. */
+  readonly waitingEpoch?: number | undefined;
 }
 
 export interface ElectedLeader {
@@ -61,21 +63,24 @@ export function electPreferred(
 }
 
 /**
- * The replicas that could lead a partition without a leader. One that is in sync and in service is
- * not among them: it must be unreadable, or it would lead.
+ * The replicas that an unclean election can choose. Without a leader, one that is in sync and in
+ * service is not among them: it must be unreadable, or it would lead.
  */
 export const uncleanCandidates = (
   { brokers }: MetadataImage,
-  { replicas, isr }: PartitionImage,
-): NodeId[] => replicas.filter((node) => isActive(brokers.get(node)) && !isr.includes(node));
+  { replicas, isr, leader }: PartitionImage,
+): NodeId[] =>
+  replicas.filter(
+    (node) => isActive(brokers.get(node)) && (leader !== null || !isr.includes(node)),
+  );
 
-/** Elects preferred leaders, or if `isUnclean` a leader for partitions without one. */
+/** Elects preferred leaders, or if `isUnclean` a leader for partitions that nobody serves. */
 export function electLeaders(
   plan: ChangePlan,
   { partitions, isUnclean, rankings = [] }: ElectionRequest,
 ): ElectedLeader[] {
   const asked = partitions.length > 0 ? partitions : allPartitions(plan.image);
-  const ranked = new Map(rankings.map((each) => [partitionName(each), each.replicas]));
+  const ranked = new Map(rankings.map((each) => [partitionName(each), each]));
   const elected = asked.map(({ topic, partition }) => {
     const error = elect(
       plan,
@@ -102,7 +107,7 @@ function elect(
   name: string,
   index: number,
   isUnclean: boolean,
-  ranking: readonly NodeId[] | undefined,
+  ranking: Ranking | undefined,
 ): Refusal | null {
   const { image } = plan;
   const topic = topicByName(image, name);
@@ -115,7 +120,8 @@ function elect(
   const shown = partitionName({ topic: name, partition: index });
   const isInService = (node: NodeId): boolean => isActive(image.brokers.get(node));
   const preferred = replicas[0]!;
-  if (isUnclean ? leader !== null : leader === preferred) {
+  const isServed = leader !== null && ranking?.waitingEpoch !== partition.leaderEpoch;
+  if (isUnclean ? isServed : leader === preferred) {
     return refuse('ELECTION_NOT_NEEDED', `${shown} is led by broker ${leader}`);
   }
   if (isUnclean) {
@@ -124,14 +130,14 @@ function elect(
       const detail = `${shown} has replicas on the brokers ${replicas.join(', ')}, and none of them is in service${replicas.some(isInService) ? ' with a readable log' : ''}`;
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
-    const ranked = ranking ?? candidates.slice(0, 1);
+    const ranked = ranking?.replicas ?? candidates.slice(0, 1);
     const next = ranked[0]!;
     if (!candidates.includes(next) || !candidates.every((node) => ranked.includes(node))) {
       const detail = `not all of the brokers ${candidates.join(', ')} have said how many records of ${shown} they have; ask again`;
       return refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
     }
-    const lost = new Set(replicas);
-    return plan.add([changePartition(image, topic, index, { isr: [next], leader: next, lost })!]);
+    const wanted = { isr: [next], leader: next, lost: new Set(replicas), isUnclean };
+    return plan.add([changePartition(image, topic, index, wanted)!]);
   }
   if (!isr.includes(preferred) || !isInService(preferred)) {
     const detail = `${shown} cannot be led by broker ${preferred}, which is not in sync`;

@@ -5,7 +5,7 @@ import type { ChangePlan } from '../change-plan.ts';
 import { changePartition } from './partition-changes.ts';
 
 /**
- * Lets replicas lead in place of a leader that has truncated its log and found theirs longer. The
+ * Lets replicas lead in place of an unchecked leader that has found their logs newer. The
  * leader epoch also ends if the successor is gone. The leader may then lead itself, as no late
  * request can depose it any more.
  */

@@ -1,4 +1,5 @@
 import {
+  hasEpochMarkers,
   isActive,
   type MetadataImage,
   type PartitionImage,
@@ -17,6 +18,8 @@ export interface WantedLeadership {
   readonly isNewIncarnation?: boolean;
   /** Replicas that may have lost records. What they once had does not let them lead. */
   readonly lost?: ReadonlySet<NodeId> | undefined;
+  /** The records that the leader lacks are given up. */
+  readonly isUnclean?: boolean;
   /** Missing if the replicas stay the same, or a move continues. */
   readonly assignment?: ReplicaAssignment;
 }
@@ -74,6 +77,7 @@ export function changePartition(
     leaderEpoch: needsNewEpoch ? leaderEpoch(before.leaderEpoch + 1) : before.leaderEpoch,
     partitionEpoch: before.partitionEpoch + 1,
     ...(assignment === undefined ? {} : { assignment }),
+    ...(wanted.isUnclean && hasEpochMarkers(image) && { isUnclean: true }),
   };
 }
 
@@ -108,9 +112,12 @@ export function resignLeaderships(
   image: MetadataImage,
   gone: ReadonlySet<NodeId>,
   hasLost: (topic: TopicImage) => boolean = () => false,
+  scope: ChangeScope = {},
 ): PartitionChangeRecord[] {
-  return changeEach(image, (topic, partition) =>
-    withoutNodes(image, partition, gone, () => hasLost(topic)),
+  return changeEach(
+    image,
+    (topic, partition) => withoutNodes(image, partition, gone, () => hasLost(topic)),
+    scope,
   );
 }
 

@@ -63,7 +63,7 @@ export function recreatePartition(
     );
   }
   const assignment = { replicas: chosen, adding: [], removing: [] };
-  const wanted = { isr: chosen, leader: first, assignment };
+  const wanted = { isr: chosen, leader: first, assignment, isUnclean: true };
   const refusal = plan.add([changePartition(image, topic, index, wanted)!]);
   if (refusal !== null) throw new ApiError(refusal.error, refusal.detail);
   return { replicaIds: chosen, lostIds: lost };

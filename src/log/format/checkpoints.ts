@@ -10,7 +10,7 @@ import {
 } from '../../model/ids.ts';
 import { decodeChecked, encodeChecked } from './checked-file.ts';
 import type { JournalPoint } from './journal-format.ts';
-import { decodeEpochs, type EpochStart, encodeEpochs } from './leader-epochs.ts';
+import { decodeEpochStart, decodeEpochs, type EpochStart, encodeEpochs } from './leader-epochs.ts';
 
 /** Everything of a log before this point is durable. */
 export interface DurablePoint {
@@ -77,6 +77,16 @@ export interface LogCheckpoint extends DurablePoint {
   readonly totalBytes: number;
   /** The leader epochs that begin at or below `endOffset`. */
   readonly epochs: readonly EpochStart[];
+  /** See `Log.markEpoch`. */
+  readonly marker?: EpochStart | undefined;
+}
+
+/** What a broker that stops cleanly leaves for its next start. */
+export interface CleanStop {
+  /** If the broker has served in a later epoch, this disk is an older copy. */
+  readonly brokerEpoch: number;
+  /** The replicas that may still lack acknowledged records, by `idOf`. */
+  readonly unchecked: readonly string[];
 }
 
 /** The first offset that the segments must have. */
@@ -92,6 +102,8 @@ export interface Checkpoints {
   readonly journal: JournalPoint;
   /** The topics that may lack acknowledged records after a crash. */
   readonly unsyncedTopics: readonly TopicId[];
+  /** Only the last checkpoints of a process have it. */
+  readonly cleanStop?: CleanStop | undefined;
 }
 
 /**
@@ -105,6 +117,8 @@ export interface Checkpoints {
  *     | optional, 1 i8: the journal's part stays while this file names it
  *     | optional, parts of the journal that must exist i32, their numbers i64
  *     | optional, for each log: evicted to i64
+ *     | optional, for each log: epoch of its marker i32 (-1 = none), offset of the marker i64
+ *     | optional, a clean stop: broker epoch i64, unchecked replicas i32, of each: length i16, id
  *     a log: topic length i16, topic, partition i32, topic id (22 characters),
  *     log start i64, end offset i64, segment base i64, position i32, finished before i64,
  *     offset entries i32, their CRC-32C u32, time entries i32, their CRC-32C u32,
@@ -119,6 +133,7 @@ export function encodeCheckpoints(
   checkpoints: readonly LogCheckpoint[],
   journal: JournalPoint,
   unsyncedTopics: readonly TopicId[] = [],
+  cleanStop?: CleanStop,
 ): Uint8Array {
   const out = new ByteWriter(20 + checkpoints.length * 2 * MIN_ENTRY_BYTES);
   out.int32(checkpoints.length);
@@ -142,9 +157,22 @@ export function encodeCheckpoints(
   out.int8(1);
   out.int32(journal.parts.length);
   for (const number of journal.parts) out.int64(number);
-  if (checkpoints.some(({ evictedTo }) => evictedTo !== undefined))
-    for (const { evictedTo = 0 } of checkpoints) out.int64(evictedTo);
+  for (const { evictedTo = 0 } of checkpoints) out.int64(evictedTo);
+  for (const { marker } of checkpoints) {
+    out.int32(marker?.epoch ?? -1);
+    out.int64(marker?.startOffset ?? 0);
+  }
+  if (cleanStop !== undefined) encodeCleanStop(out, cleanStop);
   return encodeChecked(MAGIC, VERSION, out.toBytes());
+}
+
+function encodeCleanStop(out: ByteWriter, { brokerEpoch, unchecked }: CleanStop): void {
+  out.int64(brokerEpoch);
+  out.int32(unchecked.length);
+  for (const id of unchecked) {
+    out.int16(id.length);
+    out.utf8(id);
+  }
 }
 
 function encodeCheckpoint(out: ByteWriter, checkpoint: LogCheckpoint): void {
@@ -199,8 +227,21 @@ export function decodeCheckpoints(bytes: Uint8Array): Checkpoints {
     const evictedTo = corruptIfBroken(() => offset(reader.int64()));
     if (evictedTo > 0) logs.set(name, { ...log, evictedTo });
   }
-  return { logs, journal: { ...point, parts }, unsyncedTopics };
+  for (const [name, log] of reader.remaining === 0 ? [] : logs) {
+    const marker = corruptIfBroken(() => decodeEpochStart(reader));
+    if (marker.epoch >= 0) logs.set(name, { ...log, marker });
+  }
+  const cleanStop =
+    reader.remaining === 0 ? undefined : corruptIfBroken(() => decodeCleanStop(reader));
+  return { logs, journal: { ...point, parts }, unsyncedTopics, cleanStop };
 }
+
+const decodeCleanStop = (reader: ByteReader): CleanStop => ({
+  brokerEpoch: reader.int64(),
+  unchecked: Array.from({ length: reader.count(reader.int32(), TOPIC_ID_BYTES) }, () =>
+    reader.utf8(reader.int16()),
+  ),
+});
 
 function decodeParts(reader: ByteReader, point: Omit<JournalPoint, 'parts'>): number[] {
   // The first versions removed a part while the checkpoints still named it.

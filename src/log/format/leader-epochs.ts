@@ -110,7 +110,9 @@ export function encodeEpochs(out: ByteWriter, epochs: readonly EpochStart[]): vo
 }
 
 export const decodeEpochs = (reader: ByteReader): EpochStart[] =>
-  Array.from({ length: reader.count(reader.int32(), 12) }, () => ({
-    epoch: leaderEpoch(reader.int32()),
-    startOffset: offset(reader.int64()),
-  }));
+  Array.from({ length: reader.count(reader.int32(), 12) }, () => decodeEpochStart(reader));
+
+export const decodeEpochStart = (reader: ByteReader): EpochStart => ({
+  epoch: leaderEpoch(reader.int32()),
+  startOffset: offset(reader.int64()),
+});

@@ -3,7 +3,7 @@ import { offset, partitionName, type TopicId, type TopicPartition } from '../../
 import { BadSectorError } from '../disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
 import type { RetiredFolders } from '../disk/retired-folders.ts';
-import type { LogCheckpoint } from '../format/checkpoints.ts';
+import type { CleanStop, LogCheckpoint } from '../format/checkpoints.ts';
 import { parseFolder, retiredFolder } from '../format/file-names.ts';
 import { idOf, type LogIdentity, logIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
@@ -26,6 +26,9 @@ import { ALL_LOGS, TruncatedTails } from './truncated-tails.ts';
 
 const GIVEN_UP =
   'the commit journal is given up: acknowledged records may be lost, unless another replica has them';
+
+/** It vouches for no broker epoch. A process that stops before it registers passes it on. */
+const CRASHED: CleanStop = { brokerEpoch: -1, unchecked: [] };
 
 /** Tells the loader which topics exist. */
 export interface LoaderOwner {
@@ -52,6 +55,8 @@ export interface LoadedDirectory {
   /** Topics that may have lost acknowledged records when an earlier process crashed. */
   readonly lossyTopics: readonly TopicId[];
   readonly truncatedTails: TruncatedTails;
+  /** See `LogDirectory.cleanStop`. */
+  readonly cleanStop: CleanStop | undefined;
   readonly nextJournalNumber: number;
   readonly scannedBytes: number;
   /** Removes the old journal and the deleted folders. The new checkpoints must be durable first. */
@@ -100,7 +105,9 @@ export class LogLoader {
       logs: checkpoints,
       journal: journaled,
       unsyncedTopics,
+      cleanStop,
     } = await readCheckpoints(files, path);
+    const areAllClean = checkpoints.size > 0 && checkpoints.values().every((log) => log.isClean);
     const journal = await readJournal(files, path, journaled);
     if (journal.torn !== null)
       this.#reporter.warn(journal.torn, journal.isGivenUp ? GIVEN_UP : TORN_TAIL);
@@ -118,7 +125,10 @@ export class LogLoader {
       if (folder?.kind === 'deleted') this.#retired.removeLater(name);
       if (folder?.kind === 'damaged') this.#retired.keepDamaged(name, folder.id);
       if (folder?.kind === 'stray') {
-        this.#reporter.warn({ folder: name }, 'a folder of an unknown topic was set aside before');
+        this.#reporter.warn(
+          { folder: name },
+          'a folder was set aside before; remove it when it is no longer needed',
+        );
       }
     }
     const progress = new RecoveryProgress(folders.length, clock, this.#reporter, (state) =>
@@ -149,6 +159,7 @@ export class LogLoader {
     return {
       lossyTopics: unsyncedTopics,
       truncatedTails: this.#truncatedTails,
+      cleanStop: cleanStop ?? (areAllClean ? undefined : CRASHED),
       nextJournalNumber: journal.nextNumber,
       scannedBytes: progress.state.scannedBytes,
       cleanUp: () => {

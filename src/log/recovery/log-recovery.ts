@@ -13,7 +13,7 @@ import { type DurablePoint, type LogCheckpoint, localStartOf } from '../format/c
 import { decodeEvictedPart, EVICTED_FILE } from '../format/evicted-part.ts';
 import { offsetFile, offsetsOf, parseOffsetFile } from '../format/file-names.ts';
 import type { JournalWrite } from '../format/journal-format.ts';
-import { LeaderEpochs } from '../format/leader-epochs.ts';
+import { type EpochStart, LeaderEpochs } from '../format/leader-epochs.ts';
 import { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { LogReports } from '../log-reports.ts';
 import { readIndexFiles, saveIndexes } from '../segment/index-files.ts';
@@ -31,6 +31,8 @@ export interface RecoveredLog {
   /** See `LogCheckpoint`; 0 if the log has evicted nothing. */
   readonly evictedTo: Offset;
   readonly epochs: LeaderEpochs;
+  /** See `Log.markEpoch`. */
+  readonly marker?: EpochStart | undefined;
   readonly derived: DerivedStates;
   /** `null` if there are no segments. */
   readonly durable: DurablePoint | null;
@@ -455,6 +457,8 @@ class Recovery {
       evictedTo: this.#evictedTo,
       logStartOffset: this.#logStartOffset,
       epochs: this.#epochs,
+      // A shorter log could reach the marker again with other records.
+      marker: checkpoint?.marker?.startOffset === endOffset ? checkpoint.marker : undefined,
       derived: this.#settings.derived,
       durable,
       uncheckedBefore:

@@ -13,8 +13,8 @@ const NAMES_MAX = 100;
 
 /**
  * The logs that may have lost acknowledged records at their end. Recovery cannot tell a torn write
- * from damage in the newest bytes, and a folder at a new address may be an older copy. The file
- * `cut-tails` has one partition name a line.
+ * from damage in the newest bytes. The file `cut-tails` has one partition name a line. Versions
+ * before 0.4.0 compare only these logs with other replicas, so an upgrade and a rollback need it.
  */
 export class TruncatedTails {
   readonly #files: FileSystem;

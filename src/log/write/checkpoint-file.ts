@@ -103,8 +103,8 @@ export class CheckpointFile {
   #write(): Promise<void> {
     const { directory } = this.#settings;
     return this.#health.guard(() => {
-      const { logs, journal, unsyncedTopics } = this.#source.collect();
-      const bytes = encodeCheckpoints(logs, journal, unsyncedTopics);
+      const { logs, journal, unsyncedTopics, cleanStop } = this.#source.collect();
+      const bytes = encodeCheckpoints(logs, journal, unsyncedTopics, cleanStop);
       return replaceFile(this.#files, directory, CHECKPOINT_FILE, bytes);
     });
   }

@@ -188,6 +188,9 @@ export class LogTrimmer {
     segment.savedTimeEntries = Math.min(segment.savedTimeEntries, indexes.times.count);
     segment.indexCheckpoint = NO_INDEX;
     const { position, baseOffset: endOffset } = batch;
+    // The first removed record may have stood in for the marker of its epoch.
+    state.marker = { epoch: state.epochs.epochAt(endOffset), startOffset: endOffset };
+    state.highWatermark = offset(Math.min(state.highWatermark, endOffset));
     // Changed together with the durable end, as the checkpoints contain the epochs below it.
     state.epochs.truncateFromEnd(endOffset);
     const isCheckpointBeyond = state.durable !== null && state.durable.endOffset > endOffset;
@@ -255,6 +258,7 @@ export class LogTrimmer {
     state.flushedOffset = endOffset;
     state.journaledOffset = endOffset;
     state.highWatermark = endOffset;
+    state.marker = undefined;
     state.tail.clear();
     state.tail.written(endOffset);
     state.durable &&= { endOffset, segmentBase: endOffset, position: 0 };

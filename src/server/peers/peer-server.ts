@@ -22,7 +22,6 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { FormedCluster, KnownLeader } from '../../quorum/bootstrap/bootstrap.ts';
 import { Bootstrap } from '../../quorum/bootstrap/bootstrap-driver.ts';
-import { hasMoved } from '../../quorum/bootstrap/copy-check.ts';
 import { lostDisk } from '../../quorum/bootstrap/lost-disk.ts';
 import type { MetadataQuorum } from '../../quorum/metadata-quorum.ts';
 import { PEER_MESSAGE_BYTES_MAX } from '../../quorum/peers/peer-frames.ts';
@@ -179,6 +178,10 @@ export class PeerServer {
     return this.#address;
   }
 
+  get incarnationId(): string {
+    return this.#options.incarnationId;
+  }
+
   get connectionCount(): number {
     return this.#listener?.connectionCount ?? 0;
   }
@@ -275,7 +278,6 @@ export class PeerServer {
     await this.#guard.check(quorum.storage.hardState.last.index);
     // A start that was given up leaves the guard without answers, which must not count as a pass.
     this.#bootstrap.throwIfClosed();
-    if (hasMoved(where)) await this.#data.noteMove();
   }
 
   /** Takes part in the quorum, whose log `replica` follows. */

@@ -12,7 +12,6 @@ import {
 import { CHECKPOINT_FILE, IDENTITY_FILE } from '../../log/format/file-names.ts';
 import { logSettings } from '../../log/log-config.ts';
 import { LogDirectory, type LogDirectoryOwner } from '../../log/log-directory.ts';
-import { ALL_LOGS, TruncatedTails } from '../../log/recovery/truncated-tails.ts';
 import type { BrokerImage } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import { REPLACE_OR_RESTORE } from '../../model/damage-advice.ts';
@@ -179,16 +178,6 @@ export class DataDirectory {
     const { directoryId } = this.#identity;
     const { path } = this.#options;
     await refuseOlderCopy(path, known, { directoryId, lastEpoch }, this.#env.files);
-  }
-
-  /**
-   * A folder at a new address may be a copy that lacks the newest records. Call this before
-   * `openLogs`.
-   */
-  async noteMove(): Promise<void> {
-    const { files } = this.#env;
-    const cuts = await TruncatedTails.open(files, this.path, await files.list(this.path));
-    await cuts.note(ALL_LOGS);
   }
 
   /** Opens and recovers all logs. */

@@ -3,8 +3,8 @@ import type { DiskFault } from '../env/disk-faults.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { FaultKind, PlannedFault } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
-import { SickNodes } from './sick-nodes.ts';
 import { snapshotLogs } from './older-disk.ts';
+import { SickNodes } from './sick-nodes.ts';
 
 /**
  * How long what is broken stays so: too short to be noticed, or long enough for others to take

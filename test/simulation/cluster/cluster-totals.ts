@@ -16,7 +16,7 @@ const NEEDED: readonly string[] = [
   'copies refused',
   'copies that served apart',
   'unclean elections',
-  'a replica that has cut its tail lets a longer one lead',
+  'an unchecked replica lets a newer one lead',
   'topics undeleted',
   'topics undeleted under another name',
   'names of deleted topics taken',

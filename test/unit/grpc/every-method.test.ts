@@ -105,6 +105,7 @@ const rows: readonly Row[] = [
   [a.unregisterBroker, 'CLUSTER', node],
   [a.beginPartitionAnew, 'CLUSTER', (n) => at(n.topic)],
   [a.listBrokerProblems, 'open'],
+  [a.refillReplica, 'CLUSTER', (n) => at(n.topic)],
   [a.describeTiers, 'open'],
   [a.verifyTier, 'CLUSTER', (n) => at(n.topic)],
   [a.adoptBucket, 'CLUSTER'],

@@ -55,7 +55,7 @@ export class ManagerWorld {
   }
 
   start(): void {
-    this.manager.start(this.metadata.broker(1).brokerEpoch, this.metadata.image);
+    this.manager.start(this.metadata.broker(1).brokerEpoch, this.metadata.image, -1);
   }
 
   /** What the metadata say now is carried out. */

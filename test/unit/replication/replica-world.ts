@@ -88,6 +88,7 @@ export class ReplicaWorld {
       isr: isr?.map(nodeId) ?? replicas,
       partitionEpoch: ++this.#partitionEpoch,
       minInSync,
+      hasMarkers: true,
     };
     for (const { id, partition, network, logs } of this.replicas.values()) {
       if (told?.includes(id) === false || !logs.machine.incarnation.isAlive) continue;

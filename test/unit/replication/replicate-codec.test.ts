@@ -14,6 +14,7 @@ const count = fc.oneof(int32, fc.maxSafeInteger().map(Math.abs), fc.constantFrom
 const epoch = int32.map((value) => leaderEpoch(value - 1));
 const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length });
 const offsets = {
+  hasMarker: fc.boolean(),
   flushedOffset: count.map(offset),
   logStartOffset: count.map(offset),
 };
@@ -54,6 +55,7 @@ const push = fc.record({
   errorCode: int32,
   divergence: fc.option(fc.record({ epoch, endOffset: count.map(offset) }), { nil: undefined }),
   hasClaimedTimes: fc.boolean(),
+  markerOffset: count.map(offset),
 });
 const responses = fc.record({ pushes: fc.array(push, { maxLength: 4 }), round });
 

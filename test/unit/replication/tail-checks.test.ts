@@ -53,7 +53,7 @@ test.for(['1', '2'])(
     await start(IDS);
     expect(await send()).toBe(3);
     // Otherwise an eligible replica may be elected first.
-    if (minimum === '1') expect(said('lets a longer one lead')).toBe(true);
+    if (minimum === '1') expect(said('lets a newer one lead')).toBe(true);
     await cluster.pass(2_000);
     expect(hasNote()).toBe(false);
   },
@@ -74,18 +74,16 @@ test('the cut is remembered through another crash', async () => {
   expect(await send()).toBe(3);
 });
 
-test('without another report it leads after 30 s, and says what may be lost', async () => {
-  const { cluster, start, send, leader, others, damage, said } = await written('1');
+test('without another report it does not lead', async () => {
+  const { cluster, start, leader, others, damage } = await written('1');
   await damage();
   cluster
     .node(others[0])
     .machine.disk.plan({ operation: 'open', path: /t-0/, isStuck: true, times: Infinity });
   void cluster.start(others[0], SETTINGS);
   await start([leader]);
-  await cluster.pass(29_000);
+  await cluster.pass(40_000);
   expect(cluster.node(leader).server.readiness.unservedPartitions).toEqual(['t-0']);
-  expect(await send()).toBe(1);
-  expect(said('acknowledged records may be lost')).toBe(true);
 });
 
 test('a replica that was emptied after its report does not become the successor', async () => {
@@ -127,7 +125,7 @@ test('a broker tells where its log ends only in the leader epoch of the question
   expect(await ask(...Array(1_000).fill(1), 0)).toEqual([]);
 });
 
-test('a new leader epoch has its own 30 s to wait for reports', async () => {
+test('a new leader epoch waits for reports again', async () => {
   const { cluster, client, start, send, leader, others, damage } = await written('1');
   const [moved, late] = others;
   await damage();
@@ -163,9 +161,10 @@ test('a node whose journal is given up as the manual says lets another replica l
 test.for([
   [0, 1],
   [1, 0],
-])('two nodes that have cut their tails wait for the third (order %i, %i)', async (order) => {
-  const { cluster, start, send, leader, others } = await written('2');
+])('the third node keeps what two others have cut (order %i, %i)', async (order) => {
+  const { cluster, start, leader, others } = await written('2');
   const [follower, whole] = others;
+  await cluster.pass(100);
   await cluster.stop(whole);
   const cut = order.map((at) => [leader, follower][at]);
   for (const id of cut) cluster.crash(id);
@@ -176,7 +175,9 @@ test.for([
   await start(cut);
   await cluster.pass(10_000);
   await start([whole]);
-  expect(await send()).toBe(3);
+  await cluster.pass(2_000);
+  const replica = cluster.node(whole).server.broker.services.replicas.partition('t', 0);
+  expect([replica.log.logEndOffset, replica.follower.conflict]).toEqual([3, { from: 1, to: 3 }]);
 });
 
 test('a former leader with a longer log of an older epoch does not become the successor', async () => {
@@ -193,7 +194,8 @@ test('a former leader with a longer log of an older epoch does not become the su
   cluster.crash(leader);
   rotFile(cluster.node(leader).machine.disk.state, SEGMENT, {
     type: 'flip',
-    position: 100,
+    // In the last record, as the marker has put the others below the checkpoint.
+    position: 250,
     bit: 0,
   });
   await start(IDS);

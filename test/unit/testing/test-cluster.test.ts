@@ -42,7 +42,9 @@ test('records outlive a killed leader, an isolated one, and the death of all', a
   for (const id of [1, 2, 3]) await cluster.kill(id);
   await expect(cluster.leaderOf('t', 0)).rejects.toThrow('most nodes are killed or isolated');
   // The first one has no majority, and is killed once more while it waits for one.
-  for (const id of [1, 1, 2, 3]) await cluster.restart(id);
+  for (const id of [1, 1, 2]) await cluster.restart(id);
+  await expect(cluster.leaderOf('t', 0)).rejects.toThrow('compare its log with node 3');
+  await cluster.restart(3);
   await send(5);
   expect(await read(client)).toEqual([1, 2, 3, 4, 5]);
   expect(cluster.addresses).toEqual(addresses);

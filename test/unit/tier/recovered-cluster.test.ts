@@ -76,7 +76,7 @@ test('a follower keeps its evicted records when the whole pointer is forgotten',
 test('a follower keeps its evicted records when the leader has missed a deletion', async () => {
   const world = await recovered(
     {},
-    async ({ fill, disturb, pass, run, lead, replica }) => {
+    async ({ fill, disturb, pass, run, lead, replica, servers }) => {
       disturb(/^1 get .*chunk$/, { loses: 'request' });
       await fill(60);
       await lead(2, [1, 2]);
@@ -84,6 +84,8 @@ test('a follower keeps its evicted records when the leader has missed a deletion
       replica(1).log.advanceLogStart = () => new Promise(() => {});
       await run(replica(2).log.advanceLogStart(40));
       await pass(SWEPT_MS);
+      // After a crash it would take over the log start of node 2.
+      await servers.stop(1);
     },
     ({ pass }) => pass(SWEPT_MS),
   );

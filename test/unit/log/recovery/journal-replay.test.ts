@@ -345,8 +345,8 @@ describe('a missing journal', () => {
     });
 
   it.each([
-    ['is no damage if the checkpoints are of a version that removed it early', 13, true],
-    ['is refused if the checkpoints are of a version that named one part', 12, false],
+    ['is no damage if the checkpoints are of a version that removed it early', 33, true],
+    ['is refused if the checkpoints are of a version that named one part', 32, false],
   ])('%s', async (_, byBytes, opens) => {
     const world = await journaled();
     world.crash('power');

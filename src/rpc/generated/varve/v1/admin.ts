@@ -533,6 +533,17 @@ export interface BeginPartitionAnewResponse {
   readonly lostIds: readonly number[];
 }
 
+export interface RefillReplicaRequest {
+  readonly topic: string;
+  readonly partition: number;
+  readonly validateOnly: boolean;
+}
+
+export interface RefillReplicaResponse {
+  readonly fromOffset: number;
+  readonly toOffset: number;
+}
+
 export interface UpgradeClusterRequest {
   readonly validateOnly: boolean;
 }
@@ -933,6 +944,7 @@ export interface AdminService {
   transferLeadership(request: TransferLeadershipRequest): Promise<TransferLeadershipResponse>;
   replaceBroker(request: ReplaceBrokerRequest): Promise<ReplaceBrokerResponse>;
   beginPartitionAnew(request: BeginPartitionAnewRequest): Promise<BeginPartitionAnewResponse>;
+  refillReplica(request: RefillReplicaRequest): Promise<RefillReplicaResponse>;
   describeTiers(request: DescribeTiersRequest): Promise<DescribeTiersResponse>;
   verifyTier(request: VerifyTierRequest): Promise<VerifyTierResponse>;
   adoptBucket(request: AdoptBucketRequest): Promise<AdoptBucketResponse>;

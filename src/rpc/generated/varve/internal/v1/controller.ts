@@ -284,6 +284,7 @@ export interface ElectLeadersRequest_Ranking {
   readonly topic: string;
   readonly partition: number;
   readonly replicaIds: readonly number[];
+  readonly waitingEpoch?: number | undefined;
 }
 
 export interface PartitionName {

@@ -1,0 +1,241 @@
+import { expect, test } from 'vitest';
+import { openClient } from '../../../src/client/client.ts';
+import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
+import { snapshotLogs } from '../cluster/older-disk.ts';
+
+const REPLICAS = [1, 2, 3];
+const PARTITION = { topic: 't', partition: 0 };
+
+/**
+ * A partition with the record `first` on nodes 1, 2 and 3, led by node 1. By default node 4 is the
+ * only voter, so that the metadata follow each step.
+ */
+async function written({ voters = [4], configs = {}, seed = 1 } = {}) {
+  const cluster = new ServerCluster(seed, voters);
+  const ids = [...new Set([...voters, ...REPLICAS])];
+  const settle = () => cluster.pass(3_000);
+  const start = async (...some) => {
+    const settings = { 'leader.imbalance.check.interval.ms': '1h' };
+    await cluster.run(Promise.all(some.map((id) => cluster.start(id, settings))));
+    await settle();
+  };
+  await start(...ids);
+  const brokers = ids.map((id) => `${hostOf(id)}:9095`);
+  const { clients, transport } = cluster;
+  const client = await cluster.run(openClient({ brokers }, { env: clients.env, transport }));
+  const admin = client.admin();
+  await cluster.run(admin.createTopic({ name: 't', partitionCount: 1, configs }));
+  await cluster.run(
+    admin.reassignPartitions({ partitions: [{ ...PARTITION, replicaIds: REPLICAS }] }),
+  );
+  await settle();
+  await cluster.run(admin.electLeaders());
+  const diskOf = (id) => cluster.node(id).machine.disk.state;
+  const replica = (id) => cluster.node(id).server.broker.services.replicas.partition('t', 0);
+  const world = {
+    cluster,
+    admin,
+    start,
+    settle,
+    replica,
+    folder: (id) => diskOf(id).tree.find(DATA_DIR, 'test'),
+    snapshot: (id) => snapshotLogs(diskOf(id)),
+    /** One after the other, each after the controller has noticed the last. */
+    async crash(...some) {
+      for (const id of some) {
+        cluster.crash(id, 'power');
+        await settle();
+      }
+    },
+    async send(value, acks = 'all') {
+      const producer = client.producer({ value: 'string', idempotent: false, acks });
+      await cluster.run(producer.send({ topic: 't', value: `<${value}>` }));
+      await settle();
+    },
+    /** What readers get from the leader; undefined if nobody leads. */
+    async values() {
+      const leader = REPLICAS.find((id) => cluster.node(id).server && replica(id).isLed);
+      if (leader === undefined) return undefined;
+      const { log } = replica(leader);
+      let text = '';
+      for (let from = log.logStartOffset; from < log.highWatermark; ) {
+        const read = await cluster.run(Promise.resolve(log.read(from, 1, log.highWatermark)));
+        text += Buffer.concat(read.batches).toString('latin1');
+        from = read.nextOffset;
+      }
+      return text.match(/(?<=<)\w+(?=>)/g) ?? [];
+    },
+    async electUnclean() {
+      const [{ error }] = await cluster.run(admin.electLeaders([PARTITION], { unclean: true }));
+      await settle();
+      return error?.code;
+    },
+    problems: async () => (await cluster.run(admin.checkHealth())).problems,
+  };
+  await world.send('first');
+  return world;
+}
+
+/** Only node 2, which is down, has the record `second`. Node 1 has lost it, and node 3 is stale. */
+async function waiting(options) {
+  const world = await written(options);
+  await world.crash(3);
+  const rollBack = world.snapshot(1);
+  await world.send('second');
+  await world.crash(2, 1);
+  rollBack();
+  await world.start(1, 3);
+  return world;
+}
+
+test('an older disk and a stale replica wait for the third, however long', async () => {
+  const { cluster, start, values, problems } = await waiting();
+  await cluster.pass(40_000);
+  expect(await values()).toBeUndefined();
+  expect((await problems()).find(({ kind }) => kind === 'partition-waiting')).toMatchObject({
+    nodeIds: [2],
+    nextStep: expect.stringContaining('varve partition elect t 0 --unclean'),
+  });
+  await start(2);
+  expect(await values()).toEqual(['first', 'second']);
+  expect(await problems()).toEqual([]);
+});
+
+test('a clean stop does not count as a check', async () => {
+  const { cluster, start, values } = await waiting();
+  await cluster.stop(1);
+  await start(1);
+  expect(await values()).toBeUndefined();
+});
+
+test('an unclean election ends the wait, also for the only replica in service', async () => {
+  const { crash, electUnclean, values } = await waiting();
+  await crash(3);
+  expect(await electUnclean()).toBeUndefined();
+  expect(await values()).toEqual(['first']);
+  expect(await electUnclean()).toBe('ELECTION_NOT_NEEDED');
+});
+
+test("the topic's setting ends the wait", async () => {
+  const { cluster, values } = await waiting({
+    configs: { 'unclean.leader.election.enable': true },
+  });
+  await cluster.pass(10_000);
+  expect(await values()).toEqual(['first']);
+});
+
+test('a follower that sleeps through an unclean and a clean election truncates', async () => {
+  const { crash, start, send, electUnclean, values, problems } = await waiting();
+  await electUnclean();
+  await send('other');
+  await crash(1);
+  await start(1, 2);
+  expect(await values()).toEqual(['first', 'other']);
+  expect(await problems()).toEqual([]);
+});
+
+test.for([
+  [1, 2],
+  [1, 3],
+  [2, 3],
+])('after all have died together, nodes %i and %i serve', async (two) => {
+  const { cluster, start, send, values } = await written({ voters: REPLICAS });
+  for (const id of REPLICAS) cluster.crash(id, 'power');
+  await start(...two);
+  await send('second');
+  expect(await values()).toEqual(['first', 'second']);
+});
+
+test('a last survivor serves after a clean stop, unless its checkpoints are missing', async () => {
+  const { cluster, crash, start, values, folder } = await written();
+  await crash(3, 2);
+  await cluster.stop(1);
+  await start(1);
+  expect(await values()).toEqual(['first']);
+  await cluster.stop(1);
+  cluster.node(1).machine.disk.state.replaceEntry(folder(1), 'durable-marks', undefined);
+  await start(1);
+  expect(await values()).toBeUndefined();
+});
+
+test.for(['stopped', 'running'])(
+  'an earlier clean stop does not vouch for the snapshot of a %s node',
+  async (when) => {
+    const { cluster, crash, start, send, snapshot, values } = await written();
+    await cluster.stop(1);
+    const stopped = snapshot(1);
+    await start(1);
+    const rollBack = when === 'stopped' ? stopped : snapshot(1);
+    await send('second');
+    await crash(3, 2, 1);
+    rollBack();
+    await start(1);
+    await start(2);
+    expect(await values()).toEqual(['first', 'second']);
+  },
+);
+
+test('records that an idle leader has committed beat an older disk with a later epoch', async () => {
+  const { cluster, crash, start, send, snapshot, values } = await written();
+  await crash(3);
+  await cluster.stop(2);
+  await send('a', 'leader');
+  await cluster.stop(1);
+  await start(2);
+  await send('b', 'leader');
+  const rollBack = snapshot(2);
+  await cluster.stop(2);
+  await start(1);
+  await start(2);
+  expect(await values()).toEqual(['first', 'a']);
+  await crash(1, 2);
+  rollBack();
+  // Node 1 prepares to follow the elected node 2, and must keep its marker.
+  await start(2);
+  await start(1);
+  expect(await values()).toEqual(['first', 'a']);
+});
+
+test('an older disk does not bring back deleted records', async () => {
+  const { cluster, admin, crash, start, send, snapshot, values } = await written();
+  await send('second');
+  const rollBack = snapshot(1);
+  await cluster.run(admin.deleteRecords([{ ...PARTITION, beforeOffset: 1 }]));
+  await crash(3, 2, 1);
+  rollBack();
+  await start(1);
+  await start(2);
+  expect(await values()).toEqual(['second']);
+});
+
+test('a replica keeps what two older disks have lost, also after each refill', async () => {
+  const world = await written();
+  const { cluster, admin, crash, start, send, snapshot, settle, replica, problems } = world;
+  const refill = (nodeId, options) =>
+    cluster.run(admin.refillReplica({ ...PARTITION, nodeId }, options));
+  for (const value of ['second', 'third']) {
+    const rollBacks = [1, 2].map(snapshot);
+    await send(value);
+    await crash(3, 2, 1);
+    for (const rollBack of rollBacks) rollBack();
+    await start(1, 2);
+    await start(3);
+    expect(await refill(3, { validateOnly: true })).toEqual({ fromOffset: 1, toOffset: 2 });
+    await settle();
+    expect(replica(3).log.logEndOffset).toBe(2);
+    expect((await problems()).find(({ kind }) => kind === 'replica-stopped')).toMatchObject({
+      nextStep: expect.stringContaining('varve partition refill t 0 3'),
+    });
+    await expect(refill(2)).rejects.toThrow('node 2 has no replica of t-0 that conflicts');
+    await refill(3);
+    await settle();
+    expect(await problems()).toEqual([]);
+  }
+  await crash(3);
+  await start(3);
+  const { files } = cluster.node(3).machine.env;
+  const aside = [...world.folder(3).entries.keys()].filter((name) => name.endsWith('-stray'));
+  const segments = aside.map((name) => files.readFile(`${DATA_DIR}/${name}/${'0'.repeat(20)}.log`));
+  const text = Buffer.concat(await cluster.run(Promise.all(segments))).toString('latin1');
+  expect(text.match(/second|third/g).sort()).toEqual(['second', 'third']);
+});

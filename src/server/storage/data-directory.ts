@@ -122,7 +122,7 @@ export class DataDirectory {
       return new DataDirectory(options, env, logger, { identity, quorum, ignoresCase });
     } catch (error) {
       await quorum.close().catch(() => {});
-      throw error;
+      return rethrowWithAdvice(error);
     }
   }
 
@@ -192,7 +192,7 @@ export class DataDirectory {
       { ...this.#env, metrics },
       owner,
       this.#logger,
-    );
+    ).catch(rethrowWithAdvice);
     return this.#logs;
   }
 
@@ -204,6 +204,14 @@ export class DataDirectory {
       await this.quorum.close();
     }
   }
+}
+
+function rethrowWithAdvice(cause: unknown): never {
+  if (!(cause instanceof FileError) || cause.code !== 'EIO') throw cause;
+  throw new Error(
+    `${cause.message}; if that happens again, the node needs another disk. ${REPLACE_OR_RESTORE}`,
+    { cause },
+  );
 }
 
 async function openQuorum(
@@ -220,9 +228,9 @@ async function openQuorum(
         { cause },
       );
     }
-    if (cause instanceof FileError && ['LEVEL_CORRUPTION', 'EIO'].includes(cause.code))
+    if (cause instanceof FileError && cause.code === 'LEVEL_CORRUPTION')
       throw new DamagedMetadataError(options.dataDirectory, cause.message, { cause });
-    if (!(cause instanceof StoreLockedError)) throw cause;
+    if (!(cause instanceof StoreLockedError)) rethrowWithAdvice(cause);
     throw new Error(
       `the data directory ${options.dataDirectory} is in use by another broker; stop that one, or give another --data-dir`,
       { cause },

@@ -173,3 +173,20 @@ test('a copy with the very settings of a running voter gives up, and the voter g
   expect(cluster.node(copied).fatal).toEqual([]);
   expect(await cluster.createTopic(copied, 'later')).toBe('ok');
 });
+
+test.for(['durable-marks', 'identity.json', 'hard-state'])(
+  'a node that cannot read %s says what to do',
+  async (name) => {
+    const cluster = await ServerCluster.started(1);
+    await cluster.stop(3);
+    cluster.node(3).machine.disk.plan({
+      operation: 'read',
+      path: new RegExp(`${name}$`),
+      code: 'EIO',
+      times: Infinity,
+    });
+    await expect(cluster.run(cluster.start(3))).rejects.toThrow(
+      /EIO.* In a cluster, replace this node/,
+    );
+  },
+);

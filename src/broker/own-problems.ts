@@ -11,6 +11,8 @@ import {
 import type { Partition } from '../replication/partition.ts';
 import type { BrokerServices } from './broker-services.ts';
 
+const SLOW_DISK_MS = 1_000;
+
 type Services = Pick<BrokerServices, 'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions'>;
 
 /** What is wrong with one replica. Replicas with the same cause make one problem. */
@@ -60,6 +62,13 @@ function* ofDisk({ nodeId, logs, replicas }: Services): Iterable<Problem> {
       nodeIds: [nodeId],
     });
   }
+  // The controller flags one slow broker at most, and none while it cannot commit.
+  if (flag !== 'slow-disk' && logs.probe.latencyMs >= SLOW_DISK_MS)
+    yield problem('disk-slow', {
+      cause: `the disk of node ${nodeId} takes ${Math.round(logs.probe.latencyMs)} ms for a small write`,
+      nextStep: 'check the device, its I/O limits and its other users',
+      nodeIds: [nodeId],
+    });
   if (logs.isFull)
     yield problem('disk-full', {
       cause: `the disk of node ${nodeId} is full, so the node takes no records`,

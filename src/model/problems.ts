@@ -18,6 +18,7 @@ export const problemKinds = {
   'broker-down': 'warning',
   'broker-silent': 'warning',
   'broker-degraded': 'warning',
+  'disk-slow': 'warning',
   'replica-damaged': 'warning',
   'few-copies': 'warning',
   'restore-unfinished': 'warning',

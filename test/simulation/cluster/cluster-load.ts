@@ -19,6 +19,8 @@ export interface ClusterLoad {
    * What each replica of a compacted partition must hold in the end, by the name of the partition.
    */
   readonly compacted: ReadonlyMap<string, ReplicaCheck>;
+  /** The seed also holds the verdict on health against what clients experience. */
+  readonly checksHealth?: boolean;
   /** Resolves when the load is over, and everybody is answered. */
   run(): Promise<unknown>;
   /** Reads everything once more, when nothing is written any more. */
@@ -49,6 +51,7 @@ export function recordsLoad(world: ClusterWorld): ClusterLoad {
       return sends.length + reads.length + marks.length + changes;
     },
     lacking: [],
+    checksHealth: true,
     compacted,
     async run() {
       const [table] = await Promise.all([

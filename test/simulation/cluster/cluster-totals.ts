@@ -1,4 +1,5 @@
 import { FAULT_KINDS } from './cluster-plan.ts';
+import { HEALTH_COUNTS } from './health-checks.ts';
 import type { ClusterResult } from './run-cluster-seed.ts';
 import { SICK_KINDS } from './sick-nodes.ts';
 
@@ -12,6 +13,7 @@ const NEEDED: readonly string[] = [
   ...SICK_KINDS.map((kind) => `fault ${kind}`),
   'a broker is degraded',
   'a broker is no longer degraded',
+  ...HEALTH_COUNTS,
   'disks replaced',
   'copies refused',
   'copies that served apart',

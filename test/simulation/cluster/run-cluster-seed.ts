@@ -11,6 +11,7 @@ import { type ClusterLoad, recordsLoad } from './cluster-load.ts';
 import { type ClusterPlan, SCRUB_MS, VOTERS } from './cluster-plan.ts';
 import { ClusterWorld, type Print, textOf } from './cluster-world.ts';
 import { compareReplicas } from './compare-replicas.ts';
+import { HealthChecks } from './health-checks.ts';
 import { dependingOn, FREE_BYTES } from './sick-nodes.ts';
 
 export interface ClusterResult {
@@ -35,6 +36,8 @@ const HEALING_MS = 30_000;
 const FINISHING_MS = 180_000;
 /** Then everybody has heard of everything. */
 const CALM_MS = 1_000;
+/** One of this many seeds ends with lasting faults, which take a minute of virtual time. */
+const LASTING_EVERY = 5;
 const STEP_MS = 250;
 /** How long a node stays cut off after it was fenced. */
 const DEPOSED_MS = 2_000;
@@ -48,6 +51,7 @@ export async function runPlan(
   const world = new ClusterWorld(plan, print);
   const faults = new ClusterFaults(world);
   const load = loadOf(world);
+  const health = new HealthChecks(world);
   const { history, cluster } = world;
   const failures: Violation[] = [];
   const onRejection = (error: unknown): void => {
@@ -55,7 +59,7 @@ export async function runPlan(
   };
   process.on('unhandledRejection', onRejection);
   try {
-    await play(plan, world, faults, load);
+    await play(plan, world, faults, load, load.checksHealth ? health : undefined);
   } catch (error) {
     failures.push({ checker: 'progress', problem: textOf(error) });
   } finally {
@@ -67,13 +71,13 @@ export async function runPlan(
   const { acknowledged, operations } = load;
   const counts = countLines(cluster);
   for (const [kind, count] of faults.done) counts.set(`fault ${kind}`, count);
-  for (const [name, count] of load.counts()) counts.set(name, count);
+  for (const [name, count] of [...load.counts(), ...health.counts]) counts.set(name, count);
   counts.set('copies refused', world.copies.outcomes.refused);
   counts.set('copies that served apart', world.copies.outcomes.served);
   counts.set('disks replaced', world.replacedDisks);
   return {
     seed: plan.seed,
-    violations: [...load.violations(), ...failures, ...violationsOf(history)],
+    violations: [...load.violations(), ...health.violations, ...failures, ...violationsOf(history)],
     counts,
     acknowledged,
     operations,
@@ -114,6 +118,7 @@ async function play(
   world: ClusterWorld,
   faults: ClusterFaults,
   load: ClusterLoad,
+  health: HealthChecks | undefined,
 ): Promise<void> {
   const { cluster } = world;
   for (const id of world.ids) world.start(id);
@@ -176,12 +181,14 @@ async function play(
   await reading;
   await untilInSync(world);
   await checkVoters(world);
+  await health?.expectNoProblem();
   const lost = rottedAlone(plan, world);
   for (const id of world.ids) await cluster.stop(id);
   world.history.findings.push(
     ...(await compareReplicas(cluster, world.ids, load.compacted, lost)),
     ...load.inspect(),
   );
+  if (plan.seed % LASTING_EVERY === 0) await health?.expectBlocksNamed();
 }
 
 /**

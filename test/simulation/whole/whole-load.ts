@@ -98,6 +98,7 @@ export class WholeLoad implements ClusterLoad {
   /** The step that is under way. */
   busy: readonly string[] = ['setting up'];
   operations = 0;
+  readonly checksHealth = true;
   readonly #company: Company;
 
   constructor(world: ClusterWorld, hasCallers: boolean) {

@@ -1,6 +1,7 @@
 import type { ClusterPlan } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ClusterTotals } from '../cluster/cluster-totals.ts';
+import { HEALTH_COUNTS } from '../cluster/health-checks.ts';
 import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
 import { COPY_COUNTS } from '../copies/copy-load.ts';
 import { copySuite } from '../copies/copy-suite.ts';
@@ -49,6 +50,7 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
       ...LEDGER_COUNTS,
       ...COPY_COUNTS,
       ...TIER_COUNTS,
+      ...HEALTH_COUNTS,
       'a broker is degraded',
       ...KINDS.map((kind) => `fault ${kind}`),
     ]),

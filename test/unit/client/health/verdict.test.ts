@@ -106,3 +106,11 @@ test('the manual has each kind of problem with its severity', () => {
   );
   expect(Object.fromEntries(rows.map((row) => row.slice(1)))).toEqual(problemKinds);
 });
+
+test('slow disks are named although none is degraded', async () => {
+  const { cluster, disk, problems } = await world();
+  for (const id of [1, 2, 3]) disk(id).faults.syncDelayMs = 1_500;
+  await cluster.pass(20_000);
+  const slow = (await problems()).filter(({ kind }) => kind === 'disk-slow');
+  expect(slow.flatMap(({ nodeIds }) => nodeIds).sort()).toEqual([1, 2, 3]);
+});

@@ -571,6 +571,8 @@ export const consoleSuite: Suite<Scenes> = {
         await goTo(page, 'cluster');
         await see(row(card(page, 'Brokers'), 'Broker 3'), 'No answer');
         await see(page, '1 of 3');
+        await see(page, /^\d+ problems$/);
+        await see(page, /Start a majority of the voters/);
         await see(page, /Writes with acks=all wait in \d+ of/);
         await see(page, /lack \d+ partitions for which no leader answers/);
         await cluster.node(1).kill();

@@ -5,6 +5,7 @@ import { HealthChecks } from './health-checks.ts';
 
 test.for([
   ['freeze', 'partition-offline'],
+  ['absence after an outage', 'partition-waiting'],
   ['full disk', 'disk-full'],
   ['bad sector', 'partition-stopped'],
   ['truncated segment', 'partition-stopped'],

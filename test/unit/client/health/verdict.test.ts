@@ -5,6 +5,7 @@ import { nodeCaller } from '../../../../src/model/caller.ts';
 import { problemKinds } from '../../../../src/model/problems.ts';
 import { rotFile } from '../../../simulation/env/bit-rot.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../../support/server-cluster.ts';
+import { tierWorld } from '../../../support/tier-world.ts';
 import { varve } from '../../cli/run-varve.ts';
 
 /** Each partition of `t` has a record. A single node has no peers. */
@@ -114,3 +115,38 @@ test('slow disks are named although none is degraded', async () => {
   const slow = (await problems()).filter(({ kind }) => kind === 'disk-slow');
   expect(slow.flatMap(({ nodeIds }) => nodeIds).sort()).toEqual([1, 2, 3]);
 });
+
+test('a wait fails the command and holds back restarts, and both running nodes stay routed', async () => {
+  const { cluster, run, send, command } = await world();
+  cluster.crash(3);
+  await cluster.pass(5_000);
+  await run(send());
+  for (const id of [1, 2]) cluster.crash(id, 'power');
+  const [elected, stale] = await run(Promise.all([1, 3].map((id) => cluster.start(id))));
+  await cluster.pass(10_000);
+  expect(await command()).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^critical: t-0, t-1, t-2: .* node 2.*--unclean/),
+  });
+  expect(elected.readiness).toMatchObject({ ready: true, waitingLeaders: 3 });
+  expect(stale.readiness).toMatchObject({ ready: true, laggingReplicas: 3, waitingReplicas: 3 });
+});
+
+test.for(['a writer', 'a reader'])(
+  'a bucket that %s cannot reach is named until it is back',
+  async (who) => {
+    const { admin, bucket, run, pass, fill, replay } = await tierWorld();
+    const kinds = async () => (await run(admin.checkHealth())).problems.map(({ kind }) => kind);
+    await fill(40);
+    await pass(10_000);
+    expect(await kinds()).toEqual([]);
+    bucket.fateOf = () => ({ loses: 'request' });
+    const reading = who === 'a reader' ? replay() : await fill(40);
+    await pass(25_000);
+    expect(await kinds()).toEqual(['tiered-storage']);
+    bucket.fateOf = () => undefined;
+    await run(Promise.resolve(reading));
+    await pass(60_000);
+    expect(await kinds()).toEqual([]);
+  },
+);

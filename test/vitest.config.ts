@@ -15,7 +15,14 @@ process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
  */
 const project = (name: keyof typeof PROJECTS, setupFiles: string[] = []) => ({
   extends: true as const,
-  test: { name, include: [PROJECTS[name].include], setupFiles, isolate: false },
+  test: {
+    name,
+    include: [PROJECTS[name].include],
+    setupFiles,
+    isolate: false,
+    // Tests cause these on purpose. Listeners still get them.
+    execArgv: ['--disable-warning=VarveWarning'],
+  },
 });
 
 /**

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
 import * as grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { protoPath as healthProto, service as healthService } from 'grpc-health-check';
@@ -80,13 +81,12 @@ describe('the standard services', () => {
       const { listener } = await openGrpc({
         reflection: ['varve/v1/log.proto', 'varve/v1/admin.proto'],
       });
-      const file = new URL(
-        `../build/proto/grpc/reflection/${version}/reflection.proto`,
-        import.meta.resolve('@grpc/reflection').replace(/build\/.*/, 'build/'),
+      const file = import.meta.resolve(
+        `@grpc/reflection/build/proto/grpc/reflection/${version}/reflection.proto`,
       );
       const client = clientOf(
         listener.address,
-        file.pathname,
+        fileURLToPath(file),
         `grpc.reflection.${version}.ServerReflection`,
       );
       const call = client.serverReflectionInfo();

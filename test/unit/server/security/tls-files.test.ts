@@ -43,17 +43,17 @@ test('half of it is refused: a listener must not be plain by mistake', async () 
 test('what does not go together, or is none, is named with file and setting', async () => {
   const file = (name: string) => `${folder}${name}`;
   await expect(read(cert, { keyFile: file('client.key') })).rejects.toThrow(
-    /^grpc\.tls\.key\.file: \S+client\.key is not the private key of the certificate in \S+server\.crt/,
+    /^grpc\.tls\.key\.file: .+client\.key is not the private key of the certificate in .+server\.crt/,
   );
   await expect(read({ certFile: file('server.key') }, key)).rejects.toThrow(
-    /^grpc\.tls\.cert\.file: \S+server\.key holds no certificate in PEM/,
+    /^grpc\.tls\.cert\.file: .+server\.key holds no certificate in PEM/,
   );
   await expect(read(cert, { keyFile: file('server.crt') })).rejects.toThrow(
-    /^grpc\.tls\.key\.file: \S+server\.crt holds no private key/,
+    /^grpc\.tls\.key\.file: .+server\.crt holds no private key/,
   );
   await expect(read(cert, key, { clientCaFile: file('ca.txt') })).rejects.toThrow('ca.txt');
   await expect(read(cert, key, { clientCaFile: file('README.md') })).rejects.toThrow(
-    /^grpc\.tls\.client\.ca\.file: \S+README\.md holds no certificate in PEM/,
+    /^grpc\.tls\.client\.ca\.file: .+README\.md holds no certificate in PEM/,
   );
 });
 

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ExpressionError, linearExpression } from '../../../src/codec/linear-expression.ts';
+import { cpuMs } from '../../support/cpu-time.ts';
 
 const refusal = (expression) => {
   try {
@@ -20,9 +21,9 @@ test('an expression matches all of a text or nothing', () => {
 
 test('an expression that makes other engines try forever is done at once', () => {
   const matches = linearExpression('(a+)+(a|aa)*b');
-  const start = performance.now();
+  const start = cpuMs();
   expect(matches('a'.repeat(100_000))).toBe(false);
-  expect(performance.now() - start).toBeLessThan(2000);
+  expect(cpuMs() - start).toBeLessThan(2000);
 });
 
 test.each([
@@ -36,9 +37,9 @@ test.each([
   ['[)]{900}(a[(]b){900}', /more than 2000 parts/],
   ['(a{2,}){1000}b{2000}', /more than 2000 parts/],
 ])('%s is refused before it costs anything', (expression, reason) => {
-  const start = performance.now();
+  const start = cpuMs();
   expect(refusal(expression)).toMatch(reason);
-  expect(performance.now() - start).toBeLessThan(500);
+  expect(cpuMs() - start).toBeLessThan(500);
 });
 
 test('repetitions as they are needed for names are accepted', () => {

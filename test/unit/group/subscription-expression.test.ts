@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { matchingTopics } from '../../../src/group/subscription-expression.ts';
 import { ApiError } from '../../../src/model/errors.ts';
+import { cpuMs } from '../../support/cpu-time.ts';
 
 test('topics that come and go change what an expression matches', () => {
   const first = matchingTopics('a.*', ['a1', 'a3', 'b1']);
@@ -34,10 +35,10 @@ test('a new topic costs no second look at ten thousand others', () => {
   const expressions = Array.from({ length: 200 }, (_, at) => `topic-.*${at}`);
   for (const each of expressions) matchingTopics(each, names);
   const more = [...names, 'topic-99999'];
-  const start = performance.now();
+  const start = cpuMs();
   for (const each of expressions) matchingTopics(each, more);
   // To look at all names takes some seconds.
-  expect(performance.now() - start).toBeLessThan(500);
+  expect(cpuMs() - start).toBeLessThan(500);
   expect(matchingTopics('topic-.*99', more)).toContain('topic-99999');
 });
 

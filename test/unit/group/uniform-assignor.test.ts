@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { uniformAssignor } from '../../../src/group/uniform-assignor.ts';
+import { cpuMs } from '../../support/cpu-time.ts';
 import { topic } from './modern-fixtures.ts';
 
 const member = (memberId, topics, target = new Map(), rackId = null) => ({
@@ -78,8 +79,8 @@ test('members without topics get nothing, and a group without members is no erro
 test('a thousand members and ten thousand partitions are assigned well within a second', () => {
   const topics = Array.from({ length: 100 }, (_, at) => topic(`t${at}`, 100, at + 1));
   const members = Array.from({ length: 1000 }, (_, at) => member(`m${at}`, topics));
-  const start = performance.now();
+  const start = cpuMs();
   const assigned = uniformAssignor(members);
-  expect(performance.now() - start).toBeLessThan(1000);
+  expect(cpuMs() - start).toBeLessThan(1000);
   expect(new Set(assigned.map(count))).toEqual(new Set([10]));
 });

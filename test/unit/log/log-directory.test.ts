@@ -153,7 +153,7 @@ describe('a data directory', () => {
     world.crash('process');
     await world.flip('../durable-marks', 20);
     await expect(world.open()).rejects.toThrow(
-      /^data\/durable-marks is damaged .* brings back records that delete-records removed/,
+      /^data\/durable-marks is damaged .* records that delete-records removed .* come back/,
     );
     await world.run(world.env.files.removeFile(`${ROOT}/durable-marks`));
     await world.open();

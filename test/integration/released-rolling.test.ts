@@ -69,6 +69,9 @@ test('a rolling upgrade from release d656a34e, and a rollback before the level i
   const health = varveWith({}, ['cluster', 'health', '--brokers', brokers[0]], released);
   expect(await finished(health)).toMatchObject({ code: 0 });
 
+  const backup = ['backup', 'create', `${cluster.folder.path}/backup`, '--brokers', brokers[0]];
+  expect(await finished(varveWith({}, backup, released))).toMatchObject({ code: 0 });
+
   await cluster.node(1).stop();
   cluster.node(1).program = released;
   await expect(cluster.start(1)).rejects.toThrow('a newer version of varve');

@@ -10,15 +10,18 @@ export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array
   const records = [...imageRecords({ ...image, degradedBrokers: new Map() })].map((record) =>
     record.type === 'partition' ? { ...record, uncleanEpoch: undefined } : record,
   );
-  return (maxLevel > BACKUP_LEVEL ? records : records.flatMap(atBackupLevel)).map(
-    encodeMetadataRecord,
-  );
+  const level = Math.max(maxLevel, BACKUP_LEVEL);
+  return records.flatMap((record) => atLevel(record, level)).map(encodeMetadataRecord);
 }
 
-function atBackupLevel(record: MetadataRecord): MetadataRecord | [] {
+function atLevel(record: MetadataRecord, level: number): MetadataRecord | [] {
+  if (record.type === 'feature-level') return { ...record, level: Math.min(record.level, level) };
+  const older = level > BACKUP_LEVEL ? record : atBackupLevel(record);
+  return levelOf(older) > level ? [] : older;
+}
+
+function atBackupLevel(record: MetadataRecord): MetadataRecord {
   switch (record.type) {
-    case 'feature-level':
-      return { ...record, level: Math.min(record.level, BACKUP_LEVEL) };
     case 'queue':
       return firstVersionOf(record);
     case 'rename-topic':
@@ -26,6 +29,6 @@ function atBackupLevel(record: MetadataRecord): MetadataRecord | [] {
         ? { ...record, deletion: { ...record.deletion, deletedBy: undefined } }
         : record;
     default:
-      return levelOf(record) > BACKUP_LEVEL ? [] : record;
+      return record;
   }
 }

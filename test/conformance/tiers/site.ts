@@ -42,6 +42,8 @@ export async function startSite(
     ...(isEncrypted ? [`remote.storage.key.file=${folder}/key`] : []),
     'remote.storage.delete.delay.ms=3000',
     'remote.log.manager.task.interval.ms=200',
+    // These disks fill within seconds, and one may do so before the others.
+    'broker.degraded.recovery.ms=2000',
     // Much less than a node leads, so that each replay reads the bucket.
     'remote.storage.cache.bytes=64MiB',
   ].flatMap((setting) => ['--set', setting]);

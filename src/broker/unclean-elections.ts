@@ -169,7 +169,7 @@ export class UncleanElections {
         // which deletes the old replicas.
         const needsOperator = !best.isLeader && (isEmpty(best) || best.isAdding);
         const replicas = ranked.map(({ nodeId }) => nodeId);
-        const waitingEpoch = state.leader === null ? undefined : state.leaderEpoch;
+        const waitingEpoch = state.leader === null ? undefined : state.partitionEpoch;
         return { topic, partition, replicas, waitingEpoch, needsOperator };
       });
   }

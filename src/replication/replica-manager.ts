@@ -427,10 +427,10 @@ export class ReplicaManager implements LookupState {
     if (this.#parts.logs.isArriving(asked)) return false;
     const state = end && this.#image.topics.get(end.topicId as TopicId)?.partitions[partition];
     if (!state) return true;
-    return (
-      state.leaderEpoch === end.leaderEpoch &&
-      !this.partition(topic, partition)?.follower.isTruncating
-    );
+    const replica = this.partition(topic, partition);
+    // It is about to be opened. To say that it is missing would cost the asker its witness.
+    if (replica === undefined && state.replicas.includes(this.nodeId)) return false;
+    return state.leaderEpoch === end.leaderEpoch && !replica?.follower.isTruncating;
   }
 
   #scheduleTick(): void {

@@ -1,5 +1,5 @@
 import type { NodeId } from '../model/ids.ts';
-import { type MarkedEnd, newestFirst } from './divergence.ts';
+import { isEmpty, type MarkedEnd, newestFirst } from './divergence.ts';
 
 /** What another replica says of its log, compared with the log of the elected leader. */
 export interface TailReport extends MarkedEnd {
@@ -17,7 +17,7 @@ export interface TailCheck {
   readonly others: readonly NodeId[];
   /** The other replicas that are in sync or eligible. */
   readonly safe: readonly NodeId[];
-  /** The other replicas whose brokers are in service. They report within moments. */
+  /** The other replicas that are heard even if a witness has reported: those in service. */
   readonly active: readonly NodeId[];
   readonly reports: readonly TailReport[];
 }
@@ -43,7 +43,10 @@ export function awaitedReplicas({ others, safe, active, reports }: TailCheck): N
  * that is neither in sync nor eligible competes only if it has all records of the elected one.
  */
 export function findSuccessor({ own, safe, reports }: TailCheck): NodeId | undefined {
-  const sound = reports.filter(({ damaged }) => !damaged);
+  // An empty log has no epoch that would show it to be from before an unclean election.
+  const sound = reports.filter(
+    (each) => !each.damaged && (safe.includes(each.nodeId) || !isEmpty(each)),
+  );
   // All replicas must use the same order, or they would hand over in a circle.
   const order = newestFirst([own, ...sound]);
   const [best] = [

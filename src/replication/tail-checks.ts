@@ -28,6 +28,11 @@ import type { Partition } from './partition.ts';
 import { awaitedReplicas, findSuccessor, type TailCheck, type TailReport } from './successor.ts';
 
 const ASK_AGAIN_MS = 100;
+/**
+ * How many rounds of questions a candidate with a witness waits for the other replicas in service.
+ * They matter only if two disks are bad, and a broken link to one must not block the partition.
+ */
+const EXTRA_ROUNDS = 30;
 /** The most partitions in one request to the controller. */
 const HAND_OVERS_MAX = 1_000;
 /** The most partitions that are decided without a return to the event loop. */
@@ -86,6 +91,8 @@ interface Candidate {
   state: PartitionImage;
   /** The brokers as they were at the last attempt to decide; undefined after any other news. */
   triedWith?: MetadataImage['brokers'] | undefined;
+  /** The round of questions in which it found a witness. */
+  witnessedIn?: number | undefined;
   /** They hold for this leader epoch only: a replica that loses its log begins the next. */
   readonly reports: Map<NodeId, Report>;
   /**
@@ -120,6 +127,7 @@ export class TailChecks {
   #needsCheck: ((replica: Replica) => boolean) | undefined;
   #brokerEpoch: BrokerEpoch | undefined;
   #isHandingOver = false;
+  #round = 0;
   #timer: Timer | undefined;
 
   constructor(self: NodeId, parts: TailCheckParts) {
@@ -245,6 +253,7 @@ export class TailChecks {
   #checkAfter(ms: number): void {
     this.#timer ??= this.#parts.timers.after(ms, () => {
       this.#timer = undefined;
+      this.#round++;
       this.#decideAll();
       for (const { nodeId } of this.#parts.image().brokers.values()) {
         this.#parts.background('compare logs', this.#ask(nodeId));
@@ -284,12 +293,16 @@ export class TailChecks {
     // A partition may wait for days, and must cost little meanwhile.
     const due = this.#candidates
       .values()
-      .filter(({ handOver, triedWith }) => handOver === undefined && triedWith !== brokers);
+      .filter((each) => !each.handOver && (each.triedWith !== brokers || this.#isOverdue(each)));
     for (const candidate of due.take(DECIDED_AT_A_TIME)) {
       candidate.triedWith = brokers;
       this.#decide(candidate);
     }
     this.#parts.background('hand partitions over', this.#handOver());
+  }
+
+  #isOverdue({ witnessedIn }: Candidate): boolean {
+    return witnessedIn !== undefined && this.#round >= witnessedIn + EXTRA_ROUNDS;
   }
 
   #checkOf({
@@ -317,7 +330,9 @@ export class TailChecks {
     const { partition, state } = candidate;
     const { topicId, topicPartition } = partition;
     const check = this.#checkOf(candidate);
-    if (awaitedReplicas(check).length > 0) return;
+    const hasWitness = awaitedReplicas({ ...check, active: [] }).length === 0;
+    candidate.witnessedIn = hasWitness ? (candidate.witnessedIn ?? this.#round) : undefined;
+    if (awaitedReplicas(check).length > 0 && !this.#isOverdue(candidate)) return;
     const successor = findSuccessor(check);
     if (successor === undefined) {
       const witnesses = check.reports.filter(({ nodeId }) => check.safe.includes(nodeId));

@@ -10,6 +10,8 @@ import { firstSeed } from '../support/property-seed.ts';
 const SEEDS = 300;
 const SELF = 1;
 const OTHERS = [2, 3, 4];
+/** After this long, one witness may be enough. */
+const EXTRA_WAIT_MS = 2_900;
 const features = [{ name: METADATA_VERSION, min: 1, max: HAND_OVER_LEVEL }];
 
 /**
@@ -95,6 +97,7 @@ class Election {
   #beginEpoch(partition, changes = {}) {
     const { state } = partition;
     partition.state = { ...state, leaderEpoch: state.leaderEpoch + 1, ...changes };
+    partition.sinceMs = this.#scheduler.nowMs;
     this.#checks.holdsBack(partition, partition.state);
   }
 
@@ -167,7 +170,8 @@ class Election {
   #lead(partition) {
     const { state, ends, log } = partition;
     const isLonger = (nodeId) => this.#isActive(nodeId) && ends.get(nodeId) > log.logEndOffset;
-    if (state.isr.some(isLonger))
+    const isOverdue = this.#scheduler.nowMs - partition.sinceMs >= EXTRA_WAIT_MS;
+    if (!isOverdue && state.isr.some(isLonger))
       this.violations.push('the broker leads although a replica in sync and in service has more');
     this.#decide(partition, 'led');
   }

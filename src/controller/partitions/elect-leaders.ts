@@ -25,7 +25,7 @@ export interface ElectionRequest {
 export interface Ranking extends TopicPartition {
   /** All candidates, the one with the most records first. */
   readonly replicas: readonly NodeId[];
-  /** Set if the partition has a leader, which waits for a witness in this leader epoch. */
+  /** Set if the partition has a leader, which waits for a witness in this partition epoch. */
   readonly waitingEpoch?: number | undefined;
 }
 
@@ -120,7 +120,7 @@ function elect(
   const shown = partitionName({ topic: name, partition: index });
   const isInService = (node: NodeId): boolean => isActive(image.brokers.get(node));
   const preferred = replicas[0]!;
-  const isServed = leader !== null && ranking?.waitingEpoch !== partition.leaderEpoch;
+  const isServed = leader !== null && ranking?.waitingEpoch !== partition.partitionEpoch;
   if (isUnclean ? isServed : leader === preferred) {
     return refuse('ELECTION_NOT_NEEDED', `${shown} is led by broker ${leader}`);
   }

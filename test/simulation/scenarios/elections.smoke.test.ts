@@ -10,8 +10,8 @@ const PARTITION = { topic: 't', partition: 0 };
  * A partition with the record `first` on nodes 1, 2 and 3, led by node 1. By default node 4 is the
  * only voter, so that the metadata follow each step.
  */
-async function written({ voters = [4], configs = {}, seed = 1 } = {}) {
-  const cluster = new ServerCluster(seed, voters);
+async function written({ voters = [4], configs = {} } = {}) {
+  const cluster = new ServerCluster(1, voters);
   const ids = [...new Set([...voters, ...REPLICAS])];
   const settle = () => cluster.pass(3_000);
   const start = async (...some) => {
@@ -194,6 +194,51 @@ test('records that an idle leader has committed beat an older disk with a later 
   await start(2);
   await start(1);
   expect(await values()).toEqual(['first', 'a']);
+});
+
+test('an empty replica from before an unclean election does not win a clean one', async () => {
+  const { cluster, admin, crash, start, send, electUnclean, values } = await written();
+  await crash(3);
+  for (const value of ['a', 'b', 'c']) await send(value);
+  await cluster.run(admin.deleteRecords([{ ...PARTITION, beforeOffset: 4 }]));
+  await crash(2, 1);
+  await start(3);
+  await electUnclean();
+  await start(1);
+  await send('later');
+  await crash(1, 3);
+  await start(2);
+  await start(1, 3);
+  expect(await values()).toEqual(['first', 'later']);
+});
+
+test('a broken link to a third replica does not block a leader with a witness', async () => {
+  const { cluster, start, settle, values } = await waiting();
+  cluster.wires.cut(hostOf(2), hostOf(3));
+  await start(2);
+  await settle();
+  expect(await values()).toEqual(['first', 'second']);
+});
+
+test('a witness never calls its log missing while that gets another name', async () => {
+  const { cluster, admin, replica } = await written();
+  await cluster.run(
+    admin.createTopic({ name: 'big', partitionCount: 1_500, replicationFactor: 1 }),
+  );
+  const { server, machine } = cluster.node(2);
+  const { topicId } = replica(2);
+  // On a busy node the replica is made some time after its log is open.
+  machine.env.timers.nextTurn = (step) => machine.env.timers.after(150, step);
+  const deleted = admin.deleteTopics(['t', 'big']);
+  const ends = new Set();
+  for (let step = 0; step < 100; step++) {
+    await cluster.pass(30);
+    const { leaderEpoch } = server.image.topics.get(topicId).partitions[0];
+    const end = { topicId, leaderEpoch, nextOffset: 0, lastEpoch: -1 };
+    ends.add(server.broker.services.replicas.logEnds([{ ...PARTITION, end }])[0]?.nextOffset);
+  }
+  await cluster.run(deleted);
+  expect(ends).toEqual(new Set([1, undefined]));
 });
 
 test('an older disk does not bring back deleted records', async () => {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
+import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { snapshotLogs } from '../cluster/older-disk.ts';
 
@@ -108,13 +109,19 @@ test('a clean stop does not count as a check', async () => {
   expect(await values()).toBeUndefined();
 });
 
-test('an unclean election ends the wait, also for the only replica in service', async () => {
-  const { crash, electUnclean, values } = await waiting();
-  await crash(3);
-  expect(await electUnclean()).toBeUndefined();
-  expect(await values()).toEqual(['first']);
-  expect(await electUnclean()).toBe('ELECTION_NOT_NEEDED');
-});
+test.for([6, 7])(
+  'at level %i an unclean election ends the wait of a lone replica',
+  async (max, { onTestFinished }) => {
+    // A new cluster begins at the highest level that its nodes know.
+    Object.assign(supportedFeatures[0], { max });
+    onTestFinished(() => void Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL }));
+    const { crash, electUnclean, values } = await waiting();
+    await crash(3);
+    expect(await electUnclean()).toBeUndefined();
+    expect(await values()).toEqual(['first']);
+    expect(await electUnclean()).toBe('ELECTION_NOT_NEEDED');
+  },
+);
 
 test("the topic's setting ends the wait", async () => {
   const { cluster, values } = await waiting({

@@ -1,6 +1,7 @@
 import type { BrokerRegistration } from '../controller/brokers/register-broker.ts';
 import type { Log } from '../log/log.ts';
 import { canDegrade, type MetadataImage } from '../metadata/image.ts';
+import type { DiskReport } from '../model/disk-report.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId, type Offset } from '../model/ids.ts';
 import { type BrokerApi, brokerApi } from './broker-api.ts';
@@ -11,6 +12,8 @@ import {
   type BrokerSettings,
   makeServices,
 } from './broker-services.ts';
+
+const LATE_PROBE_MS = 1_000;
 
 /**
  * The life cycle of a broker: it registers, carries out the metadata, stays in service and leaves.
@@ -132,12 +135,15 @@ export class Broker {
       timers,
       logger,
       heartbeat: async (beat) => {
-        const answer = await controller.heartbeat({
-          ...beat,
-          lastEventId: events.lastId,
-          pauseMs: patience.pauseMs,
-          disk: canDegrade(metadata.image) ? this.services.logs.probe.report() : undefined,
-        });
+        const stopProbing = this.#keepProbing();
+        const answer = await controller
+          .heartbeat({
+            ...beat,
+            lastEventId: events.lastId,
+            pauseMs: patience.pauseMs,
+            disk: this.#probeDisk(),
+          })
+          .finally(stopProbing);
         if (answer.news !== undefined) events.copy(answer.news.events);
         this.#controllerHeardMs = this.services.clock.monotonicMs();
         return answer;
@@ -148,6 +154,26 @@ export class Broker {
       onReplaced: (error) => this.#replaced(error),
     });
     await this.#lifecycle.start().catch(unlessAborted(this.#ending.signal));
+  }
+
+  #probeDisk(): DiskReport | undefined {
+    const { metadata, logs } = this.services;
+    return canDegrade(metadata.image) ? logs.probe.report() : undefined;
+  }
+
+  /**
+   * Heartbeats start the probes. But one may wait for a commit that this very disk holds up, and
+   * health must name the disk then. Returns the function that ends this.
+   */
+  #keepProbing(): () => void {
+    const { timers } = this.services;
+    const probe = (): void => {
+      if (this.#hasLeftService) return;
+      this.#probeDisk();
+      timer = timers.after(LATE_PROBE_MS, probe);
+    };
+    let timer = timers.after(LATE_PROBE_MS, probe);
+    return () => timer.cancel();
   }
 
   #replaced(error: Error): void {

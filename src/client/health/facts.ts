@@ -73,9 +73,10 @@ export async function gatherFacts(
       if (error.code !== 'UNSUPPORTED_VERSION')
         missed.push(`not all ${what} were checked: ${errorText(error)}`);
     };
-  // Side by side, so that a broker that hangs is waited for once.
-  const [survey, reported, tiers] = await Promise.all([
-    admin.surveyCluster(options),
+  // The survey lets the asked node catch up. Before, a slow one may take itself for fenced, and
+  // would not be asked for its problems.
+  const survey = await admin.surveyCluster(options);
+  const [reported, tiers] = await Promise.all([
     admin.listBrokerProblems(options),
     admin.describeTiers(options).catch(miss('tiered topics')),
   ]);

@@ -5,6 +5,7 @@ import { delay } from '../../../src/env/abortable.ts';
 import { partitionName, type TopicPartition } from '../../../src/model/ids.ts';
 import { recordingLogger } from '../../support/recording-logger.ts';
 import type { Violation } from '../checkers/all.ts';
+import { VOTERS } from './cluster-plan.ts';
 import type { ClusterWorld } from './cluster-world.ts';
 import { LastingFaults } from './lasting-faults.ts';
 
@@ -27,6 +28,8 @@ interface Probe extends TopicPartition {
 /** Whether a problem tells why a partition serves no client. A missing copy does not. */
 function explains({ kind, severity, nodeIds, partitions }: HealthProblem, probe: Probe): boolean {
   if (kind === 'no-controller') return true;
+  // A voter's disk can hold up the quorum, which gives producers their ids.
+  if (kind === 'disk-slow' && nodeIds.some((id) => VOTERS.includes(id))) return true;
   if (kind.startsWith('disk-') || kind === 'broker-silent' || kind === 'broker-degraded')
     return nodeIds.some((id) => probe.replicaIds.includes(id));
   return (
@@ -73,7 +76,13 @@ export class HealthChecks {
     for (const probe of probes) void this.#useUntilServed(client, probe, blocked);
     for (let ms = 0; ms < BLOCKED_MS && blocked.size > 0; ms += STEP_MS)
       await cluster.pass(STEP_MS);
-    const problems = await this.#check();
+    let problems = await this.#check();
+    // One check may meet a starved node just while it runs.
+    if ([...blocked].some((probe) => !problems?.some((each) => explains(each, probe)))) {
+      await cluster.pass(STEP_MS);
+      const later = await this.#check();
+      problems = later?.concat(problems ?? []) ?? problems;
+    }
     for (const probe of blocked) {
       const found = problems?.filter((each) => explains(each, probe)).map(({ kind }) => kind);
       // If no node serves, the command fails, and says so.

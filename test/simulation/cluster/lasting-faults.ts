@@ -71,9 +71,11 @@ export class LastingFaults {
     'slow disk': (id: number) => {
       this.#machine(id).disk.faults.syncDelayMs = this.#random.pick([1_000, 4_000, 9_000]);
     },
-    'full disk': (id: number) => {
+    'full disk': async (id: number) => {
       const reserve = Number(this.#world.settings['log.disk.free.min.bytes'] ?? 1024 ** 3);
       this.#machine(id).disk.faults.spaceLeft = Math.floor(0.8 * reserve);
+      // The node takes records until it has looked at its disk.
+      await this.#world.cluster.pass(2_000);
     },
     'hung disk': (id: number) => {
       this.#world.failDisk(id);

@@ -150,3 +150,19 @@ test.for(['a writer', 'a reader'])(
     expect(await kinds()).toEqual([]);
   },
 );
+
+test('a hung disk is named while it holds up the quorum, and so all heartbeats', async () => {
+  const { cluster, disk, admin, problems } = await world();
+  const controller = await cluster.controller(1);
+  const [dead, hung] = [1, 2, 3].filter((id) => id !== controller);
+  cluster.crash(dead);
+  await cluster.pass(5_000);
+  disk(hung).plan({ path: /metadata/, isStuck: true, times: Infinity });
+  admin.createTopic({ name: 'u', replicationFactor: 1 }).catch(() => {});
+  await cluster.pass(2_000);
+  disk(hung).plan({ path: /disk-probe/, isStuck: true });
+  await cluster.pass(8_000);
+  expect(await problems()).toContainEqual(
+    expect.objectContaining({ kind: 'disk-slow', nodeIds: [hung] }),
+  );
+});

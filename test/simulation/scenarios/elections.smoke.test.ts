@@ -148,6 +148,9 @@ test.for([
 ])('after all have died together, nodes %i and %i serve', async (two) => {
   const { cluster, start, send, values } = await written({ voters: REPLICAS });
   for (const id of REPLICAS) cluster.crash(id, 'power');
+  // The third machine stays off, so only a timeout shows that its broker is dead.
+  const third = REPLICAS.find((id) => !two.includes(id));
+  for (const id of two) cluster.wires.cut(hostOf(id), hostOf(third));
   await start(...two);
   await send('second');
   expect(await values()).toEqual(['first', 'second']);

@@ -37,7 +37,7 @@ test.each([
   ],
   [
     ['varve', 'partition', ''],
-    ['describe', 'reassign', 'elect', 'recreate'],
+    ['describe', 'reassign', 'elect', 'refill', 'recreate'],
   ],
   [['varve', 'quorum', 'remove-voter', '1', '--f'], ['--force']],
   [

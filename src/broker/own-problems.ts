@@ -75,6 +75,12 @@ function* ofDisk({ nodeId, logs, replicas }: Services): Iterable<Problem> {
       nextStep: 'enlarge the disk, shorten retention, delete a topic, or move partitions away',
       nodeIds: [nodeId],
     });
+  else if (logs.probe.isFailing)
+    yield problem('disk-failing', {
+      cause: `the disk of node ${nodeId} refuses writes, so the node will stop at its next record`,
+      nextStep: 'check the device, the mount and the kernel log; stop no other node',
+      nodeIds: [nodeId],
+    });
   if (logs.isStalled)
     yield problem('disk-stalled', {
       cause: `a write to the disk of node ${nodeId} hangs`,
@@ -150,7 +156,7 @@ function examineLeader(
     return {
       kind: 'partition-waiting',
       cause: `node ${nodeId} has returned from a crash, and waits to compare its log with ${nodesText(nodeIds)}`,
-      nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve partition elect TOPIC PARTITION --unclean", which gives up the records that the running nodes lack`,
+      nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve partition elect TOPIC PARTITION --unclean" (or without topic and partition, for all that wait), which gives up the records that the new leader lacks`,
       nodeIds,
     };
   return {

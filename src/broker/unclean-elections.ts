@@ -18,6 +18,7 @@ import { allowsUncleanElection } from '../metadata/topic-safety.ts';
 import { type Caller, nodeCaller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
+import { refuse } from '../model/refusal.ts';
 import { isEmpty, newestFirst } from '../replication/divergence.ts';
 import type { ReplicaEnd } from '../replication/tail-checks.ts';
 import type { Background } from '../telemetry/background.ts';
@@ -47,6 +48,12 @@ interface Candidate extends ReplicaEnd {
   readonly nodeId: NodeId;
   readonly isAdding: boolean;
   readonly isLeader: boolean;
+}
+
+interface Surveyed extends TopicPartition {
+  readonly state: PartitionImage;
+  readonly nodes: readonly NodeId[];
+  readonly answers: readonly Candidate[];
 }
 
 interface Ranked extends Ranking {
@@ -85,13 +92,27 @@ export class UncleanElections {
 
   async elect(request: ElectionRequest, caller: Caller): Promise<readonly ElectedLeader[]> {
     const asked = request.partitions.length > 0 ? request.partitions : this.#partitions(() => true);
-    const rankings = (await this.#rank(asked)).slice(0, RANKED_MAX);
-    return await this.#parts.controller.electLeaders({ ...request, rankings }, caller);
+    const surveyed = await this.#survey(asked);
+    const rankings = surveyed.flatMap(rank).slice(0, RANKED_MAX);
+    const elected = await this.#parts.controller.electLeaders({ ...request, rankings }, caller);
+    // Without a ranking that it accepts, the controller takes a waiting leader for one that serves.
+    const results = new Map(elected.map((each) => [partitionName(each), each]));
+    for (const { topic, partition, state } of surveyed.filter(isWaiting)) {
+      const name = partitionName({ topic, partition });
+      const result = results.get(name);
+      if (result && result.error?.error !== Errors.ELECTION_NOT_NEEDED) continue;
+      const detail = `${name} may still wait; ask again, when all its replicas in service respond and the controller has version 0.4.0 or later`;
+      const error = refuse('ELIGIBLE_LEADERS_NOT_AVAILABLE', detail);
+      results.set(name, { topic, partition, leader: state.leader, error });
+    }
+    return request.partitions.length > 0
+      ? elected.map((each) => (each.error ? results.get(partitionName(each))! : each))
+      : [...results.values()];
   }
 
   async #electAllowed(): Promise<void> {
     const { controller, logger } = this.#parts;
-    const ranked = await this.#rank(this.#allowed());
+    const ranked = (await this.#survey(this.#allowed())).flatMap(rank);
     // Meanwhile the setting may have been switched off.
     const allowed = new Set(this.#allowed().map(partitionName));
     const rankings = ranked
@@ -137,8 +158,8 @@ export class UncleanElections {
     );
   }
 
-  /** Leaves out partitions that are served, have no candidate, or have one that does not answer. */
-  async #rank(partitions: readonly TopicPartition[]): Promise<Ranked[]> {
+  /** Asks the candidates of each partition where their logs end. */
+  async #survey(partitions: readonly TopicPartition[]): Promise<Surveyed[]> {
     const image = this.#parts.image();
     const open = partitions.flatMap(({ topic, partition }) => {
       const state = topicByName(image, topic)?.partitions[partition];
@@ -159,20 +180,26 @@ export class UncleanElections {
       }
     });
     await Promise.all(asking);
-    return open
-      .filter(({ nodes, answers }) => nodes.length > 0 && answers.length === nodes.length)
-      .filter(({ answers }) => answers.every(({ isLeader, unchecked }) => !isLeader || unchecked))
-      .map(({ topic, partition, state, answers }) => {
-        const ranked = bestFirst(answers);
-        const best = ranked[0]!;
-        // An empty leader loses all records. One that a reassignment is adding can complete it,
-        // which deletes the old replicas.
-        const needsOperator = !best.isLeader && (isEmpty(best) || best.isAdding);
-        const replicas = ranked.map(({ nodeId }) => nodeId);
-        const waitingEpoch = state.leader === null ? undefined : state.partitionEpoch;
-        return { topic, partition, replicas, waitingEpoch, needsOperator };
-      });
+    return open;
   }
+}
+
+const isWaiting = ({ answers }: Surveyed): boolean =>
+  answers.some(({ isLeader, unchecked }) => isLeader && unchecked);
+
+/** Nothing for a partition that is served, has no candidate, or has one that has not responded. */
+function rank(surveyed: Surveyed): Ranked | [] {
+  const { topic, partition, state, nodes, answers } = surveyed;
+  if (state.leader !== null && !isWaiting(surveyed)) return [];
+  if (nodes.length === 0 || answers.length < nodes.length) return [];
+  const ranked = bestFirst(answers);
+  const best = ranked[0]!;
+  // An empty leader loses all records. One that a reassignment is adding can complete it, which
+  // deletes the old replicas.
+  const needsOperator = !best.isLeader && (isEmpty(best) || best.isAdding);
+  const replicas = ranked.map(({ nodeId }) => nodeId);
+  const waitingEpoch = state.leader === null ? undefined : state.partitionEpoch;
+  return { topic, partition, replicas, waitingEpoch, needsOperator };
 }
 
 function bestFirst(candidates: readonly Candidate[]): Candidate[] {

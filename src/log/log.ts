@@ -295,7 +295,7 @@ export class Log {
     return this.#state.corrupt !== null || this.#state.isDamaged;
   }
 
-  /** An operator has given up these records. The log counts as damaged until it is closed. */
+  /** The log counts as damaged from now on, and its deletion only sets the files aside. */
   giveUp(): void {
     this.#state.isDamaged = true;
     this.#isGivenUp = true;

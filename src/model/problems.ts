@@ -13,6 +13,7 @@ export const problemKinds = {
   'below-minimum': 'critical',
   'disk-full': 'critical',
   'disk-stalled': 'critical',
+  'disk-failing': 'error',
   'replica-stopped': 'error',
   'under-replicated': 'error',
   'broker-down': 'warning',

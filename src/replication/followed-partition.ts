@@ -209,6 +209,12 @@ export class FollowedPartition {
       );
       return;
     }
+    // Whatever ends the protection later, this may still be the only copy of those records.
+    if (partition.follower.conflict !== undefined && fields.from < highWatermark) {
+      this.#isOver = true;
+      log.giveUp();
+      return;
+    }
     if (target === undefined) {
       this.#logger.warn(
         { ...fields, startOffset: divergence.endOffset },

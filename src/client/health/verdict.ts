@@ -59,12 +59,18 @@ function* ofBrokers({ survey, reported }: HealthFacts): Iterable<Problem> {
 }
 
 /** Each partition counts once, under its worst ailment. */
-function* ofPartitions({ ailing }: HealthFacts): Iterable<Problem> {
+function* ofPartitions({ ailing, reported }: HealthFacts): Iterable<Problem> {
+  const sickIds = reported.flatMap(({ kind, nodeIds }) => (kind === 'not-checked' ? [] : nodeIds));
   for (const [ailment, alike] of Map.groupBy(ailing, ({ problems }) => problems[0]!))
-    yield ofAilment(ailment, alike);
+    yield ofAilment(ailment, alike, sickIds);
 }
 
-function ofAilment(ailment: Ailment, alike: readonly AilingPartition[]): Problem {
+/** @param sickIds nodes that another problem names. They may not catch up by themselves */
+function ofAilment(
+  ailment: Ailment,
+  alike: readonly AilingPartition[],
+  sickIds: readonly number[],
+): Problem {
   const idsOf = (pick: (each: AilingPartition) => readonly number[]): number[] =>
     [...new Set(alike.flatMap(pick))].sort((a, b) => a - b);
   const partitions = alike.map(partitionName);
@@ -84,7 +90,7 @@ function ofAilment(ailment: Ailment, alike: readonly AilingPartition[]): Problem
   const nodeIds = idsOf(({ replicaIds, isrIds, addingIds }) =>
     replicaIds.filter((id) => !isrIds.includes(id) && !addingIds.includes(id)),
   );
-  const behind = nodeIds.filter((id) => !down.includes(id));
+  const behind = nodeIds.filter((id) => !down.includes(id) && !sickIds.includes(id));
   const watch =
     behind.length === 0
       ? []

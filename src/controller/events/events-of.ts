@@ -71,11 +71,12 @@ function leaderEvents({ topics }: MetadataImage, records: readonly MetadataRecor
       record.type === 'partition-change' ? [[`${record.topicId} ${record.index}`, record]] : [],
     ),
   );
-  for (const { topicId, index: partition, leader } of last.values()) {
+  for (const { topicId, index: partition, leader, isUnclean } of last.values()) {
     const topic = topics.get(topicId);
     const was = topic?.partitions[partition]?.leader;
+    if (was === leader && !isUnclean) continue;
     // No client sees a deleted topic, and no right names it.
-    if (was === undefined || was === leader || topic!.deletion !== undefined) continue;
+    if (was === undefined || topic!.deletion !== undefined) continue;
     const event = found[leader === null ? 1 : 0]!;
     event.count++;
     const named = isInternalTopic(topic!.name) ? event.internal : event.changes;

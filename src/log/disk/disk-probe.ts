@@ -29,7 +29,7 @@ export class DiskProbe {
   #samplesMs: readonly number[] = [];
   #beganMs = Number.NEGATIVE_INFINITY;
   #running: Promise<void> | undefined;
-  #hasWarned = false;
+  #failuresInARow = 0;
   #isClosed = false;
 
   constructor(directory: string, dependencies: DiskProbeDependencies) {
@@ -42,6 +42,11 @@ export class DiskProbe {
     const runningMs = this.#running === undefined ? 0 : this.#elapsedMs;
     const samples = runningMs < INTERVAL_MS ? this.#samplesMs : this.#withSample(runningMs);
     return samples.toSorted((a, b) => a - b)[samples.length >> 1] ?? 0;
+  }
+
+  /** Whether the disk refuses every write, as after it was remounted read-only. */
+  get isFailing(): boolean {
+    return this.#failuresInARow >= SAMPLES;
   }
 
   /** The latest results, if there are any yet. Begins the next probe if one is due. */
@@ -86,11 +91,12 @@ export class DiskProbe {
         queuedMs = this.#elapsedMs;
       });
       await Promise.all([baseline, this.#file.write(0, [BLOCK])]);
+      this.#failuresInARow = 0;
     } catch (err) {
       if (!(err instanceof FileError)) throw err;
       // The file holds no data, so the directory stays in service, and reports that it is full.
-      if (!this.#hasWarned) reporter.warn({ err }, 'cannot measure the latency of the disk');
-      this.#hasWarned = true;
+      if (this.#failuresInARow++ === 0)
+        reporter.warn({ err }, 'cannot measure the latency of the disk');
     }
     this.#samplesMs = this.#withSample(this.#elapsedMs - queuedMs);
   }

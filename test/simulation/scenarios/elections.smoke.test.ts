@@ -123,6 +123,47 @@ test.for([6, 7])(
   },
 );
 
+test('an unclean election leaves an event, and never fails in silence', async () => {
+  const { cluster, admin, electUnclean } = await waiting();
+  const { replicas } = cluster.node(3).server.broker.services;
+  const { logEnds } = replicas;
+  replicas.logEnds = () => [];
+  expect(await electUnclean()).toBe('ELIGIBLE_LEADERS_NOT_AVAILABLE');
+  expect(await cluster.run(admin.electLeaders([], { unclean: true }))).toMatchObject([
+    { error: { message: expect.stringContaining('t-0 may still wait') } },
+  ]);
+  replicas.logEnds = logEnds;
+  await electUnclean();
+  expect(JSON.stringify(cluster.node(4).log)).toContain('asked for an unclean election');
+});
+
+test('an unclean election sets the files of a stopped replica aside', async () => {
+  const { crash, start, send, snapshot, electUnclean, folder, problems } = await written();
+  const rollBacks = [1, 2].map(snapshot);
+  await send('second');
+  await crash(3, 2, 1);
+  for (const rollBack of rollBacks) rollBack();
+  await start(1, 2);
+  await start(3);
+  await crash(2, 1);
+  await start(1);
+  expect(await electUnclean()).toBeUndefined();
+  await start(2);
+  expect(await problems()).toEqual([]);
+  expect([...folder(3).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
+});
+
+test('health names an idle node whose disk refuses writes', async () => {
+  const { cluster, settle, problems } = await written();
+  const { disk } = cluster.node(3).machine;
+  disk.plan({ operation: 'write', path: /disk-probe/, code: 'EIO', times: Infinity });
+  await cluster.pass(10_000);
+  expect(await problems()).toMatchObject([{ kind: 'disk-failing', nodeIds: [3] }]);
+  disk.clearFaults();
+  await settle();
+  expect(await problems()).toEqual([]);
+});
+
 test("the topic's setting ends the wait", async () => {
   const { cluster, values } = await waiting({
     configs: { 'unclean.leader.election.enable': true },

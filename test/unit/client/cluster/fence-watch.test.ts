@@ -46,10 +46,12 @@ test('nothing is sent twice to a fenced broker that nobody replaces', async () =
   await cluster.addTopic('t', 2);
   const producer = client.producer({ idempotent: false });
   await run(producer.send({ topic: 't', partition: 1, value: 'a' }));
+  // The first send is retried if it reaches the broker before the topic does.
+  const before = wire.produced.length;
   cluster.servers.node(2).machine.pause();
   void producer.send({ topic: 't', partition: 1, value: 'b' });
   await pass(5000);
-  expect([wire.openStreams, wire.produced.length]).toEqual([1, 2]);
+  expect([wire.openStreams, wire.produced.length - before]).toEqual([1, 1]);
 });
 
 test('a producer that gets its answers asks nobody', async () => {

@@ -328,7 +328,7 @@ export class Log {
    */
   markEpoch(epoch: LeaderEpoch, startOffset: Offset): void {
     const state = this.#state;
-    if (state.flushedOffset !== startOffset || state.marker?.epoch === epoch) return;
+    if (state.flushedOffset !== startOffset || this.#isMarked(epoch)) return;
     if (state.isTruncating || this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null) return;
     const marker = { epoch, startOffset };
     state.marker = marker;
@@ -344,10 +344,15 @@ export class Log {
     );
   }
 
-  /** Whether the marker of this leader epoch is durable. */
+  /** Whether the flushed part of the log ends with a durable marker of this leader epoch. */
   hasMarker(epoch: LeaderEpoch): boolean {
     const { marker } = this.#state;
-    return marker?.epoch === epoch && marker !== this.#unsavedMarker;
+    return this.#isMarked(epoch) && marker !== this.#unsavedMarker;
+  }
+
+  #isMarked(epoch: LeaderEpoch): boolean {
+    const { marker, flushedOffset } = this.#state;
+    return marker?.epoch === epoch && marker.startOffset === flushedOffset;
   }
 
   /** The leader epoch of a marker that no record follows. */

@@ -30,9 +30,11 @@ export const isEmpty = ({ lastEpoch }: LogEnd): boolean => lastEpoch === NO_LEAD
  * Compares these logs so that the one with the newest records comes first. The epoch counts before
  * the length, as a former leader may have many records that were never safe.
  */
-export function newestFirst(ends: readonly LogEnd[]): (a: MarkedEnd, b: MarkedEnd) => number {
-  // An empty log knows that everything below its end is deleted. Such records count for nothing.
-  const deletedBefore = Math.max(0, ...ends.filter(isEmpty).map((each) => each.nextOffset));
+export function newestFirst(ends: readonly MarkedEnd[]): (a: MarkedEnd, b: MarkedEnd) => number {
+  // An empty log without a marker has no epoch. It only knows that everything below its end is
+  // deleted, so such records count for nothing.
+  const unmarked = ends.filter((each) => isEmpty(each) && each.markerEpoch === undefined);
+  const deletedBefore = Math.max(0, ...unmarked.map((each) => each.nextOffset));
   const epochOf = ({ nextOffset, lastEpoch, markerEpoch }: MarkedEnd): number => {
     if (markerEpoch !== undefined && nextOffset >= deletedBefore) return markerEpoch;
     return nextOffset > deletedBefore ? lastEpoch : NO_LEADER_EPOCH;

@@ -92,6 +92,13 @@ export class FollowedPartition {
     // This broker may have become the leader meanwhile.
     if (this.#isOver) return;
     const { log } = this.partition;
+    const isEmptied = log.logEndOffset > 0 && log.logStartOffset === log.logEndOffset;
+    const isGivenUp = (log.markerEpoch ?? Infinity) < (this.partition.follower.protectedFrom ?? 0);
+    if (isEmptied && isGivenUp) {
+      // Since the unclean election, other records may have taken the deleted offsets.
+      await this.partition.follower.truncate(() => log.truncateFullyAndStartAt(offset(0)));
+      return;
+    }
     const { entries } = log.leaderEpochs;
     const end = log.logEndOffset;
     if (entries.length === 0 || entries.at(-1)!.startOffset < end) return;

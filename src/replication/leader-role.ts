@@ -49,17 +49,12 @@ export class LeaderRole {
   readonly leaderEpoch: LeaderEpoch;
   /** Where the log ended when the leadership began. */
   readonly epochStartOffset: Offset;
-  /**
-   * Where the replicas store the marker of this epoch; 0 if they need none. Without it, records of
-   * an earlier epoch could become safe, and still lose an election against an older disk that ends
-   * in an epoch in between (figure 8 of the Raft paper).
-   */
-  readonly markerOffset: Offset;
   readonly inSync: InSyncReplicas;
   readonly subscriptions: Set<Subscription> = new Set();
   /** When a follower last asked for a part of a seed, in monotonic ms. */
   seededAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #log: Log;
+  readonly #needsMarker: boolean;
   readonly #waiters: PartitionWaiters;
   /** For each follower that began with an empty log, the log's `tombstoneDrops` at that time. */
   readonly #refills = new Map<NodeId, number>();
@@ -68,8 +63,7 @@ export class LeaderRole {
   constructor(self: NodeId, leadership: Leadership, log: Log, waiters: PartitionWaiters) {
     this.leaderEpoch = leadership.leaderEpoch;
     this.epochStartOffset = log.logEndOffset;
-    const needsMarker = leadership.hasMarkers && leadership.replicas.length > 1;
-    this.markerOffset = needsMarker ? log.logEndOffset : offset(0);
+    this.#needsMarker = leadership.hasMarkers && leadership.replicas.length > 1;
     this.inSync = new InSyncReplicas(self, leadership);
     this.#log = log;
     this.#waiters = waiters;
@@ -86,6 +80,17 @@ export class LeaderRole {
    */
   get knowsSafeRecords(): boolean {
     return this.#log.highWatermark >= this.epochStartOffset;
+  }
+
+  /**
+   * A replica that ends here has no record of this epoch, and stores its marker; 0 if it needs none.
+   * Without it, records of an earlier epoch could become safe, and still lose an election against
+   * an older disk that ends in an epoch in between (figure 8 of the Raft paper).
+   */
+  get markerOffset(): Offset {
+    return offset(
+      this.#needsMarker ? Math.max(this.epochStartOffset, this.#log.logStartOffset) : 0,
+    );
   }
 
   append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks): AppendOutcome {

@@ -8,7 +8,7 @@ import {
   type MetadataImage,
   type PartitionImage,
 } from '../metadata/image.ts';
-import { recoveryEpoch } from '../metadata/recovery-gaps.ts';
+import { lastUncleanEpoch, recoveryEpoch } from '../metadata/recovery-gaps.ts';
 import { HAND_OVER_LEVEL, includesLevel, METADATA_VERSION, rangeOf } from '../model/features.ts';
 import {
   type BrokerEpoch,
@@ -335,7 +335,11 @@ export class TailChecks {
     if (awaitedReplicas(check).length > 0 && !this.#isOverdue(candidate)) return;
     const successor = findSuccessor(check);
     if (successor === undefined) {
-      const witnesses = check.reports.filter(({ nodeId }) => check.safe.includes(nodeId));
+      const witnesses = check.reports.filter(
+        ({ nodeId, markerEpoch, lastEpoch }) =>
+          check.safe.includes(nodeId) &&
+          Math.max(0, markerEpoch ?? lastEpoch) >= lastUncleanEpoch(state),
+      );
       this.#raiseStart(partition, Math.max(0, ...witnesses.map((each) => each.logStartOffset)));
       this.remove(partition);
       this.#parts.passed(partition);

@@ -452,6 +452,8 @@ class Recovery {
   #recovered(durable: DurablePoint | null): RecoveredLog {
     const checkpoint = this.#checkpoint;
     const endOffset = durable?.endOffset ?? this.#logStartOffset;
+    // The checkpoint that raises the log start still has the epochs before it.
+    this.#epochs.truncateFromStart(this.#logStartOffset);
     return {
       segments: this.#segments,
       evictedTo: this.#evictedTo,

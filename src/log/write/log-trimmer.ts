@@ -51,6 +51,9 @@ export class LogTrimmer {
     // The log may have been truncated since the caller chose the offset.
     const startOffset = offset(Math.min(wanted, state.flushedOffset));
     if (startOffset > state.logStartOffset) {
+      // The last record may have stood in for the marker of its epoch.
+      if (startOffset === state.flushedOffset && state.marker?.startOffset !== startOffset)
+        state.marker = { epoch: state.epochs.epochAt(offset(startOffset - 1)), startOffset };
       state.checkpointedStartOffset = startOffset;
       await this.#shared.checkpoints.save();
       state.logStartOffset = startOffset;

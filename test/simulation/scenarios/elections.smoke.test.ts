@@ -263,6 +263,46 @@ test('an empty replica from before an unclean election does not win a clean one'
   expect(await values()).toEqual(['first', 'later']);
 });
 
+test('logs whose records are all deleted beat a stale one with records that were never safe', async () => {
+  const { cluster, admin, crash, start, send, values, problems } = await written();
+  await crash(3);
+  await cluster.stop(2);
+  for (const value of ['a', 'b', 'c']) await send(value, 'leader');
+  await cluster.stop(1);
+  await start(2, 3);
+  await send('second');
+  await cluster.run(admin.deleteRecords([{ ...PARTITION, beforeOffset: 2 }]));
+  await crash(3, 2);
+  await start(1);
+  await start(2, 3);
+  await send('third');
+  expect([await values(), await problems()]).toEqual([['third'], []]);
+});
+
+test.for(['a follower', 'an older disk'])(
+  '%s brings back no log start from before an unclean election',
+  async (who) => {
+    const { cluster, admin, crash, start, send, snapshot, electUnclean, values } = await written();
+    await crash(3);
+    for (const value of ['a', 'b']) await send(value);
+    await cluster.run(admin.deleteRecords([{ ...PARTITION, beforeOffset: 3 }]));
+    const rollBack = snapshot(1);
+    await crash(2, 1);
+    await start(3);
+    await electUnclean();
+    await start(2);
+    for (const value of ['x', 'y']) await send(value);
+    await start(1);
+    await crash(3);
+    if (who === 'an older disk') {
+      await crash(2, 1);
+      rollBack();
+      await start(1, 2, 3);
+    }
+    expect(await values()).toEqual(['first', 'x', 'y']);
+  },
+);
+
 test('a broken link to a third replica does not block a leader with a witness', async () => {
   const { cluster, start, settle, values } = await waiting();
   cluster.wires.cut(hostOf(2), hostOf(3));

@@ -48,8 +48,8 @@ async function install({ run }: ControlPlane, name: string, ...chart: readonly s
     const patch = JSON.stringify({ status: { phase: 'Running', conditions } });
     await run('kubectl', 'patch', 'pod', `${name}-${pod}`, '--subresource=status', '-p', patch);
   };
-  const become = (wanted: string) =>
-    until(`the pods are ${wanted}`, async () => `${await tags()}` === wanted);
+  const become = (...wanted: readonly string[]) =>
+    until(`the pods are ${wanted.join(' or ')}`, async () => wanted.includes(`${await tags()}`));
   await run('helm', 'install', name, ...chart, '--set', 'image.tag=old');
   await become('old,old,old');
   for (const pod of [0, 1, 2]) await setReady(pod, pod > 0);
@@ -84,15 +84,17 @@ export const podUpdateSuite: Suite<ControlPlane> = {
       await sleep(WATCH_MS);
       deepStrictEqual(await tags(), ['new', 'old', 'old']);
       await setReady(0, true);
-      await become('new,new,old');
+      // The budget may open between two attempts of the script, so either pod can be next.
+      await become('new,new,old', 'new,old,new');
+      const halfway = await tags();
       // A pod that has been updated fails meanwhile.
       await setReady(0, false);
-      await setReady(1, true);
+      await setReady(halfway.lastIndexOf('new'), true);
       await sleep(WATCH_MS);
-      deepStrictEqual(await tags(), ['new', 'new', 'old']);
+      deepStrictEqual(await tags(), halfway);
       await setReady(0, true);
       await become('new,new,new');
-      await setReady(2, true);
+      await setReady(halfway.indexOf('old'), true);
       await updated;
     },
 

@@ -173,6 +173,9 @@ class Election {
     const isOverdue = this.#scheduler.nowMs - partition.sinceMs >= EXTRA_WAIT_MS;
     if (!isOverdue && state.isr.some(isLonger))
       this.violations.push('the broker leads although a replica in sync and in service has more');
+    const isWitness = (nodeId) => nodeId !== SELF && this.#isActive(nodeId) && !isLonger(nodeId);
+    if (state.isr.length > 1 && !state.isr.some(isWitness))
+      this.violations.push('the broker leads without a witness in service');
     this.#decide(partition, 'led');
   }
 

@@ -7,6 +7,9 @@ import { REFUSAL_MS } from '../cluster/cluster-metadata.ts';
 import { errorOfCall, VarveError } from '../errors.ts';
 import type { ProducerIdentity } from './producer-batch.ts';
 
+/** A broker that is cut off from the controller may have no id left. Any other will do. */
+const ATTEMPT_TIMEOUT_MS = 5000;
+
 /** Gets the id under which an idempotent producer sends, when it first needs one. */
 export class ProducerIds {
   readonly #timeoutMs: number;
@@ -54,7 +57,11 @@ export class ProducerIds {
     if (this.#isAsking || this.#current !== undefined || isEarly) return;
     this.#isAsking = true;
     const { allocateProducerId } = adminMethods;
-    const answer = this.#channels.callAny(allocateProducerId, {}, { timeoutMs: this.#timeoutMs });
+    const answer = this.#channels.callAny(
+      allocateProducerId,
+      {},
+      { timeoutMs: this.#timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS },
+    );
     answer.then(
       ({ producerId: id, producerEpoch: epoch }) => {
         this.#current = { id: producerId(id), epoch };

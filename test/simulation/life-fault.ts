@@ -19,7 +19,7 @@ export function drawLifeFault(random: SimulatedRandom): LifeFault {
     { operation, path: ANY, code: 'EIO', times },
     { operation: 'sync', path: /\.log$|commit-journal/, code: 'EIO', times },
     { operation: random.pick(['syncStore', 'writeStore']), path: ANY, code: 'EIO', times },
-    { operation: 'read', path: SEGMENTS, code: 'EIO', times },
+    { operation: 'read', path: SEGMENTS, code: 'EIO', times: 2 * times },
     { path: ANY, code: random.pick(['EIO', 'ENOSPC', 'EROFS']), times },
     { spaceLeft: random.below(random.pick([2, 2000, 20_000])) },
     { spaceLeft: random.below(random.pick([2, 2000, 20_000])) },

@@ -11,7 +11,7 @@ const REPORT_MS = 10_000;
 /**
  * Wraps a file system so that calls wait when the process or the system has too many open files.
  * Such a call has done nothing and damaged nothing, so it is repeated until a file handle is free.
- * The data directory stays in service. A read is also retried once after EIO.
+ * The data directory stays in service. A read is also retried after EIO.
  *
  * @param giveBack closes idle files before each new try; returns false to give up
  */
@@ -43,8 +43,8 @@ export function retryingFiles(
     }
   };
   return {
-    open: async (path, mode) => withReadRetry(await retried(() => files.open(path, mode))),
-    readFile: (path) => retried(() => readWithRetry(() => files.readFile(path))),
+    open: async (path, mode) => withReadRetry(await retried(() => files.open(path, mode)), timers),
+    readFile: (path) => retried(() => readWithRetry(() => files.readFile(path), timers)),
     list: (path) => retried(() => files.list(path)),
     stat: (path) => files.stat(path),
     makeDirectory: (path) => files.makeDirectory(path),

@@ -121,7 +121,7 @@ export class Scrubber {
   async #scrub(target: ScrubTarget): Promise<number> {
     const { path, isCurrent } = target;
     try {
-      const file = withReadRetry(await this.#ports.files.open(path, 'read'));
+      const file = withReadRetry(await this.#ports.files.open(path, 'read'), this.#ports.timers);
       try {
         return await this.#walk(target, new SegmentSurvey(file, target.range, CHUNK_BYTES));
       } finally {

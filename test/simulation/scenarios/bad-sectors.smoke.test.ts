@@ -40,3 +40,18 @@ test('a read that fails only once is no damage', async () => {
   await cluster.pass(2_000);
   expect(cluster.partitions).toEqual(before);
 });
+
+test.each(['a reader', 'the scrubber'])('%s waits out a short failure of all disks', async (by) => {
+  const cluster = await SickCluster.open({ ...FROM_DISK, ...(by === 'the scrubber' && SCRUBBING) });
+  const before = cluster.partitions;
+  for (const id of IDS) {
+    const { badSectors } = cluster.disk(id);
+    const segment = segmentOf(cluster, id);
+    badSectors.set(segment, 0);
+    cluster.scheduler.after(4_000, () => badSectors.delete(segment));
+  }
+  await FINDERS[by]!(cluster, 1);
+  await cluster.pass(10_000);
+  expect(cluster.partitions).toEqual(before);
+  expect((await cluster.run(cluster.client.admin().checkHealth())).problems).toEqual([]);
+});

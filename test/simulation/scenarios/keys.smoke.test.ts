@@ -73,7 +73,7 @@ describe('a subscriber that waits', () => {
     await keys.cluster.pass(50);
     keys.cluster
       .node(1)
-      .machine.disk.plan({ operation: 'read', path: /\.keys$/, code: 'EIO', times: 2 });
+      .machine.disk.plan({ operation: 'read', path: /\.keys$/, code: 'EIO', times: 5 });
     expect(await keys.read(1, 'filler', { limit: 1 })).toBe('0:x @7');
     await keys.append(1, ['a=1']);
     expect(await keys.cluster.run(waiting)).toBe('8:1 @8');

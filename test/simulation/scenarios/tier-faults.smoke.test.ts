@@ -41,7 +41,7 @@ test('a leader that cannot read a file of its seed says so, and the follower ask
   await fill(20);
   servers
     .node(1)
-    .machine.disk.plan({ operation: 'read', path: /\.producers$/, code: 'EIO', times: 2 });
+    .machine.disk.plan({ operation: 'read', path: /\.producers$/, code: 'EIO', times: 5 });
   await start(3);
   await until(() => replica(3).log.logEndOffset === 20);
   expect(servers.errors).toEqual([]);

@@ -88,7 +88,7 @@ describe('reading a log', () => {
 
   it('answers a storage error if the disk cannot be read, and goes on when it can', async () => {
     await fill(0);
-    world.machine.disk.plan({ operation: 'read', path: /0000\.log/, code: 'EIO', times: 2 });
+    world.machine.disk.plan({ operation: 'read', path: /0000\.log/, code: 'EIO', times: 5 });
     const refused = await read(0, 100, 60);
     expect(refused).toMatchObject({ error: { name: 'KAFKA_STORAGE_ERROR' } });
     expect(JSON.stringify(refused)).not.toContain('.log');
@@ -153,7 +153,7 @@ describe('reading on', () => {
     expect(await tags(0)).toEqual([0, 1]);
     await world.settle();
     // What is read from now on is refused.
-    world.machine.disk.plan({ operation: 'read', path: /0000\.log/, code: 'EIO', times: 2 });
+    world.machine.disk.plan({ operation: 'read', path: /0000\.log/, code: 'EIO', times: 5 });
     expect(await tags(2)).toEqual([2, 3]);
     await world.settle();
     expect(await tags(4)).toEqual([4, 5]);
@@ -183,8 +183,8 @@ describe('reading on', () => {
     await fillMuch();
     const { disk } = world.machine;
     expect(await tags(0)).toEqual([0, 1]);
-    disk.plan({ operation: 'read', path: /0000\.log/, code: 'EIO', times: 2, delayMs: 1000 });
-    disk.plan({ operation: 'truncate', path: /0000\.log/, delayMs: 5000 });
+    disk.plan({ operation: 'read', path: /0000\.log/, code: 'EIO', times: 5, delayMs: 1000 });
+    disk.plan({ operation: 'truncate', path: /0000\.log/, delayMs: 15_000 });
     await world.settle(1);
     const underWay = Promise.resolve(world.log.read(offset(2), MIB, offset(6)));
     await world.run(world.log.truncateTo(offset(3)));

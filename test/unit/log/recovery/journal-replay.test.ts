@@ -87,7 +87,7 @@ describe('a directory with a journal', () => {
       hot.append(makeBatch({ tag, valueBytes: 300_000 }), epoch0, 'client');
       await last();
     }
-    world.machine.disk.plan({ operation: 'read', path: /hot-0.*\.log/, code: 'EIO', times: 2 });
+    world.machine.disk.plan({ operation: 'read', path: /hot-0.*\.log/, code: 'EIO', times: 5 });
     const read = await world.run(Promise.resolve(hot.read(offset(1), 1, offset(4))));
     expect(read.ok, 'it comes from the disk').toBe(false);
   });

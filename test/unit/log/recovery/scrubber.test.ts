@@ -133,7 +133,7 @@ describe('the scrubber', () => {
   });
 
   it('says so and goes on if a segment cannot be read', async () => {
-    world.machine.disk.plan({ operation: 'read', path: /00000000\.log/, code: 'EIO', times: 2 });
+    world.machine.disk.plan({ operation: 'read', path: /00000000\.log/, code: 'EIO', times: 5 });
     await passes(1);
     expect(world.log.isDamaged).toBe(true);
     expect(messages()).toContain('cannot scrub a segment');

@@ -60,9 +60,9 @@ export interface LeaderView {
   /**
    * Whether this incarnation of a broker is in service, and still follows this one.
    *
-   * @param isNeeded the ISR is below its minimum, so even a degraded broker may join
+   * @param staying the members that stay in the ISR; a degraded broker joins only if they need it
    */
-  canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch, isNeeded: boolean): boolean;
+  canJoin(nodeId: NodeId, brokerEpoch: BrokerEpoch, staying: readonly NodeId[]): boolean;
 }
 
 /** The log end offset that a follower has to reach, and since when. */
@@ -220,9 +220,12 @@ export class InSyncReplicas {
     const { replicas, isr, partitionEpoch, minInSync } = this.#sets;
     const timely = isr.filter((node) => !this.#slow.has(node));
     const heard = timely.filter((node) => !this.#silent.includes(node));
-    // Below the minimum writes stop anyway, so a silent follower gets the whole lag limit.
-    const stays = heard.length >= minInSync ? heard : timely;
-    const joins = replicas.filter((node) => !isr.includes(node) && this.#hasCaughtUp(node, view));
+    const joining = (staying: readonly NodeId[]): NodeId[] =>
+      replicas.filter((node) => !isr.includes(node) && this.#hasCaughtUp(node, view, staying));
+    // Below the minimum writes stop anyway, so a silent follower that no other can replace gets the
+    // whole lag limit.
+    const stays = heard.length + joining(heard).length >= minInSync ? heard : timely;
+    const joins = joining(stays);
     if (joins.length === 0 && stays.length === isr.length && !this.#isUncertain) return undefined;
     const followers = [...stays, ...joins]
       .filter((node) => node !== this.#self)
@@ -262,6 +265,7 @@ export class InSyncReplicas {
   #hasCaughtUp(
     node: NodeId,
     { highWatermark, epochStartOffset, logStartOffset, canJoin }: LeaderView,
+    staying: readonly NodeId[],
   ): boolean {
     const report = this.#reports.get(node);
     return (
@@ -269,7 +273,7 @@ export class InSyncReplicas {
       report.logStartOffset >= logStartOffset &&
       report.flushedOffset >= highWatermark &&
       report.flushedOffset >= epochStartOffset &&
-      canJoin(node, report.brokerEpoch, !this.hasMinInSync)
+      canJoin(node, report.brokerEpoch, staying)
     );
   }
 

@@ -27,7 +27,8 @@ export interface IsrController {
   changeIsr(changes: readonly IsrChange[]): Promise<readonly ProtocolError[]>;
 }
 
-export interface IsrChangesParts extends Pick<LeaderView, 'canJoin'> {
+export interface IsrChangesParts {
+  canJoin(partition: Partition, ...candidate: Parameters<LeaderView['canJoin']>): boolean;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -70,12 +71,12 @@ export class IsrChanges {
     this.#isStopped = true;
   }
 
-  #wanted({ leader, offsets }: Partition): IsrProposal | undefined {
-    const { canJoin } = this.#parts;
+  #wanted(partition: Partition): IsrProposal | undefined {
+    const { leader, offsets } = partition;
     return leader?.inSync.wanted({
       ...offsets,
       epochStartOffset: leader.epochStartOffset,
-      canJoin,
+      canJoin: (...candidate) => this.#parts.canJoin(partition, ...candidate),
     });
   }
 

@@ -3,6 +3,7 @@ import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
+import { isSpared } from '../metadata/degraded-replicas.ts';
 import {
   canTransact,
   emptyImage,
@@ -174,8 +175,10 @@ export class ReplicaManager implements LookupState {
     });
     this.#isrChanges = new IsrChanges({
       ...parts,
-      canJoin: (nodeId, brokerEpoch, isNeeded) => {
-        if (!isNeeded && this.#image.degradedBrokers.has(nodeId)) return false;
+      canJoin: ({ topicId, topicPartition }, nodeId, brokerEpoch, staying) => {
+        const topic = this.#image.topics.get(topicId);
+        const state = topic?.partitions[topicPartition.partition];
+        if (!topic || !state || isSpared(this.#image, topic, state, nodeId, staying)) return false;
         const broker = this.#image.brokers.get(nodeId);
         const isSame = isActive(broker) && broker?.brokerEpoch === brokerEpoch;
         // Its last report may be old. In the ISR, a follower that cannot reach this leader would

@@ -1,12 +1,12 @@
+import { isSpared } from '../../metadata/degraded-replicas.ts';
 import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { PartitionChangeRecord } from '../../metadata/metadata-records.ts';
-import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { changeEach } from './partition-changes.ts';
 
 /**
  * Changes up to `limit` partitions so that they do not wait for degraded brokers. A healthy in-sync
- * replica leads, and degraded ones leave each ISR whose healthy members meet the minimum.
+ * replica leads, and degraded ones leave each ISR that does not need them.
  *
  * @param leaving brokers on their way out of service, which do not count as healthy
  */
@@ -25,7 +25,7 @@ export function avoidDegraded(
       if (leader === null || !isr.some(isDegraded)) return undefined;
       const healthy = isr.filter(isHealthy);
       return {
-        isr: healthy.length >= minInSyncOf(image, topic, partition) ? healthy : isr,
+        isr: isr.filter((node) => !isSpared(image, topic, partition, node, healthy)),
         leader: isHealthy(leader) ? leader : (healthy[0] ?? leader),
       };
     },

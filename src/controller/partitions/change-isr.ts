@@ -1,7 +1,7 @@
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
+import { isSpared } from '../../metadata/degraded-replicas.ts';
 import { isActive, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord, PartitionChangeRecord } from '../../metadata/metadata-records.ts';
-import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId } from '../../model/ids.ts';
 import type { IsrChange } from '../../replication/isr-changes.ts';
@@ -18,7 +18,7 @@ export interface IsrRequest {
  * Changes the in-sync replicas of partitions on request of their leaders (Kafka's AlterPartition).
  * Each change succeeds or fails on its own. A change that keeps the same replicas still raises the
  * partition epoch, so that earlier requests become invalid. A degraded broker joins only an ISR
- * that is below its minimum.
+ * that needs it.
  *
  * @param leaving brokers on their way out of service; they must not return to the sets that they
  *   have left
@@ -59,9 +59,12 @@ function decide(
   // This rules out an older leader epoch, too: every change of a partition raises its partition
   // epoch.
   if (partitionEpoch !== partition.partitionEpoch) return Errors.INVALID_UPDATE_VERSION;
-  const hasMinInSync = isr.length >= minInSyncOf(image, topic, partition);
+  const wanted = replicas.filter(
+    (node) => node === leader || followers.some(({ nodeId }) => nodeId === node),
+  );
+  const staying = wanted.filter((node) => isr.includes(node));
   const staysOut = (node: NodeId): boolean =>
-    leaving.has(node) || (hasMinInSync && image.degradedBrokers.has(node));
+    leaving.has(node) || isSpared(image, topic, partition, node, staying);
   for (const { nodeId, brokerEpoch } of followers) {
     if (!replicas.includes(nodeId)) return Errors.INVALID_REQUEST;
     const broker = image.brokers.get(nodeId);
@@ -73,9 +76,6 @@ function decide(
     if (!isActive(broker) || !isSame) return Errors.INELIGIBLE_REPLICA;
     if (staysOut(nodeId) && !isr.includes(nodeId)) return Errors.INELIGIBLE_REPLICA;
   }
-  const wanted = replicas.filter(
-    (node) => node === leader || followers.some(({ nodeId }) => nodeId === node),
-  );
   const changed = changePartition(image, topic, index, { isr: wanted, leader });
   if (changed !== undefined) return changed;
   const { eligible, leaderEpoch } = partition;

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { changeIsr } from '../../../src/controller/partitions/change-isr.ts';
 import { topicByName } from '../../../src/metadata/image.ts';
+import { hostOf } from '../../support/server-cluster.ts';
 import { IDS, SickCluster } from './sick-cluster.ts';
 
 const SYNC_MS = 1_000;
@@ -88,6 +89,40 @@ test('a slow replica rejoins when another dies, and leaves when that one is back
   await cluster.run(cluster.start(dead));
   await cluster.write(5_000);
   cluster.expectInSync(controller, dead);
+  await cluster.expectAllRecords();
+});
+
+test.each([
+  ['between two brokers', 0, [1]],
+  ['to the controller', 2, IDS],
+  ['to the controller, and no producer ids', 1, IDS],
+])('a slow replica replaces one with a broken link %s', async (_, role, voters) => {
+  const cluster = await SickCluster.open({ 'replica.lag.time.max.ms': '20000' }, 1, voters);
+  const slow = cluster.roles[role]!;
+  cluster.disk(slow).syncDelayMs = 300;
+  await cluster.write(15_000);
+  const [a, b] = without(slow);
+  cluster.expectInSync(a!, b!);
+  cluster.wires.cut(hostOf(a!), hostOf(b!));
+  expect(await cluster.write(25_000)).toBeLessThan(7_000);
+  cluster.wires.mend();
+  await cluster.write(10_000);
+  cluster.expectInSync(a!, b!);
+  await cluster.expectAllRecords();
+});
+
+test('a move ends although it needs a replica on a slow disk', async () => {
+  const cluster = await open();
+  const [a, b, slow] = cluster.roles;
+  await slowDown(cluster, slow);
+  for (const replicaIds of [[a, slow], [a, b], IDS]) {
+    const partitions = [{ topic: 't', partition: 0, replicaIds }];
+    await cluster.run(cluster.client.admin().reassignPartitions({ partitions }));
+    await cluster.write(2_000);
+    await cluster.pass(20_000);
+    expect(cluster.partitions[0]).toMatchObject({ replicas: replicaIds, adding: [], removing: [] });
+  }
+  cluster.expectInSync(a, b);
   await cluster.expectAllRecords();
 });
 

@@ -15,8 +15,8 @@ export class SickCluster extends ServerCluster {
   roles!: readonly [controller: number, second: number, third: number];
   #acknowledged = 0;
 
-  static async open(settings: Readonly<Record<string, string>> = {}, seed = 1) {
-    const cluster = new SickCluster(seed, IDS);
+  static async open(settings: Readonly<Record<string, string>> = {}, seed = 1, voters = IDS) {
+    const cluster = new SickCluster(seed, voters);
     await cluster.run(Promise.all(IDS.map((id) => cluster.start(id, settings))));
     await cluster.createTopic(1, 't', IDS.length);
     const brokers = IDS.map((id) => `${hostOf(id)}:9095`);

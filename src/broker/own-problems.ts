@@ -9,11 +9,15 @@ import {
   problem,
 } from '../model/problems.ts';
 import type { Partition } from '../replication/partition.ts';
+import type { WaitingPartition } from '../rpc/generated/varve/v1/admin.ts';
 import type { BrokerServices } from './broker-services.ts';
 
 const SLOW_DISK_MS = 1_000;
 
-type Services = Pick<BrokerServices, 'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions'>;
+type Services = Pick<
+  BrokerServices,
+  'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions' | 'patience'
+>;
 
 /** What is wrong with one replica. Replicas with the same cause make one problem. */
 interface Finding extends Advice {
@@ -30,7 +34,7 @@ export function ownProblems(services: Services, isVisible: (topic: string) => bo
   const found: (Finding & { readonly name: string })[] = [];
   for (const replica of services.replicas.partitions()) {
     const finding = examine(services, replica);
-    if (finding !== undefined && isVisible(replica.topicPartition.topic))
+    if (finding !== undefined && isVisible(nameForRights(services, replica)))
       found.push({ ...finding, name: partitionName(replica.topicPartition) });
   }
   const ofReplicas = Array.from(Map.groupBy(found, ({ cause }) => cause).values(), (alike) => {
@@ -43,7 +47,33 @@ export function ownProblems(services: Services, isVisible: (topic: string) => bo
       partitions,
     });
   });
-  return [...ofDisk(services), ...ofReplicas];
+  return [...ofDisk(services), ...ofProcess(services), ...ofReplicas];
+}
+
+/** The partitions for which this broker is elected, and waits for other replicas. */
+export function ownWaits(
+  services: Services,
+  isVisible: (topic: string) => boolean,
+): WaitingPartition[] {
+  return [...services.replicas.partitions()].flatMap((replica) => {
+    const awaitedIds = services.replicas.awaitedBy(replica);
+    return awaitedIds.length > 0 && isVisible(nameForRights(services, replica))
+      ? { ...replica.topicPartition, awaitedIds }
+      : [];
+  });
+}
+
+const nameForRights = ({ replicas }: Services, { topicId, topicPartition }: Partition): string =>
+  replicas.image.topics.get(topicId)?.deletion?.name ?? topicPartition.topic;
+
+function* ofProcess({ nodeId, patience }: Services): Iterable<Problem> {
+  if (patience.isStarved)
+    yield problem('broker-starved', {
+      cause: `node ${nodeId} has paused again and again in the last minute, which delays clients and failovers`,
+      nextStep:
+        'give it more CPU: check its CPU quota, other processes on its machine, and swapping',
+      nodeIds: [nodeId],
+    });
 }
 
 function* ofDisk({ nodeId, logs, replicas }: Services): Iterable<Problem> {
@@ -93,7 +123,8 @@ function examine(services: Services, replica: Partition): Finding | undefined {
   const { nodeId, replicas } = services;
   const { log, topicId, topicPartition } = replica;
   const topic = replicas.image.topics.get(topicId);
-  if (topic === undefined || replica.isDeleted || topic.restore?.isRunning) return undefined;
+  if (topic === undefined || topic.restore?.isRunning) return undefined;
+  if (replica.isDeleted) return examineDeleted(services, replica);
   const { leader, replicas: replicaIds } = topic.partitions[topicPartition.partition]!;
   if (log.corruption !== null) {
     const cause = `node ${nodeId} has stopped its damaged replica`;
@@ -130,6 +161,18 @@ function examine(services: Services, replica: Partition): Finding | undefined {
         }
       : undefined)
   );
+}
+
+/** No client needs a deleted topic, but it would not serve if it were undeleted. */
+function examineDeleted({ nodeId, replicas }: Services, replica: Partition): Finding | undefined {
+  const nodeIds = replicas.awaitedBy(replica);
+  if (nodeIds.length === 0) return undefined;
+  return {
+    kind: 'deleted-topic-waiting',
+    cause: `the topic is deleted, and node ${nodeId} waits to compare its log with ${nodesText(nodeIds)}`,
+    nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve topic purge NAME", or "varve topic undelete NAME" and check again`,
+    nodeIds,
+  };
 }
 
 function examineLeader(

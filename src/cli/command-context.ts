@@ -1,5 +1,6 @@
 import type { Readable } from 'node:stream';
 import type { Client, ConnectOptions } from '../client/main.ts';
+import type { Http } from '../env/http-request.ts';
 import type { Env } from '../env/ports.ts';
 import type { RunningServer, StartServerOptions } from '../server/main.ts';
 import type { Output } from './output.ts';
@@ -22,6 +23,8 @@ export interface CommandContext {
   onHangup(reload: () => void): void;
   /** `connect` of the client library, loaded when it is called. */
   connect(options: ConnectOptions): Promise<Client>;
+  /** Makes an HTTP request, loaded when it is called. */
+  readonly http: Http;
   /** Starts a node as the server's entry does, loaded when it is called. */
   startServer(options: StartServerOptions): Promise<RunningServer>;
   /**

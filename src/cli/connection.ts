@@ -21,13 +21,16 @@ export const DEFAULT_BROKERS = '127.0.0.1:9095';
 /** The variable that gives the brokers when no option does. */
 export const BROKERS_VARIABLE = 'VARVE_BROKERS';
 
+export const brokersOf = (options: ConnectionOptions, context: CommandContext): readonly string[] =>
+  options.brokers ?? brokersOfVariable(context.variables[BROKERS_VARIABLE]);
+
 /** Connects, runs the work, and always closes the connection. */
 export async function withClient(
   context: CommandContext,
   options: ConnectionOptions,
   work: (client: Client) => Promise<void>,
 ): Promise<void> {
-  const brokers = options.brokers ?? brokersOfVariable(context.variables[BROKERS_VARIABLE]);
+  const brokers = brokersOf(options, context);
   const tls = await readTlsFiles(options, context);
   const auth = await readCredentials(options.credentials, context);
   const client = await context.connect({

@@ -28,6 +28,10 @@ export async function runProcess(): Promise<void> {
       const { connect } = await import('../client/main.ts');
       return await connect(options);
     },
+    http: async (request) => {
+      const { nodeHttp } = await import('../env/http-request.ts');
+      return await nodeHttp(request);
+    },
     startServer: async (options) => {
       const { startServer } = await import('../server/main.ts');
       return await startServer(options);

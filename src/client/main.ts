@@ -58,7 +58,14 @@ export type {
   Position,
   ResetOffset,
 } from './api/admin-groups.ts';
-export type { ClusterHealth, HealthMethods, HealthProblem, Severity } from './api/admin-health.ts';
+export type {
+  BrokerReports,
+  ClusterHealth,
+  HealthMethods,
+  HealthProblem,
+  Severity,
+  WaitingPartition,
+} from './api/admin-health.ts';
 export type {
   JobMethods,
   JobPage,

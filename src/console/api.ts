@@ -229,7 +229,7 @@ export interface ReplicaRow extends PartitionState {
 export interface PartitionState extends PartitionDescription {
   readonly topic: string;
   /** The worst one. */
-  readonly problem: Ailment | null;
+  readonly problem: Ailment | 'waiting' | null;
 }
 
 export interface PartitionRow extends PartitionState, Usage {
@@ -243,7 +243,7 @@ export interface TopicSummary extends Usage {
   readonly partitionCount: number;
   /** Of the partition that has the fewest replicas. */
   readonly replicationFactor: number;
-  readonly problem: Ailment | null;
+  readonly problem: Ailment | 'waiting' | null;
 }
 
 export interface TopicRow extends TopicSummary {

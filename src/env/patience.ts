@@ -5,6 +5,13 @@ export const PATIENCE_MAX = 4;
 /** A session outlasts this many of the longest recent pause. */
 const PAUSES_PER_SESSION = 3;
 const REMEMBERED_MS = 300_000;
+/** Neither one freeze nor a few hiccups of a busy machine count as starvation. */
+const STARVED = { pauses: 5, totalMs: 10_000, withinMs: 60_000 };
+
+interface Pause {
+  readonly ms: number;
+  readonly endMs: number;
+}
 
 /** The session timeout for a node whose event loop has recently paused for `pauseMs`. */
 export const patientSessionMs = (sessionMs: number, pauseMs: number): number =>
@@ -16,9 +23,11 @@ export interface Patience {
   readonly pauseMs: number;
   /** By how much to stretch timeouts, from 1 to `PATIENCE_MAX`. */
   readonly factor: number;
+  /** Repeated pauses have taken much of the last minute. */
+  readonly isStarved: boolean;
 }
 
-export const NO_PAUSES: Patience = { pauseMs: 0, factor: 1 };
+export const NO_PAUSES: Patience = { pauseMs: 0, factor: 1, isStarved: false };
 
 /**
  * Measures the pauses of the event loop by how late a timer fires. A node that waits for the CPU
@@ -31,7 +40,9 @@ export class PauseWatch implements Patience {
   readonly #clock: Clock;
   readonly #timers: Timers;
   /** Oldest and longest first: a pause replaces all shorter ones before it. */
-  #pauses: { readonly ms: number; readonly endMs: number }[] = [];
+  #pauses: Pause[] = [];
+  /** Every pause of the last minute. */
+  #latest: Pause[] = [];
   #dueMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
 
@@ -52,11 +63,17 @@ export class PauseWatch implements Patience {
     return patientSessionMs(this.#sessionMs, this.pauseMs) / this.#sessionMs;
   }
 
+  get isStarved(): boolean {
+    const totalMs = this.#latest.reduce((sum, { ms }) => sum + ms, 0);
+    return this.#latest.length >= STARVED.pauses && totalMs >= STARVED.totalMs;
+  }
+
   /** Call it after start-up, whose pauses say nothing about the machine. */
   start(): void {
     this.#dueMs = this.#clock.monotonicMs() + this.#intervalMs;
     this.#timer = this.#timers.after(this.#intervalMs, () => {
       this.#update();
+      this.#countPause();
       this.start();
     });
   }
@@ -64,6 +81,13 @@ export class PauseWatch implements Patience {
   stop(): void {
     this.#timer?.cancel();
     this.#dueMs = Number.POSITIVE_INFINITY;
+  }
+
+  #countPause(): void {
+    const endMs = this.#clock.monotonicMs();
+    const ms = endMs - this.#dueMs;
+    this.#latest = this.#latest.filter((pause) => endMs - pause.endMs < STARVED.withinMs);
+    if (ms > this.#intervalMs) this.#latest.push({ ms, endMs });
   }
 
   #update(): void {

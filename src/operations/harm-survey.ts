@@ -11,11 +11,16 @@ import { logSettings } from '../log/log-config.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS, usersFirst } from '../metadata/image.ts';
 import { UNDELETE_LEVEL } from '../model/features.ts';
+import { isHiddenName } from '../model/hidden-name.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
+import { nodesText } from '../model/problems.ts';
 import {
+  endsWaits,
+  type GivesUp,
   type Harm,
   harmsOfDeletingQueue,
   harmsOfDeletingStore,
+  harmsOfEndingWaits,
   harmsOfMode,
   harmsOfMoves,
   harmsOfPurge,
@@ -156,8 +161,32 @@ export const moveHarms = (
       })
       .filter((move) => weakeningOf(move) !== false);
     const logs = await measure(asking, moves);
-    return harmsOfMoves(moves.map((move) => ({ ...move, log: logs.get(partitionName(move)) })));
+    const targets = new Map(planned.map((move) => [partitionName(move), move.replicaIds]));
+    return [
+      ...harmsOfMoves(moves.map((move) => ({ ...move, log: logs.get(partitionName(move)) }))),
+      ...(await waitHarms(
+        asking,
+        (wait, id) => targets.get(partitionName(wait))?.includes(id) === false,
+      )),
+    ];
   });
+
+export const replacementHarms = (asking: Asking, nodeId: number): Promise<Harm[]> =>
+  orWarning(() => waitHarms(asking, (_, id) => id === nodeId));
+
+/** The one check of all changes that can give up a replica for which a leader waits. */
+async function waitHarms(asking: Asking, givesUp: GivesUp): Promise<Harm[]> {
+  const { admin } = asking;
+  const { waiting, problems } = await admin.listBrokerProblems(limitsOf(asking));
+  const harms = harmsOfEndingWaits(waiting, givesUp);
+  const silent = problems.flatMap(({ kind, nodeIds }) => (kind === 'not-checked' ? nodeIds : []));
+  if (silent.length === 0) return harms;
+  const { fencedBrokers } = await admin.describeCluster(limitsOf(asking));
+  const down = fencedBrokers.map(({ nodeId }) => nodeId).filter((id) => !silent.includes(id));
+  if (down.length === 0) return harms;
+  const text = `${nodesText(silent)} did not say whether partitions wait for ${nodesText(down)}, so this may give up acknowledged records; see varve cluster health`;
+  return [...harms, { text, deletes: true }];
+}
 
 /** Of topics that are in use. */
 export const deletionHarms = (
@@ -274,13 +303,19 @@ async function weigh(
     return partitions.map(({ partition, leaderId }) => ({ topic, partition, leaderId, sinceMs }));
   });
   const logs = await measure(asking, places.flat());
-  return harmsOfSettings([
+  const harms = harmsOfSettings([
     ...harmed.map((topic, at) => ({
       ...topic,
       logs: places[at]!.map((each) => logs.get(partitionName(each))),
     })),
     ...withoutLogs.map((each) => ({ ...each, logs: [] })),
   ]);
+  const ending = new Set(topics.filter(endsWaits).map(({ name }) => name));
+  // The settings of deleted topics cannot be read, so they count as following the defaults.
+  const endsDeleted = withoutLogs.some(endsWaits);
+  if (ending.size === 0 && !endsDeleted) return harms;
+  const givesUp: GivesUp = ({ topic }) => (isHiddenName(topic) ? endsDeleted : ending.has(topic));
+  return [...harms, ...(await waitHarms(asking, givesUp))];
 }
 
 /** By partition name, without those whose leaders do not answer. */

@@ -1,8 +1,10 @@
+import type { WaitingPartition } from '../client/api/admin-health.ts';
 import type { QueueDescription } from '../client/api/admin-queues.ts';
 import { readSetting, type Setting } from '../config/setting.ts';
 import { topicLogSettings as settings } from '../log/topic-config.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
+import { nodesText } from '../model/problems.ts';
 import { counted, sizeText, spanText } from '../model/quantities.ts';
 
 // What a change will delete or weaken, in the words of both the command line and the console. Pure.
@@ -335,6 +337,28 @@ export const harmsOfMode = (before: string | undefined, after: string | undefine
         },
       ]
     : [];
+
+/** Whether a change lets a partition go on without its replica on that node. */
+export type GivesUp = (partition: TopicPartition, nodeId: number) => boolean;
+
+/** To give up a replica for which a leader waits has the risk of an unclean election. */
+export function harmsOfEndingWaits(waiting: readonly WaitingPartition[], givesUp: GivesUp): Harm[] {
+  const lostOf = (wait: WaitingPartition) => wait.awaitedIds.filter((id) => givesUp(wait, id));
+  const ended = waiting.filter((wait) => lostOf(wait).length > 0);
+  return Array.from(
+    Map.groupBy(ended, (wait) => nodesText(lostOf(wait))),
+    ([nodes, alike]) => ({
+      text: `this can give up the replica of ${nameList(alike.map(partitionName))} on ${nodes}, for which the leader waits after a crash. It may have the only copy of acknowledged records, which are then lost for good. If you can, start ${nodes} first`,
+      deletes: true,
+    }),
+  );
+}
+
+/** Whether the new settings let a leader serve without its witness. */
+export function endsWaits(change: Pick<TopicChange, 'before' | 'after'>): boolean {
+  const [before, after] = [promisesOf(change.before), promisesOf(change.after)];
+  return (after.minInSync === 1 && before.minInSync > 1) || (after.isUnclean && !before.isUnclean);
+}
 
 export const UNCLEAN_ELECTION: Harm = {
   text: `an unclean election lets a replica lead that is behind. ${UNCLEAN_LOSS}`,

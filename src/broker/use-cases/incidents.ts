@@ -10,7 +10,7 @@ import type {
   ListClusterEventsResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { describeLogDirs } from '../describe-logs.ts';
-import { ownProblems } from '../own-problems.ts';
+import { ownProblems, ownWaits } from '../own-problems.ts';
 import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
 import type { Context, UseCaseTable } from './use-case.ts';
 
@@ -72,7 +72,11 @@ export const incidentUseCases: UseCaseTable<IncidentUseCases> = {
       // Without appends, nothing else may have looked at the free space for long.
       if (!logs.isStalled) await logs.space();
       const isVisible = (topic: string) => access.shows(caller, onTopic('Describe', topic));
-      return { problems: ownProblems(context, isVisible) };
+      // Who drains or replaces a broker must learn of all that waits for it.
+      const waiting = ownWaits(context, (topic) =>
+        access.shows(caller, { ...onTopic('Describe', topic), or: onCluster('Describe') }),
+      );
+      return { problems: ownProblems(context, isVisible), waiting };
     },
   },
   listClusterEvents: {

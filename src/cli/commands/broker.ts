@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
 import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
-import { moveHarms } from '../../operations/harm-survey.ts';
+import { moveHarms, replacementHarms } from '../../operations/harm-survey.ts';
 import { formatAddress } from '../../rpc/address.ts';
 import { formatColumns } from '../columns.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -130,12 +130,15 @@ export function addBroker(program: Command, context: CommandContext): void {
     .command('replace')
     .description('let a node begin again whose data directory is lost')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
+    .option('--yes', 'do not wait after a warning')
     .addHelpText('after', REPLACE_HELP);
   addAdminOptions(replace).action((nodeId, options) =>
     withAdmin(context, options, async (admin, call) => {
+      const harms = await replacementHarms(askingOf(admin, context), nodeId);
+      const warned = await warnOfHarm(harms, options, context);
       await admin.replaceBroker(nodeId, call);
       return {
-        json: { nodeId },
+        json: { nodeId, ...warned },
         text: `node ${nodeId} can be started with an empty data directory now\n`,
       };
     }),

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { isMoving } from '../../client/admin/partitions.ts';
+import { findWaits, leaderText } from '../../client/health/waits.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { type CopyingReplica, measureCopies } from '../../operations/copy-progress.ts';
 import { UNCLEAN_ELECTION } from '../../operations/harm.ts';
@@ -29,8 +30,9 @@ export function addPartition(program: Command, context: CommandContext): void {
     withAdmin(context, options, async (admin, { signal }) => {
       const described = await admin.describeTopics(topics, { signal });
       await tellIfStale(admin, context);
+      const waitOf = await findWaits(admin, successes(described), { signal });
       const partitions = successes(described).flatMap(({ name, partitions }) =>
-        partitions.map((partition) => ({ topic: name, ...partition })),
+        partitions.map((each) => ({ topic: name, ...each, ...waitOf(name, each.partition) })),
       );
       const shown = partitions.filter((each) => !options.moving || isMoving(each));
       const { replicas: copying } = await measureCopies(admin, shown, { signal });
@@ -41,7 +43,7 @@ export function addPartition(program: Command, context: CommandContext): void {
       const rows = shown.map((each) => [
         each.topic,
         each.partition,
-        each.leaderId < 0 ? 'none' : each.leaderId,
+        each.leaderId < 0 || each.awaitedIds ? leaderText(each) : each.leaderId,
         each.replicaIds.join(','),
         each.isrIds.join(','),
         moveOf(each),

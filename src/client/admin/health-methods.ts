@@ -1,8 +1,8 @@
-import { isWarning, type Problem, problem } from '../../model/problems.ts';
+import { isWarning, problem } from '../../model/problems.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Admin } from '../api/admin.ts';
 import type { Broker } from '../api/admin-cluster.ts';
-import type { HealthMethods } from '../api/admin-health.ts';
+import type { BrokerReports, HealthMethods } from '../api/admin-health.ts';
 import { errorText } from '../error-text.ts';
 import { VarveError } from '../errors.ts';
 import { gatherFacts, seesWholeCluster } from '../health/facts.ts';
@@ -24,7 +24,7 @@ export function healthMethods(calls: AdminCalls, admin: Admin): HealthMethods {
       const { channels } = calls;
       const { brokers } = await admin.describeCluster(options);
       channels.learn(brokers);
-      const ask = async ({ nodeId }: Broker): Promise<readonly Problem[]> => {
+      const ask = async ({ nodeId }: Broker): Promise<BrokerReports> => {
         try {
           const limits = { ...BRIEFLY, signal: options.signal };
           const report = await channels.callNode(
@@ -33,20 +33,23 @@ export function healthMethods(calls: AdminCalls, admin: Admin): HealthMethods {
             {},
             limits,
           );
-          return report.problems as readonly Problem[];
+          return report as BrokerReports;
         } catch (error) {
           if (!VarveError.is(error) || options.signal?.aborted) throw error;
-          if (error.code === 'UNSUPPORTED_VERSION') return [];
-          return [
-            problem('not-checked', {
-              cause: `the disk and the replicas of node ${nodeId} were not checked: ${errorText(error)}`,
-              nextStep: 'check again, and read the log of that node',
-              nodeIds: [nodeId],
-            }),
-          ];
+          if (error.code === 'UNSUPPORTED_VERSION') return { problems: [], waiting: [] };
+          const missed = problem('not-checked', {
+            cause: `the disk and the replicas of node ${nodeId} were not checked: ${errorText(error)}`,
+            nextStep: 'check again, and read the log of that node',
+            nodeIds: [nodeId],
+          });
+          return { problems: [missed], waiting: [] };
         }
       };
-      return (await Promise.all(brokers.map(ask))).flat();
+      const reports = await Promise.all(brokers.map(ask));
+      return {
+        problems: reports.flatMap(({ problems }) => problems),
+        waiting: reports.flatMap(({ waiting }) => waiting),
+      };
     },
   };
 }

@@ -33,6 +33,24 @@ export interface ClusterHealth {
   readonly problems: readonly HealthProblem[];
 }
 
+/** A partition whose elected leader has returned from a crash, and first has to compare its log. */
+export interface WaitingPartition {
+  /** A deleted topic has its hidden name, `NAME~ID`. */
+  readonly topic: string;
+  /** Its number. */
+  readonly partition: number;
+  /** The nodes for which the leader waits. */
+  readonly awaitedIds: readonly number[];
+}
+
+/** What brokers report of their own disks and replicas. */
+export interface BrokerReports {
+  /** A broker that has not responded has one of the kind `not-checked`. */
+  readonly problems: readonly HealthProblem[];
+  /** They have a leader in the metadata, and serve no client. */
+  readonly waiting: readonly WaitingPartition[];
+}
+
 /** The methods of `Admin` that find out what is wrong. */
 export interface HealthMethods {
   /**
@@ -45,5 +63,5 @@ export interface HealthMethods {
    * The part of `checkHealth` that the brokers in service report of their own disks and replicas.
    * It takes one call to each. Brokers before version 0.4.0 report nothing.
    */
-  listBrokerProblems(options?: CallOptions): Promise<readonly HealthProblem[]>;
+  listBrokerProblems(options?: CallOptions): Promise<BrokerReports>;
 }

@@ -17,10 +17,11 @@ import type { CallOptions } from '../api/calls.ts';
 import { errorText } from '../error-text.ts';
 import { VarveError } from '../errors.ts';
 import { copiesOf, type ObservedPartition, observer, withFewCopies } from './observed.ts';
+import { indexWaits, type Wait, type WaitOf } from './waits.ts';
 
 const QUEUES_AT_A_TIME = 32;
 
-export interface AilingPartition extends ObservedPartition {
+export interface AilingPartition extends ObservedPartition, Wait {
   readonly topic: string;
   /** The worst first. */
   readonly problems: readonly Ailment[];
@@ -76,11 +77,11 @@ export async function gatherFacts(
   // The survey lets the asked node catch up. Before, a slow one may take itself for fenced, and
   // would not be asked for its problems.
   const survey = await admin.surveyCluster(options);
-  const [reported, tiers] = await Promise.all([
+  const [{ problems: reported, waiting }, tiers] = await Promise.all([
     admin.listBrokerProblems(options),
     admin.describeTiers(options).catch(miss('tiered topics')),
   ]);
-  const topics = await topicFacts(admin, survey, options);
+  const topics = await topicFacts(admin, survey, indexWaits(waiting), options);
   // Blocked partitions would explain the trouble of queues and transactions, and delay the verdict.
   const isServing =
     !survey.isStale &&
@@ -107,6 +108,7 @@ export async function gatherFacts(
 async function topicFacts(
   admin: Admin,
   survey: ClusterSurvey,
+  waitOf: WaitOf,
   options: CallOptions,
 ): Promise<TopicFacts> {
   const observe = observer(survey);
@@ -123,7 +125,12 @@ async function topicFacts(
       for (const each of partitions.map(observe)) {
         const problems = problemsOf(each);
         if (problems.length > 0)
-          (internal ? ofCluster : ofUsers).push({ topic, ...each, problems });
+          (internal ? ofCluster : ofUsers).push({
+            topic,
+            ...each,
+            ...waitOf(topic, each.partition),
+            problems,
+          });
         if (each.isBlocked) blockedCount++;
       }
       for (const each of withFewCopies(partitions, survey.brokers.length))

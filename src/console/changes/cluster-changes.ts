@@ -3,7 +3,7 @@ import type { Admin } from '../../client/api/admin.ts';
 import type { ReassignmentRequest } from '../../client/api/admin-replicas.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
-import { brokerSettingHarms, moveHarms } from '../../operations/harm-survey.ts';
+import { brokerSettingHarms, moveHarms, replacementHarms } from '../../operations/harm-survey.ts';
 import type { ClusterChange } from '../api.ts';
 import { list, nodeId, partition, text, topic } from '../inputs.ts';
 import type { Session } from '../login/session.ts';
@@ -29,7 +29,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
   ),
 
   electUnclean: change({ topic, partition }, (place, { admin }) => ({
-    summary: `Lets a replica lead ${partitionName(place)} that is not in sync. Messages that only other replicas have are lost.`,
+    summary: `Lets a replica lead ${partitionName(place)} that may be behind. Messages that only other replicas have are lost.`,
     typed: partitionName(place),
     apply: () => elect(admin, [place], true),
   })),
@@ -79,8 +79,9 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
     apply: () => admin.unregisterBroker(nodeId).then(() => `Removed broker ${nodeId}.`),
   })),
 
-  replaceBroker: change({ nodeId }, ({ nodeId }, { admin }) => ({
+  replaceBroker: change({ nodeId }, async ({ nodeId }, { admin, asking }) => ({
     summary: `Gives up the data directory of broker ${nodeId}, so that it can start with an empty one.`,
+    ...warningsOf(await replacementHarms(asking, nodeId), `broker ${nodeId}`),
     typed: `broker ${nodeId}`,
     apply: () => admin.replaceBroker(nodeId).then(() => `Node ${nodeId} can start empty now.`),
   })),

@@ -273,7 +273,8 @@ export function partitionActions(state: PartitionState): (Action | false)[] {
     leaderId >= 0 &&
       leaderId !== replicaIds[0] &&
       direct('Elect preferred leader', 'electPreferred', place),
-    leaderId < 0 && direct('Elect unclean leader', 'electUnclean', place),
+    (leaderId < 0 || state.problem === 'waiting') &&
+      direct('Elect unclean leader', 'electUnclean', place),
     leaderId < 0 && direct('Recreate', 'recreatePartition', place),
   ];
 }

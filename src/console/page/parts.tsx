@@ -59,6 +59,7 @@ export const Missing = ({
 
 const PROBLEMS = {
   offline: ['bad', 'Offline'],
+  waiting: ['bad', 'Leader waits'],
   'below-minimum': ['bad', 'Too few in sync'],
   'under-replicated': ['warn', 'Under-replicated'],
   none: ['good', 'Healthy'],

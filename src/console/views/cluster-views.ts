@@ -7,6 +7,7 @@ import type { ClusterSurvey, SurveyedBroker } from '../../client/api/admin-clust
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { silenceText, stateOf } from '../../client/health/observed.ts';
+import { findWaits } from '../../client/health/waits.ts';
 import { partitionName } from '../../model/ids.ts';
 import { measureCopies, sumOfProgress } from '../../operations/copy-progress.ts';
 import { formatAddress } from '../../rpc/address.ts';
@@ -43,7 +44,8 @@ export async function clusterView(session: Session): Promise<ClusterView> {
   const totals: Usage[] = [];
   let topicCount = 0;
   for await (const topics of topicPages(admin)) {
-    const states = topics.map((topic) => statesOf(survey, topic));
+    const waitOf = await findWaits(admin, topics);
+    const states = topics.map((topic) => statesOf(survey, topic, waitOf));
     partitions.push(...states.flat());
     totals.push(totalOf(states.flat().map((each) => monitor.usageOf(each))));
     topicCount += topics.filter(({ internal }) => !internal).length;
@@ -86,7 +88,8 @@ export async function brokerView(session: Session, nodeId: number): Promise<Brok
   if (broker === undefined) throw new Refusal(404, `the cluster has no broker ${nodeId}`);
   const held: ObservedState[] = [];
   for await (const topics of topicPages(session.polling)) {
-    const states = topics.flatMap((topic) => statesOf(survey, topic));
+    const waitOf = await findWaits(session.polling, topics);
+    const states = topics.flatMap((topic) => statesOf(survey, topic, waitOf));
     held.push(...states.filter(({ replicaIds }) => replicaIds.includes(nodeId)));
   }
   const { own, warning = '', isDenied = false } = await askBroker(session, broker);

@@ -6,6 +6,7 @@ import type { Admin } from '../../client/api/admin.ts';
 import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
+import { findWaits } from '../../client/health/waits.ts';
 import { partitionName } from '../../model/ids.ts';
 import { promisesOf } from '../../operations/harm.ts';
 import type {
@@ -32,9 +33,10 @@ export async function topicsView(session: Session): Promise<TopicRow[]> {
   const [survey] = await Promise.all([session.surveyCluster(), sampled]);
   const rows: TopicRow[] = [];
   for await (const topics of topicPages(admin)) {
+    const waitOf = await findWaits(admin, topics);
     const retentions = await retentionsOf(admin, topics);
     for (const [at, topic] of topics.entries()) {
-      const partitions = statesOf(survey, topic).map((each) => ({
+      const partitions = statesOf(survey, topic, waitOf).map((each) => ({
         ...each,
         ...monitor.usageOf(each),
       }));
@@ -49,7 +51,7 @@ export async function topicView(session: Session, name: string): Promise<TopicVi
   const admin = session.adminFor('topic', name);
   const survey = await session.surveyCluster();
   const topic = await admin.describeTopic(name);
-  const states = statesOf(survey, topic);
+  const states = statesOf(survey, topic, await findWaits(admin, [topic]));
   const logs = await measureLogs(admin, states);
   const partitions = states.map((state) => {
     const log = logs.get(partitionName(state));

@@ -3,6 +3,7 @@ import type { Random, Timers } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
+import { nodesText } from '../../model/problems.ts';
 import { type Configuration, isMember, type Member, sameMember } from '../../raft/configuration.ts';
 import { isOutcome } from '../../rpc/error-message.ts';
 import { call, type HandlerTable } from '../../rpc/method.ts';
@@ -235,8 +236,13 @@ export class Bootstrap {
       .map(({ formed }) => formed)
       .find((each) => each?.clusterId === clusterId && each.leader !== undefined);
     if (cluster === undefined) {
-      const who = answers.map(({ self }) => self.id).join(', ') || 'none';
-      const reason = `no node leads the metadata: that takes a majority of the voters; of the listed ones answer: ${who}`;
+      const present = [this.#options, ...answers].map(({ self }) => self.id);
+      const missing = [...this.#options.voters.keys()].filter((id) => !present.includes(id));
+      const advice =
+        missing.length > 0
+          ? `start or reconnect ${nodesText(missing)}`
+          : 'all listed ones respond, so read their logs';
+      const reason = `no node leads the metadata: that takes a majority of the voters, and there is no quorum; ${advice}`;
       return { kind: 'refuse', reason };
     }
     const outcome = await this.#join(cluster);

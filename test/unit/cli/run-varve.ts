@@ -69,6 +69,7 @@ export async function varve(args: readonly string[], options: RunOptions = {}): 
     signal: new AbortController().signal,
     onHangup: () => {},
     connect: unexpected('connect'),
+    http: unexpected('make an HTTP request'),
     startServer: unexpected('start a server'),
     spawnNode: () => {
       throw new Error('the command was not to start a process');

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { VarveError } from '../../../client/errors.ts';
 import {
   type AilingPartition,
   gatherFacts,
@@ -7,16 +8,18 @@ import {
 } from '../../../client/health/facts.ts';
 import { silentIdsOf, versionsText } from '../../../client/health/observed.ts';
 import { findProblems, transactionName } from '../../../client/health/verdict.ts';
+import { leaderText } from '../../../client/health/waits.ts';
 import { type Ailment, ailments } from '../../../model/ailments.ts';
 import { printable } from '../../../model/printable.ts';
 import { adviceText, isWarning, type Problem } from '../../../model/problems.ts';
 import { counted } from '../../../model/quantities.ts';
 import { formatColumns } from '../../columns.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { withClient } from '../../connection.ts';
+import { brokersOf, withClient } from '../../connection.ts';
 import { addAdminOptions } from '../../declare.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatAge } from '../../progress.ts';
+import { tellWhyUnreachable } from './unreachable.ts';
 
 const HIDDEN = `you would see only some partitions, which says nothing about the cluster; to see all, run: varve acl grant NAME --operation Describe --topic '*' --group '*'`;
 
@@ -46,6 +49,10 @@ export function addHealth(noun: Command, context: CommandContext): void {
         errors.tell(`${printable(versionsText(facts.survey))}\n`);
       // Rolling updates wait for this command, and a warning must not stop them.
       if (!problems.every(isWarning)) throw new CommandError(ExitCode.failure, failureOf(facts));
+    }).catch(async (error: unknown) => {
+      if (VarveError.is(error) && error.code === 'NETWORK_EXCEPTION')
+        await tellWhyUnreachable(brokersOf(options, context), context);
+      throw error;
     }),
   );
 }
@@ -65,7 +72,7 @@ function textOf(facts: HealthFacts, problems: readonly Problem[]): string {
 const row = (each: AilingPartition) => [
   each.topic,
   each.partition,
-  each.leaderId < 0 ? 'none' : String(each.leaderId),
+  leaderText(each),
   ...[each.replicaIds, each.isrIds, each.offlineIds, each.problems].map((list) => list.join(',')),
 ];
 

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { orNothing } from '../../../client/admin/briefly.ts';
+import { findWaits, leaderText, type WaitOf } from '../../../client/health/waits.ts';
 import type {
   Admin,
   ConfigEntry,
@@ -56,8 +57,10 @@ export function addDescribe(noun: Command, context: CommandContext): void {
           : await orNothing(admin.describeTiers({ topics: tiered, signal }));
       for (const problem of tiers?.problems ?? []) errors.tell(`warning: ${printable(problem)}\n`);
       const sizesOf = Map.groupBy(tiers?.partitions ?? [], ({ topic }) => topic);
+      const waitOf = await findWaits(admin, found, { signal });
       const described = found.map((topic) => ({
         topic,
+        waitOf,
         entries: entriesOf.get(topic.name) ?? [],
         sizes: new Map(sizesOf.get(topic.name)?.map((each) => [each.partition, each])),
         heldBy: holdsOf.get(topic.name)?.map(({ queue }) => queue),
@@ -90,6 +93,7 @@ async function withReadableSettings(
 
 interface Described {
   readonly topic: TopicDescription;
+  readonly waitOf: WaitOf;
   readonly entries: readonly ConfigEntry[];
   /** By partition; empty unless the topic is tiered. */
   readonly sizes: ReadonlyMap<number, TieredPartition>;
@@ -97,7 +101,7 @@ interface Described {
   readonly heldBy: readonly string[] | undefined;
 }
 
-const topicJson = ({ topic, entries, sizes, heldBy }: Described) => ({
+const topicJson = ({ topic, waitOf, entries, sizes, heldBy }: Described) => ({
   name: topic.name,
   topicId: topic.topicId,
   internal: topic.internal,
@@ -111,6 +115,7 @@ const topicJson = ({ topic, entries, sizes, heldBy }: Described) => ({
       replicaIds,
       isrIds,
       offlineIds,
+      ...waitOf(topic.name, partition),
       localBytes: sizes.get(partition)?.localBytes,
       remoteBytes: sizes.get(partition)?.remoteBytes,
     }),
@@ -126,7 +131,7 @@ const topicJson = ({ topic, entries, sizes, heldBy }: Described) => ({
 const sizeCells = (sizes: TieredPartition | undefined): string[] =>
   sizes === undefined ? ['-', '-'] : [sizes.localBytes, sizes.remoteBytes].map(sizeText);
 
-function topicText({ topic, entries, sizes, heldBy }: Described): string {
+function topicText({ topic, waitOf, entries, sizes, heldBy }: Described): string {
   const settings = entries
     .filter(({ source }) => source !== 'default')
     .map(({ name, value, source }) => [
@@ -137,7 +142,7 @@ function topicText({ topic, entries, sizes, heldBy }: Described): string {
   const partitions = topic.partitions.map(
     ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => [
       partition,
-      leaderId < 0 ? 'none' : String(leaderId),
+      leaderText({ leaderId, ...waitOf(topic.name, partition) }),
       leaderEpoch,
       replicaIds.join(','),
       isrIds.join(','),

@@ -32,7 +32,8 @@ async function world(ids = [1, 2, 3], login = undefined) {
     send,
     disk: (id) => cluster.node(id).machine.disk,
     problems: async () => (await run(admin.checkHealth())).problems,
-    command: (line = 'cluster health') => run(varve(line.split(' '), { env, connect })),
+    command: (line = 'cluster health', more = {}) =>
+      run(varve(line.split(' '), { env, connect, ...more })),
   };
 }
 
@@ -165,4 +166,48 @@ test('a hung disk is named while it holds up the quorum, and so all heartbeats',
   expect(await problems()).toContainEqual(
     expect.objectContaining({ kind: 'disk-slow', nodeIds: [hung] }),
   );
+});
+
+test('a node that keeps pausing is a warning for a minute, and a single pause is none', async () => {
+  const { cluster, problems } = await world();
+  const { machine } = cluster.node(3);
+  const starvedAfter = async (count, ms) => {
+    for (let n = 0; n < count; n++) {
+      machine.pause();
+      await cluster.pass(ms);
+      machine.resume();
+      await cluster.pass(300);
+    }
+    await cluster.pass(5_000);
+    return (await problems()).filter(({ kind }) => kind === 'broker-starved');
+  };
+  expect(await starvedAfter(6, 1_100)).toEqual([]);
+  expect(await starvedAfter(10, 2_000)).toMatchObject([{ severity: 'warning', nodeIds: [3] }]);
+  await cluster.pass(60_000);
+  expect(await problems()).toEqual([]);
+  expect(await starvedAfter(1, 20_000)).toEqual([]);
+});
+
+test('a voter that starts alone tells the command which voters it waits for', async () => {
+  const { cluster, run, command } = await world();
+  for (const id of [1, 2, 3]) cluster.crash(id);
+  const first = cluster.start(1);
+  await cluster.pass(10_000);
+  // A simulated node has no HTTP listener, and logs the reason that it would give there.
+  const [reason] = JSON.stringify(cluster.node(1).log).match(/no node leads the metadata:[^"]+/);
+  const asked = [];
+  const http = async ({ url }) => {
+    asked.push(url.href);
+    return { body: Buffer.from(JSON.stringify({ ready: false, reasons: [reason] })) };
+  };
+  expect(await command('cluster health', { http })).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/^critical: .* no quorum; start or reconnect nodes 2, 3/),
+  });
+  for (const unasked of [await command(), await command('cluster health --brokers a:1', { http })])
+    expect(unasked.stderr).toMatch(/^critical: .* may be no quorum.*start a majority/);
+  expect(asked).toEqual(['http://127.0.0.1:9644/readyz']);
+  await run(Promise.all([first, cluster.start(2), cluster.start(3)]));
+  await cluster.pass(10_000);
+  expect((await command()).code).toBe(0);
 });

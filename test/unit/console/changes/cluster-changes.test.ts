@@ -56,3 +56,21 @@ test('sets a broker setting for the cluster, and refuses one that needs a restar
     'node.id',
   );
 });
+
+test('a partition that waits is shown so, until an unclean election', async () => {
+  const { cluster, call, preview, make, pass } = await consoleWorld([1, 2, 3]);
+  cluster.crash(3);
+  await pass(5_000);
+  for (const id of [1, 2]) cluster.crash(id, 'power');
+  await cluster.run(Promise.all([1, 3].map((id) => cluster.start(id))));
+  await pass(10_000);
+  expect((await call('cluster', {})).troubled[0].problem).toBe('waiting');
+  expect((await preview('replaceBroker', { nodeId: 2 })).warnings).toEqual([
+    expect.stringContaining('t-0, t-1, t-2 on node 2'),
+  ]);
+  await make('electUnclean', { topic: 't', partition: 0 });
+  expect(await call('topic', { topic: 't' })).toMatchObject({
+    problem: 'waiting',
+    partitions: [{ problem: 'under-replicated' }, { problem: 'waiting' }, { problem: 'waiting' }],
+  });
+});

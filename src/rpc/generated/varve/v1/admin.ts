@@ -113,6 +113,13 @@ export interface ListBrokerProblemsRequest {
 
 export interface ListBrokerProblemsResponse {
   readonly problems: readonly HealthProblem[];
+  readonly waiting: readonly WaitingPartition[];
+}
+
+export interface WaitingPartition {
+  readonly topic: string;
+  readonly partition: number;
+  readonly awaitedIds: readonly number[];
 }
 
 export interface HealthProblem {

@@ -126,6 +126,12 @@ function examine(services: Services, replica: Partition): Finding | undefined {
   if (topic === undefined || topic.restore?.isRunning) return undefined;
   if (replica.isDeleted) return examineDeleted(services, replica);
   const { leader, replicas: replicaIds } = topic.partitions[topicPartition.partition]!;
+  if (replica.follower.conflict !== undefined && !log.isGivenUp)
+    return {
+      kind: 'replica-stopped',
+      cause: `node ${nodeId} has acknowledged records that the leader lacks, and has stopped its replica to keep them`,
+      nextStep: `run "varve partition refill TOPIC PARTITION ${nodeId}", which sets those files aside and copies the leader's log`,
+    };
   if (log.corruption !== null) {
     const cause = `node ${nodeId} has stopped its damaged replica`;
     const giveUp =
@@ -144,12 +150,6 @@ function examine(services: Services, replica: Partition): Finding | undefined {
           nextStep: 'it is copied again from the leader; check the disk',
         };
   }
-  if (replica.follower.conflict !== undefined && !log.isGivenUp)
-    return {
-      kind: 'replica-stopped',
-      cause: `node ${nodeId} has acknowledged records that the leader lacks, and has stopped its replica to keep them`,
-      nextStep: `run "varve partition refill TOPIC PARTITION ${nodeId}", which sets those files aside and copies the leader's log`,
-    };
   return (
     (leader === nodeId ? examineLeader(services, replica) : undefined) ??
     (log.isDamaged

@@ -20,7 +20,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import { type NodeId, partitionName, type TopicPartition } from '../model/ids.ts';
 import { refuse } from '../model/refusal.ts';
 import { isEmpty, newestFirst } from '../replication/divergence.ts';
-import type { ReplicaEnd } from '../replication/tail-checks.ts';
+import type { ReplicaEnd } from '../replication/log-ends.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 

@@ -69,6 +69,8 @@ export class Controller {
    * The brokers that leave at their own wish. Unlike `#leaving`, they may still have to be fenced.
    */
   readonly #resigning = new Set<NodeId>();
+  /** The brokers whose last heartbeat named damaged replicas. They get no leaderships back. */
+  readonly #withDamage = new Set<NodeId>();
   /** This node's copy of the metadata. */
   readonly replica: MetadataReplica;
   /** Missing if the controller works on a stopped node. */
@@ -135,7 +137,9 @@ export class Controller {
     const damping = new FlapDamping(balanceIntervalMs);
     replica.onImage((before, after) => damping.follow(before, after, parts.clock.monotonicMs()));
     const mayLead = (node: NodeId): boolean =>
-      !replica.image.degradedBrokers.has(node) && damping.mayLead(node, parts.clock.monotonicMs());
+      !replica.image.degradedBrokers.has(node) &&
+      !this.#withDamage.has(node) &&
+      damping.mayLead(node, parts.clock.monotonicMs());
     const balancer = new LeaderBalancer(balanceIntervalMs, parts.timers, () =>
       this.write(
         (image) => ({
@@ -198,6 +202,8 @@ export class Controller {
 
   /** A broker that asks to leave service leaves many partitions in several steps. */
   async answerHeartbeat(beat: BrokerHeartbeat): Promise<HeartbeatAnswer> {
+    if (beat.damaged.length > 0) this.#withDamage.add(beat.nodeId);
+    else this.#withDamage.delete(beat.nodeId);
     const isResigning = wantsToLeave(beat);
     if (isResigning) this.#resigning.add(beat.nodeId);
     try {

@@ -26,6 +26,24 @@ export function endOf({ leaderEpochs, logStartOffset, logEndOffset }: EpochLog):
 
 export const isEmpty = ({ lastEpoch }: LogEnd): boolean => lastEpoch === NO_LEADER_EPOCH;
 
+/** Whether a log is from before an unclean election, which may have given up its records. */
+export const predates = ({ markerEpoch, lastEpoch }: MarkedEnd, uncleanEpoch: number): boolean =>
+  Math.max(0, markerEpoch ?? lastEpoch) < uncleanEpoch;
+
+/**
+ * Whether an empty follower would skip records of its leader. It has no record to compare, and
+ * after an unclean election other records have the offsets that it has deleted.
+ */
+export const skipsRecords = (leader: EpochLog, follower: LogEnd): boolean =>
+  isEmpty(follower) && follower.nextOffset > leader.logStartOffset;
+
+/** Whether the marker of an empty log shows that its deletions are from before an unclean election. */
+export const hasObsoleteStart = (end: MarkedEnd, uncleanEpoch: number): boolean =>
+  isEmpty(end) &&
+  end.nextOffset > 0 &&
+  end.markerEpoch !== undefined &&
+  predates(end, uncleanEpoch);
+
 /**
  * Compares these logs so that the one with the newest records comes first. The epoch counts before
  * the length, as a former leader may have many records that were never safe.

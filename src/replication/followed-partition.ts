@@ -12,7 +12,7 @@ import { BatchView } from '../records/batch-view.ts';
 import { batchesFrom } from '../records/compacted-batches.ts';
 import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { endOf, truncationOffset } from './divergence.ts';
+import { endOf, hasObsoleteStart, type MarkedEnd, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
 import type {
   Divergence,
@@ -91,11 +91,8 @@ export class FollowedPartition {
     await this.partition.follower.whenTruncated();
     // This broker may have become the leader meanwhile.
     if (this.#isOver) return;
-    const { log } = this.partition;
-    const isEmptied = log.logEndOffset > 0 && log.logStartOffset === log.logEndOffset;
-    const isGivenUp = (log.markerEpoch ?? Infinity) < (this.partition.follower.protectedFrom ?? 0);
-    if (isEmptied && isGivenUp) {
-      // Since the unclean election, other records may have taken the deleted offsets.
+    const { log, follower } = this.partition;
+    if (hasObsoleteStart(this.#end, follower.protectedFrom ?? 0)) {
       await this.partition.follower.truncate(() => log.truncateFullyAndStartAt(offset(0)));
       return;
     }
@@ -207,7 +204,11 @@ export class FollowedPartition {
       highWatermark,
     };
     // Without a common epoch, retention or compaction has made the records obsolete.
-    if (divergence.epoch !== NO_LEADER_EPOCH && fields.from < highWatermark && this.#isProtected) {
+    if (
+      divergence.epoch !== NO_LEADER_EPOCH &&
+      fields.from < highWatermark &&
+      partition.follower.protects(this.#end)
+    ) {
       this.#isOver = true;
       partition.follower.conflict = { from: fields.from, to: highWatermark };
       this.#logger.error(
@@ -241,10 +242,9 @@ export class FollowedPartition {
     );
   }
 
-  get #isProtected(): boolean {
-    const { log, follower } = this.partition;
-    if (follower.protectedFrom === null || log.config.durability !== 'durable') return false;
-    return (log.markerEpoch ?? endOf(log).lastEpoch) >= follower.protectedFrom;
+  get #end(): MarkedEnd {
+    const { log } = this.partition;
+    return { ...endOf(log), markerEpoch: log.markerEpoch };
   }
 
   /** The bytes of records that were flushed since the last call. */

@@ -214,8 +214,12 @@ export class FollowerFeed {
     { flushedOffset, logStartOffset, hasMarker }: Omit<ReplicaProgress, 'ended'>,
   ): void {
     this.#releaseCopies(id, flushedOffset);
-    const report = { brokerEpoch: this.#brokerEpoch, flushedOffset, logStartOffset };
-    partition.leader?.followerIsAt(this.#follower, report, hasMarker);
+    const { leader } = partition;
+    leader?.followerIsAt(this.#follower, {
+      brokerEpoch: this.#brokerEpoch,
+      flushedOffset: leader.countedOffset(flushedOffset, hasMarker),
+      logStartOffset,
+    });
     this.#parts.reported(partition);
   }
 

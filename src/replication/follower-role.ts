@@ -2,6 +2,7 @@ import type { AppendOutcome, Log } from '../log/log.ts';
 import type { ProtocolError } from '../model/errors.ts';
 import { type LeaderEpoch, NO_LEADER_EPOCH, type Offset, offset } from '../model/ids.ts';
 import type { Refused } from '../model/refusal.ts';
+import { type MarkedEnd, predates } from './divergence.ts';
 import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
 
 /** What the follower role needs of its partition. */
@@ -62,6 +63,12 @@ export class FollowerRole {
 
   get isTruncating(): boolean {
     return this.#pendingTruncations > 0;
+  }
+
+  /** Whether the log, with this end, must keep its safe records even if its leader lacks them. */
+  protects(end: MarkedEnd): boolean {
+    const isDurable = this.#host.log.config.durability === 'durable';
+    return isDurable && this.protectedFrom !== null && !predates(end, this.protectedFrom);
   }
 
   /**

@@ -8,7 +8,7 @@ import {
   offset,
   partitionName,
 } from '../model/ids.ts';
-import type { LogEnd } from './divergence.ts';
+import { type LogEnd, skipsRecords } from './divergence.ts';
 import { type FollowerReport, InSyncReplicas, type ReplicaSets } from './in-sync-replicas.ts';
 import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
 
@@ -17,6 +17,8 @@ import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
  */
 export interface Leadership extends ReplicaSets {
   readonly leaderEpoch: LeaderEpoch;
+  /** The replicas outside the ISR that have every safe record. */
+  readonly eligible?: readonly NodeId[];
   /** Whether all replicas can store epoch markers. */
   readonly hasMarkers: boolean;
 }
@@ -55,6 +57,8 @@ export class LeaderRole {
   seededAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #log: Log;
   readonly #needsMarker: boolean;
+  /** The replicas that were in sync or eligible when the leadership began. */
+  readonly #safeAtStart: readonly NodeId[];
   readonly #waiters: PartitionWaiters;
   /** For each follower that began with an empty log, the log's `tombstoneDrops` at that time. */
   readonly #refills = new Map<NodeId, number>();
@@ -65,6 +69,7 @@ export class LeaderRole {
     this.epochStartOffset = log.logEndOffset;
     this.#needsMarker = leadership.hasMarkers && leadership.replicas.length > 1;
     this.inSync = new InSyncReplicas(self, leadership);
+    this.#safeAtStart = [...leadership.isr, ...(leadership.eligible ?? [])];
     this.#log = log;
     this.#waiters = waiters;
     // The log records even an epoch without records. A follower that has records of another leader
@@ -116,7 +121,10 @@ export class LeaderRole {
    * can have records whose tombstones are gone from this log. It must then empty its log, or
    * deleted keys would come back.
    */
-  mayContinue(node: NodeId, { nextOffset, lastEpoch }: LogEnd): boolean {
+  mayContinue(node: NodeId, end: LogEnd): boolean {
+    // A safe replica has only heard of a deletion before this one, and must keep its end offset.
+    if (skipsRecords(this.#log, end) && !this.#safeAtStart.includes(node)) return false;
+    const { nextOffset, lastEpoch } = end;
     const { tombstonesFrom, tombstoneDrops, logStartOffset, leaderEpochs } = this.#log;
     // This log has forgotten the epochs before its start, so it cannot tell whether those records
     // were the same. They are deleted anyway, but the follower has derived its producers and open
@@ -130,9 +138,8 @@ export class LeaderRole {
   }
 
   /** Takes in the progress of a follower whose log agrees with this one. */
-  followerIsAt(node: NodeId, report: FollowerReport, hasMarker: boolean): void {
-    const flushedOffset = this.#counted(report.flushedOffset, hasMarker);
-    this.inSync.report(node, { ...report, flushedOffset });
+  followerIsAt(node: NodeId, report: FollowerReport): void {
+    this.inSync.report(node, report);
     this.advance();
   }
 
@@ -170,7 +177,7 @@ export class LeaderRole {
     }
     if (this.markerOffset > 0) log.markEpoch(this.leaderEpoch, this.markerOffset);
     if (this.#isHeld) return;
-    const flushedOffset = this.#counted(log.flushedOffset, log.hasMarker(this.leaderEpoch));
+    const flushedOffset = this.countedOffset(log.flushedOffset, log.hasMarker(this.leaderEpoch));
     const before = log.highWatermark;
     const highWatermark = this.inSync.highWatermark(before, flushedOffset);
     if (highWatermark === before || highWatermark < this.markerOffset) return;
@@ -203,7 +210,7 @@ export class LeaderRole {
   }
 
   /** A replica that lacks only the marker is behind: it holds up commits, and cannot join the ISR. */
-  #counted(flushedOffset: Offset, hasMarker: boolean): Offset {
+  countedOffset(flushedOffset: Offset, hasMarker: boolean): Offset {
     const lacksMarker = flushedOffset === this.markerOffset && flushedOffset > 0 && !hasMarker;
     return lacksMarker ? offset(flushedOffset - 1) : flushedOffset;
   }

@@ -24,7 +24,6 @@ import {
   type BrokerEpoch,
   type DamagedReplica,
   type LeaderEpoch,
-  NO_LEADER_EPOCH,
   type NodeId,
   type Offset,
   type PartitionId,
@@ -39,9 +38,11 @@ import type { Logger } from '../telemetry/logger.ts';
 import { Backlog } from './backlog.ts';
 import { type ConfirmationParts, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
+import { DamagedReplicas } from './damaged-replicas.ts';
 import { diskUseOf } from './disk-use.ts';
 import { copyRateSetting, logConfigOf, moveRateSetting, rateOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
+import { type LogEndQuestion, NO_LOG, type ReplicaEnd } from './log-ends.ts';
 import { Partition } from './partition.ts';
 import {
   type FoundPartition,
@@ -53,12 +54,7 @@ import {
 } from './partition-lookup.ts';
 import { ReplicaNetwork } from './replica-network.ts';
 import { seedService } from './seeds.ts';
-import {
-  type LogEndQuestion,
-  type ReplicaEnd,
-  type TailCheckParts,
-  TailChecks,
-} from './tail-checks.ts';
+import { type TailCheckParts, TailChecks } from './tail-checks.ts';
 
 /**
  * How often waiting requests are checked for passed deadlines, in ms. A timeout is at most this
@@ -111,15 +107,6 @@ interface Renaming {
 }
 
 /** The end of a missing log. It ranks below an empty log. */
-const NO_LOG: ReplicaEnd = {
-  nextOffset: -1 as Offset,
-  lastEpoch: NO_LEADER_EPOCH,
-  logStartOffset: 0 as Offset,
-  damaged: true,
-  continues: false,
-  unchecked: false,
-};
-
 /** A broker leads nothing before it is registered, not even what it led before. */
 const NOT_STARTED = Errors.LEADER_NOT_AVAILABLE;
 
@@ -140,6 +127,7 @@ export class ReplicaManager implements LookupState {
   readonly #backlog: Backlog;
   readonly #confirmations: Confirmations;
   readonly #tailChecks: TailChecks;
+  readonly #damaged: DamagedReplicas;
   /** By topic name, then by partition index, so that a request builds no key. */
   readonly #partitions = new Map<string, (Partition | undefined)[]>();
   /** The partitions that the next tick visits. All others are idle. */
@@ -166,13 +154,12 @@ export class ReplicaManager implements LookupState {
       ...parts,
       echo: async (node, partition) => (await this.#network?.echo(node, partition)) === true,
     });
-    this.#tailChecks = new TailChecks(this.nodeId, {
-      ...parts,
-      image: () => this.#image,
-      passed: ({ topicId, topicPartition }) => {
-        this.#changeTopic(this.#image.topics.get(topicId)!, [topicPartition.partition]);
-      },
-    });
+    const image = (): MetadataImage => this.#image;
+    const update = ({ topicId, topicPartition }: Partition): void => {
+      this.#changeTopic(this.#image.topics.get(topicId)!, [topicPartition.partition]);
+    };
+    this.#tailChecks = new TailChecks(this.nodeId, { ...parts, image, passed: update });
+    this.#damaged = new DamagedReplicas(this.nodeId, { ...parts, image, refill: update });
     this.#isrChanges = new IsrChanges({
       ...parts,
       canJoin: ({ topicId, topicPartition }, nodeId, brokerEpoch, staying) => {
@@ -229,7 +216,7 @@ export class ReplicaManager implements LookupState {
     this.#lastTickMs = this.#parts.clock.monotonicMs();
     this.#scheduleTick();
     this.#removeForgotten(image);
-    this.#tailChecks.start(brokerEpoch, servedEpoch, () => {
+    this.#tailChecks.unchecked.start(brokerEpoch, servedEpoch, () => {
       this.#renameOutdated(image);
       this.follow(image);
       this.#backlog.finishAll();
@@ -293,32 +280,14 @@ export class ReplicaManager implements LookupState {
     }
   }
 
-  /**
-   * The damaged replicas of this broker that the controller should give up:
-   *
-   * - A readable one, while another broker in service has every safe record. An eligible replica
-   *   counts too: it cannot copy past the damage, so it may never get into the ISR.
-   * - An unreadable one, even if no other replica has the records, so that the metadata show the
-   *   loss.
-   * - One that has reported to the current leader, which may add it to the ISR.
-   */
+  /** The damaged replicas of this broker that the controller should give up. */
   damaged(): DamagedReplica[] {
-    const { topics, brokers } = this.#image;
-    const isOther = (node: NodeId): boolean => node !== this.nodeId;
     // Every heartbeat calls this, so sound replicas must cost little.
     const found: Partition[] = [];
     for (const ofTopic of this.#partitions.values()) {
       for (const replica of ofTopic) if (replica?.log.isDamaged === true) found.push(replica);
     }
-    const damaged = found.filter(({ log, topicId, topicPartition, follower }) => {
-      const state = topics.get(topicId)!.partitions[topicPartition.partition]!;
-      const { isr, eligible, leader, leaderEpoch } = state;
-      const safe = [...isr, ...eligible];
-      if (!safe.includes(this.nodeId)) return follower.newestEpoch === leaderEpoch;
-      return log.corruption === null
-        ? safe.some((node) => isOther(node) && isActive(brokers.get(node)))
-        : safe.some(isOther) || leader === this.nodeId;
-    });
+    const damaged = found.filter((replica) => this.#damaged.mustReport(replica));
     return damaged.map(({ topicId, topicPartition: { partition }, log }) => ({
       topicId,
       partition,
@@ -415,6 +384,7 @@ export class ReplicaManager implements LookupState {
     this.#tickTimer?.cancel();
     this.#isrChanges.stop();
     this.#tailChecks.stop();
+    this.#damaged.stop();
     this.#network?.close();
     for (const partition of this.partitions()) partition.resign(error);
     this.#partitions.clear();
@@ -443,6 +413,7 @@ export class ReplicaManager implements LookupState {
       this.#lastTickMs = nowMs;
       this.#network?.tick();
       this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
+      this.#damaged.compareAll();
       const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
       const sessionMs = this.#sessionMs;
       const isSilent = (node: NodeId): boolean =>
@@ -513,7 +484,7 @@ export class ReplicaManager implements LookupState {
       const from = log.topicPartition.topic;
       if (topic.name === from) continue;
       outdated.set(`${topic.topicId}/${from}`, { topic, from });
-      this.#tailChecks.add(log);
+      this.#tailChecks.unchecked.add(log);
     }
     this.#renameTopics([...outdated.values()]);
     this.#backlog.finishAll();
@@ -561,7 +532,11 @@ export class ReplicaManager implements LookupState {
     this.#partitions.delete(name);
     this.#unusable.delete(name);
     this.#restoring.delete(name);
-    for (const partition of ofTopic) if (partition) this.#tailChecks.withdraw(partition);
+    for (const partition of ofTopic) {
+      if (partition === undefined) continue;
+      this.#tailChecks.withdraw(partition);
+      this.#damaged.forget(partition);
+    }
     return ofTopic;
   }
 
@@ -642,10 +617,15 @@ export class ReplicaManager implements LookupState {
       this.#removeReplica(topic, index, 'it has moved to other brokers');
       return;
     }
-    if (this.#mustBeRefilled(topic, index)) {
-      this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
-    }
     const partition = this.#replica(topic, index, config);
+    partition.follower.protectedFrom = hasEpochMarkers(this.#image)
+      ? lastUncleanEpoch(state)
+      : null;
+    if (this.#damaged.mayRefill(partition, state)) {
+      this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
+      this.#changePartition(topic, index, config);
+      return;
+    }
     partition.namedFrom = topic.namedFrom?.[index] ?? 0;
     this.#takeRole(partition, state, minInSyncOf(this.#image, topic, state));
   }
@@ -667,44 +647,43 @@ export class ReplicaManager implements LookupState {
   }
 
   #takeRole(partition: Partition, state: PartitionImage, minInSync: number): void {
-    const { leader, leaderEpoch, replicas, isr, partitionEpoch } = state;
+    const { leader, leaderEpoch, replicas, isr, eligible, partitionEpoch } = state;
     partition.log.transactionsFrom = canTransact(this.#image)
       ? (state.transactionsFrom ?? (0 as LeaderEpoch))
       : null;
     const hasMarkers = hasEpochMarkers(this.#image);
-    partition.follower.protectedFrom = hasMarkers ? lastUncleanEpoch(state) : null;
     const mustWait = this.#tailChecks.holdsBack(partition, state);
     if (leader === this.nodeId) {
       this.#network?.unfollow(partition);
       partition.follower.conflict = undefined;
       if (!partition.isLed) this.#parts.logs.hastenRetention();
       if (mustWait) partition.resign(Errors.LEADER_NOT_AVAILABLE);
-      else partition.lead({ leaderEpoch, replicas, isr, partitionEpoch, minInSync, hasMarkers });
+      else
+        partition.lead({
+          leaderEpoch,
+          replicas,
+          isr,
+          eligible,
+          partitionEpoch,
+          minInSync,
+          hasMarkers,
+        });
       return;
     }
     if (partition.isLed || partition.refusal !== Errors.NOT_LEADER_OR_FOLLOWER) {
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
     }
-    if (leader === null || partition.log.isDamaged) this.#network?.unfollow(partition);
+    const { isDamaged, corruption } = partition.log;
+    const isInSync = isr.includes(this.nodeId);
+    // The ISR may be unable to spare a damaged replica that can still append.
+    const mayFollow = !isDamaged || (isInSync && corruption === null);
+    if (leader === null || !mayFollow) this.#network?.unfollow(partition);
     else {
       partition.follower.newestEpoch = leaderEpoch;
       this.#network?.follow(partition, leader, leaderEpoch);
     }
-    const isServed = this.#settings.servesNearby && isr.includes(this.nodeId);
+    const isServed = this.#settings.servesNearby && isInSync && !isDamaged;
     partition.follower.serveReaders(isServed ? leaderEpoch : null);
-  }
-
-  /**
-   * Whether a damaged replica can be deleted and copied again. Another broker must lead, this
-   * replica must be neither in sync nor eligible, and the leader must have no report by which it
-   * could add it to the ISR.
-   */
-  #mustBeRefilled({ name, topicId, partitions }: TopicImage, index: number): boolean {
-    const log = this.#parts.logs.log({ topic: name, partition: index });
-    if (log?.topicId !== topicId || !log.isDamaged) return false;
-    const { leader, leaderEpoch, isr, eligible } = partitions[index]!;
-    if (leader === null || [leader, ...isr, ...eligible].includes(this.nodeId)) return false;
-    return this.partition(name, index)?.follower.newestEpoch !== leaderEpoch;
   }
 
   #removeReplica({ name, topicId }: TopicImage, index: number, reason: string): void {
@@ -717,6 +696,7 @@ export class ReplicaManager implements LookupState {
     if (partition !== undefined) {
       this.#network?.unfollow(partition);
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
+      this.#damaged.forget(partition);
       this.#partitions.get(name)![index] = undefined;
     }
     this.#tailChecks.remove(log);
@@ -740,7 +720,7 @@ export class ReplicaManager implements LookupState {
     partition.onBusy = () => this.#busy.add(partition);
     partition.tierPointer = () => pointerOf(this.#image, log.topicId, log.topicPartition.partition);
     log.diskUseOf = (records) => diskUseOf(records, log, this.image);
-    this.#tailChecks.add(partition);
+    this.#tailChecks.unchecked.add(partition);
     const { topic, partition: index } = log.topicPartition;
     const ofTopic = this.#partitions.get(topic) ?? [];
     ofTopic[index] = partition;

@@ -1,6 +1,5 @@
 import type { Timer, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
-import type { LogDirectory } from '../log/log-directory.ts';
 import { idOf } from '../log/log-identity.ts';
 import {
   hasEpochMarkers,
@@ -8,24 +7,23 @@ import {
   type MetadataImage,
   type PartitionImage,
 } from '../metadata/image.ts';
-import { lastUncleanEpoch, recoveryEpoch } from '../metadata/recovery-gaps.ts';
+import { lastUncleanEpoch } from '../metadata/recovery-gaps.ts';
 import { HAND_OVER_LEVEL, includesLevel, METADATA_VERSION, rangeOf } from '../model/features.ts';
 import {
   type BrokerEpoch,
   type LeaderEpoch,
   type NodeId,
-  type Offset,
   offset,
   partitionName,
   type TopicId,
-  type TopicPartition,
 } from '../model/ids.ts';
-import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { continues, endOf, type LogEnd, type MarkedEnd } from './divergence.ts';
+import { continues, endOf, type LogEnd, type MarkedEnd, predates } from './divergence.ts';
 import type { InSyncMember } from './in-sync-replicas.ts';
+import type { AskLogEnds, ReplicaEnd } from './log-ends.ts';
 import type { Partition } from './partition.ts';
 import { awaitedReplicas, findSuccessor, type TailCheck, type TailReport } from './successor.ts';
+import { type Replica, type UncheckedDeps, UncheckedReplicas } from './unchecked-replicas.ts';
 
 const ASK_AGAIN_MS = 100;
 /**
@@ -46,42 +44,15 @@ export interface HandOver {
   readonly successor: InSyncMember;
 }
 
-/** Asks a replica where its log ends, and whether it continues a log with this end. */
-export interface LogEndQuestion extends TopicPartition {
-  readonly end?: CandidateEnd | undefined;
-}
-
-interface CandidateEnd extends LogEnd {
-  readonly topicId: string;
-  /** The leader epoch in which the asking replica is elected. */
-  readonly leaderEpoch: number;
-}
-
-export interface ReplicaEnd extends MarkedEnd {
-  readonly logStartOffset: Offset;
-  /** Some of its records cannot be read. */
-  readonly damaged: boolean;
-  /** See `TailReport`; false if the question has no end. */
-  readonly continues: boolean;
-  /** It may lack safe records. If it is elected, it does not lead yet. */
-  readonly unchecked: boolean;
-}
-
-export interface TailCheckParts {
+export interface TailCheckParts extends UncheckedDeps {
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly background: Background;
-  readonly logs: Pick<LogDirectory, 'cleanStop' | 'hasTruncatedTail' | 'tailsAreChecked'>;
-  image(): MetadataImage;
-  /** Returns fewer answers than questions if the broker does not answer. */
-  logEnds(nodeId: NodeId, questions: readonly LogEndQuestion[]): Promise<readonly ReplicaEnd[]>;
+  readonly logEnds: AskLogEnds;
   /** Asks the controller to end each of these leader epochs. Rejects if the outcome is unknown. */
   handOver(handOvers: readonly HandOver[]): Promise<void>;
   /** The replica may lead now. */
   passed(partition: Partition): void;
 }
-
-type Replica = Pick<Partition, 'topicId' | 'topicPartition'>;
 
 type Report = TailReport & ReplicaEnd & { readonly brokerEpoch: BrokerEpoch };
 
@@ -108,24 +79,12 @@ interface Candidate {
  * truncate their logs to match.
  */
 export class TailChecks {
+  readonly unchecked: UncheckedReplicas;
   readonly #self: NodeId;
   readonly #parts: TailCheckParts;
-  /**
-   * The replicas that may lack safe records at their end, by `idOf`: a replica that is renamed
-   * still does.
-   */
-  readonly #unchecked = new Set<string>();
   readonly #candidates = new Map<string, Candidate>();
   /** Brokers that have not answered the last question yet. */
   readonly #asked = new Set<NodeId>();
-  /**
-   * The leader epochs that unclean elections were about to begin, by `idOf`. Before
-   * `metadata.version` 7 nothing else tells a replica that its election was unclean.
-   */
-  readonly #announced = new Map<string, number>();
-  /** Set while the replicas of the disk are added. */
-  #needsCheck: ((replica: Replica) => boolean) | undefined;
-  #brokerEpoch: BrokerEpoch | undefined;
   #isHandingOver = false;
   #round = 0;
   #timer: Timer | undefined;
@@ -133,44 +92,18 @@ export class TailChecks {
   constructor(self: NodeId, parts: TailCheckParts) {
     this.#self = self;
     this.#parts = parts;
-  }
-
-  /**
-   * @param servedEpoch the last broker epoch in which this broker was in service
-   * @param addAll adds the replicas that the broker has at its start
-   */
-  start(brokerEpoch: BrokerEpoch, servedEpoch: BrokerEpoch, addAll: () => void): void {
-    const { logs } = this.#parts;
-    const { cleanStop } = logs;
-    const unchecked = new Set(cleanStop?.unchecked);
-    this.#needsCheck = (replica) =>
-      cleanStop === undefined
-        ? hasEpochMarkers(this.#parts.image()) || logs.hasTruncatedTail(replica.topicPartition)
-        : cleanStop.brokerEpoch < servedEpoch || unchecked.has(idOf(replica));
-    addAll();
-    this.#needsCheck = undefined;
-    this.#brokerEpoch = brokerEpoch;
-    this.#clearIfDone();
-  }
-
-  /** A replica that is created after the start is empty on purpose, and needs no check. */
-  add(replica: Replica): void {
-    if (this.#needsCheck?.(replica)) this.#unchecked.add(idOf(replica));
+    this.unchecked = new UncheckedReplicas(parts);
   }
 
   /** Tells another broker where a log ends. Only an unclean election asks without its own `end`. */
   report(log: Log, end: LogEnd | undefined): ReplicaEnd {
-    const unchecked = this.#unchecked.has(idOf(log));
-    const image = this.#parts.image();
-    const state = image.topics.get(log.topicId)?.partitions[log.topicPartition.partition];
-    if (unchecked && !end && state && !hasEpochMarkers(image))
-      this.#announced.set(idOf(log), state.leaderEpoch + 1);
+    if (!end) this.unchecked.expectUncleanElection(log);
     return {
       ...this.#markedEndOf(log),
       logStartOffset: log.logStartOffset,
       damaged: log.isDamaged,
       continues: !!end && continues(log, end),
-      unchecked,
+      unchecked: this.unchecked.has(log),
     };
   }
 
@@ -183,7 +116,7 @@ export class TailChecks {
   /** The replica is gone, or needs no check any more. */
   remove(partition: Replica): void {
     this.withdraw(partition);
-    if (this.#unchecked.size > 0 && this.#unchecked.delete(idOf(partition))) this.#clearIfDone();
+    this.unchecked.delete(partition);
   }
 
   /** The replica is closed for now. */
@@ -193,7 +126,7 @@ export class TailChecks {
 
   /** Takes in the state of a partition. True if this replica is elected and must not lead yet. */
   holdsBack(partition: Partition, state: PartitionImage): boolean {
-    if (this.#unchecked.size === 0 || !this.#unchecked.has(idOf(partition))) return false;
+    if (!this.unchecked.has(partition)) return false;
     const { leader, isr, replicas } = state;
     if (leader !== this.#self || partition.log.corruption !== null) {
       this.withdraw(partition);
@@ -201,7 +134,7 @@ export class TailChecks {
       if (leader !== null && isr.includes(this.#self)) this.remove(partition);
       return false;
     }
-    if (replicas.length === 1 || this.#isLossAccepted(partition, state)) {
+    if (replicas.length === 1 || this.unchecked.isLossAccepted(partition, state)) {
       this.remove(partition);
       return false;
     }
@@ -225,29 +158,13 @@ export class TailChecks {
   stop(): void {
     this.#candidates.clear();
     this.#timer?.cancel();
-    const brokerEpoch = this.#brokerEpoch;
-    if (brokerEpoch !== undefined)
-      this.#parts.logs.cleanStop = { brokerEpoch, unchecked: [...this.#unchecked] };
-  }
-
-  /** Whether an unclean election, or a recovery of the quorum, has chosen the replica as it is. */
-  #isLossAccepted(partition: Partition, state: PartitionImage): boolean {
-    const { isr, eligible, leaderEpoch, uncleanEpoch } = state;
-    if (isr.length + eligible.length > 1) return false;
-    if (leaderEpoch === (uncleanEpoch ?? this.#announced.get(idOf(partition)))) return true;
-    return recoveryEpoch(leaderEpoch) > Math.max(0, partition.log.leaderEpochs.latestEpoch);
+    this.unchecked.stop();
   }
 
   /** Markers count only when all replicas store them. */
   #markedEndOf(log: Log): MarkedEnd {
     const markerEpoch = hasEpochMarkers(this.#parts.image()) ? log.markerEpoch : undefined;
     return { ...endOf(log), markerEpoch };
-  }
-
-  #clearIfDone(): void {
-    if (this.#brokerEpoch === undefined || this.#unchecked.size > 0) return;
-    this.#announced.clear();
-    this.#parts.background('forget the cut tails', this.#parts.logs.tailsAreChecked());
   }
 
   #checkAfter(ms: number): void {
@@ -336,9 +253,7 @@ export class TailChecks {
     const successor = findSuccessor(check);
     if (successor === undefined) {
       const witnesses = check.reports.filter(
-        ({ nodeId, markerEpoch, lastEpoch }) =>
-          check.safe.includes(nodeId) &&
-          Math.max(0, markerEpoch ?? lastEpoch) >= lastUncleanEpoch(state),
+        (each) => check.safe.includes(each.nodeId) && !predates(each, lastUncleanEpoch(state)),
       );
       this.#raiseStart(partition, Math.max(0, ...witnesses.map((each) => each.logStartOffset)));
       this.remove(partition);

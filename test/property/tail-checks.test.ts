@@ -75,8 +75,8 @@ class Election {
   }
 
   async run() {
-    this.#checks.start(1, 0, () => {
-      for (const partition of this.#partitions) this.#checks.add(partition);
+    this.#checks.unchecked.start(1, 0, () => {
+      for (const partition of this.#partitions) this.#checks.unchecked.add(partition);
     });
     for (const partition of this.#partitions) this.#beginEpoch(partition);
     for (let step = 0; step < 30; step++) {

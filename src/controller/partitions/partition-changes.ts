@@ -138,7 +138,10 @@ export function resignSome(
   return changeEach(image, wanted, { limit });
 }
 
-/** Handles damaged replicas on a broker. Another replica leads if it has every safe record. */
+/**
+ * Handles damaged replicas on a broker. Another replica leads if it has every safe record. A readable
+ * replica stays in sync while writes need it, unless there is no other that could take its place.
+ */
 export function giveUpReplicas(
   image: MetadataImage,
   nodeId: NodeId,
@@ -149,8 +152,11 @@ export function giveUpReplicas(
     const topic = image.topics.get(topicId);
     const partition = topic?.partitions[index];
     if (topic === undefined || partition?.replicas.includes(nodeId) !== true) return [];
-    const { isr, leader } = partition;
+    const { replicas, isr, leader } = partition;
     const given = withoutNodes(image, partition, gone, () => true);
+    const isNeeded = isr.length === minInSyncOf(image, topic, partition) && isr.includes(nodeId);
+    if (isReadable && isNeeded && isr.length < replicas.length)
+      return changePartition(image, topic, index, { isr, leader: given?.leader ?? leader }) ?? [];
     // The replica may be about to join the in-sync set. The new leader epoch makes it join only
     // with the records that it still has.
     const wanted = given ?? (leader === null ? undefined : { isr, leader, lost: gone });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { FileNode } from '../../../src/env/file-tree.ts';
 import { DATA_DIR } from '../../support/server-cluster.ts';
+import { rotFile } from '../env/bit-rot.ts';
 import { IDS, SickCluster } from './sick-cluster.ts';
 
 const SEGMENT = `${DATA_DIR}/t-0/${'0'.repeat(20)}.log`;
@@ -54,4 +55,43 @@ test.each(['a reader', 'the scrubber'])('%s waits out a short failure of all dis
   await cluster.pass(10_000);
   expect(cluster.partitions).toEqual(before);
   expect((await cluster.run(cluster.client.admin().checkHealth())).problems).toEqual([]);
+});
+
+/** Partition 0 has only two replicas in sync, and the first `count` of them have a bad batch. */
+async function damagedAtMinimum(count: number) {
+  const cluster = await SickCluster.open({ ...FROM_DISK, ...SCRUBBING });
+  const [leader, follower, absent] = cluster.partitions[0]!.replicas;
+  cluster.crash(absent!);
+  const bad = [];
+  for (const id of [leader!, follower!].slice(0, count)) {
+    await cluster.write(3_000);
+    const segment = segmentOf(cluster, id);
+    bad.push({ id, segment, position: segment.content.size - 1 });
+  }
+  for (const { id, position } of bad)
+    rotFile(cluster.node(id).machine.disk.state, SEGMENT, { type: 'flip', position, bit: 0 });
+  await cluster.pass(10_000);
+  return { cluster, follower, absent: absent!, bad };
+}
+
+test('a damaged leader hands over, and stays in sync until writes can do without it', async () => {
+  const { cluster, follower, absent, bad } = await damagedAtMinimum(1);
+  const { id, segment } = bad[0]!;
+  expect(cluster.partitions[0]!.leader).toBe(follower);
+  expect(await cluster.write(1_000)).toBeLessThan(1_000);
+  expect(segmentOf(cluster, id) === segment).toBe(true);
+  await cluster.run(cluster.start(absent));
+  await cluster.pass(10_000);
+  expect(segmentOf(cluster, id) === segment).toBe(false);
+  cluster.expectInSync(...IDS);
+  await cluster.expectAllRecords();
+});
+
+test('two damaged replicas alternate slowly, and a third copies the sound records of both', async () => {
+  const { cluster, absent } = await damagedAtMinimum(2);
+  expect(cluster.partitions[0]!.leaderEpoch).toBeLessThan(6);
+  await cluster.run(cluster.start(absent));
+  await cluster.pass(30_000);
+  cluster.expectInSync(...IDS);
+  await cluster.expectAllRecords();
 });

@@ -1,8 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
 import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
 import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
 import { snapshotLogs } from '../cluster/older-disk.ts';
+import { rotFile } from '../env/bit-rot.ts';
 
 const REPLICAS = [1, 2, 3];
 const PARTITION = { topic: 't', partition: 0 };
@@ -11,7 +12,10 @@ const PARTITION = { topic: 't', partition: 0 };
  * A partition with the record `first` on nodes 1, 2 and 3, led by node 1. By default node 4 is the
  * only voter, so that the metadata follow each step.
  */
-async function written({ voters = [4], configs = {} } = {}) {
+async function written({ voters = [4], configs = {}, level = NEWEST_LEVEL } = {}) {
+  // A new cluster begins at the highest level that its nodes know.
+  Object.assign(supportedFeatures[0], { max: level });
+  onTestFinished(() => void Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL }));
   const cluster = new ServerCluster(1, voters);
   const ids = [...new Set([...voters, ...REPLICAS])];
   const settle = () => cluster.pass(3_000);
@@ -41,6 +45,13 @@ async function written({ voters = [4], configs = {} } = {}) {
     replica,
     folder: (id) => diskOf(id).tree.find(DATA_DIR, 'test'),
     snapshot: (id) => snapshotLogs(diskOf(id)),
+    /** Flips a bit in the stored record with this value, or cuts the file there. */
+    damage(id, value, type = 'flip') {
+      const path = `${DATA_DIR}/t-0/${'0'.repeat(20)}.log`;
+      const { content } = diskOf(id).tree.find(path, 'test');
+      const position = Buffer.from(content.read(0, content.size)).indexOf(`<${value}>`);
+      rotFile(diskOf(id), path, { type, position, bit: 0, size: position });
+    },
     /** One after the other, each after the controller has noticed the last. */
     async crash(...some) {
       for (const id of some) {
@@ -111,11 +122,8 @@ test('a clean stop does not count as a check', async () => {
 
 test.for([6, 7])(
   'at level %i an unclean election ends the wait of a lone replica',
-  async (max, { onTestFinished }) => {
-    // A new cluster begins at the highest level that its nodes know.
-    Object.assign(supportedFeatures[0], { max });
-    onTestFinished(() => void Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL }));
-    const { crash, electUnclean, values } = await waiting();
+  async (level) => {
+    const { crash, electUnclean, values } = await waiting({ level });
     await crash(3);
     expect(await electUnclean()).toBeUndefined();
     expect(await values()).toEqual(['first']);
@@ -279,10 +287,15 @@ test('logs whose records are all deleted beat a stale one with records that were
   expect([await values(), await problems()]).toEqual([['third'], []]);
 });
 
-test.for(['a follower', 'an older disk'])(
-  '%s brings back no log start from before an unclean election',
-  async (who) => {
-    const { cluster, admin, crash, start, send, snapshot, electUnclean, values } = await written();
+test.for([
+  ['a follower', 6],
+  ['a follower', 7],
+  ['an older disk', 7],
+])(
+  '%s at level %i brings back no log start from before an unclean election',
+  async ([who, level]) => {
+    const world = await written({ level });
+    const { cluster, admin, crash, start, send, snapshot, electUnclean, values } = world;
     await crash(3);
     for (const value of ['a', 'b']) await send(value);
     await cluster.run(admin.deleteRecords([{ ...PARTITION, beforeOffset: 3 }]));
@@ -374,4 +387,47 @@ test('a replica keeps what two older disks have lost, also after each refill', a
   const segments = aside.map((name) => files.readFile(`${DATA_DIR}/${name}/${'0'.repeat(20)}.log`));
   const text = Buffer.concat(await cluster.run(Promise.all(segments))).toString('latin1');
   expect(text.match(/second|third/g).sort()).toEqual(['second', 'third']);
+});
+
+test('a damaged leader lets an older disk catch up before it hands over', async () => {
+  const world = await written();
+  const { cluster, crash, start, send, snapshot, settle, replica, values } = world;
+  await crash(3);
+  const rollBack = snapshot(2);
+  await send('second');
+  await crash(2);
+  rollBack();
+  await cluster.stop(1);
+  await start(1);
+  world.damage(1, 'first');
+  await values().catch(() => {});
+  expect(replica(1).log.isDamaged).toBe(true);
+  cluster.wires.cut(hostOf(1), hostOf(2));
+  await start(2);
+  cluster.wires.mend(hostOf(1), hostOf(2));
+  await cluster.pass(10_000);
+  await start(3);
+  await settle();
+  expect([await values(), await world.problems()]).toEqual([['first', 'second'], []]);
+});
+
+test('an unreadable witness keeps its files if an older disk leads', async () => {
+  const world = await written();
+  const { cluster, admin, crash, start, send, snapshot, settle, folder, problems } = world;
+  await crash(3);
+  const rollBack = snapshot(1);
+  for (const value of ['second', 'third']) await send(value);
+  await cluster.stop(2);
+  await crash(1);
+  rollBack();
+  world.damage(2, 'third', 'cut');
+  await start(1, 2, 3);
+  await cluster.pass(10_000);
+  expect((await problems()).find(({ kind }) => kind === 'replica-stopped')).toMatchObject({
+    nextStep: expect.stringContaining('varve partition refill t 0 2'),
+  });
+  await cluster.run(admin.refillReplica({ ...PARTITION, nodeId: 2 }));
+  await settle();
+  expect(await problems()).toEqual([]);
+  expect([...folder(2).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
 });

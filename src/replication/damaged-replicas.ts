@@ -1,0 +1,155 @@
+import type { Clock } from '../env/ports.ts';
+import { LeaderEpochs } from '../log/format/leader-epochs.ts';
+import type { Log } from '../log/log.ts';
+import { isActive, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
+import { type NodeId, offset, partitionName } from '../model/ids.ts';
+import type { Background } from '../telemetry/background.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import { endOf, isEmpty, type MarkedEnd } from './divergence.ts';
+import type { AskLogEnds } from './log-ends.ts';
+import type { Partition } from './partition.ts';
+
+/**
+ * How long a damaged replica leads if it is elected again. Two damaged replicas hand over to each
+ * other, which lets a third copy the sound records of both, but each change interrupts clients.
+ */
+const LEADS_AGAIN_MS = 5_000;
+
+export interface DamagedReplicaDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly background: Background;
+  readonly logEnds: AskLogEnds;
+  image(): MetadataImage;
+  /** `mayRefill` has become true. */
+  refill(replica: Partition): void;
+}
+
+/**
+ * Decides for the `ReplicaManager` when a damaged replica steps back, and when it is deleted and
+ * copied again. Both wait for another replica to show that it has the safe records, because the
+ * metadata do not know of a disk that has come back older.
+ */
+export class DamagedReplicas {
+  readonly #self: NodeId;
+  readonly #deps: DamagedReplicaDeps;
+  /** Replicas whose safe records a leader has. */
+  readonly #redundant = new WeakSet<Partition>();
+  readonly #leaderships = new WeakMap<Partition, { leaderEpoch: number; untilMs: number }>();
+  /** Replicas that are refilled as soon as their leader shows their safe records. */
+  readonly #waiting = new Map<Partition, PartitionImage>();
+  /** Leaders that have not responded to the last request yet. */
+  readonly #asked = new Set<NodeId>();
+
+  constructor(self: NodeId, deps: DamagedReplicaDeps) {
+    this.#self = self;
+    this.#deps = deps;
+  }
+
+  /** Whether the controller should hear of this damaged replica. */
+  mustReport(replica: Partition): boolean {
+    const { log, topicId, topicPartition, follower } = replica;
+    const { topics, brokers } = this.#deps.image();
+    const { isr, eligible, leader, leaderEpoch } =
+      topics.get(topicId)!.partitions[topicPartition.partition]!;
+    const safe = [...isr, ...eligible];
+    // The leader may add it to the ISR by an earlier report.
+    if (!safe.includes(this.#self)) return follower.newestEpoch === leaderEpoch;
+    // Even if no other replica has the records, so that the metadata show the loss.
+    if (log.corruption !== null) return safe.length > 1 || leader === this.#self;
+    // An eligible replica counts too: it cannot copy past the damage, so it may never be in sync.
+    const others = safe.filter((node) => node !== this.#self && isActive(brokers.get(node)));
+    if (leader !== this.#self) return others.length > 0;
+    const hasSuccessor = replica.inSync?.progress.some(
+      ({ nodeId, flushedOffset }) => others.includes(nodeId) && flushedOffset >= log.highWatermark,
+    );
+    return hasSuccessor === true && this.#hasLedEnough(replica, leaderEpoch);
+  }
+
+  /**
+   * Takes in the state of a partition. True if the replica is damaged, and can be deleted and copied
+   * again: another broker leads, has its safe records, and has no report by which it could add this
+   * replica to the ISR.
+   */
+  mayRefill(replica: Partition, state: PartitionImage): boolean {
+    if (!replica.log.isDamaged) return false;
+    this.forget(replica);
+    const { leader, leaderEpoch, isr, eligible } = state;
+    if (leader === null || [leader, ...isr, ...eligible].includes(this.#self)) return false;
+    const { log, follower } = replica;
+    if (follower.newestEpoch === leaderEpoch) return false;
+    if (log.isGivenUp || this.#redundant.has(replica)) return true;
+    const end = safeEndOf(log);
+    if (!isEmpty(end) && follower.protects(end)) {
+      this.#waiting.set(replica, state);
+      return false;
+    }
+    // Whatever has ended the protection, this may still be the only copy of some records.
+    if (follower.conflict !== undefined) log.giveUp();
+    return true;
+  }
+
+  /** The replica is closed. */
+  forget(replica: Partition): void {
+    this.#waiting.delete(replica);
+  }
+
+  /** Asks the leaders of the waiting replicas. Call it regularly. */
+  compareAll(): void {
+    for (const [leader, waiting] of Map.groupBy(this.#waiting, ([, state]) => state.leader!))
+      this.#deps.background('compare damaged logs', this.#compare(leader, waiting));
+  }
+
+  stop(): void {
+    this.#waiting.clear();
+  }
+
+  async #compare(leader: NodeId, waiting: readonly [Partition, PartitionImage][]): Promise<void> {
+    if (this.#asked.has(leader)) return;
+    const questions = waiting.map(([{ topicPartition, topicId, log }, { leaderEpoch }]) => ({
+      ...topicPartition,
+      end: { topicId, leaderEpoch, ...safeEndOf(log) },
+    }));
+    this.#asked.add(leader);
+    const ends = await this.#deps
+      .logEnds(leader, questions)
+      .finally(() => this.#asked.delete(leader));
+    for (const [at, [replica, state]] of waiting.slice(0, ends.length).entries()) {
+      // Meanwhile the partition may have changed, or the replica may have been closed.
+      if (this.#waiting.get(replica) !== state) continue;
+      const { continues, logStartOffset, unchecked, damaged } = ends[at]!;
+      const { log, follower, topicPartition } = replica;
+      const to = questions[at]!.end.nextOffset;
+      if (continues || logStartOffset >= to) this.#redundant.add(replica);
+      if (this.#redundant.has(replica) || log.isGivenUp) this.#deps.refill(replica);
+      else if (!unchecked && !damaged && follower.conflict === undefined) {
+        follower.conflict = { from: log.logStartOffset, to };
+        this.#deps.logger.error(
+          { partition: partitionName(topicPartition), highWatermark: to },
+          'a damaged replica keeps its files, as its leader lacks acknowledged records; see varve cluster health',
+        );
+      }
+    }
+  }
+
+  #hasLedEnough(replica: Partition, leaderEpoch: number): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const last = this.#leaderships.get(replica);
+    if (last?.leaderEpoch === leaderEpoch) return nowMs >= last.untilMs;
+    this.#leaderships.set(replica, { leaderEpoch, untilMs: last ? nowMs + LEADS_AGAIN_MS : nowMs });
+    return last === undefined;
+  }
+}
+
+/** Where the safe records of a log end. Of an unreadable log, only the checkpoint knows that. */
+function safeEndOf(log: Log): MarkedEnd {
+  const { logStartOffset, leaderEpochs, highWatermark, markerEpoch } = log;
+  const saved = log.corruption === null ? null : log.checkpoint();
+  const safe = saved ? Math.min(saved.highWatermark, saved.endOffset) : highWatermark;
+  const end = endOf({
+    leaderEpochs: saved ? new LeaderEpochs(saved.epochs) : leaderEpochs,
+    logStartOffset,
+    logEndOffset: offset(Math.max(safe, logStartOffset)),
+  });
+  return { ...end, markerEpoch };
+}

@@ -1,0 +1,39 @@
+import { NO_LEADER_EPOCH, type NodeId, type Offset, type TopicPartition } from '../model/ids.ts';
+import type { LogEnd, MarkedEnd } from './divergence.ts';
+
+/** Asks a replica where its log ends, and whether it continues a log with this end. */
+export interface LogEndQuestion extends TopicPartition {
+  readonly end?: ComparedEnd | undefined;
+}
+
+interface ComparedEnd extends LogEnd {
+  readonly topicId: string;
+  /** The partition's leader epoch, as the asking replica knows it. */
+  readonly leaderEpoch: number;
+}
+
+export interface ReplicaEnd extends MarkedEnd {
+  readonly logStartOffset: Offset;
+  /** Some of its records cannot be read. */
+  readonly damaged: boolean;
+  /** See `TailReport`; false if the question has no end. */
+  readonly continues: boolean;
+  /** It may lack safe records. If it is elected, it does not lead yet. */
+  readonly unchecked: boolean;
+}
+
+/** Returns fewer ends than questions if the broker does not respond. */
+export type AskLogEnds = (
+  nodeId: NodeId,
+  questions: readonly LogEndQuestion[],
+) => Promise<readonly ReplicaEnd[]>;
+
+/** The response for a log that is missing or unreadable. */
+export const NO_LOG: ReplicaEnd = {
+  nextOffset: -1 as Offset,
+  lastEpoch: NO_LEADER_EPOCH,
+  logStartOffset: 0 as Offset,
+  damaged: true,
+  continues: false,
+  unchecked: false,
+};

@@ -1,0 +1,97 @@
+import type { Log } from '../log/log.ts';
+import type { LogDirectory } from '../log/log-directory.ts';
+import { idOf } from '../log/log-identity.ts';
+import { hasEpochMarkers, type MetadataImage, type PartitionImage } from '../metadata/image.ts';
+import { recoveryEpoch } from '../metadata/recovery-gaps.ts';
+import type { BrokerEpoch } from '../model/ids.ts';
+import type { Background } from '../telemetry/background.ts';
+import type { Partition } from './partition.ts';
+
+export interface UncheckedDeps {
+  readonly background: Background;
+  readonly logs: Pick<LogDirectory, 'cleanStop' | 'hasTruncatedTail' | 'tailsAreChecked'>;
+  image(): MetadataImage;
+}
+
+export type Replica = Pick<Log, 'topicId' | 'topicPartition'>;
+
+/**
+ * The replicas of this broker that may lack safe records at their end, because their disk has been
+ * through a crash. `TailChecks` keeps them from leading. The set outlasts a clean stop.
+ */
+export class UncheckedReplicas {
+  readonly #deps: UncheckedDeps;
+  /** By `idOf`, so that a renamed replica stays unchecked. */
+  readonly #ids = new Set<string>();
+  /**
+   * The leader epochs that unclean elections were about to begin, by `idOf`. Before
+   * `metadata.version` 7 nothing else tells a replica that its election was unclean.
+   */
+  readonly #announced = new Map<string, number>();
+  /** Set while the replicas of the disk are added. */
+  #needsCheck: ((replica: Replica) => boolean) | undefined;
+  #brokerEpoch: BrokerEpoch | undefined;
+
+  constructor(deps: UncheckedDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * @param servedEpoch the last broker epoch in which this broker was in service
+   * @param addAll adds the replicas that the broker has at its start
+   */
+  start(brokerEpoch: BrokerEpoch, servedEpoch: BrokerEpoch, addAll: () => void): void {
+    const { logs } = this.#deps;
+    const { cleanStop } = logs;
+    const unchecked = new Set(cleanStop?.unchecked);
+    this.#needsCheck = (replica) =>
+      cleanStop === undefined
+        ? hasEpochMarkers(this.#deps.image()) || logs.hasTruncatedTail(replica.topicPartition)
+        : cleanStop.brokerEpoch < servedEpoch || unchecked.has(idOf(replica));
+    addAll();
+    this.#needsCheck = undefined;
+    this.#brokerEpoch = brokerEpoch;
+    this.#clearIfDone();
+  }
+
+  /** A replica that is created after the start is empty on purpose, and needs no check. */
+  add(replica: Replica): void {
+    if (this.#needsCheck?.(replica)) this.#ids.add(idOf(replica));
+  }
+
+  has(replica: Replica): boolean {
+    return this.#ids.size > 0 && this.#ids.has(idOf(replica));
+  }
+
+  delete(replica: Replica): void {
+    if (this.#ids.size > 0 && this.#ids.delete(idOf(replica))) this.#clearIfDone();
+  }
+
+  /** An unclean election is about to begin the next leader epoch of this partition. */
+  expectUncleanElection(replica: Replica): void {
+    const image = this.#deps.image();
+    const state = image.topics.get(replica.topicId)?.partitions[replica.topicPartition.partition];
+    if (state && this.has(replica) && !hasEpochMarkers(image))
+      this.#announced.set(idOf(replica), state.leaderEpoch + 1);
+  }
+
+  /** Whether an unclean election, or a recovery of the quorum, has chosen the replica as it is. */
+  isLossAccepted(partition: Partition, state: PartitionImage): boolean {
+    const { isr, eligible, leaderEpoch, uncleanEpoch } = state;
+    if (isr.length + eligible.length > 1) return false;
+    if (leaderEpoch === (uncleanEpoch ?? this.#announced.get(idOf(partition)))) return true;
+    return recoveryEpoch(leaderEpoch) > Math.max(0, partition.log.leaderEpochs.latestEpoch);
+  }
+
+  stop(): void {
+    const brokerEpoch = this.#brokerEpoch;
+    if (brokerEpoch !== undefined)
+      this.#deps.logs.cleanStop = { brokerEpoch, unchecked: [...this.#ids] };
+  }
+
+  #clearIfDone(): void {
+    if (this.#brokerEpoch === undefined || this.#ids.size > 0) return;
+    this.#announced.clear();
+    this.#deps.background('forget the cut tails', this.#deps.logs.tailsAreChecked());
+  }
+}

@@ -4,15 +4,25 @@ import {
   resignLeaderships,
   takeLeaderships,
 } from '../../src/controller/partitions/partition-changes.ts';
-import { continues, endOf } from '../../src/replication/divergence.ts';
+import { continues, hasObsoleteStart, skipsRecords } from '../../src/replication/divergence.ts';
 import { awaitedReplicas, findSuccessor } from '../../src/replication/successor.ts';
-import { epochLog } from '../support/epoch-log.ts';
+import {
+  deletedBefore,
+  epochLogOf,
+  logStartOf,
+  markedEndOf,
+  newestEpoch,
+  recordsOf,
+  startedOver,
+  withMarker,
+  withoutLast,
+  withRecord,
+} from './election-logs.ts';
 
 // All histories of one partition under the real rules of the controller and of the election.
 //
-// A log is a string with the leader epoch of each record, and perhaps a marker: "113", "11m3". Only
-// epochs in which something is written get a number, so there are finitely many states. A disk may
-// roll back to any log that a leader has had. Not modelled: deletions, moves and messages in flight.
+// Only epochs in which something is written get a number, so there are finitely many states. A disk
+// may roll back to any log that a leader has had. Not modelled: moves and messages in flight.
 
 const DEFAULTS = {
   replicas: 3,
@@ -22,6 +32,11 @@ const DEFAULTS = {
   /** How many may be older at a time. One counts until it has joined the ISR or passed its check. */
   olderDisks: 1,
   hasMarkers: true,
+  /** Whether a leader deletes all safe records, once. */
+  deletes: false,
+  /** Whether an operator holds an unclean election, once. */
+  electsUnclean: false,
+  skipsRecords,
   awaitedReplicas,
   findSuccessor,
   cleanStopChecks: false,
@@ -30,13 +45,7 @@ const DEFAULTS = {
 const plus = (set, node) => [...new Set([...set, node])].sort();
 const minus = (set, ...gone) => set.filter((each) => !gone.includes(each));
 const subsets = (set) => set.reduce((all, n) => all.flatMap((some) => [some, [...some, n]]), [[]]);
-const recordsOf = (log) => log.split('m')[0];
-const newestEpoch = (log = '') => Number(log.at(-1) ?? 0);
 const isLed = ({ leader, unchecked }) => leader !== null && !unchecked.includes(leader);
-const markedEndOf = (log) => ({
-  ...endOf(epochLog(recordsOf(log))),
-  markerEpoch: log.includes('m') ? newestEpoch(log) : undefined,
-});
 
 const checked = (state, node) => ({
   ...state,
@@ -56,6 +65,11 @@ function startOf(variant) {
     written: [],
     acknowledged: '',
     hasWritten: false,
+    /** The leader's log just after the deletion. */
+    deleted: '',
+    /** Acknowledged records below this offset were deleted on purpose. */
+    keptFrom: 0,
+    uncleanEpoch: 0,
     leader: 0,
     ...sets,
   };
@@ -105,12 +119,52 @@ function* faults(state) {
     const recovered = { ...up, unchecked: plus(unchecked, node) };
     yield [`${node} recovers`, recovered];
     if (plus(older, node).length > rules.olderDisks) continue;
-    for (const log of ['', ...written]) {
+    for (const log of new Set(['', ...written, state.deleted])) {
       const disk = { logs: logs.with(node, log), older: plus(older, node) };
       yield [`${node} rolls back to "${log}"`, { ...recovered, ...disk }];
     }
   }
 }
+
+/** Any replica in service may be chosen. The records that it lacks are given up. */
+function* uncleanElections(state) {
+  const { rules, logs, written, active, uncleanEpoch } = state;
+  if (!rules.electsUnclean || uncleanEpoch > 0 || isLed(state)) return;
+  for (const leader of active) {
+    let { acknowledged } = state;
+    while (!recordsOf(logs[leader]).startsWith(acknowledged))
+      acknowledged = acknowledged.slice(0, -1);
+    const keptFrom = Math.min(state.keptFrom, acknowledged.length);
+    const elected = { leader, isr: [leader], eligible: [], hasWritten: false, acknowledged };
+    const epoch = newestEpoch(written.at(-1)) + 1;
+    yield [
+      `${leader} is elected unclean`,
+      checked({ ...state, ...elected, keptFrom, uncleanEpoch: epoch }, leader),
+    ];
+  }
+}
+
+/** What a follower must do to its log before its leader accepts it; undefined if nothing. */
+function mended({ rules, logs, leader, isr, eligible, uncleanEpoch }, node) {
+  const [own, log] = [logs[leader], logs[node]];
+  const { length } = recordsOf(log);
+  if (length < logStartOf(own)) return startedOver(own);
+  if (length > logStartOf(log)) {
+    const agrees = recordsOf(own)[length - 1] === recordsOf(log).at(-1);
+    return agrees ? undefined : withoutLast(log, rules.hasMarkers);
+  }
+  if (length === 0) return undefined;
+  const end = markedEndOf(log);
+  if (hasObsoleteStart(end, uncleanEpoch)) return '';
+  const skips = ![...isr, ...eligible].includes(node) && rules.skipsRecords(epochLogOf(own), end);
+  return skips || length > recordsOf(own).length ? startedOver(own) : undefined;
+}
+
+/** Whether the leader counts a replica up to this offset. */
+const reaches = (state, node, offset) =>
+  recordsOf(state.logs[node]).length >= offset &&
+  hasEpoch(state, node) &&
+  mended(state, node) === undefined;
 
 /** Whether a replica has what it needs of the leader's epoch to count for a commit, or to join. */
 function hasEpoch({ rules, logs, leader, hasWritten }, node) {
@@ -123,28 +177,39 @@ function* leading(state) {
   const own = recordsOf(logs[leader]);
   const epoch = newestEpoch(written.at(-1)) + Number(!hasWritten);
   const needsMarker = rules.hasMarkers && !hasWritten && own !== '';
-  const writes = needsMarker ? [`${own}${epoch}`, `${own}m${epoch}`] : [`${own}${epoch}`];
+  const writes = (needsMarker ? [withRecord, withMarker] : [withRecord]).map((add) =>
+    add(logs[leader], epoch),
+  );
   for (const log of written.length < rules.entries ? writes : []) {
     const more = { logs: logs.with(leader, log), written: [...written, log], hasWritten: true };
     yield [`${leader} writes "${log}"`, { ...state, ...more }];
   }
   const acknowledged = own.slice(0, state.acknowledged.length + 1);
-  const has = (node) => logs[node].startsWith(acknowledged) && hasEpoch(state, node);
-  if (isr.length >= rules.minimum && isr.every(has))
+  const has = (node) => reaches(state, node, acknowledged.length);
+  if (own.length > state.acknowledged.length && isr.length >= rules.minimum && isr.every(has))
     yield [`"${acknowledged}" is safe`, { ...state, acknowledged }];
+  if (!rules.deletes || needsMarker || state.deleted !== '' || state.acknowledged === '') return;
+  const keptFrom = state.acknowledged.length;
+  const deleted = deletedBefore(logs[leader], keptFrom, rules.hasMarkers);
+  yield [`${leader} deletes`, { ...state, logs: logs.with(leader, deleted), deleted, keptFrom }];
 }
 
 /** The logs that a follower can have after its next step. */
-function* followed({ rules, logs, leader, hasWritten }, node) {
-  const [own, records] = [recordsOf(logs[leader]), recordsOf(logs[node])];
-  if (!own.startsWith(records)) {
-    yield records.slice(0, -1) + (rules.hasMarkers ? `m${newestEpoch(records)}` : '');
+function* followed(state, node) {
+  const { rules, logs, leader, hasWritten } = state;
+  const log = logs[node];
+  const [own, records, start] = [recordsOf(logs[leader]), recordsOf(log), logStartOf(logs[leader])];
+  const truncated = mended(state, node);
+  if (truncated !== undefined) {
+    yield truncated;
     return;
   }
-  if (own !== records) yield own.slice(0, records.length + 1);
+  if (records.length < own.length) yield withRecord(log, own[records.length]);
+  if (logStartOf(log) < start) yield deletedBefore(log, start, rules.hasMarkers);
   const epoch = newestEpoch(logs[leader]);
-  const isAtEpochStart = hasWritten && records !== '' && records === own.split(epoch)[0];
-  if (rules.hasMarkers && isAtEpochStart) yield `${records}m${epoch}`;
+  const isAtEpochStart =
+    hasWritten && records !== '' && records.length === Math.max(start, own.split(epoch)[0].length);
+  if (rules.hasMarkers && isAtEpochStart) yield withMarker(log, epoch);
 }
 
 function* following(state) {
@@ -152,7 +217,9 @@ function* following(state) {
   for (const node of minus(active, leader)) {
     for (const log of followed(state, node))
       yield [`${node} follows to "${log}"`, { ...state, logs: logs.with(node, log) }];
-    const hasAll = recordsOf(logs[node]) === recordsOf(logs[leader]) && hasEpoch(state, node);
+    const hasAll =
+      reaches(state, node, recordsOf(logs[leader]).length) &&
+      logStartOf(logs[node]) >= logStartOf(logs[leader]);
     if (!hasAll || isr.includes(node)) continue;
     const join = (image, topic) => [
       changePartition(image, topic, 0, { leader, isr: plus(isr, node) }),
@@ -172,7 +239,7 @@ function* verdicts(state) {
   const reportOf = (nodeId) => ({
     nodeId,
     ...markedEndOf(logs[nodeId]),
-    continues: continues(epochLog(recordsOf(logs[nodeId])), own),
+    continues: continues(epochLogOf(logs[nodeId]), own),
     damaged: false,
   });
   // The leader may not know yet that a broker is in service.
@@ -198,14 +265,24 @@ const handedOver = (state, nodeId) =>
 const stepsOf = (state) => [
   ...(isLed(state) ? [...leading(state), ...following(state)] : verdicts(state)),
   ...faults(state),
+  ...uncleanElections(state),
 ];
 
 const circles = (state, depth = 0) =>
   depth > state.nodes.length || verdicts(state).some(([, next]) => circles(next, depth + 1));
 
+function hasAcknowledged({ rules, acknowledged, keptFrom, uncleanEpoch }, log) {
+  const kept = acknowledged.slice(keptFrom);
+  // A log that has started over has no epoch until it stores a marker. If it is the witness of an older
+  // disk just then, new records may get the offsets of deleted ones, as after an unclean election.
+  const mayReuse = uncleanEpoch > 0 || rules.olderDisks > 0;
+  if (kept === '') return mayReuse || recordsOf(log).length >= keptFrom;
+  return logStartOf(log) <= keptFrom && recordsOf(log).startsWith(kept, keptFrom);
+}
+
 function faultOf(state) {
-  const { nodes, logs, leader, acknowledged, isr, eligible, active } = state;
-  if (isLed(state)) return logs[leader].startsWith(acknowledged) ? undefined : 'loss';
+  const { nodes, logs, leader, isr, eligible, active } = state;
+  if (isLed(state)) return hasAcknowledged(state, logs[leader]) ? undefined : 'loss';
   if (circles(state)) return 'circle';
   const up = [...isr, ...eligible].filter((node) => active.includes(node));
   const mustDecide = up.length >= 2 || active.length === nodes.length;
@@ -219,7 +296,7 @@ function keyOf(state) {
   const each = state.nodes.map(
     (n) => `${state.logs[n]}:${sets.reduce((bits, set) => 2 * bits + set.includes(n), 0)}`,
   );
-  return `${each.sort()}|${state.written}|${state.acknowledged}|${state.hasWritten}`;
+  return `${each.sort()}|${state.written}|${state.acknowledged}|${state.hasWritten}|${state.deleted}|${state.keptFrom}|${state.uncleanEpoch}`;
 }
 
 const historyOf = ({ before, step }) => (before ? [...historyOf(before), step] : []);

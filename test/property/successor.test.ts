@@ -8,6 +8,8 @@ import { explore, outcomeOf } from './election-model.ts';
 const NODES = [0, 1, 2];
 /** Two are enough for logs that diverge. Failovers and faults have no limit. */
 const ENTRIES = effort(3, 2);
+/** At full effort a variant has millions of states. */
+const LIMIT_MS = 1_200_000;
 
 test.for([
   ['three replicas and an older disk', {}],
@@ -15,8 +17,25 @@ test.for([
   ['two replicas and an older disk', { replicas: 2, entries: 3 }],
   ['a minimum of 1 and whole disks', { minimum: 1, olderDisks: 0 }],
   ['no markers and whole disks', { hasMarkers: false, olderDisks: 0 }],
-])('with %s, no short history loses a record, circles or stalls', ([, variant]) => {
-  const { fault, states } = explore({ entries: ENTRIES, ...variant });
+])(
+  'with %s, no short history loses a record, circles or stalls',
+  { timeout: LIMIT_MS },
+  ([, variant]) => {
+    const { fault, states } = explore({ entries: ENTRIES, ...variant });
+    expect(fault).toBeUndefined();
+    expect(states).toBeGreaterThan(1_000);
+  },
+);
+
+const UNCLEAN = { deletes: true, electsUnclean: true, olderDisks: 0 };
+
+test.for([
+  ['crashes', { deletes: true, olderDisks: 0 }],
+  ['an older disk', { deletes: true }],
+  ['an unclean election', UNCLEAN],
+  ['an unclean election without markers', { ...UNCLEAN, hasMarkers: false }],
+])('a deletion and %s lose no other record', { timeout: LIMIT_MS }, ([, variant]) => {
+  const { fault, states } = explore({ replicas: effort(3, 2), ...variant });
   expect(fault).toBeUndefined();
   expect(states).toBeGreaterThan(1_000);
 });

@@ -50,7 +50,8 @@ const isLed = ({ leader, unchecked }) => leader !== null && !unchecked.includes(
 const checked = (state, node) => ({
   ...state,
   unchecked: minus(state.unchecked, node),
-  older: minus(state.older, node),
+  // A log that has just started over has no epoch yet, so it cannot outrank the next older disk.
+  older: state.logs[node].endsWith('/') ? state.older : minus(state.older, node),
 });
 
 function startOf(variant) {
@@ -271,12 +272,10 @@ const stepsOf = (state) => [
 const circles = (state, depth = 0) =>
   depth > state.nodes.length || verdicts(state).some(([, next]) => circles(next, depth + 1));
 
-function hasAcknowledged({ rules, acknowledged, keptFrom, uncleanEpoch }, log) {
+function hasAcknowledged({ acknowledged, keptFrom, uncleanEpoch }, log) {
   const kept = acknowledged.slice(keptFrom);
-  // A log that has started over has no epoch until it stores a marker. If it is the witness of an older
-  // disk just then, new records may get the offsets of deleted ones, as after an unclean election.
-  const mayReuse = uncleanEpoch > 0 || rules.olderDisks > 0;
-  if (kept === '') return mayReuse || recordsOf(log).length >= keptFrom;
+  // Only an unclean election may give the offsets of deleted records to new ones.
+  if (kept === '') return uncleanEpoch > 0 || recordsOf(log).length >= keptFrom;
   return logStartOf(log) <= keptFrom && recordsOf(log).startsWith(kept, keptFrom);
 }
 

@@ -30,7 +30,6 @@ test.for([
 const UNCLEAN = { deletes: true, electsUnclean: true, olderDisks: 0 };
 
 test.for([
-  ['crashes', { deletes: true, olderDisks: 0 }],
   ['an older disk', { deletes: true }],
   ['an unclean election', UNCLEAN],
   ['an unclean election without markers', { ...UNCLEAN, hasMarkers: false }],
@@ -62,6 +61,10 @@ test.for([
       olderDisks: 0,
       findSuccessor: (check) => findSuccessor({ ...check, safe: check.others }),
     },
+  ],
+  [
+    'an empty follower kept its start',
+    { ...UNCLEAN, hasMarkers: false, skipsRecords: () => false },
   ],
   ['a clean stop counts as a check', { cleanStopChecks: true }],
 ])('records would be lost if %s', ([, variant]) => {

@@ -210,8 +210,8 @@ const all: readonly Suite[] = [
   copies,
   moves,
   tiers,
-  ...['starved-nodes', 'broken-link', 'degraded-disks', 'bad-sectors'].map((name) =>
-    vitest(name, [`test/simulation/scenarios/${name}.smoke.test.ts`]),
+  ...['starved-nodes', 'broken-link', 'degraded-disks', 'bad-sectors', 'stopped-group'].map(
+    (name) => vitest(name, [`test/simulation/scenarios/${name}.smoke.test.ts`]),
   ),
   vitest('sync-scenarios', ['test/simulation/scenarios/sync-scenarios.smoke.test.ts']),
   vitest('tier-scenarios', ['test/simulation/scenarios/tiers.smoke.test.ts']),

@@ -25,6 +25,7 @@ export interface AssignedPartition extends TopicPartition {
   /** The offset at which the group goes on, or -1 if it has committed none. */
   readonly committedOffset: number;
   readonly committedMetadata: string;
+  readonly committedLeaderEpoch?: number;
 }
 
 /** An update that the coordinator sends to a member. */
@@ -224,9 +225,21 @@ export class GroupMember {
       // The topic was deleted a moment ago. The group will get a new assignment.
       if (topic === undefined) return [];
       return partitions.map((partition) => {
-        const { offset = -1, metadata = '' } =
-          this.#shard.offsets.committedOffset(groupId, { topic, partition }) ?? {};
-        return { topic, topicId, partition, committedOffset: offset, committedMetadata: metadata };
+        const {
+          offset = -1,
+          metadata = '',
+          leaderEpoch = -1,
+          isOfKafka,
+        } = this.#shard.offsets.committedOffset(groupId, { topic, partition }) ?? {};
+        return {
+          topic,
+          topicId,
+          partition,
+          committedOffset: offset,
+          committedMetadata: metadata,
+          // Nothing checks the epoch that a Kafka client commits, and one too low rewinds the group.
+          ...(leaderEpoch >= 0 && !isOfKafka && { committedLeaderEpoch: leaderEpoch }),
+        };
       });
     });
   }

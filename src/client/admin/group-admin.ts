@@ -110,13 +110,15 @@ export class GroupAdmin {
     const previous = new Map(offsets.map((each) => [partitionName(each), each.offset]));
     const places = await placesOf(this.#topics, resets, options);
     const found = await offsetsOf(this.#topics, places, options);
-    const outcomes = found.map((each): Outcome<ResetOffset> => {
+    const outcomes = found.map(({ leaderEpoch: _, ...each }): Outcome<ResetOffset> => {
       return { ...each, previousOffset: previous.get(partitionName(each)) ?? -1 };
     });
     if (validateOnly) return outcomes;
-    const due = outcomes.flatMap(({ topic, partition, offset, error }, at) => {
+    const due = found.flatMap(({ topic, partition, offset, leaderEpoch, error }, at) => {
       const metadata = places[at]!.metadata ?? '';
-      return error === undefined ? { at, commit: { topic, partition, offset, metadata } } : [];
+      return error === undefined
+        ? { at, commit: { topic, partition, offset, leaderEpoch, metadata } }
+        : [];
     });
     for (const part of partsOf(due)) {
       const request = { groupId, offsets: part.map(({ commit }) => commit) };

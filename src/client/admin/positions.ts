@@ -35,7 +35,7 @@ export async function offsetsOf(
   queries: TopicQueries,
   places: readonly (Position & TopicPartition)[],
   options: CallOptions,
-): Promise<Outcome<TopicPartition & { readonly offset: number }>[]> {
+): Promise<Outcome<TopicPartition & { readonly offset: number; readonly leaderEpoch?: number }>[]> {
   const ask = (spec: (to: StartPosition) => OffsetSpec) =>
     queries.listOffsets(
       places.map(({ topic, partition, to }) => ({ topic, partition, at: spec(to) })),
@@ -50,7 +50,8 @@ export async function offsetsOf(
     // No record is as late as the time asked for, so the next one that comes is the first.
     const found = start.offset < 0 ? end.offset : start.offset;
     const offset = countsOffsets(to) ? countedOffset(to, found, end.offset) : found;
-    if (offset >= found && offset <= end.offset) return { topic, partition, offset, error };
+    if (offset >= found && offset <= end.offset)
+      return { topic, partition, offset, leaderEpoch: end.leaderEpoch, error };
     const detail = `${topic}-${partition} has offsets from ${start.offset} to ${end.offset}, not ${offset}`;
     const refused = new VarveError('OFFSET_OUT_OF_RANGE', detail);
     return { topic, partition, offset: -1, error: refused };

@@ -194,7 +194,7 @@ export class QueueAdmin {
     if (positions.length === 0) return [];
     const admin = this.#client.admin();
     const found = await offsetsOf(admin, await placesOf(admin, positions, options), options);
-    return found.map(({ error, ...start }) => {
+    return found.map(({ error, leaderEpoch: _, ...start }) => {
       if (error !== undefined) throw error;
       return start;
     });

@@ -149,6 +149,7 @@ export class FetchBuffer {
     }
     arrival.owner?.release(batch.sizeInBytes);
     if (batch.nextOffset <= reader.position) return undefined;
+    reader.meetBatch(batch);
     const isBeyondEnd = batch.baseOffset >= reader.endOffset;
     if (!batch.isControl && batch.recordCount > 0 && !isBeyondEnd) return batch;
     // A marker is no gap in which a tombstone may have been.

@@ -17,6 +17,13 @@ export interface ReadRange {
   readonly endOffset: number;
 }
 
+/** The offsets of a batch, and the epoch of the leader that wrote it. */
+export interface BatchRange {
+  readonly baseOffset: number;
+  readonly nextOffset: number;
+  readonly leaderEpoch: number;
+}
+
 /** How far one partition has been read. Pure. */
 export class PartitionReader implements TopicPartition {
   readonly topic: string;
@@ -88,6 +95,9 @@ export class PartitionReader implements TopicPartition {
   wants(_offset: number): boolean {
     return true;
   }
+
+  /** The records of this batch come next. */
+  meetBatch(_batch: BatchRange): void {}
 
   /** A record goes to the program. */
   handOut(offset: number): void {

@@ -85,10 +85,11 @@ export class GroupCommits {
     // A commit that fails may have been stored all the same.
     for (const { held } of due) held.stored = undefined;
     await send(
-      due.map(({ held: { topic, topicId, partition }, now }) => ({
+      due.map(({ held: { topic, topicId, partition, leaderEpoch }, now }) => ({
         topic,
         topicId,
         partition,
+        leaderEpoch,
         ...now,
       })),
     );

@@ -1,5 +1,5 @@
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
-import { PartitionReader } from '../consumer/partition-reader.ts';
+import { type BatchRange, PartitionReader } from '../consumer/partition-reader.ts';
 import { fromStored, type GroupOffset, type StoredOffset } from './group-offset.ts';
 
 /** A call of a handler, or a pass through the body of a loop. */
@@ -48,6 +48,7 @@ export class HeldPartition extends PartitionReader {
   #movedBackFrom = 0;
   #unreadable: number | undefined;
   #round = 0;
+  #leaderEpoch: number | undefined;
 
   /** @param start counts if the group has no offset for the partition */
   constructor(assigned: AssignedPartition, start: number, rules: HeldRules) {
@@ -64,6 +65,29 @@ export class HeldPartition extends PartitionReader {
     this.#reached = end;
     this.#approved = end;
     this.#floor = position;
+    this.#leaderEpoch = assigned.committedLeaderEpoch;
+  }
+
+  /**
+   * No record that the group has passed is of a later leader epoch; undefined if that is not known.
+   * Commits carry it, so that the next owner detects records that have replaced those (KIP-320).
+   */
+  get leaderEpoch(): number | undefined {
+    return this.#leaderEpoch;
+  }
+
+  override get lastEpoch(): number {
+    return Math.max(super.lastEpoch, this.#leaderEpoch ?? -1);
+  }
+
+  /** The leader checks the offsets before the position. This checks the finished ones after it. */
+  override meetBatch({ baseOffset, nextOffset, leaderEpoch }: BatchRange): void {
+    const known = this.#leaderEpoch ?? leaderEpoch;
+    if (leaderEpoch > known && baseOffset < this.#reached) {
+      this.#forgetFrom(Math.max(baseOffset, this.position));
+      this.stored = undefined;
+    }
+    if (nextOffset >= this.#reached) this.#leaderEpoch = Math.max(known, leaderEpoch);
   }
 
   /** Rises when the records that wait for their turn are taken back. */
@@ -101,8 +125,12 @@ export class HeldPartition extends PartitionReader {
    * offsets.
    */
   override jumpTo(offset: number): void {
-    if (offset < this.position) this.seek(offset);
-    else this.moveTo(offset);
+    this.#leaderEpoch = undefined;
+    if (offset < this.position) {
+      // The stored epoch must be replaced, even if the group ends up at the same offset.
+      this.stored = undefined;
+      this.seek(offset);
+    } else this.moveTo(offset);
   }
 
   /** The record was handed out, and has neither begun nor been taken back. */
@@ -148,6 +176,7 @@ export class HeldPartition extends PartitionReader {
 
   /** All records from `offset` on come, and none before it. */
   seek(offset: number): void {
+    this.#leaderEpoch = undefined;
     this.#open.clear();
     this.#again.clear();
     this.recall();

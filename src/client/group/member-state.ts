@@ -321,6 +321,11 @@ export class MemberState {
     const again = this.#assigned.get(key);
     if (again === undefined || held.stored === undefined) return;
     const { offset: committedOffset, metadata: committedMetadata } = held.stored;
-    this.#assigned.set(key, { ...again, committedOffset, committedMetadata });
+    this.#assigned.set(key, {
+      ...again,
+      committedOffset,
+      committedMetadata,
+      committedLeaderEpoch: held.leaderEpoch,
+    });
   }
 }

@@ -130,11 +130,12 @@ export class PipelineCommitter implements Committer {
     const { transactor, results, group } = this.#parts;
     const { claim } = this.#parts.member();
     if (claim === undefined || shares.length === 0) return false;
-    const offsets = shares.map(({ held: { topic, topicId, partition }, offset }) => ({
+    const offsets = shares.map(({ held: { topic, topicId, partition, leaderEpoch }, offset }) => ({
       topic,
       topicId,
       partition,
       offset,
+      leaderEpoch,
       metadata: '',
     }));
     void writes.add(() =>

@@ -71,6 +71,7 @@ export interface AssignedPartition {
   readonly partition: number;
   readonly committedOffset: number;
   readonly committedMetadata: string;
+  readonly committedLeaderEpoch?: number | undefined;
 }
 
 export interface CommittedOffset {

@@ -2,6 +2,7 @@ import { cpSync, globSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { valuesOf } from '../support/every-feature.ts';
+import { run } from '../support/processes.ts';
 
 // Node 3 of a cluster refuses to start, and an operator does what its message says.
 
@@ -71,6 +72,7 @@ async function refusalAfter(damage, problem) {
     });
   await until('it says why', () => isOver || problem.test(node.log));
   await node.kill();
+  node.variables = {};
   expect([await started, node.log]).toEqual(['refused', expect.stringMatching(problem)]);
   return node.log;
 }
@@ -97,7 +99,20 @@ async function changeController() {
   });
 }
 
+/** The next process of node 3 gets EIO when it reads its checkpoints. */
+function failReads() {
+  const preload = `import fs from 'node:fs';
+    const { readFile } = fs;
+    fs.readFile = (path, ...rest) => /durable-marks$/.test(path)
+      ? rest.at(-1)(Object.assign(new Error('i/o error'), { code: 'EIO' }))
+      : readFile(path, ...rest);`;
+  cluster.node(3).variables = {
+    NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(preload)}`,
+  };
+}
+
 const DAMAGES = {
+  'an unreadable disk': [failReads, /EIO.*needs another disk/],
   'damaged votes': [() => overwrite('hard-state'), /no slot of hard-state/],
   'missing votes': [() => remove('hard-state'), /hard-state is missing/],
   'damaged metadata': [() => overwrite('metadata/MANIFEST-*'), /metadata in .* is damaged/],
@@ -164,5 +179,39 @@ test('a second folder of a partition is moved away', async () => {
   await refusalAfter(copy, /move away the one that is a copy/);
   remove('t~*');
   await cluster.start(3);
+  await expectNoLoss();
+});
+
+test('the only node with newer logs than the metadata is recovered, and not replaced', async () => {
+  const killAll = () => Promise.all([1, 2, 3].map((id) => cluster.node(id).kill()));
+  const others = [1, 2].map((id) => cluster.dataDir(id));
+  const log = await refusalAfter(async () => {
+    await killAll();
+    erase(snapshot);
+    for (const path of [...others, folder]) cpSync(path, `${path}-snapshot`, { recursive: true });
+    await cluster.start(1, 2, 3);
+    await expectNoLoss();
+    // More leader epochs than the restart from the snapshots will use.
+    for (let round = 0; round < 12; round++) {
+      const replicaIds = round % 2 === 0 ? [1, 2, 3] : [3, 2, 1];
+      await admin.reassignPartitions({ partitions: [{ topic: 't', partition: 0, replicaIds }] });
+      await admin.electLeaders();
+    }
+    await send();
+    await killAll();
+    for (const path of others) {
+      erase(path);
+      renameSync(`${path}-snapshot`, path);
+    }
+    ['metadata', 'hard-state'].forEach(putBack);
+    await cluster.start(1, 2);
+  }, /the metadata is older than the log/);
+  expect(log).toMatch(/Do not replace this node.*varve quorum recover/);
+  await killAll();
+  const { stdout } = await run(['quorum', 'recover', folder, '--yes']);
+  const [flag] = /--cluster-id=[\w-]+/.exec(stdout);
+  await Promise.all(others.map((path) => run(['quorum', 'rejoin', path, flag, '--yes'])));
+  await cluster.start(1, 2, 3);
+  for (const id of [1, 2]) await admin.addVoter(id);
   await expectNoLoss();
 });

@@ -61,7 +61,7 @@ export async function openIdentity(
   const isNamed = identity.clusterId !== '';
   if (isNamed && claim.clusterId !== null && claim.clusterId !== identity.clusterId) {
     throw new IdentityError(
-      `${directory} belongs to cluster ${identity.clusterId}, not ${claim.clusterId}; give the data directory of this cluster, or an empty folder`,
+      `${directory} belongs to cluster ${identity.clusterId}, not ${claim.clusterId}; correct cluster.id if that is wrong; otherwise give the data directory of this cluster, or an empty folder`,
     );
   }
   if (claim.nodeId !== identity.nodeId) {

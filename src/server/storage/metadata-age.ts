@@ -1,7 +1,13 @@
 import type { Log } from '../../log/log.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
-import { REPLACE_OR_RESTORE } from '../../model/damage-advice.ts';
+import { RESTORE_ALONE } from '../../model/damage-advice.ts';
 import { partitionName } from '../../model/ids.ts';
+
+/** The node has caught up with its quorum before the check, so the fault is not this node's. */
+const IN_CLUSTER =
+  'most voters have gone back to older metadata. Do not replace this node yet, as it may have the only copy of newer records. Stop all nodes, and keep a copy of each data directory. If those voters still have their newest directories, start them with those; if this node is not among them, replace it then ("varve broker replace NODE-ID"). Otherwise run "varve quorum recover DIR" on the one node with the newest logs, and follow its steps';
+
+const ALONE = `if the log was copied in from another cluster, run varve log adopt; otherwise the folder is damaged. ${RESTORE_ALONE}`;
 
 /**
  * Refuses metadata that are older than the logs, as after restoring half a data directory. Leader
@@ -14,7 +20,7 @@ export function checkMetadataAge(image: MetadataImage, logs: Iterable<Log>): voi
     const epoch = known?.leaderEpoch ?? -1;
     if (leaderEpochs.latestEpoch <= epoch) continue;
     throw new Error(
-      `the metadata is older than the log of ${partitionName(topicPartition)}: that has leader epoch ${leaderEpochs.latestEpoch}, the metadata knows ${epoch}; if the log was copied in from another cluster, run varve log adopt; otherwise the folder is damaged. ${REPLACE_OR_RESTORE}`,
+      `the metadata is older than the log of ${partitionName(topicPartition)}: that has leader epoch ${leaderEpochs.latestEpoch}, the metadata knows ${epoch}; ${image.brokers.size > 1 ? IN_CLUSTER : ALONE}`,
     );
   }
 }

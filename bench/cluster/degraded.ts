@@ -17,6 +17,8 @@ const LOOPBACK: Wires = { ...loopback, host: (id) => `127.0.31.${id}` };
 const WINDOW_MS = 3_000;
 const RECOVERY_MS = 15_000;
 const FREEZE_MS = 3_000;
+/** In each round. Random backoffs make one failover take twice as long as the next. */
+const KILLS = 5;
 
 export interface DegradedOptions {
   readonly folder: string;
@@ -35,7 +37,8 @@ const PARTS: Readonly<Record<string, (options: DegradedOptions) => Promise<boole
   full: (options) => sickDisk(options, 'full', 'leader'),
   link: brokenLink,
   overload,
-  failover,
+  kill: (options) => failover(options, kills),
+  freeze: (options) => failover(options, freezes),
 };
 export const DEGRADED_PARTS: readonly string[] = Object.keys(PARTS);
 
@@ -206,23 +209,34 @@ async function overload({ folder, minutes }: DegradedOptions): Promise<boolean> 
   return flags.length === 0;
 }
 
-const FAILOVERS = ['kill -9', 'first freeze', 'freeze after a recent pause'] as const;
+/** The times of each kind of failover in one cluster. */
+type FailoverRound = (
+  cluster: { readonly nodes: ClusterNodes; readonly client: Client },
+  role: number,
+) => Promise<Record<string, number[]>>;
 
-async function failover({ folder, rounds, compare }: DegradedOptions): Promise<boolean> {
+const AFTER_PAUSE = 'freeze after a recent pause';
+
+async function failover(options: DegradedOptions, measure: FailoverRound): Promise<boolean> {
+  const { rounds, compare } = options;
+  const folder = mkdtempSync(join(options.folder, 'failover-'));
   const entries = compare === undefined ? [ENTRY] : [ENTRY, buildRevision(folder, compare)];
   let worstRatio = 0;
   for (const [role, victim] of ['the controller', 'another broker'].entries()) {
-    const results = entries.map((): number[][] => []);
+    const results = entries.map((): Record<string, number[]>[] => []);
     // The programs alternate, so that the machine's load affects both alike.
     for (let round = 0; round < rounds; round++)
-      for (const [at, entry] of entries.entries())
-        results[at]!.push(await failoverRound(folder, entry, role));
-    for (const [at, fault] of FAILOVERS.entries()) {
-      const [own, other] = results.map((all) => all.map((times) => times[at]!));
+      for (const [at, entry] of entries.entries()) {
+        await using cluster = await startCluster(folder, { program: [entry] });
+        await cluster.client.admin().createTopic({ name: TOPIC, partitionCount: PARTITIONS });
+        results[at]!.push(await measure(cluster, role));
+      }
+    for (const fault of Object.keys(results[0]![0]!)) {
+      const [own, other] = results.map((all) => all.flatMap((times) => times[fault]!));
       console.log(`${victim}, ${fault}: ${summary(own!)}`);
       if (other === undefined) continue;
       const ratio = quantile(own!, 0.5) / quantile(other, 0.5);
-      const hasAim = fault !== 'freeze after a recent pause';
+      const hasAim = fault !== AFTER_PAUSE;
       console.log(
         `  ${ratio.toFixed(2)} times ${compare}${hasAim ? ' (aim: 1.2)' : ''}: ${summary(other)}`,
       );
@@ -232,26 +246,28 @@ async function failover({ folder, rounds, compare }: DegradedOptions): Promise<b
   return worstRatio <= 1.2;
 }
 
-/** The times of `FAILOVERS` in one cluster. The first freeze is the recent pause of the second. */
-async function failoverRound(folder: string, entry: string, role: number): Promise<number[]> {
-  await using cluster = await startCluster(folder, { program: [entry] });
-  const { nodes, client } = cluster;
-  await client.admin().createTopic({ name: TOPIC, partitionCount: PARTITIONS });
-  const killed = (await rolesOf(client))[role]!;
-  const times = [
-    await stoppedMs(client, () => nodes.end(killed, 'SIGKILL').then(() => sleep(500))),
-  ];
-  await nodes.start(killed);
+const kills: FailoverRound = async ({ nodes, client }, role) => {
+  const times: number[] = [];
+  while (times.length < KILLS) {
+    const killed = (await rolesOf(client))[role]!;
+    times.push(await stoppedMs(client, () => nodes.end(killed, 'SIGKILL').then(() => sleep(500))));
+    await nodes.start(killed);
+  }
+  return { 'kill -9': times };
+};
+
+/** The first freeze is the recent pause of the second. */
+const freezes: FailoverRound = async ({ nodes, client }, role) => {
   const frozen = (await rolesOf(client))[role]!;
-  const freeze = async (): Promise<void> => {
-    nodes.signal(frozen, 'SIGSTOP');
-    await sleep(FREEZE_MS);
-  };
-  while (times.length < FAILOVERS.length) {
-    times.push(await stoppedMs(client, freeze));
+  const freeze = async (): Promise<number> => {
+    const ms = await stoppedMs(client, async () => {
+      nodes.signal(frozen, 'SIGSTOP');
+      await sleep(FREEZE_MS);
+    });
     nodes.signal(frozen, 'SIGCONT');
     // Until it has read the metadata, the node says that it is in sync.
     await sleep(1_000);
-  }
-  return times;
-}
+    return ms;
+  };
+  return { 'first freeze': [await freeze()], [AFTER_PAUSE]: [await freeze()] };
+};

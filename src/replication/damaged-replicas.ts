@@ -21,7 +21,7 @@ export interface DamagedReplicaDeps {
   readonly background: Background;
   readonly logEnds: AskLogEnds;
   image(): MetadataImage;
-  /** `mayRefill` has become true. */
+  /** The next `update` will return 'refill'. */
   refill(replica: Partition): void;
 }
 
@@ -67,26 +67,22 @@ export class DamagedReplicas {
   }
 
   /**
-   * Takes in the state of a partition. True if the replica is damaged, and can be deleted and copied
-   * again: another broker leads, has its safe records, and has no report by which it could add this
+   * Takes in the state of a partition. A damaged replica is refilled, that is deleted and copied
+   * again, if another broker leads, has its safe records, and has no report by which it could add this
    * replica to the ISR.
    */
-  mayRefill(replica: Partition, state: PartitionImage): boolean {
-    if (!replica.log.isDamaged) return false;
+  update(replica: Partition, state: PartitionImage): 'keep' | 'refill' {
+    const { log, follower } = replica;
+    if (!log.isDamaged) return 'keep';
     this.forget(replica);
     const { leader, leaderEpoch, isr, eligible } = state;
-    if (leader === null || [leader, ...isr, ...eligible].includes(this.#self)) return false;
-    const { log, follower } = replica;
-    if (follower.newestEpoch === leaderEpoch) return false;
-    if (log.isGivenUp || this.#redundant.has(replica)) return true;
+    if (leader === null || [leader, ...isr, ...eligible].includes(this.#self)) return 'keep';
+    if (follower.newestEpoch === leaderEpoch) return 'keep';
+    if (log.isGivenUp || this.#redundant.has(replica)) return 'refill';
     const end = safeEndOf(log);
-    if (!isEmpty(end) && follower.protects(end)) {
-      this.#waiting.set(replica, state);
-      return false;
-    }
-    // Whatever has ended the protection, this may still be the only copy of some records.
-    if (follower.conflict !== undefined) log.giveUp();
-    return true;
+    if (isEmpty(end) || !follower.protects(end)) return 'refill';
+    this.#waiting.set(replica, state);
+    return 'keep';
   }
 
   /** The replica is closed. */
@@ -121,6 +117,7 @@ export class DamagedReplicas {
       const { log, follower, topicPartition } = replica;
       const to = questions[at]!.end.nextOffset;
       if (continues || logStartOffset >= to) this.#redundant.add(replica);
+      if (continues && logStartOffset < to) follower.conflict = undefined;
       if (this.#redundant.has(replica) || log.isGivenUp) this.#deps.refill(replica);
       else if (!unchecked && !damaged && follower.conflict === undefined) {
         follower.conflict = { from: log.logStartOffset, to };

@@ -24,6 +24,11 @@ export function endOf({ leaderEpochs, logStartOffset, logEndOffset }: EpochLog):
   return { nextOffset: logEndOffset, lastEpoch };
 }
 
+export const markedEndOf = (log: Log): MarkedEnd => ({
+  ...endOf(log),
+  markerEpoch: log.markerEpoch,
+});
+
 export const isEmpty = ({ lastEpoch }: LogEnd): boolean => lastEpoch === NO_LEADER_EPOCH;
 
 /** Whether a log is from before an unclean election, which may have given up its records. */
@@ -36,13 +41,6 @@ export const predates = ({ markerEpoch, lastEpoch }: MarkedEnd, uncleanEpoch: nu
  */
 export const skipsRecords = (leader: EpochLog, follower: LogEnd): boolean =>
   isEmpty(follower) && follower.nextOffset > leader.logStartOffset;
-
-/** Whether the marker of an empty log shows that its deletions are from before an unclean election. */
-export const hasObsoleteStart = (end: MarkedEnd, uncleanEpoch: number): boolean =>
-  isEmpty(end) &&
-  end.nextOffset > 0 &&
-  end.markerEpoch !== undefined &&
-  predates(end, uncleanEpoch);
 
 /**
  * Compares these logs so that the one with the newest records comes first. The epoch counts before

@@ -12,7 +12,7 @@ import { BatchView } from '../records/batch-view.ts';
 import { batchesFrom } from '../records/compacted-batches.ts';
 import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { endOf, hasObsoleteStart, type MarkedEnd, truncationOffset } from './divergence.ts';
+import { endOf, markedEndOf, predates, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
 import type {
   Divergence,
@@ -62,7 +62,7 @@ export class FollowedPartition {
 
   /** The position that this replica sends to the leader to begin a session. */
   position(session: number): ReplicaPosition {
-    const { log, topicIdBytes, topicPartition } = this.partition;
+    const { log, follower, topicIdBytes, topicPartition } = this.partition;
     const { flushedOffset, logStartOffset } = log;
     return {
       session,
@@ -73,6 +73,7 @@ export class FollowedPartition {
       flushedOffset,
       logStartOffset,
       hasMarker: log.hasMarker(this.leaderEpoch),
+      predatesUnclean: predates(markedEndOf(log), follower.protectedFrom ?? 0),
     };
   }
 
@@ -91,11 +92,7 @@ export class FollowedPartition {
     await this.partition.follower.whenTruncated();
     // This broker may have become the leader meanwhile.
     if (this.#isOver) return;
-    const { log, follower } = this.partition;
-    if (hasObsoleteStart(this.#end, follower.protectedFrom ?? 0)) {
-      await this.partition.follower.truncate(() => log.truncateFullyAndStartAt(offset(0)));
-      return;
-    }
+    const { log } = this.partition;
     const { entries } = log.leaderEpochs;
     const end = log.logEndOffset;
     if (entries.length === 0 || entries.at(-1)!.startOffset < end) return;
@@ -207,7 +204,7 @@ export class FollowedPartition {
     if (
       divergence.epoch !== NO_LEADER_EPOCH &&
       fields.from < highWatermark &&
-      partition.follower.protects(this.#end)
+      partition.follower.protects(markedEndOf(log))
     ) {
       this.#isOver = true;
       partition.follower.conflict = { from: fields.from, to: highWatermark };
@@ -240,11 +237,6 @@ export class FollowedPartition {
         ? log.truncateFullyAndStartAt(log.logStartOffset)
         : log.truncateTo(target),
     );
-  }
-
-  get #end(): MarkedEnd {
-    const { log } = this.partition;
-    return { ...endOf(log), markerEpoch: log.markerEpoch };
   }
 
   /** The bytes of records that were flushed since the last call. */

@@ -8,9 +8,10 @@ import {
   offset,
   partitionName,
 } from '../model/ids.ts';
-import { type LogEnd, skipsRecords } from './divergence.ts';
+import { skipsRecords } from './divergence.ts';
 import { type FollowerReport, InSyncReplicas, type ReplicaSets } from './in-sync-replicas.ts';
 import { type PartitionWaiters, releaseReadable } from './offset-waiters.ts';
+import type { ReplicaPosition } from './replicate-messages.ts';
 
 /**
  * The right to append to a partition, as the controller granted it to this broker's incarnation.
@@ -22,6 +23,9 @@ export interface Leadership extends ReplicaSets {
   /** Whether all replicas can store epoch markers. */
   readonly hasMarkers: boolean;
 }
+
+const needsMarker = ({ hasMarkers, replicas }: Leadership): boolean =>
+  hasMarkers && replicas.length > 1;
 
 /**
  * How safe an append must be: in the ISR (`all`) or on the leader. Both as durable as the topic is.
@@ -56,7 +60,7 @@ export class LeaderRole {
   /** When a follower last asked for a part of a seed, in monotonic ms. */
   seededAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #log: Log;
-  readonly #needsMarker: boolean;
+  #needsMarker: boolean;
   /** The replicas that were in sync or eligible when the leadership began. */
   readonly #safeAtStart: readonly NodeId[];
   readonly #waiters: PartitionWaiters;
@@ -67,7 +71,7 @@ export class LeaderRole {
   constructor(self: NodeId, leadership: Leadership, log: Log, waiters: PartitionWaiters) {
     this.leaderEpoch = leadership.leaderEpoch;
     this.epochStartOffset = log.logEndOffset;
-    this.#needsMarker = leadership.hasMarkers && leadership.replicas.length > 1;
+    this.#needsMarker = needsMarker(leadership);
     this.inSync = new InSyncReplicas(self, leadership);
     this.#safeAtStart = [...leadership.isr, ...(leadership.eligible ?? [])];
     this.#log = log;
@@ -108,7 +112,12 @@ export class LeaderRole {
   }
 
   /** Takes in a change of the replicas within the epoch. */
-  changeReplicas(sets: ReplicaSets): void {
+  changeReplicas(sets: Leadership): void {
+    // Neither an upgrade of the cluster nor a second replica begins a new epoch.
+    if (!this.#needsMarker && needsMarker(sets)) {
+      this.#needsMarker = true;
+      this.offsetsMoved();
+    }
     this.inSync.committed(sets);
     // With too few replicas in sync, the feeds must send at once what they have held back
     // (`mayThrottle`).
@@ -121,9 +130,10 @@ export class LeaderRole {
    * can have records whose tombstones are gone from this log. It must then empty its log, or
    * deleted keys would come back.
    */
-  mayContinue(node: NodeId, end: LogEnd): boolean {
-    // A safe replica has only heard of a deletion before this one, and must keep its end offset.
-    if (skipsRecords(this.#log, end) && !this.#safeAtStart.includes(node)) return false;
+  mayContinue(node: NodeId, end: ReplicaPosition): boolean {
+    // Such a replica has only heard of a deletion before this one, and must keep its end offset.
+    const isCurrent = this.#safeAtStart.includes(node) && !end.predatesUnclean;
+    if (skipsRecords(this.#log, end) && !isCurrent) return false;
     const { nextOffset, lastEpoch } = end;
     const { tombstonesFrom, tombstoneDrops, logStartOffset, leaderEpochs } = this.#log;
     // This log has forgotten the epochs before its start, so it cannot tell whether those records

@@ -28,7 +28,7 @@ export type AskLogEnds = (
   questions: readonly LogEndQuestion[],
 ) => Promise<readonly ReplicaEnd[]>;
 
-/** The response for a log that is missing or unreadable. */
+/** The response for a log that is missing or unreadable. It ranks below an empty log. */
 export const NO_LOG: ReplicaEnd = {
   nextOffset: -1 as Offset,
   lastEpoch: NO_LEADER_EPOCH,

@@ -106,7 +106,6 @@ interface Renaming {
   readonly from: string;
 }
 
-/** The end of a missing log. It ranks below an empty log. */
 /** A broker leads nothing before it is registered, not even what it led before. */
 const NOT_STARTED = Errors.LEADER_NOT_AVAILABLE;
 
@@ -244,6 +243,7 @@ export class ReplicaManager implements LookupState {
     this.#backlog.advance();
     if (
       image.topicDefaults !== before.topicDefaults ||
+      (before !== emptyImage && hasEpochMarkers(image) !== hasEpochMarkers(before)) ||
       image.brokerConfigs !== before.brokerConfigs
     ) {
       this.#throttle.setRate(
@@ -621,7 +621,7 @@ export class ReplicaManager implements LookupState {
     partition.follower.protectedFrom = hasEpochMarkers(this.#image)
       ? lastUncleanEpoch(state)
       : null;
-    if (this.#damaged.mayRefill(partition, state)) {
+    if (this.#damaged.update(partition, state) === 'refill') {
       this.#removeReplica(topic, index, 'it is damaged, and is made anew from its leader');
       this.#changePartition(topic, index, config);
       return;
@@ -694,6 +694,8 @@ export class ReplicaManager implements LookupState {
     logger.warn({ partition: partitionName(topicPartition), reason }, 'a replica is removed');
     const partition = this.partition(name, index);
     if (partition !== undefined) {
+      // This may be the only copy of some acknowledged records.
+      if (partition.follower.conflict !== undefined) log.giveUp();
       this.#network?.unfollow(partition);
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
       this.#damaged.forget(partition);

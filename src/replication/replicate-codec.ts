@@ -180,7 +180,8 @@ const positionSize = (position: ReplicaPosition): number =>
   integerFieldSize(position.lastEpoch + 1) +
   integerFieldSize(position.flushedOffset) +
   integerFieldSize(position.logStartOffset) +
-  boolFieldSize(position.hasMarker);
+  boolFieldSize(position.hasMarker) +
+  boolFieldSize(position.predatesUnclean);
 
 function writePosition(writer: ProtobufWriter, position: ReplicaPosition): void {
   writer.integerField(1, position.session);
@@ -192,6 +193,7 @@ function writePosition(writer: ProtobufWriter, position: ReplicaPosition): void 
   writer.integerField(7, position.flushedOffset);
   writer.integerField(8, position.logStartOffset);
   writer.boolField(9, position.hasMarker);
+  writer.boolField(10, position.predatesUnclean);
 }
 
 function readPosition(reader: ProtobufReader): ReplicaPosition {
@@ -204,6 +206,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
   let flushedOffset = 0;
   let logStartOffset = 0;
   let hasMarker = false;
+  let predatesUnclean = false;
   const outer = reader.enter();
   while (reader.hasMore) {
     const tag = reader.tag();
@@ -216,6 +219,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     else if (tag === integerTag(7)) flushedOffset = reader.int64();
     else if (tag === integerTag(8)) logStartOffset = reader.int64();
     else if (tag === integerTag(9)) hasMarker = reader.bool();
+    else if (tag === integerTag(10)) predatesUnclean = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
@@ -232,6 +236,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     flushedOffset: offset(flushedOffset),
     logStartOffset: offset(logStartOffset),
     hasMarker,
+    predatesUnclean,
   };
 }
 

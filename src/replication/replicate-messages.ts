@@ -38,6 +38,7 @@ export interface ReplicaPosition {
   readonly flushedOffset: Offset;
   readonly logStartOffset: Offset;
   readonly hasMarker: boolean;
+  readonly predatesUnclean: boolean;
 }
 
 export interface ReplicaProgress {

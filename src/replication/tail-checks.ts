@@ -18,7 +18,14 @@ import {
   type TopicId,
 } from '../model/ids.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { continues, endOf, type LogEnd, type MarkedEnd, predates } from './divergence.ts';
+import {
+  continues,
+  endOf,
+  type LogEnd,
+  type MarkedEnd,
+  markedEndOf,
+  predates,
+} from './divergence.ts';
 import type { InSyncMember } from './in-sync-replicas.ts';
 import type { AskLogEnds, ReplicaEnd } from './log-ends.ts';
 import type { Partition } from './partition.ts';
@@ -163,8 +170,7 @@ export class TailChecks {
 
   /** Markers count only when all replicas store them. */
   #markedEndOf(log: Log): MarkedEnd {
-    const markerEpoch = hasEpochMarkers(this.#parts.image()) ? log.markerEpoch : undefined;
-    return { ...endOf(log), markerEpoch };
+    return hasEpochMarkers(this.#parts.image()) ? markedEndOf(log) : endOf(log);
   }
 
   #checkAfter(ms: number): void {

@@ -4,7 +4,7 @@ import {
   resignLeaderships,
   takeLeaderships,
 } from '../../src/controller/partitions/partition-changes.ts';
-import { continues, hasObsoleteStart, skipsRecords } from '../../src/replication/divergence.ts';
+import { continues, predates, skipsRecords } from '../../src/replication/divergence.ts';
 import { awaitedReplicas, findSuccessor } from '../../src/replication/successor.ts';
 import {
   deletedBefore,
@@ -156,8 +156,9 @@ function mended({ rules, logs, leader, isr, eligible, uncleanEpoch }, node) {
   }
   if (length === 0) return undefined;
   const end = markedEndOf(log);
-  if (hasObsoleteStart(end, uncleanEpoch)) return '';
-  const skips = ![...isr, ...eligible].includes(node) && rules.skipsRecords(epochLogOf(own), end);
+  const isOld = rules.hasMarkers && predates(end, uncleanEpoch);
+  const isCurrent = [...isr, ...eligible].includes(node) && !isOld;
+  const skips = !isCurrent && rules.skipsRecords(epochLogOf(own), end);
   return skips || length > recordsOf(own).length ? startedOver(own) : undefined;
 }
 

@@ -155,7 +155,11 @@ export function giveUpReplicas(
     const { replicas, isr, leader } = partition;
     const given = withoutNodes(image, partition, gone, () => true);
     const isNeeded = isr.length === minInSyncOf(image, topic, partition) && isr.includes(nodeId);
-    if (isReadable && isNeeded && isr.length < replicas.length)
+    // A degraded replica would leave its work to this one, which the metadata show as healthy.
+    const isAnyDegraded = replicas.some(
+      (node) => node !== nodeId && image.degradedBrokers.has(node),
+    );
+    if (isReadable && isNeeded && isr.length < replicas.length && !isAnyDegraded)
       return changePartition(image, topic, index, { isr, leader: given?.leader ?? leader }) ?? [];
     // The replica may be about to join the in-sync set. The new leader epoch makes it join only
     // with the records that it still has.

@@ -11,33 +11,43 @@ const isIoError = (error: unknown): error is FileError =>
 const BACKOFF_MS = [50, 450, 1_500, 3_000];
 
 /**
- * Retries a read after EIO. A short failure of a network volume may hit all replicas at once, and is
- * no reason to give one up.
+ * Retries the reads of a disk after EIO. A short failure of a network volume may hit all replicas at
+ * once, and is no reason to give one up.
  */
-export async function readWithRetry(
-  read: () => Promise<Uint8Array>,
-  timers: Timers,
-): Promise<Uint8Array> {
-  for (let attempt = 0; ; attempt++) {
-    try {
-      return await read();
-    } catch (cause) {
-      if (!isIoError(cause)) throw cause;
-      const pauseMs = BACKOFF_MS[attempt];
-      if (pauseMs === undefined)
-        throw new BadSectorError(cause.code, cause.path, 'read', { cause });
-      await delay(pauseMs, timers);
+export class ReadRetries {
+  readonly #timers: Timers;
+  /** These get only the first retry, as a read that waits holds up those of sound files. */
+  readonly #badPaths = new Set<string>();
+
+  constructor(timers: Timers) {
+    this.#timers = timers;
+  }
+
+  async read(read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    for (let attempt = 0; ; attempt++) {
+      try {
+        return await read();
+      } catch (cause) {
+        if (!isIoError(cause)) throw cause;
+        if (attempt >= (this.#badPaths.has(cause.path) ? 1 : BACKOFF_MS.length)) {
+          this.#badPaths.add(cause.path);
+          throw new BadSectorError(cause.code, cause.path, 'read', { cause });
+        }
+        await delay(BACKOFF_MS[attempt]!, this.#timers);
+      }
     }
   }
-}
 
-/** Wraps a file so that its reads go through `readWithRetry`. */
-export const withReadRetry = (file: File, timers: Timers): File => ({
-  path: file.path,
-  read: (position, length, into) => readWithRetry(() => file.read(position, length, into), timers),
-  write: (position, buffers) => file.write(position, buffers),
-  size: () => file.size(),
-  truncate: (size) => file.truncate(size),
-  sync: () => file.sync(),
-  close: () => file.close(),
-});
+  /** The same file, with retries for its reads. */
+  wrap(file: File): File {
+    return {
+      path: file.path,
+      read: (position, length, into) => this.read(() => file.read(position, length, into)),
+      write: (position, buffers) => file.write(position, buffers),
+      size: () => file.size(),
+      truncate: (size) => file.truncate(size),
+      sync: () => file.sync(),
+      close: () => file.close(),
+    };
+  }
+}

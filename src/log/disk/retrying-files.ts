@@ -1,7 +1,7 @@
 import { delay } from '../../env/abortable.ts';
 import { type Clock, FileError, type FileSystem, type Timers } from '../../env/ports.ts';
 import type { LogReporter } from '../log-reporter.ts';
-import { readWithRetry, withReadRetry } from './bad-sectors.ts';
+import { ReadRetries } from './bad-sectors.ts';
 
 /** The pause before the next try. */
 const RETRY_MS = 50;
@@ -42,9 +42,10 @@ export function retryingFiles(
       }
     }
   };
+  const reads = new ReadRetries(timers);
   return {
-    open: async (path, mode) => withReadRetry(await retried(() => files.open(path, mode)), timers),
-    readFile: (path) => retried(() => readWithRetry(() => files.readFile(path), timers)),
+    open: async (path, mode) => reads.wrap(await retried(() => files.open(path, mode))),
+    readFile: (path) => retried(() => reads.read(() => files.readFile(path))),
     list: (path) => retried(() => files.list(path)),
     stat: (path) => files.stat(path),
     makeDirectory: (path) => files.makeDirectory(path),

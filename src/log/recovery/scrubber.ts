@@ -6,7 +6,7 @@ import {
   type Timers,
 } from '../../env/ports.ts';
 import type { Counter, Metrics } from '../../telemetry/metrics.ts';
-import { BadSectorError, withReadRetry } from '../disk/bad-sectors.ts';
+import { BadSectorError, ReadRetries } from '../disk/bad-sectors.ts';
 import { SegmentSurvey } from '../format/segment-survey.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { ScrubTarget } from './scrub-target.ts';
@@ -121,7 +121,9 @@ export class Scrubber {
   async #scrub(target: ScrubTarget): Promise<number> {
     const { path, isCurrent } = target;
     try {
-      const file = withReadRetry(await this.#ports.files.open(path, 'read'), this.#ports.timers);
+      const file = new ReadRetries(this.#ports.timers).wrap(
+        await this.#ports.files.open(path, 'read'),
+      );
       try {
         return await this.#walk(target, new SegmentSurvey(file, target.range, CHUNK_BYTES));
       } finally {

@@ -1,5 +1,6 @@
 import { type File, FileError, type FileSystem } from '../../env/ports.ts';
 import type { Offset } from '../../model/ids.ts';
+import { BadSectorError } from '../disk/bad-sectors.ts';
 import type { IndexCheckpoint } from '../format/checkpoints.ts';
 import type { EntryTable } from '../format/entry-table.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
@@ -58,14 +59,19 @@ export async function rebuildIndexes(
   return { indexes, damages };
 }
 
-/** Reads both index files; `undefined` if one is missing. */
+/** Reads both index files; `undefined` if one is missing or unreadable. */
 export async function readIndexFiles(
   files: FileSystem,
   segment: Segment,
 ): Promise<IndexContent | undefined> {
-  const offsets = await readIfThere(files, segment.path('.index'));
-  const times = await readIfThere(files, segment.path('.timeindex'));
-  return offsets === undefined || times === undefined ? undefined : { offsets, times };
+  try {
+    const offsets = await readIfThere(files, segment.path('.index'));
+    const times = await readIfThere(files, segment.path('.timeindex'));
+    return offsets === undefined || times === undefined ? undefined : { offsets, times };
+  } catch (error) {
+    if (error instanceof BadSectorError) return undefined;
+    throw error;
+  }
 }
 
 function parseIndexes(segment: Segment, content: IndexContent): SegmentIndexes | string {

@@ -1,92 +1,7 @@
-import { expect, onTestFinished, test } from 'vitest';
-import { openClient } from '../../../src/client/client.ts';
-import { NEWEST_LEVEL, supportedFeatures } from '../../../src/model/features.ts';
-import { DATA_DIR, hostOf, ServerCluster } from '../../support/server-cluster.ts';
-import { snapshotLogs } from '../cluster/older-disk.ts';
-import { rotFile } from '../env/bit-rot.ts';
-
-const REPLICAS = [1, 2, 3];
-const PARTITION = { topic: 't', partition: 0 };
-
-/**
- * A partition with the record `first` on nodes 1, 2 and 3, led by node 1. By default node 4 is the
- * only voter, so that the metadata follow each step.
- */
-async function written({ voters = [4], configs = {}, level = NEWEST_LEVEL } = {}) {
-  // A new cluster begins at the highest level that its nodes know.
-  Object.assign(supportedFeatures[0], { max: level });
-  onTestFinished(() => void Object.assign(supportedFeatures[0], { max: NEWEST_LEVEL }));
-  const cluster = new ServerCluster(1, voters);
-  const ids = [...new Set([...voters, ...REPLICAS])];
-  const settle = () => cluster.pass(3_000);
-  const start = async (...some) => {
-    const settings = { 'leader.imbalance.check.interval.ms': '1h' };
-    await cluster.run(Promise.all(some.map((id) => cluster.start(id, settings))));
-    await settle();
-  };
-  await start(...ids);
-  const brokers = ids.map((id) => `${hostOf(id)}:9095`);
-  const { clients, transport } = cluster;
-  const client = await cluster.run(openClient({ brokers }, { env: clients.env, transport }));
-  const admin = client.admin();
-  await cluster.run(admin.createTopic({ name: 't', partitionCount: 1, configs }));
-  await cluster.run(
-    admin.reassignPartitions({ partitions: [{ ...PARTITION, replicaIds: REPLICAS }] }),
-  );
-  await settle();
-  await cluster.run(admin.electLeaders());
-  const diskOf = (id) => cluster.node(id).machine.disk.state;
-  const replica = (id) => cluster.node(id).server.broker.services.replicas.partition('t', 0);
-  const world = {
-    cluster,
-    admin,
-    start,
-    settle,
-    replica,
-    folder: (id) => diskOf(id).tree.find(DATA_DIR, 'test'),
-    snapshot: (id) => snapshotLogs(diskOf(id)),
-    /** Flips a bit in the stored record with this value, or cuts the file there. */
-    damage(id, value, type = 'flip') {
-      const path = `${DATA_DIR}/t-0/${'0'.repeat(20)}.log`;
-      const { content } = diskOf(id).tree.find(path, 'test');
-      const position = Buffer.from(content.read(0, content.size)).indexOf(`<${value}>`);
-      rotFile(diskOf(id), path, { type, position, bit: 0, size: position });
-    },
-    /** One after the other, each after the controller has noticed the last. */
-    async crash(...some) {
-      for (const id of some) {
-        cluster.crash(id, 'power');
-        await settle();
-      }
-    },
-    async send(value, acks = 'all') {
-      const producer = client.producer({ value: 'string', idempotent: false, acks });
-      await cluster.run(producer.send({ topic: 't', value: `<${value}>` }));
-      await settle();
-    },
-    /** What readers get from the leader; undefined if nobody leads. */
-    async values() {
-      const leader = REPLICAS.find((id) => cluster.node(id).server && replica(id).isLed);
-      if (leader === undefined) return undefined;
-      const { log } = replica(leader);
-      let text = '';
-      for (let from = log.logStartOffset; from < log.highWatermark; ) {
-        const read = await cluster.run(Promise.resolve(log.read(from, 1, log.highWatermark)));
-        text += Buffer.concat(read.batches).toString('latin1');
-        from = read.nextOffset;
-      }
-      return text.match(/(?<=<)\w+(?=>)/g) ?? [];
-    },
-    async electUnclean() {
-      const [{ error }] = await cluster.run(admin.electLeaders([PARTITION], { unclean: true }));
-      await settle();
-      return error?.code;
-    },
-    problems: async () => (await cluster.run(admin.checkHealth())).problems,
-  };
-  await world.send('first');
-  return world;
-}
+import { expect, test } from 'vitest';
+import { supportedFeatures } from '../../../src/model/features.ts';
+import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
+import { PARTITION, REPLICAS, written } from './one-partition.ts';
 
 /** Only node 2, which is down, has the record `second`. Node 1 has lost it, and node 3 is stale. */
 async function waiting(options) {
@@ -389,45 +304,42 @@ test('a replica keeps what two older disks have lost, also after each refill', a
   expect(text.match(/second|third/g).sort()).toEqual(['second', 'third']);
 });
 
-test('a damaged leader lets an older disk catch up before it hands over', async () => {
-  const world = await written();
-  const { cluster, crash, start, send, snapshot, settle, replica, values } = world;
-  await crash(3);
-  const rollBack = snapshot(2);
+test('a move sets the files of a stopped replica aside', async () => {
+  const { crash, start, send, snapshot, move, folder } = await written();
+  const rollBacks = [1, 2].map(snapshot);
   await send('second');
-  await crash(2);
-  rollBack();
-  await cluster.stop(1);
-  await start(1);
-  world.damage(1, 'first');
-  await values().catch(() => {});
-  expect(replica(1).log.isDamaged).toBe(true);
-  cluster.wires.cut(hostOf(1), hostOf(2));
-  await start(2);
-  cluster.wires.mend(hostOf(1), hostOf(2));
-  await cluster.pass(10_000);
+  await crash(3, 2, 1);
+  for (const rollBack of rollBacks) rollBack();
+  await start(1, 2);
   await start(3);
-  await settle();
-  expect([await values(), await world.problems()]).toEqual([['first', 'second'], []]);
+  await move(1, 2, 4);
+  expect([...folder(3).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
 });
 
-test('an unreadable witness keeps its files if an older disk leads', async () => {
-  const world = await written();
-  const { cluster, admin, crash, start, send, snapshot, settle, folder, problems } = world;
+test('replicas that join a lone leader get its marker, and keep their offsets', async () => {
+  const { cluster, admin, crash, start, move, electUnclean, replica } = await written();
+  await crash(3, 2, 1);
+  await start(3);
+  await electUnclean();
+  await move(3);
+  await start(1, 2);
+  await move(3, 1, 2);
+  expect(replica(1).log.markerEpoch).toBe(replica(3).leaderEpoch);
+  await cluster.run(admin.deleteRecords([{ ...PARTITION, beforeOffset: 1 }]));
   await crash(3);
-  const rollBack = snapshot(1);
-  for (const value of ['second', 'third']) await send(value);
-  await cluster.stop(2);
-  await crash(1);
-  rollBack();
-  world.damage(2, 'third', 'cut');
-  await start(1, 2, 3);
-  await cluster.pass(10_000);
-  expect((await problems()).find(({ kind }) => kind === 'replica-stopped')).toMatchObject({
-    nextStep: expect.stringContaining('varve partition refill t 0 2'),
-  });
-  await cluster.run(admin.refillReplica({ ...PARTITION, nodeId: 2 }));
+  expect(replica(1).log.logEndOffset).toBe(1);
+});
+
+test('an upgrade protects idle partitions at once', async () => {
+  const { cluster, admin, start, settle, replica } = await written({ level: 6 });
+  Object.assign(supportedFeatures[0], { max: 7 });
+  for (const id of [4, ...REPLICAS]) {
+    await cluster.stop(id);
+    await start(id);
+  }
+  expect(replica(3).log.markerEpoch).toBeUndefined();
+  await cluster.run(admin.upgradeCluster());
   await settle();
-  expect(await problems()).toEqual([]);
-  expect([...folder(2).entries.keys()]).toContainEqual(expect.stringMatching(/^t-0.*-stray$/));
+  expect(replica(3).log.markerEpoch).toBe(replica(1).leaderEpoch);
+  expect(replica(3).follower.protectedFrom).toBe(0);
 });

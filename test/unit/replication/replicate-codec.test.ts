@@ -36,6 +36,7 @@ const position = fc.record({
   leaderEpoch: int32.map(leaderEpoch),
   nextOffset: count.map(offset),
   lastEpoch: epoch,
+  predatesUnclean: fc.boolean(),
   ...offsets,
 });
 const progress = fc.record({ session: int32, ...offsets, ended: fc.boolean() });

@@ -1,6 +1,7 @@
 import { CorruptError } from '../../../codec/reader.ts';
 import { type Offset, partitionName } from '../../../model/ids.ts';
 import type { BatchView } from '../../../records/batch-view.ts';
+import { BadSectorError } from '../../disk/bad-sectors.ts';
 import { offsetFile, offsetsOf } from '../../format/file-names.ts';
 import type {
   DerivedContext,
@@ -167,7 +168,7 @@ export class DerivedProducers implements DerivedState {
     try {
       return DerivedProducers.decoders[suffix](await files.readFile(path));
     } catch (error) {
-      if (!(error instanceof CorruptError)) throw error;
+      if (!(error instanceof CorruptError || error instanceof BadSectorError)) throw error;
       reporter.rebuilt('producers', path, error.message);
       return undefined;
     }

@@ -185,19 +185,17 @@ test('a second folder of a partition is moved away', async () => {
 test('the only node with newer logs than the metadata is recovered, and not replaced', async () => {
   const killAll = () => Promise.all([1, 2, 3].map((id) => cluster.node(id).kill()));
   const others = [1, 2].map((id) => cluster.dataDir(id));
+  for (const id of [1, 2, 3]) cluster.signal(id, 'SIGSTOP');
+  erase(snapshot);
+  for (const path of [...others, folder]) cpSync(path, `${path}-snapshot`, { recursive: true });
+  for (const id of [1, 2, 3]) cluster.signal(id, 'SIGCONT');
+  // More leader epochs than the restart from the snapshots will use.
+  for (let round = 0; round < 12; round++) {
+    const replicaIds = round % 2 === 0 ? [1, 2, 3] : [3, 2, 1];
+    await admin.reassignPartitions({ partitions: [{ topic: 't', partition: 0, replicaIds }] });
+    await admin.electLeaders();
+  }
   const log = await refusalAfter(async () => {
-    await killAll();
-    erase(snapshot);
-    for (const path of [...others, folder]) cpSync(path, `${path}-snapshot`, { recursive: true });
-    await cluster.start(1, 2, 3);
-    await expectNoLoss();
-    // More leader epochs than the restart from the snapshots will use.
-    for (let round = 0; round < 12; round++) {
-      const replicaIds = round % 2 === 0 ? [1, 2, 3] : [3, 2, 1];
-      await admin.reassignPartitions({ partitions: [{ topic: 't', partition: 0, replicaIds }] });
-      await admin.electLeaders();
-    }
-    await send();
     await killAll();
     for (const path of others) {
       erase(path);
@@ -206,12 +204,15 @@ test('the only node with newer logs than the metadata is recovered, and not repl
     ['metadata', 'hard-state'].forEach(putBack);
     await cluster.start(1, 2);
   }, /the metadata is older than the log/);
-  expect(log).toMatch(/Do not replace this node.*varve quorum recover/);
-  await killAll();
+  expect(log).toMatch(/Do not replace this node.*varve quorum recover.*elect --unclean/);
+  // After a clean stop the restored nodes would lead without comparing their logs.
+  await Promise.all([1, 2].map((id) => cluster.node(id).stop()));
   const { stdout } = await run(['quorum', 'recover', folder, '--yes']);
   const [flag] = /--cluster-id=[\w-]+/.exec(stdout);
+  await cluster.start(3);
+  expect(await cluster.ask(3, 'partition', 'elect', '--unclean')).toContain('t-0 is led by 3');
   await Promise.all(others.map((path) => run(['quorum', 'rejoin', path, flag, '--yes'])));
-  await cluster.start(1, 2, 3);
+  await cluster.start(1, 2);
   for (const id of [1, 2]) await admin.addVoter(id);
   await expectNoLoss();
 });

@@ -5,7 +5,7 @@ import { partitionName } from '../../model/ids.ts';
 
 /** The node has caught up with its quorum before the check, so the fault is not this node's. */
 const IN_CLUSTER =
-  'most voters have gone back to older metadata. Do not replace this node yet, as it may have the only copy of newer records. Stop all nodes, and keep a copy of each data directory. If those voters still have their newest directories, start them with those; if this node is not among them, replace it then ("varve broker replace NODE-ID"). Otherwise run "varve quorum recover DIR" on the one node with the newest logs, and follow its steps';
+  'most voters have gone back to older metadata. Do not replace this node yet, as it may have the only copy of newer records. Stop all nodes, and keep a copy of each data directory. If those voters still have their newest directories, start them with those; if this node is not among them, replace it then ("varve broker replace NODE-ID"). Otherwise run "varve quorum recover DIR" on the one node with the newest logs, start it alone, and run "varve partition elect --unclean" before the others rejoin; records that it lacks are lost';
 
 const ALONE = `if the log was copied in from another cluster, run varve log adopt; otherwise the folder is damaged. ${RESTORE_ALONE}`;
 

@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
-import { keyedBatch, LogWorld, ROOT } from '../../log-world.ts';
+import { replaceFile } from '../../../../../src/env/replace-file.ts';
+import { FOLDER, keyedBatch, LogWorld, ROOT } from '../../log-world.ts';
 
-async function open(): Promise<LogWorld> {
+async function open(topicConfig = {}): Promise<LogWorld> {
   const world = new LogWorld(1);
-  world.config = { ...world.config, keyMemtableEntries: 2 };
-  world.topicConfig = { ...world.topicConfig, keyIndex: 'events' };
+  world.config = { ...world.config, keyMemtableEntries: 2, cleanerBackoffMs: 300 };
+  world.topicConfig = { ...world.topicConfig, keyIndex: 'events', ...topicConfig };
   await world.start();
   return world;
 }
@@ -77,4 +78,51 @@ test.each([
   world.topicConfig = { ...world.topicConfig, keyIndex };
   await world.restartCleanly();
   expect(await keyFiles(world)).toHaveLength(count);
+});
+
+/** The pointer to the newest record of a key, or -1; undefined if the index must load again. */
+async function newest(world: LogWorld, key: string) {
+  const tables = world.log.keyIndex.current;
+  const lookUp = await world.run(tables.lookUp([tables.hashOfKey(Buffer.from(key))]));
+  return lookUp()?.[0];
+}
+
+async function commit(world: LogWorld): Promise<void> {
+  world.log.roll();
+  world.log.highWatermark = world.log.logEndOffset;
+  await world.settle(1_000);
+}
+
+test('a damaged block gives no result, and its file is built again', async () => {
+  const world = await open();
+  await appendPair(world);
+  const pointer = await newest(world, 'b');
+  await commit(world);
+  await world.flip((await keyFiles(world))[0], 0);
+  expect(await newest(world, 'b')).toBeUndefined();
+  await world.settle(6_000);
+  expect(await newest(world, 'b')).toBe(pointer);
+});
+
+test('a key stays deleted if its tombstone is compacted and its newer file is lost', async () => {
+  const compacted = { cleanupPolicy: ['compact'], deleteRetentionMs: 0, minCleanableDirtyRatio: 0 };
+  const world = await open({ keyIndex: 'table', ...compacted });
+  await appendPair(world);
+  await commit(world);
+  const [first] = await keyFiles(world);
+  const older = await world.run(world.env.files.readFile(`${FOLDER}/${first}`));
+  for (const record of [
+    ['a', null],
+    ['c', '1'],
+    ['d', '1'],
+  ]) {
+    await world.appendDurably(keyedBatch([record]));
+    await commit(world);
+  }
+  expect(world.log.tombstonesFrom).toBeGreaterThan(2);
+  for (const name of await keyFiles(world)) await world.remove(name);
+  await world.run(replaceFile(world.env.files, FOLDER, first, older));
+  await world.restartCleanly();
+  await world.settle(1_000);
+  expect(await newest(world, 'a')).toBe(-1);
 });

@@ -11,7 +11,7 @@ import { counted, sizeText, spanText } from '../model/quantities.ts';
 
 /** Neither a reader nor a restore can always tell afterwards that offsets were used again. */
 const UNCLEAN_LOSS =
-  'The acknowledged records that it lacks are lost for good, and new records take their offsets. Groups and projections that have read the lost ones may skip the new ones, also after a restore, until you reset them';
+  'The acknowledged records that it lacks are lost for good, and new records take their offsets. Groups and projections that have read the lost ones may skip the new ones, also after a restore, until you reset them. Transactions may be torn or hang: stop their producers first, and run "varve transaction list" afterwards';
 
 export interface Harm {
   /** One or two sentences, without a capital at the start or a stop at the end. */

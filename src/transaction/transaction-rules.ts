@@ -23,10 +23,15 @@ export const MAX_PARTITIONS = 20_000;
 export interface Moment {
   readonly nowMs: number;
   /**
-   * An unused producer id. The caller must give one if `isExhausted`, and for a new transactional
-   * id.
+   * An unused producer id. The caller must give one if `isExhausted`, for a new transactional id,
+   * and for any `initTransactions` if `mayHaveLostEpochs`.
    */
   readonly spareId: ProducerId | undefined;
+  /**
+   * The coordinator's log has been through an unclean election, so producers may have used epochs
+   * that it does not know. A partition would take a new batch in such an epoch for a repeat.
+   */
+  readonly mayHaveLostEpochs?: boolean;
 }
 
 export interface EnlistedPartition {
@@ -79,12 +84,14 @@ export function initTransactions(
     // over.
     return { ...base, ...first, previous: isSame(first, claim) ? null : claim };
   }
-  if (claim !== null && !isSame(claim, ownerOf(known)) && !isSame(claim, known.previous))
+  const isLost = isLostEpoch(claim, known, moment);
+  if (claim !== null && !isLost && !isSame(claim, ownerOf(known)) && !isSame(claim, known.previous))
     throw fenced(known, claim);
   if (isEnding(known)) throw new ApiError(Errors.CONCURRENT_TRANSACTIONS);
   if (known.status === 'Ongoing') return { ...abortTransaction(known, moment), previous: claim };
   // The producer has missed the answer, and repeats its request.
   if (known.status === 'Empty' && claim !== null && isSame(claim, known.previous)) return known;
+  if (moment.mayHaveLostEpochs) return { ...base, producerId: spareOf(moment), producerEpoch: 0 };
   return { ...base, ...ownerOf(raised(known, moment)) };
 }
 
@@ -124,6 +131,10 @@ export function endTransaction(
   moment: Moment,
 ): Transaction {
   const { commits, raisesEpoch } = request;
+  if (known !== undefined && isLostEpoch(request, known, moment)) {
+    const detail = 'an unclean election has lost the state of this producer; initialize it again';
+    throw new ApiError(Errors.INVALID_PRODUCER_ID_MAPPING, detail);
+  }
   if (known !== undefined && known.status !== 'Empty' && isSame(request, known.previous))
     return repeatedEnd(known, request);
   const isRepeat = !raisesEpoch && known !== undefined && outcomeOf(known) === commits;
@@ -216,6 +227,12 @@ function spareOf({ spareId }: Moment): ProducerId {
 /** Whether the last transaction is committed; undefined if it is not decided. */
 const outcomeOf = ({ status }: Transaction): boolean | undefined =>
   status === 'Empty' || status === 'Ongoing' ? undefined : status.endsWith('Commit');
+
+/** Whether the producer has an epoch that the coordinator has given out, and then lost. */
+const isLostEpoch = (claim: ProducerEpoch | null, known: Transaction, moment: Moment): boolean =>
+  moment.mayHaveLostEpochs === true &&
+  claim?.producerId === known.producerId &&
+  claim.producerEpoch > known.producerEpoch;
 
 const isSame = (a: ProducerEpoch, b: ProducerEpoch | null): boolean =>
   a.producerId === b?.producerId && a.producerEpoch === b.producerEpoch;

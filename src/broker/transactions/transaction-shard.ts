@@ -70,6 +70,8 @@ export interface TransactionShardParts {
   readonly markers: Pick<MarkerSender, 'send'>;
   /** The leader epoch of the shard's partition. */
   readonly coordinatorEpoch: number;
+  /** See `Moment`. */
+  readonly mayHaveLostEpochs: boolean;
   readonly idExpirationMs: number;
   nextProducerId(): Promise<ProducerId>;
   /** Confirms that no other broker leads the shard's partition by now. */
@@ -196,14 +198,16 @@ export class TransactionShard {
     { creates = false, isLate = false, mayBeStale = false } = {},
   ): Promise<{ readonly next: Transaction; readonly offset: number }> {
     const latest = this.#runtime.latest.get(transactionalId);
-    const needsId = latest === undefined ? creates : isExhausted(latest);
+    const { mayHaveLostEpochs, clock } = this.#parts;
+    const needsId =
+      latest === undefined ? creates : isExhausted(latest) || (creates && mayHaveLostEpochs);
     // Without this wait the state stays as it was seen. With it, any state has the id that it may
     // need.
     const spareId = needsId ? await this.#parts.nextProducerId() : undefined;
     try {
       const written = await this.#runtime.write((state, offset) => {
         const known = state.get(transactionalId);
-        const next = decide(known, { nowMs: this.#parts.clock.wallMs(), spareId });
+        const next = decide(known, { nowMs: clock.wallMs(), spareId, mayHaveLostEpochs });
         const records = next === known ? [] : [{ transactionalId, transaction: next }];
         return { records, response: { next, offset, isStored: next !== known } };
       });

@@ -131,7 +131,7 @@ test('a setting of one broker that does not exist is unset without a warning', a
 test('an unclean election is announced', async () => {
   const { run } = await world();
   expect((await run('partition elect t 0 --unclean', { stderr: terminal() })).stderr).toMatch(
-    /^warning: .* lost for good, .* also after a restore, until you reset them\ngoing on in 5 s/,
+    /^warning: .* lost for good, .* also after a restore, until you reset them. Transactions .*\ngoing on in 5 s/,
   );
   expect((await run('partition elect t 0', { stderr: terminal() })).stderr).toBe('');
 });

@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { written } from './one-partition.ts';
+
+/** An unclean election makes the coordinator of `shop` lose what `lost` does. The topic keeps it. */
+async function afterLoss(lost) {
+  const world = await written();
+  const { cluster, client, admin, crash, start, settle } = world;
+  const open = () => client.producer({ transactionalId: 'shop', value: 'string' });
+  const commit = (producer, value) =>
+    cluster.run(producer.transaction((each) => each.send({ topic: 't', value })));
+  const producer = open();
+  await commit(producer, 'kept');
+  const topic = '__transaction_state';
+  const { partitions } = await cluster.run(admin.describeTopic(topic));
+  const moves = partitions.map(({ partition }) => ({ topic, partition, replicaIds: [1, 2] }));
+  await cluster.run(admin.reassignPartitions({ partitions: moves }));
+  await world.move(3);
+  const rollBack = world.snapshot(2);
+  await commit(producer, 'forgotten');
+  lost?.(producer);
+  await settle();
+  await crash(1, 2);
+  rollBack();
+  await start(2);
+  await cluster.run(admin.electLeaders([], { unclean: true }));
+  await start(1);
+  async function committed() {
+    await settle();
+    const options = { topics: ['t'], from: 'earliest', until: 'end', value: 'string' };
+    const records = await cluster.run(Array.fromAsync(client.consumer(options)));
+    return records.slice(1).map(({ value }) => value);
+  }
+  return { ...world, producer, open, commit, committed };
+}
+
+test('a new transaction is not taken for one that the coordinator has lost', async () => {
+  const { cluster, admin, open, commit, committed } = await afterLoss((producer) =>
+    producer
+      .transaction((each) => {
+        each.send({ topic: 't', value: 'hanging' });
+        return new Promise(() => {});
+      })
+      .catch(() => {}),
+  );
+  const [hanging] = (await cluster.run(admin.listOpenTransactions())).transactions;
+  await cluster.run(admin.abortHangingTransaction(hanging));
+  await commit(open(), 'new');
+  expect(await committed()).toEqual(['kept', 'forgotten', 'new']);
+});
+
+test('a running producer recovers, and a new one still fences it', async () => {
+  const { producer, open, commit, committed } = await afterLoss();
+  await expect(commit(producer, 'refused')).rejects.toMatchObject({ code: 'TRANSACTION_ABORTED' });
+  await commit(producer, 'again');
+  await commit(open(), 'new');
+  await expect(commit(producer, 'late')).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
+  expect(await committed()).toEqual(['kept', 'forgotten', 'again', 'new']);
+});

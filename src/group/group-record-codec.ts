@@ -26,8 +26,9 @@ const TOPIC_ID_TAG = 0;
 const TOPIC_ID_BYTES = 16;
 /** Varve's own tag. Kafka stores this time in version 1, which has no field for the topic id. */
 const EXPIRES_TAG = 10_000;
-/** Varve's own tag, without bytes. */
+/** Varve's own tags, without bytes. */
 const OF_KAFKA_TAG = 10_001;
+const OWN_EPOCH_TAG = 10_002;
 const INT64_BYTES = 8;
 
 /**
@@ -80,6 +81,7 @@ function encodeOffset({
   topicId: id,
   expiresMs,
   isOfKafka,
+  hasOwnEpoch,
   ...committed
 }: CommittedOffset): Uint8Array {
   const out = new ByteWriter(64);
@@ -88,7 +90,8 @@ function encodeOffset({
   out.int32(committed.leaderEpoch);
   writeCompactString(out, committed.metadata);
   out.int64(committed.committedMs);
-  out.uvarint((id === null ? 0 : 1) + (expiresMs === undefined ? 0 : 1) + (isOfKafka ? 1 : 0));
+  const flag = isOfKafka ? OF_KAFKA_TAG : hasOwnEpoch && OWN_EPOCH_TAG;
+  out.uvarint((id === null ? 0 : 1) + (expiresMs === undefined ? 0 : 1) + (flag ? 1 : 0));
   if (id !== null) {
     out.uvarint(TOPIC_ID_TAG);
     out.uvarint(TOPIC_ID_BYTES);
@@ -99,8 +102,8 @@ function encodeOffset({
     out.uvarint(INT64_BYTES);
     out.int64(expiresMs);
   }
-  if (isOfKafka) {
-    out.uvarint(OF_KAFKA_TAG);
+  if (flag) {
+    out.uvarint(flag);
     out.uvarint(0);
   }
   return out.toBytes();
@@ -116,6 +119,7 @@ function decodeOffset(value: Uint8Array): CommittedOffset {
   const committedMs = reader.int64();
   let id: TopicId | null = null;
   let isOfKafka: true | undefined;
+  let hasOwnEpoch: true | undefined;
   let expiresMs = version === 1 ? reader.int64() : -1;
   for (let left = isFlexible ? reader.uvarint() : 0; left > 0; left--) {
     const tag = reader.uvarint();
@@ -123,6 +127,7 @@ function decodeOffset(value: Uint8Array): CommittedOffset {
     if (tag === TOPIC_ID_TAG && bytes.length === TOPIC_ID_BYTES) id = topicIdOf(bytes);
     else if (tag === EXPIRES_TAG) expiresMs = new ByteReader(bytes).int64();
     else if (tag === OF_KAFKA_TAG) isOfKafka = true;
+    else if (tag === OWN_EPOCH_TAG) hasOwnEpoch = true;
   }
   return {
     offset,
@@ -131,6 +136,7 @@ function decodeOffset(value: Uint8Array): CommittedOffset {
     committedMs,
     expiresMs: expiresMs < 0 ? undefined : expiresMs,
     isOfKafka,
+    hasOwnEpoch,
     topicId: id,
   };
 }

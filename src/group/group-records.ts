@@ -16,6 +16,11 @@ export interface CommittedOffset {
   readonly expiresMs?: number | undefined;
   /** A Kafka client has committed it, so by default it expires as in Kafka. */
   readonly isOfKafka?: true | undefined;
+  /**
+   * The leader epoch came through Varve's API. Nothing checks that of a Kafka client, and one too low
+   * would rewind the group. `isOfKafka` cannot tell, as old offsets lack it.
+   */
+  readonly hasOwnEpoch?: true | undefined;
   /** The id of the topic that was read: a recreated topic has no offsets. Null if unknown. */
   readonly topicId: TopicId | null;
 }

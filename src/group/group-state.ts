@@ -87,7 +87,16 @@ function withOffset(
 /** Names each field: a spread makes a larger object, and a coordinator may hold millions. */
 const partitionOffset = (
   partition: TopicPartition,
-  { offset, leaderEpoch, metadata, committedMs, expiresMs, isOfKafka, topicId }: CommittedOffset,
+  {
+    offset,
+    leaderEpoch,
+    metadata,
+    committedMs,
+    expiresMs,
+    isOfKafka,
+    hasOwnEpoch,
+    topicId,
+  }: CommittedOffset,
 ): PartitionOffset => ({
   partition,
   offset,
@@ -96,6 +105,7 @@ const partitionOffset = (
   committedMs,
   expiresMs,
   isOfKafka,
+  hasOwnEpoch,
   topicId,
 });
 

@@ -1,4 +1,9 @@
-import { hasLifeCycle, type MetadataImage, topicByName } from '../metadata/image.ts';
+import {
+  hasEpochMarkers,
+  hasLifeCycle,
+  type MetadataImage,
+  topicByName,
+} from '../metadata/image.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import { CONSUMER_PROTOCOL, subscribedTopics } from './consumer-protocol.ts';
@@ -55,6 +60,7 @@ export function commitOffsets(
         expiresMs,
         topicId,
         isOfKafka: hasLifeCycle(image) ? isOfKafka : undefined,
+        hasOwnEpoch: (leaderEpoch >= 0 && !isOfKafka && hasEpochMarkers(image)) || undefined,
       };
       records.push({ type: 'offset', groupId, partition, committed });
       return Errors.NONE;

@@ -229,7 +229,7 @@ export class GroupMember {
           offset = -1,
           metadata = '',
           leaderEpoch = -1,
-          isOfKafka,
+          hasOwnEpoch,
         } = this.#shard.offsets.committedOffset(groupId, { topic, partition }) ?? {};
         return {
           topic,
@@ -237,8 +237,7 @@ export class GroupMember {
           partition,
           committedOffset: offset,
           committedMetadata: metadata,
-          // Nothing checks the epoch that a Kafka client commits, and one too low rewinds the group.
-          ...(leaderEpoch >= 0 && !isOfKafka && { committedLeaderEpoch: leaderEpoch }),
+          ...(hasOwnEpoch && { committedLeaderEpoch: leaderEpoch }),
         };
       });
     });

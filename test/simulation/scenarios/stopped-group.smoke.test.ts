@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
+import { offsetsIn } from '../../../src/kafka/apis/offset-commit.ts';
 import { recordingLogger } from '../../support/recording-logger.ts';
 import { hostOf, ServerCluster } from '../../support/server-cluster.ts';
+import { written } from './one-partition.ts';
 
 const PARTITION = { topic: 't', partition: 0 };
 const GROUP = { group: 'g', topics: ['t'], from: 'earliest', value: 'string' };
@@ -96,3 +98,20 @@ test.each([true, false])(
     expect(await world.read()).toBe('a');
   },
 );
+
+test.for([5, 7])('at level %i a wrong epoch of a Kafka client rewinds nothing', async (level) => {
+  const { cluster, client, crash, start, send } = await written({ level });
+  await crash(1);
+  await start(1);
+  for (const value of ['read', 'unread']) await send(value);
+  const committed = { committedOffset: 2, committedLeaderEpoch: 0, committedMetadata: '' };
+  const offsets = offsetsIn([{ name: 't', partitions: [{ partitionIndex: 0, ...committed }] }]);
+  const groupsOf = (id) => cluster.node(id).server.broker.services.groups;
+  const coordinator = await cluster.run(groupsOf(2).find('g'));
+  await cluster.pass(1_000);
+  const commit = { memberId: '', instanceId: null, generation: -1, offsets };
+  await cluster.run(groupsOf(coordinator).commit('g', commit));
+  const member = client.consumer({ group: 'g', topics: ['t'], value: 'string' });
+  const { value: record } = await cluster.run(member[Symbol.asyncIterator]().next());
+  expect(record.value).toBe('<unread>');
+});

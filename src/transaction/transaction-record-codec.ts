@@ -25,6 +25,7 @@ const VALUE_VERSION = 1;
 const PREVIOUS_ID_TAG = 0;
 const NEXT_ID_TAG = 1;
 const PREVIOUS_EPOCH_TAG = 10_000;
+const UNCLEAN_EPOCH_TAG = 10_001;
 /** A tag of each topic. */
 const TOPIC_ID_TAG = 10_000;
 
@@ -51,7 +52,7 @@ export function decodeTransactionRecord({ key, value }: KeyedBytes): Transaction
 }
 
 function encodeValue(transaction: Transaction): Uint8Array {
-  const { topics, previous, nextProducerId } = transaction;
+  const { topics, previous, nextProducerId, uncleanEpoch } = transaction;
   const out = new ByteWriter(128);
   out.int16(VALUE_VERSION);
   out.int64(transaction.producerId);
@@ -71,6 +72,7 @@ function encodeValue(transaction: Transaction): Uint8Array {
   if (previous !== null) tags.push(numberTag(PREVIOUS_ID_TAG, previous.producerId));
   if (nextProducerId !== null) tags.push(numberTag(NEXT_ID_TAG, nextProducerId));
   if (previous !== null) tags.push(numberTag(PREVIOUS_EPOCH_TAG, previous.producerEpoch));
+  if (uncleanEpoch !== undefined) tags.push(numberTag(UNCLEAN_EPOCH_TAG, uncleanEpoch));
   writeTags(out, tags);
   return out.toBytes();
 }
@@ -86,17 +88,27 @@ function decodeValue(value: Uint8Array): Transaction {
   const topics = readArray(reader, () => readTopic(reader));
   const times = { updatedMs: reader.int64(), startedMs: reader.int64() };
   const tags = readTags(reader);
-  const [previousId, nextId, previousEpoch] = [
+  const [previousId, nextId, previousEpoch, uncleanEpoch] = [
     PREVIOUS_ID_TAG,
     NEXT_ID_TAG,
     PREVIOUS_EPOCH_TAG,
+    UNCLEAN_EPOCH_TAG,
   ].map((tag) => tags.get(tag)?.int64());
   const previous =
     previousId === undefined || previousEpoch === undefined
       ? null
       : { producerId: producerId(previousId), producerEpoch: previousEpoch };
   const nextProducerId = nextId === undefined ? null : producerId(nextId);
-  return { ...producer, timeoutMs, status, topics, ...times, previous, nextProducerId };
+  return {
+    ...producer,
+    timeoutMs,
+    status,
+    topics,
+    ...times,
+    previous,
+    nextProducerId,
+    uncleanEpoch,
+  };
 }
 
 function readTopic(reader: ByteReader): EnlistedTopic {

@@ -1,3 +1,4 @@
+import { recoveryEpoch } from '../metadata/recovery-gaps.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { ProducerId, TopicId } from '../model/ids.ts';
@@ -23,15 +24,12 @@ export const MAX_PARTITIONS = 20_000;
 export interface Moment {
   readonly nowMs: number;
   /**
-   * An unused producer id. The caller must give one if `isExhausted`, for a new transactional id,
-   * and for any `initTransactions` if `mayHaveLostEpochs`.
+   * An unused producer id. The caller must give one if `isExhausted`, and to initialize a new or
+   * outdated transactional id.
    */
   readonly spareId: ProducerId | undefined;
-  /**
-   * The coordinator's log has been through an unclean election, so producers may have used epochs
-   * that it does not know. A partition would take a new batch in such an epoch for a repeat.
-   */
-  readonly mayHaveLostEpochs?: boolean;
+  /** The last unclean election of the coordinator's partition; missing while none are recorded. */
+  readonly uncleanEpoch?: number | undefined;
 }
 
 export interface EnlistedPartition {
@@ -52,6 +50,21 @@ export interface EndRequest extends ProducerEpoch {
 /** Whether the next raise of the epoch needs a new producer id. */
 export const isExhausted = ({ producerEpoch }: Transaction): boolean =>
   producerEpoch === MARKER_EPOCH - 1;
+
+/**
+ * Whether an unclean election may have lost later states of this producer id. Partitions may then
+ * know any of its epochs, and take a new batch for a repeat, so the id must not write again.
+ * A state without the field is from an earlier version, and has outlasted any recovery of the quorum.
+ */
+export const isOutdated = (known: Transaction, uncleanEpoch = 0): boolean =>
+  (known.uncleanEpoch ?? recoveryEpoch(uncleanEpoch)) < uncleanEpoch;
+
+/** Guards the requests that use a producer id. */
+export function refuseOutdated(known: Transaction | undefined, { uncleanEpoch }: Moment): void {
+  if (known === undefined || !isOutdated(known, uncleanEpoch)) return;
+  const detail = 'its coordinator has had an unclean election; initialize the producer again';
+  throw new ApiError(Errors.INVALID_PRODUCER_ID_MAPPING, detail);
+}
 
 /** The id and epoch with which the owner writes next. */
 export const ownerOf = ({
@@ -76,7 +89,8 @@ export function initTransactions(
   timeoutMs: number,
   moment: Moment,
 ): Transaction {
-  const empty = { status: 'Empty', timeoutMs, topics: [], startedMs: -1 } as const;
+  const { uncleanEpoch } = moment;
+  const empty = { status: 'Empty', timeoutMs, topics: [], startedMs: -1, uncleanEpoch } as const;
   const base = { ...empty, updatedMs: moment.nowMs, previous: claim, nextProducerId: null };
   if (known === undefined) {
     const first = { producerId: spareOf(moment), producerEpoch: 0 };
@@ -84,14 +98,16 @@ export function initTransactions(
     // over.
     return { ...base, ...first, previous: isSame(first, claim) ? null : claim };
   }
-  const isLost = isLostEpoch(claim, known, moment);
+  const needsId = isOutdated(known, uncleanEpoch);
+  const isLost =
+    needsId && claim?.producerId === known.producerId && claim.producerEpoch > known.producerEpoch;
   if (claim !== null && !isLost && !isSame(claim, ownerOf(known)) && !isSame(claim, known.previous))
     throw fenced(known, claim);
   if (isEnding(known)) throw new ApiError(Errors.CONCURRENT_TRANSACTIONS);
   if (known.status === 'Ongoing') return { ...abortTransaction(known, moment), previous: claim };
+  if (needsId) return { ...base, producerId: spareOf(moment), producerEpoch: 0 };
   // The producer has missed the answer, and repeats its request.
   if (known.status === 'Empty' && claim !== null && isSame(claim, known.previous)) return known;
-  if (moment.mayHaveLostEpochs) return { ...base, producerId: spareOf(moment), producerEpoch: 0 };
   return { ...base, ...ownerOf(raised(known, moment)) };
 }
 
@@ -130,11 +146,8 @@ export function endTransaction(
   request: EndRequest,
   moment: Moment,
 ): Transaction {
+  refuseOutdated(known, moment);
   const { commits, raisesEpoch } = request;
-  if (known !== undefined && isLostEpoch(request, known, moment)) {
-    const detail = 'an unclean election has lost the state of this producer; initialize it again';
-    throw new ApiError(Errors.INVALID_PRODUCER_ID_MAPPING, detail);
-  }
   if (known !== undefined && known.status !== 'Empty' && isSame(request, known.previous))
     return repeatedEnd(known, request);
   const isRepeat = !raisesEpoch && known !== undefined && outcomeOf(known) === commits;
@@ -227,12 +240,6 @@ function spareOf({ spareId }: Moment): ProducerId {
 /** Whether the last transaction is committed; undefined if it is not decided. */
 const outcomeOf = ({ status }: Transaction): boolean | undefined =>
   status === 'Empty' || status === 'Ongoing' ? undefined : status.endsWith('Commit');
-
-/** Whether the producer has an epoch that the coordinator has given out, and then lost. */
-const isLostEpoch = (claim: ProducerEpoch | null, known: Transaction, moment: Moment): boolean =>
-  moment.mayHaveLostEpochs === true &&
-  claim?.producerId === known.producerId &&
-  claim.producerEpoch > known.producerEpoch;
 
 const isSame = (a: ProducerEpoch, b: ProducerEpoch | null): boolean =>
   a.producerId === b?.producerId && a.producerEpoch === b.producerEpoch;

@@ -45,6 +45,8 @@ export interface Transaction extends ProducerEpoch {
   readonly previous: ProducerEpoch | null;
   /** The id that takes over when the transaction is complete, because the epochs are used up. */
   readonly nextProducerId: ProducerId | null;
+  /** The coordinator's last unclean election when the producer was initialized; see `isOutdated`. */
+  readonly uncleanEpoch?: number | undefined;
 }
 
 export interface StoredTransaction extends Transaction {

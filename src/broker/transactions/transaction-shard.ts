@@ -23,8 +23,10 @@ import {
   initTransactions,
   isExhausted,
   isExpired,
+  isOutdated,
   type Moment,
   ownerOf,
+  refuseOutdated,
   timeLeftMs,
 } from '../../transaction/transaction-rules.ts';
 import {
@@ -71,7 +73,7 @@ export interface TransactionShardParts {
   /** The leader epoch of the shard's partition. */
   readonly coordinatorEpoch: number;
   /** See `Moment`. */
-  readonly mayHaveLostEpochs: boolean;
+  readonly uncleanEpoch: number | undefined;
   readonly idExpirationMs: number;
   nextProducerId(): Promise<ProducerId>;
   /** Confirms that no other broker leads the shard's partition by now. */
@@ -160,7 +162,10 @@ export class TransactionShard {
     asked: { readonly partitions: readonly EnlistedPartition[]; readonly adds: boolean },
   ): Promise<EnlistResponse> {
     await this.#whenComplete(id);
-    const add: Decide = (known, { nowMs }) => enlist(known, claim, asked, nowMs);
+    const add: Decide = (known, moment) => {
+      refuseOutdated(known, moment);
+      return enlist(known, claim, asked, moment.nowMs);
+    };
     // The leader tells an old agreement by its position.
     const { offset } = await this.#write(id, add, { mayBeStale: true });
     return { coordinatorEpoch: this.#parts.coordinatorEpoch, offset };
@@ -198,16 +203,18 @@ export class TransactionShard {
     { creates = false, isLate = false, mayBeStale = false } = {},
   ): Promise<{ readonly next: Transaction; readonly offset: number }> {
     const latest = this.#runtime.latest.get(transactionalId);
-    const { mayHaveLostEpochs, clock } = this.#parts;
+    const { uncleanEpoch, clock } = this.#parts;
     const needsId =
-      latest === undefined ? creates : isExhausted(latest) || (creates && mayHaveLostEpochs);
+      latest === undefined
+        ? creates
+        : isExhausted(latest) || (creates && isOutdated(latest, uncleanEpoch));
     // Without this wait the state stays as it was seen. With it, any state has the id that it may
     // need.
     const spareId = needsId ? await this.#parts.nextProducerId() : undefined;
     try {
       const written = await this.#runtime.write((state, offset) => {
         const known = state.get(transactionalId);
-        const next = decide(known, { nowMs: clock.wallMs(), spareId, mayHaveLostEpochs });
+        const next = decide(known, { nowMs: clock.wallMs(), spareId, uncleanEpoch });
         const records = next === known ? [] : [{ transactionalId, transaction: next }];
         return { records, response: { next, offset, isStored: next !== known } };
       });

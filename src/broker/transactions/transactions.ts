@@ -8,7 +8,6 @@ import {
   TRANSACTIONS_TOPIC,
   topicByName,
 } from '../../metadata/image.ts';
-import { lastUncleanEpoch } from '../../metadata/recovery-gaps.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
@@ -353,9 +352,7 @@ function makeHost(
           markers,
           meters,
           coordinatorEpoch: partition(index)!.leaderEpoch,
-          mayHaveLostEpochs:
-            lastUncleanEpoch(topicByName(replicas.image, TRANSACTIONS_TOPIC)!.partitions[index]!) >
-            0,
+          uncleanEpoch: partition(index)!.follower.protectedFrom ?? undefined,
           isCurrent: () => partition(index)?.isCurrent() ?? false,
           idExpirationMs: config.transactionalIdExpirationMs,
           nextProducerId: () => producerIds.next(),

@@ -16,8 +16,7 @@ async function afterLoss(lost) {
   await cluster.run(admin.reassignPartitions({ partitions: moves }));
   await world.move(3);
   const rollBack = world.snapshot(2);
-  await commit(producer, 'forgotten');
-  lost?.(producer);
+  await lost({ producer, open, commit });
   await settle();
   await crash(1, 2);
   rollBack();
@@ -33,26 +32,31 @@ async function afterLoss(lost) {
   return { ...world, producer, open, commit, committed };
 }
 
-test('a new transaction is not taken for one that the coordinator has lost', async () => {
-  const { cluster, admin, open, commit, committed } = await afterLoss((producer) =>
-    producer
-      .transaction((each) => {
-        each.send({ topic: 't', value: 'hanging' });
-        return new Promise(() => {});
-      })
-      .catch(() => {}),
-  );
+test.for(['a new', 'the former'])('%s producer is not taken for one that was lost', async (who) => {
+  const { cluster, admin, producer, open, commit, committed } = await afterLoss((before) => {
+    const hang = (each) => each.send({ topic: 't', value: 'x' }).then(() => new Promise(() => {}));
+    before
+      .open()
+      .transaction(hang)
+      .catch(() => {});
+  });
   const [hanging] = (await cluster.run(admin.listOpenTransactions())).transactions;
   await cluster.run(admin.abortHangingTransaction(hanging));
-  await commit(open(), 'new');
-  expect(await committed()).toEqual(['kept', 'forgotten', 'new']);
+  if (who === 'the former') await expect(commit(producer, 'refused')).rejects.toThrow('unclean');
+  await commit(who === 'a new' ? open() : producer, 'new');
+  expect(await committed()).toEqual(['kept', 'new']);
 });
 
 test('a running producer recovers, and a new one still fences it', async () => {
-  const { producer, open, commit, committed } = await afterLoss();
+  const { producer, open, commit, committed, crash, start } = await afterLoss((before) =>
+    before.commit(before.producer, 'forgotten'),
+  );
   await expect(commit(producer, 'refused')).rejects.toMatchObject({ code: 'TRANSACTION_ABORTED' });
   await commit(producer, 'again');
+  // The next coordinator reads from the log that the id is current.
+  for (const id of [1, 2]) await crash(id).then(() => start(id));
+  await commit(producer, 'more');
   await commit(open(), 'new');
   await expect(commit(producer, 'late')).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
-  expect(await committed()).toEqual(['kept', 'forgotten', 'again', 'new']);
+  expect(await committed()).toEqual(['kept', 'forgotten', 'again', 'more', 'new']);
 });

@@ -94,6 +94,7 @@ export class Leader implements Role {
 
   tick(): void {
     this.replication.tick();
+    for (const progress of this.replication.all) progress.silentTicks++;
     this.#tickHandover();
     if (this.#isDiskStuck()) {
       this.#transitions.becomeFollower(this.#context.epoch, null);
@@ -118,6 +119,7 @@ export class Leader implements Role {
       return;
     }
     progress.isActive = true;
+    progress.silentTicks = 0;
     switch (message.kind) {
       case 'append-answer':
         if (message.matchIndex > this.#context.log.last.index) break;

@@ -39,6 +39,8 @@ export class Progress {
   sentCommitIndex = 0;
   /** The leader has heard from it since the last quorum check. */
   isActive = true;
+  /** The ticks since its last message. */
+  silentTicks = 0;
   /** An answer to a heartbeat has come since the last one was sent. */
   hasAnswered = false;
   /** In state `probe`: the leader sends no entries before it hears from the follower. */

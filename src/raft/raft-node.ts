@@ -52,7 +52,10 @@ export interface FollowerStatus {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly matchIndex: number;
   readonly nextIndex: number;
-  /** The leader has heard from it since the last quorum check. */
+  /**
+   * The leader has heard from it since the last quorum check, and within an election timeout. A
+   * patient leader checks less often, and must not count a dead member for that long.
+   */
   readonly isActive: boolean;
 }
 
@@ -104,13 +107,15 @@ export class RaftNode {
       last: log.last,
       configuration: log.configuration,
       configurationIndex: log.configurationIndex,
-      followers: progresses.map(({ member, state, matchIndex, nextIndex, isActive }) => ({
-        member,
-        state,
-        matchIndex,
-        nextIndex,
-        isActive,
-      })),
+      followers: progresses.map(
+        ({ member, state, matchIndex, nextIndex, isActive, silentTicks }) => ({
+          member,
+          state,
+          matchIndex,
+          nextIndex,
+          isActive: isActive && silentTicks <= this.#context.config.electionTicks,
+        }),
+      ),
     };
   }
 

@@ -91,3 +91,19 @@ test('a node that comes back with its disk while it is being given up gets its v
   await cluster.pass(8_000);
   expect([late.mock.calls.length, await voters(cluster)]).toEqual([1, [1, 2, 3]]);
 });
+
+test('a controller that has paused does not take a dead replacement for a running one', async () => {
+  const cluster = await ServerCluster.started(1);
+  cluster.wipe(3);
+  await replace(cluster, 3);
+  for (const id of [1, 2]) cluster.node(id).machine.pause();
+  await cluster.pass(3_000);
+  for (const id of [1, 2]) cluster.node(id).machine.resume();
+  await cluster.pass(3_000);
+  cluster.start(3).catch(() => {});
+  const hasJoined = ({ message }) => message === 'this node has joined a cluster';
+  while (!cluster.node(3).log.some(hasJoined)) await cluster.pass(1);
+  cluster.wipe(3);
+  await replace(cluster, 3);
+  await startEmpty(cluster, 3);
+});

@@ -68,6 +68,8 @@ export interface PlannedFault {
 
 /** No fault comes before: the topics are made by then. */
 const CALM_MS = 1_000;
+/** Time enough for `broker replace` in a calm cluster. */
+const REPLACE_MS = 2_000;
 
 /** The longest time between two passes of the scrubber. */
 export const SCRUB_MS = 6_000;
@@ -80,7 +82,18 @@ export function drawPlan(seed: number): ClusterPlan {
     ...drawDestructive(random.fork('lost disks'), shape),
     ...drawAccidents(random.fork('accidents'), shape),
   ];
-  return { seed, shape, faults: faults.sort((a, b) => a.atMs - b.atMs) };
+  return { seed, shape, faults: withEarlyLoss(faults).sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** A disk can hardly be replaced in the storm, so of two lost ones the second comes just before it. */
+function withEarlyLoss(faults: PlannedFault[]): PlannedFault[] {
+  const [, early] = faults.filter(({ kind }) => kind === 'lost disk');
+  if (early === undefined) return faults;
+  const delayed = (atMs: number) => (atMs < CALM_MS + REPLACE_MS ? atMs + REPLACE_MS : atMs);
+  return faults.map((fault) => ({
+    ...fault,
+    atMs: fault === early ? CALM_MS : delayed(fault.atMs),
+  }));
 }
 
 /**

@@ -1,4 +1,3 @@
-import { recoveryEpoch } from '../metadata/recovery-gaps.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { ProducerId, TopicId } from '../model/ids.ts';
@@ -54,10 +53,9 @@ export const isExhausted = ({ producerEpoch }: Transaction): boolean =>
 /**
  * Whether an unclean election may have lost later states of this producer id. Partitions may then
  * know any of its epochs, and take a new batch for a repeat, so the id must not write again.
- * A state without the field is from an earlier version, and has outlasted any recovery of the quorum.
  */
 export const isOutdated = (known: Transaction, uncleanEpoch = 0): boolean =>
-  (known.uncleanEpoch ?? recoveryEpoch(uncleanEpoch)) < uncleanEpoch;
+  (known.uncleanEpoch ?? 0) < uncleanEpoch;
 
 /** Guards the requests that use a producer id. */
 export function refuseOutdated(known: Transaction | undefined, { uncleanEpoch }: Moment): void {
@@ -99,8 +97,10 @@ export function initTransactions(
     return { ...base, ...first, previous: isSame(first, claim) ? null : claim };
   }
   const needsId = isOutdated(known, uncleanEpoch);
+  // The lost states may have had a later epoch, or the next producer id.
   const isLost =
-    needsId && claim?.producerId === known.producerId && claim.producerEpoch > known.producerEpoch;
+    needsId &&
+    (claim?.producerId !== known.producerId || claim.producerEpoch > known.producerEpoch);
   if (claim !== null && !isLost && !isSame(claim, ownerOf(known)) && !isSame(claim, known.previous))
     throw fenced(known, claim);
   if (isEnding(known)) throw new ApiError(Errors.CONCURRENT_TRANSACTIONS);
@@ -171,6 +171,15 @@ export const abortTransaction = (ongoing: Transaction, moment: Moment): Transact
   status: 'PrepareAbort',
   updatedMs: moment.nowMs,
 });
+
+/**
+ * The epoch for the markers of a decision. An outdated commit may have been completed already, and
+ * its raised epoch would then commit a part of the producer's next transaction.
+ */
+export const markerEpochOf = (ending: Transaction, uncleanEpoch: number | undefined): number =>
+  ending.status === 'PrepareCommit' && isOutdated(ending, uncleanEpoch)
+    ? (ending.previous ?? ending).producerEpoch
+    : ending.producerEpoch;
 
 /** All markers are written. */
 export const completeTransaction = (ending: Transaction, nowMs: number): Transaction => ({

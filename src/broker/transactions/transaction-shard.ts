@@ -25,6 +25,7 @@ import {
   isExpired,
   isOutdated,
   type Moment,
+  markerEpochOf,
   ownerOf,
   refuseOutdated,
   timeLeftMs,
@@ -258,9 +259,10 @@ export class TransactionShard {
   }
 
   async #complete(transactionalId: string, ending: StoredTransaction): Promise<void> {
-    const { markers, coordinatorEpoch, clock } = this.#parts;
+    const { markers, coordinatorEpoch, uncleanEpoch, clock } = this.#parts;
+    const producerEpoch = markerEpochOf(ending, uncleanEpoch);
     this.endingCount++;
-    await markers.send(ending, coordinatorEpoch, this.#ended.signal);
+    await markers.send({ ...ending, producerEpoch }, coordinatorEpoch, this.#ended.signal);
     this.endingCount--;
     // Nothing else changes an id while it is ending. The requests that wait need no commit of this:
     // theirs covers it.

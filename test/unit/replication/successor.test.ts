@@ -57,3 +57,10 @@ test.for([
 ])('%s', ([, check, successor]) => {
   expect(findSuccessor(check)).toBe(successor);
 });
+
+test('an empty log without a marker competes only if its replica is safe', () => {
+  const own = { nextOffset: 2, lastEpoch: 5 };
+  const reports = [{ nodeId: 2, nextOffset: 4, lastEpoch: -1, continues: true, damaged: false }];
+  expect(findSuccessor({ own, safe: [3], reports })).toBeUndefined();
+  expect(findSuccessor({ own, safe: [2], reports })).toBe(2);
+});

@@ -58,7 +58,7 @@ export const isOutdated = (known: Transaction, uncleanEpoch = 0): boolean =>
   (known.uncleanEpoch ?? 0) < uncleanEpoch;
 
 /** Guards the requests that use a producer id. */
-export function refuseOutdated(known: Transaction | undefined, { uncleanEpoch }: Moment): void {
+function refuseOutdated(known: Transaction | undefined, { uncleanEpoch }: Moment): void {
   if (known === undefined || !isOutdated(known, uncleanEpoch)) return;
   const detail = 'its coordinator has had an unclean election; initialize the producer again';
   throw new ApiError(Errors.INVALID_PRODUCER_ID_MAPPING, detail);
@@ -123,8 +123,10 @@ export function enlist(
     partitions,
     adds,
   }: { readonly partitions: readonly EnlistedPartition[]; readonly adds: boolean },
-  nowMs: number,
+  moment: Moment,
 ): Transaction {
+  refuseOutdated(known, moment);
+  const { nowMs } = moment;
   const current = owned(known, claim);
   const topics = withPartitions(current.topics, partitions);
   if (topics === current.topics) return current;

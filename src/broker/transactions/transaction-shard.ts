@@ -27,7 +27,6 @@ import {
   type Moment,
   markerEpochOf,
   ownerOf,
-  refuseOutdated,
   timeLeftMs,
 } from '../../transaction/transaction-rules.ts';
 import {
@@ -163,10 +162,7 @@ export class TransactionShard {
     asked: { readonly partitions: readonly EnlistedPartition[]; readonly adds: boolean },
   ): Promise<EnlistResponse> {
     await this.#whenComplete(id);
-    const add: Decide = (known, moment) => {
-      refuseOutdated(known, moment);
-      return enlist(known, claim, asked, moment.nowMs);
-    };
+    const add: Decide = (known, moment) => enlist(known, claim, asked, moment);
     // The leader tells an old agreement by its position.
     const { offset } = await this.#write(id, add, { mayBeStale: true });
     return { coordinatorEpoch: this.#parts.coordinatorEpoch, offset };

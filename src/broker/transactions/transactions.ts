@@ -352,6 +352,7 @@ function makeHost(
           markers,
           meters,
           coordinatorEpoch: partition(index)!.leaderEpoch,
+          // Not from the image, which may be ahead of this leader epoch.
           uncleanEpoch: partition(index)!.follower.protectedFrom ?? undefined,
           isCurrent: () => partition(index)?.isCurrent() ?? false,
           idExpirationMs: config.transactionalIdExpirationMs,

@@ -26,7 +26,8 @@ const adding = (...indexes: number[]) => ({
   adds: true,
   partitions: indexes.map((partition) => ({ ...orders, partition })),
 });
-const begun = (known: Transaction = fresh) => enlist(known, ownerOf(known), adding(0), 100);
+const begun = (known: Transaction = fresh) =>
+  enlist(known, ownerOf(known), adding(0), { nowMs: 100 });
 const done = (ending: Transaction) => completeTransaction(ending, 2000);
 const end = (known: Transaction, at: number, commits: boolean, raisesEpoch = true) =>
   endTransaction(known, { ...epoch(at), commits, raisesEpoch }, moment);
@@ -43,8 +44,8 @@ function errorOf(decide: () => unknown): string {
 describe('enlisting', () => {
   test('writes only what is new, and keeps the start', () => {
     const ongoing = begun();
-    expect(enlist(ongoing, epoch(0), adding(0), 300)).toBe(ongoing);
-    expect(enlist(ongoing, epoch(0), adding(0, 2), 300)).toMatchObject({
+    expect(enlist(ongoing, epoch(0), adding(0), { nowMs: 300 })).toBe(ongoing);
+    expect(enlist(ongoing, epoch(0), adding(0, 2), { nowMs: 300 })).toMatchObject({
       startedMs: 100,
       topics: [{ partitions: [0, 2] }],
     });
@@ -56,7 +57,7 @@ describe('enlisting', () => {
         begun(),
         epoch(0),
         { adds: false, partitions: [{ ...orders, partition: 0, ...partition }] },
-        0,
+        moment,
       );
     expect(errorOf(verify({}))).toBe('none');
     expect(errorOf(verify({ partition: 1 }))).toBe('TRANSACTION_ABORTABLE');
@@ -65,15 +66,19 @@ describe('enlisting', () => {
 
   test('refuses a late write, a write into an ending transaction, and too many partitions', () => {
     const ending = end(begun(), 0, true);
-    expect(errorOf(() => enlist(done(ending), epoch(0), adding(0), 0))).toBe(
+    expect(errorOf(() => enlist(done(ending), epoch(0), adding(0), { nowMs: 0 }))).toBe(
       'INVALID_PRODUCER_EPOCH',
     );
-    expect(errorOf(() => enlist(ending, epoch(1), adding(0), 0))).toBe('CONCURRENT_TRANSACTIONS');
-    expect(errorOf(() => enlist(undefined, epoch(0), adding(0), 0))).toBe(
+    expect(errorOf(() => enlist(ending, epoch(1), adding(0), { nowMs: 0 }))).toBe(
+      'CONCURRENT_TRANSACTIONS',
+    );
+    expect(errorOf(() => enlist(undefined, epoch(0), adding(0), { nowMs: 0 }))).toBe(
       'INVALID_PRODUCER_ID_MAPPING',
     );
     const many = adding(...Array(MAX_PARTITIONS + 1).keys());
-    expect(errorOf(() => enlist(fresh, epoch(0), many, 0))).toBe('TRANSACTION_ABORTABLE');
+    expect(errorOf(() => enlist(fresh, epoch(0), many, { nowMs: 0 }))).toBe(
+      'TRANSACTION_ABORTABLE',
+    );
   });
 });
 

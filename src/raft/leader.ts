@@ -47,7 +47,8 @@ export class Leader implements Role {
   /** The commit index when the last heartbeats were sent. */
   #heartbeatCommitIndex: number;
   #ticksSinceHeartbeat = 0;
-  #ticksToQuorumCheck: number;
+  #ticksSinceQuorumCheck = 0;
+  #quorumCheckTicks: number;
   /** Ticks since a write last became durable here, while another is outstanding. */
   #ticksUnwritten = 0;
 
@@ -61,7 +62,7 @@ export class Leader implements Role {
     this.#firstIndex = last.index + 1;
     this.#uncommittedBytes = bytesOf(context.log.range(context.commitIndex + 1, last.index));
     this.#heartbeatCommitIndex = context.commitIndex;
-    this.#ticksToQuorumCheck = context.config.electionTicks;
+    this.#quorumCheckTicks = context.config.electionTicks;
   }
 
   /**
@@ -82,7 +83,7 @@ export class Leader implements Role {
     if (this.#context.isAlone) return 0;
     if (!this.#isQuiet) return 1;
     const toHeartbeat = this.#context.config.quietHeartbeatTicks - this.#ticksSinceHeartbeat;
-    return Math.min(toHeartbeat, this.#ticksToQuorumCheck);
+    return Math.min(toHeartbeat, this.#quorumCheckTicks - this.#ticksSinceQuorumCheck);
   }
 
   get isFollowed(): boolean {
@@ -101,12 +102,13 @@ export class Leader implements Role {
       return;
     }
     const { config, patience } = this.#context;
-    if (--this.#ticksToQuorumCheck <= 0) {
-      this.#ticksToQuorumCheck = Math.ceil(config.electionTicks * patience);
+    if (++this.#ticksSinceQuorumCheck >= this.#quorumCheckTicks) {
       if (!this.#hasQuorum()) {
         this.#transitions.becomeFollower(this.#context.epoch, null);
         return;
       }
+      this.#ticksSinceQuorumCheck = 0;
+      this.#quorumCheckTicks = Math.ceil(config.electionTicks * patience);
     }
     const interval = this.#isQuiet ? config.quietHeartbeatTicks : config.heartbeatTicks;
     if (++this.#ticksSinceHeartbeat >= interval) this.#sendHeartbeats();
@@ -118,7 +120,6 @@ export class Leader implements Role {
       this.#context.ignore(from, 'unknown-sender');
       return;
     }
-    progress.isActive = true;
     progress.silentTicks = 0;
     switch (message.kind) {
       case 'append-answer':
@@ -305,12 +306,10 @@ export class Leader implements Role {
   }
 
   #hasQuorum(): boolean {
-    const active: Member[] = [];
-    for (const progress of this.replication.all) {
-      if (progress.isActive) active.push(progress.member);
-      progress.isActive = false;
-    }
-    return this.#areMajority(active);
+    const active = [...this.replication.all].filter(
+      ({ silentTicks }) => silentTicks <= this.#ticksSinceQuorumCheck,
+    );
+    return this.#areMajority(active.map(({ member }) => member));
   }
 
   /** True if these members, together with this node, include a majority of the voters. */

@@ -37,8 +37,6 @@ export class Progress {
   nextIndex: number;
   /** The highest commit index that the follower can use from the appends sent to it. */
   sentCommitIndex = 0;
-  /** The leader has heard from it since the last quorum check. */
-  isActive = true;
   /** The ticks since its last message. */
   silentTicks = 0;
   /** An answer to a heartbeat has come since the last one was sent. */

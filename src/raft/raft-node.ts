@@ -52,10 +52,7 @@ export interface FollowerStatus {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   readonly matchIndex: number;
   readonly nextIndex: number;
-  /**
-   * The leader has heard from it since the last quorum check, and within an election timeout. A
-   * patient leader checks less often, and must not count a dead member for that long.
-   */
+  /** The leader has heard from it within an election timeout. */
   readonly isActive: boolean;
 }
 
@@ -107,15 +104,13 @@ export class RaftNode {
       last: log.last,
       configuration: log.configuration,
       configurationIndex: log.configurationIndex,
-      followers: progresses.map(
-        ({ member, state, matchIndex, nextIndex, isActive, silentTicks }) => ({
-          member,
-          state,
-          matchIndex,
-          nextIndex,
-          isActive: isActive && silentTicks <= this.#context.config.electionTicks,
-        }),
-      ),
+      followers: progresses.map(({ member, state, matchIndex, nextIndex, silentTicks }) => ({
+        member,
+        state,
+        matchIndex,
+        nextIndex,
+        isActive: silentTicks <= this.#context.config.electionTicks,
+      })),
     };
   }
 

@@ -1,6 +1,7 @@
 import { partitionName } from '../../model/ids.ts';
 import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
 import { BRIEFLY, orNothing } from '../admin/briefly.ts';
+import { topicPages } from '../admin/topic-pages.ts';
 import type { Admin } from '../api/admin.ts';
 import type { WaitingPartition } from '../api/admin-health.ts';
 import type { TopicDescription } from '../api/admin-topics.ts';
@@ -28,11 +29,29 @@ export async function findWaits(
   topics: readonly TopicDescription[],
   options: CallOptions = {},
 ): Promise<WaitOf> {
-  const reports = topics.some(({ partitions }) => partitions.some(mayWait))
-    ? await orNothing(admin.listBrokerProblems({ ...BRIEFLY, ...options }))
-    : undefined;
+  return anyMayWait(topics) ? await askBrokers(admin, options) : NO_WAITS;
+}
+
+/** All topics, a page at a time. It asks the brokers once at most. */
+export async function* topicPagesWithWaits(
+  admin: Admin,
+): AsyncGenerator<{ readonly topics: readonly TopicDescription[]; readonly waitOf: WaitOf }> {
+  let known: WaitOf | undefined;
+  for await (const topics of topicPages(admin)) {
+    if (anyMayWait(topics)) known ??= await askBrokers(admin, {});
+    yield { topics, waitOf: known ?? NO_WAITS };
+  }
+}
+
+const NO_WAITS: WaitOf = () => ({});
+
+async function askBrokers(admin: Admin, options: CallOptions): Promise<WaitOf> {
+  const reports = await orNothing(admin.listBrokerProblems({ ...BRIEFLY, ...options }));
   return indexWaits(reports?.waiting ?? []);
 }
+
+const anyMayWait = (topics: readonly TopicDescription[]): boolean =>
+  topics.some(({ partitions }) => partitions.some(mayWait));
 
 const mayWait = ({ leaderId, isrIds, replicaIds }: PartitionDescription): boolean =>
   leaderId >= 0 && isrIds.length === 1 && replicaIds.length > 1;

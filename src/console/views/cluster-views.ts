@@ -2,12 +2,11 @@ import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { describesAll } from '../../client/admin/describes-all.ts';
 import { isMoving, listPartitions } from '../../client/admin/partitions.ts';
 import { replacedHistories } from '../../client/admin/replaced-histories.ts';
-import { topicPages } from '../../client/admin/topic-pages.ts';
 import type { ClusterSurvey, SurveyedBroker } from '../../client/api/admin-cluster.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { silenceText, stateOf } from '../../client/health/observed.ts';
-import { findWaits } from '../../client/health/waits.ts';
+import { topicPagesWithWaits } from '../../client/health/waits.ts';
 import { partitionName } from '../../model/ids.ts';
 import { measureCopies, sumOfProgress } from '../../operations/copy-progress.ts';
 import { formatAddress } from '../../rpc/address.ts';
@@ -43,8 +42,7 @@ export async function clusterView(session: Session): Promise<ClusterView> {
   const partitions: ObservedState[] = [];
   const totals: Usage[] = [];
   let topicCount = 0;
-  for await (const topics of topicPages(admin)) {
-    const waitOf = await findWaits(admin, topics);
+  for await (const { topics, waitOf } of topicPagesWithWaits(admin)) {
     const states = topics.map((topic) => statesOf(survey, topic, waitOf));
     partitions.push(...states.flat());
     totals.push(totalOf(states.flat().map((each) => monitor.usageOf(each))));
@@ -87,8 +85,7 @@ export async function brokerView(session: Session, nodeId: number): Promise<Brok
   const broker = survey.brokers.find((each) => each.nodeId === nodeId);
   if (broker === undefined) throw new Refusal(404, `the cluster has no broker ${nodeId}`);
   const held: ObservedState[] = [];
-  for await (const topics of topicPages(session.polling)) {
-    const waitOf = await findWaits(session.polling, topics);
+  for await (const { topics, waitOf } of topicPagesWithWaits(session.polling)) {
     const states = topics.flatMap((topic) => statesOf(survey, topic, waitOf));
     held.push(...states.filter(({ replicaIds }) => replicaIds.includes(nodeId)));
   }

@@ -1,12 +1,11 @@
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { measureLogs } from '../../client/admin/measure-logs.ts';
-import { topicPages } from '../../client/admin/topic-pages.ts';
 import { oldestOf } from '../../client/admin/transaction-survey.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
-import { findWaits } from '../../client/health/waits.ts';
+import { findWaits, topicPagesWithWaits } from '../../client/health/waits.ts';
 import { partitionName } from '../../model/ids.ts';
 import { promisesOf } from '../../operations/harm.ts';
 import type {
@@ -32,8 +31,7 @@ export async function topicsView(session: Session): Promise<TopicRow[]> {
   const { polling: admin, monitor, sampled } = session;
   const [survey] = await Promise.all([session.surveyCluster(), sampled]);
   const rows: TopicRow[] = [];
-  for await (const topics of topicPages(admin)) {
-    const waitOf = await findWaits(admin, topics);
+  for await (const { topics, waitOf } of topicPagesWithWaits(admin)) {
     const retentions = await retentionsOf(admin, topics);
     for (const [at, topic] of topics.entries()) {
       const partitions = statesOf(survey, topic, waitOf).map((each) => ({

@@ -121,6 +121,7 @@ export class Scrubber {
   async #scrub(target: ScrubTarget): Promise<number> {
     const { path, isCurrent } = target;
     try {
+      // No client waits for these reads, so a file that was bad before gets all retries again.
       const file = new ReadRetries(this.#ports.timers).wrap(
         await this.#ports.files.open(path, 'read'),
       );

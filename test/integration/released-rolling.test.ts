@@ -75,4 +75,7 @@ test('a rolling upgrade from release d656a34e, and a rollback before the level i
   await cluster.node(1).stop();
   cluster.node(1).program = released;
   await expect(cluster.start(1)).rejects.toThrow('a newer version of varve');
+  cluster.node(1).program = undefined;
+  await cluster.bringBack(1, newer);
+  expect((await valuesOf(newer, 't')).sort()).toEqual(sent.sort());
 });

@@ -66,7 +66,7 @@ export async function openIdentity(
   }
   if (claim.nodeId !== identity.nodeId) {
     throw new IdentityError(
-      `${directory} belongs to node ${identity.nodeId}, not ${claim.nodeId}; give node id ${identity.nodeId}, or the data directory of node ${claim.nodeId}`,
+      `${directory} belongs to node ${identity.nodeId}, not ${claim.nodeId}; give node id ${identity.nodeId}, or the data directory of node ${claim.nodeId}; a new node needs an empty folder`,
     );
   }
   if (isNamed) return identity;

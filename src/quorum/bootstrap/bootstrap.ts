@@ -163,7 +163,7 @@ function enter(own: Introduction, clusters: readonly FormedCluster[]): Bootstrap
   const namesake = memberOf(current, self.id);
   if (namesake !== undefined && !sameMember(namesake, self)) {
     return refuse(
-      `node ${self.id} of cluster ${clusterId} has data directory ${namesake.directoryId}, this one is ${self.directoryId}: it is empty or another disk; ${lostDisk(self.id)}`,
+      `node ${self.id} of cluster ${clusterId} has data directory ${namesake.directoryId}, this one is ${self.directoryId}: it is empty or another disk; ${lostDisk(self.id)}; an additional node needs a node id of its own, and an empty folder`,
     );
   }
   return { kind: 'join', cluster };

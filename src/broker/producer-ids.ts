@@ -18,7 +18,9 @@ export class ProducerIds {
     this.#allocate = allocate;
   }
 
-  async next(): Promise<ProducerId> {
+  /** @param above an id from any broker. If this one's block is older, it takes a new one. */
+  async next(above = -1): Promise<ProducerId> {
+    if (this.#next <= above) this.#next = this.#end;
     // More than a block of callers may have waited for one block, hence the loop.
     while (this.#next === this.#end) {
       this.#refill ??= this.#allocate(BLOCK)

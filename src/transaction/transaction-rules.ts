@@ -23,8 +23,8 @@ export const MAX_PARTITIONS = 20_000;
 export interface Moment {
   readonly nowMs: number;
   /**
-   * An unused producer id. The caller must give one if `isExhausted`, and to initialize a new or
-   * outdated transactional id.
+   * An unused producer id above the current one. The caller must give one if `isExhausted`, and to
+   * initialize a new or outdated transactional id.
    */
   readonly spareId: ProducerId | undefined;
   /** The last unclean election of the coordinator's partition; missing while none are recorded. */
@@ -97,10 +97,7 @@ export function initTransactions(
     return { ...base, ...first, previous: isSame(first, claim) ? null : claim };
   }
   const needsId = isOutdated(known, uncleanEpoch);
-  // The lost states may have had a later epoch, or the next producer id.
-  const isLost =
-    needsId &&
-    (claim?.producerId !== known.producerId || claim.producerEpoch > known.producerEpoch);
+  const isLost = needsId && claim !== null && isLater(claim, known);
   if (claim !== null && !isLost && !isSame(claim, ownerOf(known)) && !isSame(claim, known.previous))
     throw fenced(known, claim);
   if (isEnding(known)) throw new ApiError(Errors.CONCURRENT_TRANSACTIONS);
@@ -254,6 +251,9 @@ const outcomeOf = ({ status }: Transaction): boolean | undefined =>
 
 const isSame = (a: ProducerEpoch, b: ProducerEpoch | null): boolean =>
   a.producerId === b?.producerId && a.producerEpoch === b.producerEpoch;
+
+const isLater = (a: ProducerEpoch, b: ProducerEpoch): boolean =>
+  (a.producerId - b.producerId || a.producerEpoch - b.producerEpoch) > 0;
 
 /** Returns `topics` itself if it has all the partitions. */
 function withPartitions(

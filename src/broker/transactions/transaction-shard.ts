@@ -75,7 +75,7 @@ export interface TransactionShardParts {
   /** See `Moment`. */
   readonly uncleanEpoch: number | undefined;
   readonly idExpirationMs: number;
-  nextProducerId(): Promise<ProducerId>;
+  nextProducerId(above: ProducerId | undefined): Promise<ProducerId>;
   /** Confirms that no other broker leads the shard's partition by now. */
   isCurrent(): boolean | Promise<boolean>;
 }
@@ -207,7 +207,7 @@ export class TransactionShard {
         : isExhausted(latest) || (creates && isOutdated(latest, uncleanEpoch));
     // Without this wait the state stays as it was seen. With it, any state has the id that it may
     // need.
-    const spareId = needsId ? await this.#parts.nextProducerId() : undefined;
+    const spareId = needsId ? await this.#parts.nextProducerId(latest?.producerId) : undefined;
     try {
       const written = await this.#runtime.write((state, offset) => {
         const known = state.get(transactionalId);

@@ -356,7 +356,7 @@ function makeHost(
           uncleanEpoch: partition(index)!.follower.protectedFrom ?? undefined,
           isCurrent: () => partition(index)?.isCurrent() ?? false,
           idExpirationMs: config.transactionalIdExpirationMs,
-          nextProducerId: () => producerIds.next(),
+          nextProducerId: (above) => producerIds.next(above),
         }),
     },
     {

@@ -166,3 +166,15 @@ test('a running producer recovers, and a new one still fences it', async () => {
   expect(await commit(producer, 'late')).toBe('PRODUCER_FENCED');
   expect(await committed()).toEqual(['kept', 'forgotten', 'again', 'more', 'new']);
 });
+
+test('a takeover that an election has kept still fences the replaced producer', async () => {
+  const { producer, open, commit, snapshot, lose, settle } = await setUp();
+  await lose(snapshot(2));
+  const owner = open();
+  await commit(owner, 'owner');
+  await settle();
+  await lose(snapshot(2));
+  const outcomes = [];
+  for (const who of [producer, producer, owner, owner]) outcomes.push(await commit(who, 'x'));
+  expect(outcomes).toEqual(['TRANSACTION_ABORTED', 'PRODUCER_FENCED', 'TRANSACTION_ABORTED', 'ok']);
+});

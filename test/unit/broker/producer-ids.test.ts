@@ -33,6 +33,14 @@ test('a block is used up before another is asked for', async () => {
   expect(asked).toEqual([1000, 1000]);
 });
 
+test('an id can be asked to lie above one of another broker', async () => {
+  const { allocate } = blocks();
+  const [ids, others] = [new ProducerIds(allocate), new ProducerIds(allocate)];
+  expect(await ids.next()).toBe(0);
+  expect(await ids.next(await others.next())).toBe(2000);
+  expect(await ids.next(1000)).toBe(2001);
+});
+
 test('all who wait for a block that cannot be had are told, and the next caller tries again', async () => {
   const { allocate } = blocks();
   let fails = true;

@@ -32,6 +32,11 @@ async function restoreMajority(seed: number): Promise<void> {
   }
   await restart(RESTORED);
   for (let left = random.pick([3, 12]); left > 0; left--) await cluster.createTopic(1, `t${left}`);
+  // A known limit: a snapshot that ends exactly where node 3's log does leaves nothing to compare.
+  await cluster.pass(500);
+  const end = cluster.node(3).server.broker.services.replicas.image.position - 1;
+  if (RESTORED.some((id) => cluster.node(id).log.some(({ fields }) => fields.lastIndex === end)))
+    for (const name of ['u1', 'u2', 'u3', 'u4']) await cluster.createTopic(1, name);
   // A leader that has restarted has only its snapshot for a follower that is behind.
   if (random.chance(0.5)) await restart(RESTORED);
   cluster.wires.mend();

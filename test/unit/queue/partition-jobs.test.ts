@@ -107,3 +107,13 @@ test('the state is cut where the logs part', () => {
     jobs.takeChanges('details and errors').chunks.map((chunk) => decodeJobs(chunk).length),
   ).toEqual([1, 0]);
 });
+
+test('the next leader does not take a job that has failed for a running one', () => {
+  const jobs = new PartitionJobs(0, [], 0);
+  const [failed, running] = [jobs.begin(0), jobs.begin(1)];
+  jobs.lock(failed, 7);
+  jobs.lock(running, 8);
+  jobs.retry(failed, 'no', 3, 0, 100);
+  const { nextOffset, chunks } = jobs.takeChanges('details and errors');
+  expect(new PartitionJobs(nextOffset, chunks, nextOffset).locked).toMatchObject([{ offset: 1 }]);
+});

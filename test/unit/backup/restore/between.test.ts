@@ -233,6 +233,15 @@ test('a transaction that only committed after the time is left out', async () =>
   expect((await restoredAt(world, untilMs)).records).toEqual(['0:a=1', '1:b=1', '2:c=1']);
 });
 
+test('a transaction that lies behind the end of one partition is left out of all', async () => {
+  const world = await backedUpTable('delete');
+  await world.send('t', ['k=fast'], { timestampMs: world.env.clock.wallMs() + 600_000 });
+  await world.run(lateCommit(world, 'x', 'a', [0, 1], 0));
+  await world.pass(1_000);
+  const { records } = await restoredAt(world, await moment(world));
+  expect([records, await world.read('u', 1)]).toEqual([['0:a=1', '1:b=1', '2:c=1'], []]);
+});
+
 test('a transaction whose marker was compacted is not left out with the next one', async () => {
   const world = await backedUpTable();
   const early = lateCommit(world, 'x', 'a', [0, 1]);

@@ -30,13 +30,8 @@ async function allRecords(world: BrokerWorld): Promise<string[]> {
   return recordsIn(batches);
 }
 
-const shorten = (world: BrokerWorld) =>
-  world.run(
-    world.useCases.alterTopicConfigs(
-      [{ name: 'k', set: { 'max.compaction.lag.ms': '1h' }, unset: [] }],
-      false,
-    ),
-  );
+const shorten = (world: BrokerWorld, set = { 'max.compaction.lag.ms': '1h' }) =>
+  world.run(world.useCases.alterTopicConfigs([{ name: 'k', set, unset: [] }], false));
 
 test('an erased key has no events at once, keeps a version, and may begin again', async () => {
   const keys = await KeysWorld.open();
@@ -157,3 +152,14 @@ test.each(['runs on', 'restarts', 'has closed the segment'])(
     expect(await secretFiles(world)).toEqual([]);
   },
 );
+
+test('erased events leave the journal with the compaction, before the journal ages out', async () => {
+  const keys = await KeysWorld.open('events', 1, { ...SETTINGS, 'log.cleaner.backoff.ms': '5s' });
+  const { world } = keys.grpc;
+  await shorten(world, { 'max.compaction.lag.ms': '10s', 'min.compaction.lag.ms': '0' });
+  for (const _ of [1, 2, 3]) await keys.append(['a=SECRET']);
+  await keys.erase('a');
+  expect(await secretFiles(world)).toContainEqual(expect.stringContaining('commit-journal'));
+  await world.pass(120_000);
+  expect(await secretFiles(world)).toEqual([]);
+});

@@ -347,3 +347,28 @@ test('a coordinator that may be deposed does not take a commit for a repeat', as
   t.partition(0, '__transaction_state').isCurrent = async () => false;
   await expect(run(t.api.endTransaction('billing', commit))).rejects.toThrow('cannot confirm');
 });
+
+test('a group coordinator that may be deposed gives no stable offset', async () => {
+  const writer = await t.producer();
+  await run(writer.commitOffset(5));
+  await writer.finish(true);
+  expect(await t.offset()).toBe(5);
+  t.partition(0, '__consumer_offsets').isCurrent = async () => false;
+  await expect(t.offset()).rejects.toMatchObject({ error: { name: 'NOT_COORDINATOR' } });
+});
+
+test('a transaction is complete only when its markers are safe', async () => {
+  const writer = await t.producer();
+  await run(writer.send('a'));
+  const waits = [];
+  t.partition().whenSafe = (_, wait) => waits.push(wait);
+  await writer.finish(true);
+  let isNextStored = false;
+  const next = writer.send('b', 1).finally(() => {
+    isNextStored = true;
+  });
+  await world.pass(100);
+  expect(isNextStored).toBe(false);
+  for (const { settle } of waits) settle(null);
+  expect(await run(next)).toBe('NONE');
+});

@@ -133,6 +133,20 @@ test('a redriven request runs, although its deadline has passed', async () => {
   expect(seen).toEqual(['1#1', '1#1']);
 });
 
+test('a redriven request has no deadline, as a released broker does not mark it as redriven', async () => {
+  const { work, ask, pass, run, admin } = await open({ attempts: 1 });
+  const deadlines = [];
+  work(({ headers }) => {
+    deadlines.push(headers.filter(({ key }) => key === 'varve-request-deadline').length);
+    fail();
+  });
+  await ask(1, { timeoutMs: 1000 });
+  await pass(5000);
+  await run(admin.redrive('q'));
+  await pass(1000);
+  expect(deadlines).toEqual([1, 0]);
+});
+
 test('a second queue on the topic neither replies nor skips', async () => {
   const { ask, run, admin, client, pass, read } = await open();
   await run(admin.createQueue('audit', { topics: ['t'] }));

@@ -29,6 +29,7 @@ test('writes no file for records above the high watermark, and takes no more tha
   await world.settle(1_000);
   expect(await keyFiles(world)).toEqual([]);
   expect(await gauges(world)).toEqual(['es_loading 1', '_entries 16', '_files 0']);
+  expect(world.log.keyIndex.current).toBeUndefined();
   world.log.highWatermark = world.log.logEndOffset;
   await world.settle(1_000);
   expect(await gauges(world)).toEqual(['es_loading 0', '_entries 20', '_files 4']);

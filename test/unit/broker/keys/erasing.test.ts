@@ -153,12 +153,12 @@ test.each(['runs on', 'restarts', 'has closed the segment'])(
   },
 );
 
-test('erased events leave the journal with the compaction, before the journal ages out', async () => {
-  const keys = await KeysWorld.open('events', 1, { ...SETTINGS, 'log.cleaner.backoff.ms': '5s' });
+test('a deleted value leaves the journal with the compaction, before the journal ages out', async () => {
+  const keys = await KeysWorld.open('none', 1, { ...SETTINGS, 'log.cleaner.backoff.ms': '5s' });
   const { world } = keys.grpc;
-  await shorten(world, { 'max.compaction.lag.ms': '10s', 'min.compaction.lag.ms': '0' });
-  for (const _ of [1, 2, 3]) await keys.append(['a=SECRET']);
-  await keys.erase('a');
+  await shorten(world, { 'max.compaction.lag.ms': '10s', 'cleanup.policy': 'compact' });
+  for (const value of ['SECRET', 'SECRET', null])
+    await world.produce([item('k', 0, keyedBatch([['a', value]]))]);
   expect(await secretFiles(world)).toContainEqual(expect.stringContaining('commit-journal'));
   await world.pass(120_000);
   expect(await secretFiles(world)).toEqual([]);

@@ -1,6 +1,14 @@
 import { expect, test, vi } from 'vitest';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
-import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
+import { redriveTopicOf } from '../../../../src/metadata/queues.ts';
+import {
+  fail,
+  hang,
+  IDLE,
+  queueWorld,
+  redriveInClient,
+  upTo,
+} from '../../../support/queue-world.ts';
 
 async function open(spec = {}, options = {}) {
   const world = await queueWorld({ backoff: { firstMs: 10 }, ...spec }, options);
@@ -133,18 +141,16 @@ test('a redriven request runs, although its deadline has passed', async () => {
   expect(seen).toEqual(['1#1', '1#1']);
 });
 
-test('a redriven request has no deadline, as a released broker does not mark it as redriven', async () => {
-  const { work, ask, pass, run, admin } = await open({ attempts: 1 });
-  const deadlines = [];
-  work(({ headers }) => {
-    deadlines.push(headers.filter(({ key }) => key === 'varve-request-deadline').length);
-    fail();
-  });
+test('a client that redrives by itself removes the deadline of a request', async () => {
+  const world = await open({ attempts: 1 });
+  const { work, ask, pass, run, read } = world;
+  work(fail);
   await ask(1, { timeoutMs: 1000 });
   await pass(5000);
-  await run(admin.redrive('q'));
-  await pass(1000);
-  expect(deadlines).toEqual([1, 0]);
+  await run(redriveInClient(world));
+  const records = [...(await read('t')), ...(await read(redriveTopicOf('q')))];
+  const deadlines = records.map((record) => headerText(record, 'varve-request-deadline'));
+  expect(deadlines).toEqual([expect.any(String), undefined]);
 });
 
 test('a second queue on the topic neither replies nor skips', async () => {

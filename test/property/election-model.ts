@@ -188,8 +188,12 @@ function* leading(state) {
   }
   const acknowledged = own.slice(0, state.acknowledged.length + 1);
   const has = (node) => reaches(state, node, acknowledged.length);
-  if (own.length > state.acknowledged.length && isr.length >= rules.minimum && isr.every(has))
-    yield [`"${acknowledged}" is safe`, { ...state, acknowledged }];
+  if (own.length > state.acknowledged.length && isr.length >= rules.minimum && isr.every(has)) {
+    // A log that an unclean election gave up may lead again. Its deleted records stay deleted.
+    const removed = recordsOf(state.deleted).slice(0, logStartOf(state.deleted));
+    const keptFrom = removed.startsWith(acknowledged) ? acknowledged.length : state.keptFrom;
+    yield [`"${acknowledged}" is safe`, { ...state, acknowledged, keptFrom }];
+  }
   if (!rules.deletes || needsMarker || state.deleted !== '' || state.acknowledged === '') return;
   const keptFrom = state.acknowledged.length;
   const deleted = deletedBefore(logs[leader], keptFrom, rules.hasMarkers);

@@ -59,7 +59,7 @@ async function main(): Promise<void> {
     writeFileSync(values.results, JSON.stringify({ ...counts, failures }));
   const skipped = counts.skipped === 0 ? '' : `, ${counts.skipped} SKIPPED`;
   console.log(`conformance: ${counts.passed} passed, ${counts.failed} failed${skipped}`);
-  process.exitCode = counts.failed === 0 ? 0 : 1;
+  process.exitCode = counts.failed === 0 && counts.passed > 0 ? 0 : 1;
 }
 
 const ALL = SUITES.flatMap(Object.keys);

@@ -20,6 +20,8 @@ export class ProducerIds {
 
   /** @param above an id from any broker. If this one's block is older, it takes a new one. */
   async next(above = -1): Promise<ProducerId> {
+    // A block that is on its way may be older, too.
+    if (this.#next <= above) await this.#refill;
     if (this.#next <= above) this.#next = this.#end;
     // More than a block of callers may have waited for one block, hence the loop.
     while (this.#next === this.#end) {

@@ -26,8 +26,8 @@ type Hindrance = RefusalReason | 'no-majority' | 'given-up';
 const PAUSE_MS = 100;
 const TRIES = 100;
 /**
- * Tries while voters are missing. The leader checks once in each election timeout which voters are
- * alive, and all live ones answer within a few heartbeats.
+ * Tries while voters are missing. Live ones respond within a few heartbeats, and a dead one counts
+ * as alive for one election timeout.
  */
 const MAJORITY_TRIES = 10;
 /** Tries while waiting for a silent broker to be fenced; about 8 s. */

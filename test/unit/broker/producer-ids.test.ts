@@ -41,6 +41,15 @@ test('an id can be asked to lie above one of another broker', async () => {
   expect(await ids.next(1000)).toBe(2001);
 });
 
+test('a delayed block gives no id below that of another broker', async () => {
+  const { allocate } = blocks();
+  const delayed = Promise.withResolvers();
+  const ids = new ProducerIds((count) => allocate(count).finally(() => delayed.promise));
+  const given = [ids.next(), ids.next(await new ProducerIds(allocate).next())];
+  delayed.resolve();
+  expect(await Promise.all(given)).toEqual([0, 2000]);
+});
+
 test('all who wait for a block that cannot be had are told, and the next caller tries again', async () => {
   const { allocate } = blocks();
   let fails = true;

@@ -5,7 +5,7 @@ import { effort } from '../support/effort.ts';
 const common = { firstSeed: 1, orders: 1, print: () => {} };
 
 describe('what is acknowledged, and nothing else, is there', {
-  timeout: 300_000,
+  timeout: effort(900_000, 300_000),
 }, () => {
   test('after a crash at any moment of every update, whatever it takes', async () => {
     const { short, violations } = await runCrashStates({

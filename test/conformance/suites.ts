@@ -4,6 +4,7 @@ import { type Result, runSuite, type Suite } from './check.ts';
 import { consoleSuite } from './console/suite.ts';
 import { alertSuite } from './deploy/alerts.ts';
 import { containerSuite } from './deploy/containers.ts';
+import { haproxySuite } from './deploy/haproxy.ts';
 import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
 import { manualSuite } from './deploy/manual.ts';
 import { oneAddressSuite } from './deploy/one-address.ts';
@@ -72,6 +73,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     security: of(securitySuite),
     manual: of(manualSuite),
     'one-address': of(oneAddressSuite),
+    haproxy: of(haproxySuite),
     'pod-updates': of(podUpdateSuite),
     console: of(consoleSuite),
     python: of(pythonSuite),

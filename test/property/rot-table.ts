@@ -256,24 +256,24 @@ function harmAt(
 
 const prose = `# Bit rot
 
-This page says what a node does when a file in its data directory is damaged: a bit flips, a page turns to zeros, the end is missing,
-something follows it, or an older version of the file is back. It is generated from the table that
-\`test/property/bit-rot.test.ts\` tests, cell by cell, on directories that were stopped gracefully and (where a cell
-says two things, the second) by a kill. Whatever happens, no wrong record is served, no offset is skipped without a
-word, and nothing is deleted.
+This page shows what a node does when a file in its data directory is corrupt. In every case, it serves no wrong record, skips no offset silently, and deletes nothing.
+For what you should do, see [a damaged partition](../operating/lost-partition.md#a-damaged-partition).
 
-- **batches refused**: a read of the damaged batches is answered \`CORRUPT_MESSAGE\`, with file, byte, and the offset from
-  which on reading works again. All other offsets are served. A line in the log and \`varve_log_corrupt_batches_total\`
-  tell of each place once, whether a reader or the scrubber (\`log.scrub.interval.ms\`) came upon it.
-- **partition stopped**: bytes that were durable are damaged where appends go on. The partition refuses everything, the
-  others serve; \`varve_log_damaged_partitions\` counts it, the log says why.
-- **tail truncated**: bytes above the last checkpoint cannot be told from a write that a crash tore. They were written within
-  \`log.marks.interval.ms\` before the end.
-- **rebuilt**: the file says nothing that is not known from elsewhere. The node rebuilds it, or uses an older
-  one. It logs that, and counts it in \`varve_log_rebuilt_files_total\`.
-- **unharmed**: the file is not read, there is a second copy, or what was added is truncated.
-- **start moved back**: records that were deleted from the start of a partition within the lost time are there again.
-- **start refused**: nothing is changed; the message names the file and says what to do. In a cluster, that is to replace the node.
+The table has a column for each kind of corruption: a flipped bit, a zeroed page, a truncated file, extra bytes at the end, and an older version of the file.
+Where a cell has two outcomes, the first follows a graceful shutdown and the second a kill. \`test/property/bit-rot.test.ts\` tests every cell, and generates this page.
+
+- **batches refused**: Reading the corrupt batches fails with \`CORRUPT_MESSAGE\`, which gives the file, the byte position and the next readable offset.
+  All other offsets are served. Each corrupt range is logged and counted in \`varve_log_corrupt_batches_total\` once,
+  whether a consumer or the background scrubber (\`log.scrub.interval.ms\`) found it.
+- **partition stopped**: Durable data are corrupt at the end of the log, where new records would be appended. This partition rejects all requests,
+  and the others keep working. The node logs the reason, and counts it in \`varve_log_damaged_partitions\`.
+- **tail truncated**: Corruption after the last checkpoint looks like a write torn by a crash, so the node truncates the log there.
+  This affects only data written during the last \`log.marks.interval.ms\`.
+- **rebuilt**: The file can be derived from other data, so the node rebuilds it or uses an older one.
+  It logs this, and counts it in \`varve_log_rebuilt_files_total\`.
+- **unharmed**: There is no effect, because the file is never read, has a second copy, or only needs the extra bytes removed.
+- **start moved back**: Records that were deleted from the start of a partition since that version of the file reappear.
+- **start refused**: The node does not start, and changes nothing. The error names the file and says what to do. In a cluster, replace the node.
 
 `;
 

@@ -14,11 +14,11 @@ const records = Array.from({ length: Number(process.argv[2]) }, (_, offset) => (
   attempt: 0,
   jobId: 0,
 }));
-const answer = Buffer.from(response.encode({ records, cursor: 'cursor', warnings: [] }));
+const result = Buffer.from(response.encode({ records, cursor: 'cursor', warnings: [] }));
 const same = (bytes: Buffer): Buffer => bytes;
 
 const server = new Server();
-const serve = (_: unknown, respond: sendUnaryData<Buffer>): void => respond(null, answer);
+const serve = (_: unknown, respond: sendUnaryData<Buffer>): void => respond(null, result);
 server.register(path, serve, same, same, 'unary');
 server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, port) =>
   process.send!(`127.0.0.1:${port}`),

@@ -29,9 +29,9 @@ cluster.call = async (...args) => {
   if (kind === 'killed')
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), 2 + (Number(round) % 10));
   if (kind === 'slow') await sleep(LINK_MS);
-  const answer = await call(...args);
+  const response = await call(...args);
   if (kind === 'slow') await sleep(LINK_MS);
-  return answer;
+  return response;
 };
 
 process.send!('ready');

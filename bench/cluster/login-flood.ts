@@ -44,7 +44,7 @@ export async function emptyListeners(
   return { [Symbol.asyncDispose]: async () => void (await worker.terminate()) };
 }
 
-async function answerAll({ hosts, port }: Pick<Flood, 'hosts' | 'port'>): Promise<void> {
+async function responseAll({ hosts, port }: Pick<Flood, 'hosts' | 'port'>): Promise<void> {
   const success = Buffer.alloc(16);
   for (const host of hosts) {
     const server = createServer({ noDelay: true }, (socket) =>
@@ -67,7 +67,7 @@ function frame(apiKey: number, version: number, lengthBytes: number, text: strin
   return bytes;
 }
 
-if (workerData) void answerAll(workerData);
+if (workerData) void responseAll(workerData);
 else if (!isMainThread) parentPort!.on('message', logInAtRate);
 
 function logInAtRate({ hosts, port, perSecond, seconds, user, password }: Flood): void {
@@ -78,8 +78,8 @@ function logInAtRate({ hosts, port, perSecond, seconds, user, password }: Flood)
     socket.write(frame(SASL_HANDSHAKE, 1, 2, 'PLAIN'));
     socket.once('data', () => {
       socket.write(frame(SASL_AUTHENTICATE, 0, 4, secret));
-      socket.once('data', (answer: Buffer) => {
-        passed += Number(answer.readInt16BE(8) === 0);
+      socket.once('data', (response: Buffer) => {
+        passed += Number(response.readInt16BE(8) === 0);
         socket.resetAndDestroy();
       });
     });

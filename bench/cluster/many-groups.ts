@@ -2,8 +2,8 @@ import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Admin, connect } from '../../src/client/main.ts';
 import { partitionOfKey } from '../../src/coordinator/shard-topic.ts';
+import { mapLimited } from '../../src/env/concurrency.ts';
 import { nodeEnv } from '../../src/env/node-env.ts';
-import { mapLimited } from '../../src/env/serial-lane.ts';
 import { GROUPS_TOPIC } from '../../src/metadata/image.ts';
 import { groupMethods } from '../../src/rpc/api/services.ts';
 import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
@@ -130,7 +130,7 @@ export class Coordinators {
     }));
     for (let attempt = 1; ; attempt++) {
       const error = await this.#call(groupMethods.resetOffsets, { groupId, offsets }).then(
-        (answer) => answer.offsets.find((each) => each.error !== undefined)?.error,
+        (response) => response.offsets.find((each) => each.error !== undefined)?.error,
         (failure: Error) => failure,
       );
       if (error === undefined) return;

@@ -1,7 +1,7 @@
 import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
-import { mapLimited } from '../../src/env/serial-lane.ts';
+import { mapLimited } from '../../src/env/concurrency.ts';
 import { GROUPS_TOPIC } from '../../src/metadata/image.ts';
 import { sleep } from '../load/clock.ts';
 import { Coordinators, GROUP_TOPIC } from './many-groups.ts';
@@ -158,13 +158,13 @@ export const pauseLoads: Readonly<Record<string, PauseLoad>> = {
     async prepare({ client, nodes }) {
       await createTopics(client, 1_000, 10);
       const call = async (name: string): Promise<void> => {
-        const answer = await fetch(`http://${nodes.httpAddress(1)}/console/api/${name}`, {
+        const response = await fetch(`http://${nodes.httpAddress(1)}/console/api/${name}`, {
           method: 'POST',
           body: '{}',
           headers: { 'content-type': 'application/json' },
         });
-        const text = await answer.text();
-        if (!answer.ok) throw new Error(`the console answers ${name} with ${text}`);
+        const text = await response.text();
+        if (!response.ok) throw new Error(`the console answers ${name} with ${text}`);
       };
       return async () => {
         for (const _ of range(10)) {

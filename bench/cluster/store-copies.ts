@@ -95,8 +95,8 @@ const keyOf = (index: number, count: number): string => keyName(index % (count /
 
 /** Each event gets an id and a batch of its own, as from `append`, which would take much longer. */
 async function fill(client: Client, name: string, count: number): Promise<void> {
-  const parts = { client, signal: new AbortController().signal, warn: console.error };
-  const store = await createTarget(parts, { name, partitionCount: OLD_PARTITIONS }, 'bench');
+  const deps = { client, signal: new AbortController().signal, warn: console.error };
+  const store = await createTarget(deps, { name, partitionCount: OLD_PARTITIONS }, 'bench');
   const ends = (await store.ends()).map(({ endOffset }) => endOffset);
   for (let from = 0; from < count; from += AT_ONCE) {
     const batches = ends.map((): Uint8Array[] => []);

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 import { connect } from '../../src/client/main.ts';
+import { forEachLimited } from '../../src/env/concurrency.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
-import { forEachLimited } from '../../src/env/serial-lane.ts';
-import { storeAt } from '../../src/store/open-store.ts';
+import { storeAt } from '../../src/object-store/open-store.ts';
 import { timedPart } from '../load/clock.ts';
 
 const DOWNLOADS_AT_A_TIME = 32;

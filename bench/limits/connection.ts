@@ -17,11 +17,11 @@ export class SinkConnection {
     this.#socket = socket;
     socket.setNoDelay(true);
     socket.on('data', (bytes) => {
-      const answers = Buffer.concat([this.#unread, bytes]);
-      const whole = answers.length - (answers.length % ANSWER_BYTES);
-      this.#unread = answers.subarray(whole);
+      const responses = Buffer.concat([this.#unread, bytes]);
+      const whole = responses.length - (responses.length % RESPONSE_BYTES);
+      this.#unread = responses.subarray(whole);
       if (whole === 0) return;
-      this.#safe = answers.readDoubleBE(whole - ANSWER_BYTES);
+      this.#safe = responses.readDoubleBE(whole - RESPONSE_BYTES);
       onSafe(this.#safe);
     });
   }
@@ -47,4 +47,4 @@ export class SinkConnection {
   }
 }
 
-const ANSWER_BYTES = 8;
+const RESPONSE_BYTES = 8;

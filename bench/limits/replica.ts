@@ -74,23 +74,23 @@ serveJob<ReplicaJob>(async ({ file, port, otherPorts }) => {
     for (const [reader, parts] of Map.groupBy(partsIn(request, 1), (part) => part[0]!))
       readers.get(reader)?.(Buffer.concat(parts));
   };
-  const onMessage = (request: Buffer, answer: Send): void => {
+  const onMessage = (request: Buffer, respond: Send): void => {
     if (request[0] === Kind.read) {
-      readers.set(request[1]!, answer);
-      answer(ACK);
-    } else if (request[0] === Kind.push) journal.commit(request, () => answer(ACK));
+      readers.set(request[1]!, respond);
+      respond(ACK);
+    } else if (request[0] === Kind.push) journal.commit(request, () => respond(ACK));
     else {
       // By the first request, all nodes listen.
       followers ??= otherPorts.map((other, at) => connectTo(other, () => advance(at)));
       request[0] = Kind.push;
-      unanswered.push({ request, answer });
+      unanswered.push({ request, answer: respond });
       for (const push of followers) push(request);
       journal.commit(request, () => advance(otherPorts.length));
     }
   };
   const serve = (call: ServerDuplexStream<Buffer, Buffer>): void => {
-    const answer: Send = (message) => call.write(message);
-    call.on('data', (request: Buffer) => onMessage(request, answer));
+    const respond: Send = (message) => call.write(message);
+    call.on('data', (request: Buffer) => onMessage(request, respond));
   };
   const server = new Server();
   server.register(PATH, serve, same, same, 'bidi');

@@ -61,9 +61,9 @@ class Sink {
   }
 
   #answer(total: number): void {
-    const answer = Buffer.allocUnsafe(8);
-    answer.writeDoubleBE(total);
-    this.#socket.write(answer);
+    const response = Buffer.allocUnsafe(8);
+    response.writeDoubleBE(total);
+    this.#socket.write(response);
   }
 
   #run(work: Promise<void>): void {

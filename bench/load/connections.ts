@@ -90,8 +90,8 @@ async function produceOnAll(
   let acknowledged = 0;
   const end = timedPart();
   const send = (index: number): void => {
-    connections[index % connections.length]!.send(frame, (answer) => {
-      const code = answer.readInt16BE(errorAt);
+    connections[index % connections.length]!.send(frame, (response) => {
+      const code = response.readInt16BE(errorAt);
       if (code !== 0) failed.reject(new Error(`a record was answered with error ${code}`));
       if (index >= warmupCount) recordLatency(ack, loop.age(index));
       acknowledged++;

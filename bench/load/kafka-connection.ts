@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 export class KafkaConnection {
   readonly #socket: Socket;
   /** Called with an answer behind its correlation id. */
-  readonly #waiting: ((answer: Buffer) => void)[] = [];
+  readonly #waiting: ((response: Buffer) => void)[] = [];
   #rest: Buffer = Buffer.alloc(0);
 
   private constructor(socket: Socket) {
@@ -27,8 +27,8 @@ export class KafkaConnection {
   }
 
   /** Does not wait for what is before it. */
-  send(frame: Uint8Array, onAnswer: (answer: Buffer) => void): void {
-    this.#waiting.push(onAnswer);
+  send(frame: Uint8Array, onResponse: (response: Buffer) => void): void {
+    this.#waiting.push(onResponse);
     this.#socket.write(frame);
   }
 

@@ -47,13 +47,13 @@ export async function runWorkers(
 /** Counts handled jobs, while the sender stays `outstandingRecords` ahead of the workers. */
 async function atFullSpeed(jobs: Jobs, job: LoadJob): Promise<SteadyRun> {
   const { outstandingRecords, batchRecords = 1, warmupSeconds, seconds } = job;
-  const hasRoom = () => jobs.sent - jobs.handled + batchRecords <= outstandingRecords;
+  const hasCapacity = () => jobs.sent - jobs.handled + batchRecords <= outstandingRecords;
   let wake: (() => void) | undefined;
-  jobs.onHandled = () => hasRoom() && wake?.();
+  jobs.onHandled = () => hasCapacity() && wake?.();
   // Not from within a handler, whose context a client may track.
   void (async () => {
     for (;;) {
-      while (hasRoom()) jobs.send(batchRecords);
+      while (hasCapacity()) jobs.send(batchRecords);
       await new Promise<void>((resolve) => {
         wake = resolve;
       });

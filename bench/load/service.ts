@@ -59,9 +59,9 @@ async function atFullSpeed(events: Events, job: LoadJob): Promise<SteadyRun> {
   const sendFor = async (seconds: number): Promise<SteadyRun> => {
     const [before, end] = [events.arrivals.count, timedPart()];
     while (end().seconds < seconds) {
-      const hasRoom = events.unhandled + batchRecords <= outstandingRecords;
-      if (hasRoom) events.send(batchRecords, 0);
-      await (hasRoom ? new Promise(setImmediate) : sleep(2));
+      const hasCapacity = events.unhandled + batchRecords <= outstandingRecords;
+      if (hasCapacity) events.send(batchRecords, 0);
+      await (hasCapacity ? new Promise(setImmediate) : sleep(2));
     }
     return { ...end(), records: events.arrivals.count - before };
   };

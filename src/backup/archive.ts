@@ -1,6 +1,6 @@
 import { crc32c, useNativeCrc32c } from '../codec/crc32c.ts';
 import { FileError } from '../env/ports.ts';
-import { DamageError, ENCRYPTED, type Store, type StoredObject } from '../store/store.ts';
+import { DamageError, ENCRYPTED, type Store, type StoredObject } from '../object-store/store.ts';
 import { BackupError, MismatchError } from './errors.ts';
 import {
   type Chunk,

@@ -119,10 +119,10 @@ export class Cluster {
   }
 
   async #dump(): Promise<Snapshot> {
-    const answer = await this.callAny(backupMethods.dumpMetadata, {
+    const response = await this.callAny(backupMethods.dumpMetadata, {
       maxLevel: NEWEST_LEVEL,
     }).catch((error) => this.#explain(error));
-    const { brokers, records, position, accessMode, topicDefaults } = answer;
+    const { brokers, records, position, accessMode, topicDefaults } = response;
     this.channels.learn(brokers);
     const image = replayAll(emptyImage, records.map(decodeMetadataRecord), position - 1);
     return { image, accessMode, topicDefaults };

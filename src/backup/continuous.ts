@@ -1,9 +1,9 @@
 import { VarveError } from '../client/errors.ts';
 import { delay } from '../env/abortable.ts';
 import { FileError } from '../env/ports.ts';
-import { DamageError, RefusedError } from '../store/store.ts';
+import { DamageError, RefusedError } from '../object-store/store.ts';
 import type { Series } from './copies.ts';
-import { type BackupParts, continueSeries, leaseParts } from './create.ts';
+import { type BackupDeps, continueSeries, leaseDeps } from './create.ts';
 import { MismatchError } from './errors.ts';
 import type { Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
@@ -22,17 +22,17 @@ const REPEAT_MS = 10 * 60_000;
 
 /** Backs up until the cluster's signal aborts. It throws only what no later attempt can mend. */
 export async function backUpContinuously(
-  given: BackupParts,
+  given: BackupDeps,
   everyMs: number,
   onBackup: (manifest: Manifest) => Promise<void>,
 ): Promise<void> {
-  const parts = { ...given, warn: withoutRepeats(given) };
-  const { env, signal } = parts.cluster;
+  const deps = { ...given, warn: withoutRepeats(given) };
+  const { env, signal } = deps.cluster;
   const series: Series = { everyMs, trusted: undefined, damaged: new Set() };
   let upkeep: Promise<void> | undefined;
   const thin = async (nowMs: number): Promise<void> => {
-    await pruneBackups(leaseParts(parts), { stays: thinning(nowMs) }).catch((error: Error) => {
-      if (!signal?.aborted) parts.warn(`older backups are not thinned out: ${error.message}`);
+    await pruneBackups(leaseDeps(deps), { stays: thinning(nowMs) }).catch((error: Error) => {
+      if (!signal?.aborted) deps.warn(`older backups are not thinned out: ${error.message}`);
     });
     upkeep = undefined;
   };
@@ -40,13 +40,13 @@ export async function backUpContinuously(
     for (let made = 0; !signal?.aborted; ) {
       const beganMs = env.clock.monotonicMs();
       let retryMs = Math.min(everyMs, RETRY_MS);
-      const manifest = await continueSeries(parts, series).catch((error: Error): undefined => {
+      const manifest = await continueSeries(deps, series).catch((error: Error): undefined => {
         if (signal?.aborted) return;
         if ((made === 0 && isRefusal(error)) || error instanceof MismatchError) throw error;
         if (isOutOfSpace(error))
           retryMs += Math.min(MAX_RETRY_MS, NO_SPACE_FACTOR * (env.clock.monotonicMs() - beganMs));
         if (error instanceof DamageError) series.damaged.add(error.file);
-        parts.warn(`a backup has failed, and the command keeps trying: ${error.message}`);
+        deps.warn(`a backup has failed, and the command keeps trying: ${error.message}`);
       });
       series.trusted = everyMs <= TRUSTING_MS ? manifest : undefined;
       if (manifest !== undefined) {
@@ -60,7 +60,7 @@ export async function backUpContinuously(
       }
       const leftMs = Math.max(0, beganMs + everyMs - env.clock.monotonicMs());
       if (manifest !== undefined && leftMs === 0 && made > 1)
-        parts.warn('a backup took longer than --every, so a disaster would lose more than that');
+        deps.warn('a backup took longer than --every, so a disaster would lose more than that');
       const pauseMs = manifest === undefined ? retryMs : leftMs;
       await delay(pauseMs, env.timers, signal).catch(() => {});
     }
@@ -74,7 +74,7 @@ const isRefusal = (error: Error): boolean =>
   (error instanceof FileError && ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR'].includes(error.code)) ||
   (VarveError.is(error) && !error.retriable);
 
-function withoutRepeats({ cluster, warn }: BackupParts): (text: string) => void {
+function withoutRepeats({ cluster, warn }: BackupDeps): (text: string) => void {
   const toldMs = new Map<string, number>();
   return (text) => {
     const nowMs = cluster.env.clock.monotonicMs();

@@ -1,5 +1,5 @@
-import { forEachLimited } from '../env/serial-lane.ts';
-import { DamageError } from '../store/store.ts';
+import { forEachLimited } from '../env/concurrency.ts';
+import { DamageError } from '../object-store/store.ts';
 import { type Archive, problemOf } from './archive.ts';
 import type { Cluster } from './cluster.ts';
 import {
@@ -20,7 +20,7 @@ const SAVE_MS = 1_000;
 /** Most continuous backups end sooner, and need no list of what they have so far. */
 const SAVE_CONTINUOUS_MS = 20_000;
 
-export interface BackupParts {
+export interface BackupDeps {
   readonly cluster: Cluster;
   readonly archive: Archive;
   readonly transfer: Transfer;
@@ -46,7 +46,7 @@ export interface Job {
 }
 
 export const passOver =
-  ({ warn }: BackupParts) =>
+  ({ warn }: BackupDeps) =>
   (error: unknown): undefined => {
     if (!(error instanceof DamageError)) throw error;
     warn(`${error.message}, so this backup does not build on it`);
@@ -55,7 +55,7 @@ export const passOver =
 /** The copies of partitions so far. It saves them now and then, for a run after an interruption. */
 export class Copies {
   readonly byFolder: Map<string, PartitionCopy> = new Map();
-  readonly #parts: BackupParts;
+  readonly #deps: BackupDeps;
   readonly #job: Job;
   readonly #base: Manifest | undefined;
   readonly #packer: Packer | undefined;
@@ -64,25 +64,25 @@ export class Copies {
   #dueMs: number;
   #isSaved = false;
 
-  constructor(parts: BackupParts, job: Job, base: Manifest | undefined) {
-    const { clock, random } = parts.cluster.env;
+  constructor(deps: BackupDeps, job: Job, base: Manifest | undefined) {
+    const { clock, random } = deps.cluster.env;
     const { series } = job;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#job = job;
     this.#base = base;
     this.#beganMs = clock.wallMs();
-    this.#packer = series && new Packer(parts.archive.store, random, this.#beganMs, series.everyMs);
+    this.#packer = series && new Packer(deps.archive.store, random, this.#beganMs, series.everyMs);
     this.#dueMs = clock.monotonicMs() + (series ? SAVE_CONTINUOUS_MS : 0);
   }
 
   /** Takes what an interrupted run has copied, or else the base, as far as the files are there. */
   async load(): Promise<void> {
-    const { archive, warn, cluster } = this.#parts;
+    const { archive, warn, cluster } = this.#deps;
     const { writer, series } = this.#job;
     const isTrusted = this.#base !== undefined && this.#base === series?.trusted;
     const saved = isTrusted
       ? undefined
-      : await archive.unfinished(writer).catch(passOver(this.#parts));
+      : await archive.unfinished(writer).catch(passOver(this.#deps));
     this.#isSaved = saved !== undefined;
     if (writer === 'full' && this.#goesOn(saved))
       warn('this goes on with an earlier --full, so it may have records that were erased since');
@@ -111,7 +111,7 @@ export class Copies {
   }
 
   async write(folder: string, facts: ChunkFacts, batches: Uint8Array): Promise<Chunk> {
-    if (!this.#packer) return await this.#parts.archive.writeChunk(folder, facts, batches);
+    if (!this.#packer) return await this.#deps.archive.writeChunk(folder, facts, batches);
     const chunk = await this.#packer.add(facts, batches);
     this.#written.add(chunk);
     return chunk;
@@ -119,11 +119,11 @@ export class Copies {
 
   async set(folder: string, copy: PartitionCopy): Promise<void> {
     this.byFolder.set(folder, copy);
-    if (this.#parts.cluster.env.clock.monotonicMs() >= this.#dueMs) await this.save();
+    if (this.#deps.cluster.env.clock.monotonicMs() >= this.#dueMs) await this.save();
   }
 
   async save(): Promise<void> {
-    const { clock } = this.#parts.cluster.env;
+    const { clock } = this.#deps.cluster.env;
     const { writer, clusterId, series } = this.#job;
     const beganMs = clock.monotonicMs();
     this.#dueMs = Number.POSITIVE_INFINITY;
@@ -131,7 +131,7 @@ export class Copies {
     await this.#packer?.flush();
     this.#isSaved = true;
     const unfinished = { clusterId, isFull: writer === 'full', base: this.#base?.id ?? '', copies };
-    await this.#parts.archive.saveUnfinished(writer, unfinished);
+    await this.#deps.archive.saveUnfinished(writer, unfinished);
     // A long list of chunks must not take the time of the records.
     const leastMs = series ? SAVE_CONTINUOUS_MS : SAVE_MS;
     this.#dueMs = beganMs + Math.max(leastMs, 20 * (clock.monotonicMs() - beganMs));
@@ -139,7 +139,7 @@ export class Copies {
 
   /** Merges small chunks for a third of the interval, and stores all packs. The rest can wait. */
   async pack(partitions: Map<string, PartitionBackup>): Promise<void> {
-    const { archive, cluster, transfer } = this.#parts;
+    const { archive, cluster, transfer } = this.#deps;
     const { series } = this.#job;
     const packer = this.#packer;
     if (series === undefined || packer === undefined) return;
@@ -161,7 +161,7 @@ export class Copies {
   }
 
   async forget(): Promise<void> {
-    if (this.#isSaved) await this.#parts.archive.removeUnfinished(this.#job.writer);
+    if (this.#isSaved) await this.#deps.archive.removeUnfinished(this.#job.writer);
   }
 
   /** Only `--full` goes on with a `--full`, so one that can never end holds up no other backup. */

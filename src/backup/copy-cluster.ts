@@ -1,9 +1,9 @@
-import { forEachLimited } from '../env/serial-lane.ts';
+import { forEachLimited } from '../env/concurrency.ts';
 import { imageRecords, topicsByName } from '../metadata/image.ts';
 import { encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import { isPassing } from './cluster.ts';
-import type { BackupParts, Copies } from './copies.ts';
-import { type Break, type CopyParts, copyPartition, endOf, resume } from './copy-partition.ts';
+import type { BackupDeps, Copies } from './copies.ts';
+import { type Break, type CopyDeps, copyPartition, endOf, resume } from './copy-partition.ts';
 import { type Cut, type CutPartition, takeCut } from './cut.ts';
 import { folderOf, type Manifest, type PartitionBackup, type PartitionCopy } from './manifest.ts';
 import { AT_A_TIME } from './transfer.ts';
@@ -20,11 +20,11 @@ const BREAKS: { readonly [reason in Break]: string | undefined } = {
 
 /** Stores all records up to a new cut. No backup counts until `content` is stored as a manifest. */
 export async function copyCluster(
-  parts: BackupParts,
+  deps: BackupDeps,
   copies: Copies,
   isMerged: boolean,
 ): Promise<{ readonly cut: Cut; readonly content: Omit<Manifest, 'id'> }> {
-  const { cut, partitions } = await copyPartitions(parts, copies, isMerged);
+  const { cut, partitions } = await copyPartitions(deps, copies, isMerged);
   await copies.pack(partitions);
   return { cut, content: manifestOf(cut, partitions) };
 }
@@ -33,8 +33,8 @@ export async function copyCluster(
  * Takes a cut and copies up to it. If a log has changed under the copy, the next round takes a new
  * cut.
  */
-async function copyPartitions(parts: BackupParts, copies: Copies, isMerged: boolean) {
-  const { cluster, transfer } = parts;
+async function copyPartitions(deps: BackupDeps, copies: Copies, isMerged: boolean) {
+  const { cluster, transfer } = deps;
   for (let round = 1; ; round++) {
     const cut = await cluster.retry(() =>
       takeCut(cluster, ({ folder }) => endOf(copies.byFolder.get(folder))),
@@ -43,7 +43,7 @@ async function copyPartitions(parts: BackupParts, copies: Copies, isMerged: bool
     for (const log of cut.partitions) {
       const known = copies.byFolder.get(log.folder);
       const { copy, broken } = resume(known, log, log.led.leaderEpoch, isMerged);
-      if (broken && BREAKS[broken]) parts.warn(`${log.name} is copied anew: ${BREAKS[broken]}`);
+      if (broken && BREAKS[broken]) deps.warn(`${log.name} is copied anew: ${BREAKS[broken]}`);
       const begunMs = known === undefined || broken ? cut.timeMs : known.begunMs;
       copies.byFolder.set(log.folder, { ...copy, begunMs });
       transfer.totalBytes += bytesLeft(log, copy);
@@ -56,12 +56,12 @@ async function copyPartitions(parts: BackupParts, copies: Copies, isMerged: bool
     await forEachLimited(inOrder, AT_A_TIME, async (log) => {
       const { folder } = log;
       const onCopied = (copy: PartitionCopy) => copies.set(folder, copy);
-      const write: CopyParts['write'] = (facts, batches) =>
+      const write: CopyDeps['write'] = (facts, batches) =>
         failure === undefined ? copies.write(folder, facts, batches) : Promise.reject(failure);
       if (failure !== undefined) return;
       try {
         const begun = copies.byFolder.get(folder)!;
-        partitions.set(folder, await copyPartition(log, begun, { ...parts, write, onCopied }));
+        partitions.set(folder, await copyPartition(log, begun, { ...deps, write, onCopied }));
       } catch (error) {
         if (!isPassing(error) || round === MAX_ROUNDS) failure ??= error;
         lastError = error;

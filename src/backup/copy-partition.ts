@@ -77,7 +77,7 @@ export function resume(
   };
 }
 
-export interface CopyParts {
+export interface CopyDeps {
   readonly cluster: Cluster;
   readonly transfer: Transfer;
   write(facts: ChunkFacts, batches: Uint8Array): Promise<Chunk>;
@@ -93,7 +93,7 @@ export interface CopyParts {
 export async function copyPartition(
   log: CutPartition,
   begun: PartitionCopy,
-  parts: CopyParts,
+  deps: CopyDeps,
 ): Promise<PartitionBackup> {
   const { startOffset: start, stableOffset: stable, endOffset: end } = log;
   const chunks = [...begun.chunks];
@@ -106,21 +106,21 @@ export async function copyPartition(
     add: (chunk: Chunk) => Promise<unknown>,
   ) => {
     let from = first;
-    for await (const read of readRange(log, first, last, parts)) {
+    for await (const read of readRange(log, first, last, deps)) {
       if (read.tombstonesFrom > Math.max(from, copy.tombstonesSeenTo))
         throw new StaleError(`${log.name} drops tombstones faster than they are copied`);
       compactingTo = read.compactingTo;
       const compactedTo = Math.max(log.compactedTo, compactingTo);
       if (compactedTo > from) copy = { ...copy, compactedTo };
-      const chunk = await store(log, read, parts);
+      const chunk = await store(log, read, deps);
       await add(chunk);
       from = chunk.to;
-      await parts.transfer.moved(chunk.bytes, parts.cluster.signal);
+      await deps.transfer.moved(chunk.bytes, deps.cluster.signal);
     }
   };
   await copyRange(chunks.at(-1)?.to ?? start, stable, (chunk) => {
     chunks.push(chunk);
-    return parts.onCopied(copy);
+    return deps.onCopied(copy);
   });
   await copyRange(stable, end, async (chunk) => tail.push(chunk));
   // A key whose record was removed in favour of one behind the cut would have no value at all.
@@ -139,7 +139,7 @@ async function* readRange(
   { leader, led, name }: CutPartition,
   first: number,
   endOffset: number,
-  { cluster, transfer }: CopyParts,
+  { cluster, transfer }: CopyDeps,
 ): AsyncIterable<Read> {
   const maxBytes = Math.min(CHUNK_BYTES, Math.max(SMALL_BYTES, transfer.bytesPerSecond));
   const read = (fromOffset: number) => {
@@ -150,17 +150,17 @@ async function* readRange(
     return reading;
   };
   for (let next = read(first); next !== undefined; ) {
-    const answer = await next.catch((error: unknown) => {
+    const response = await next.catch((error: unknown) => {
       if (!VarveError.is(error) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
       throw new StaleError(`${name} deletes records faster than they are copied`);
     });
-    const batches = splitBatches(answer.batches);
+    const batches = splitBatches(response.batches);
     next = read(batches.at(-1)!.nextOffset);
-    yield { ...answer, bytes: answer.batches, batches };
+    yield { ...response, bytes: response.batches, batches };
   }
 }
 
-function store(log: CutPartition, { bytes, batches }: Read, parts: CopyParts): Promise<Chunk> {
+function store(log: CutPartition, { bytes, batches }: Read, deps: CopyDeps): Promise<Chunk> {
   const last = batches.at(-1)!;
   const opened = new Map(log.open.map((each) => [each.producerId, each.firstOffset]));
   const isOpen = ({ producerId, baseOffset }: BatchView): boolean =>
@@ -178,5 +178,5 @@ function store(log: CutPartition, { bytes, batches }: Read, parts: CopyParts): P
     opened.size > 0 && batches.some(isOpen)
       ? Buffer.concat(batches.map((batch) => (isOpen(batch) ? emptyBatch(batch) : batch.bytes)))
       : bytes;
-  return parts.write(facts, kept);
+  return deps.write(facts, kept);
 }

@@ -2,17 +2,17 @@ import { topicsByName } from '../metadata/image.ts';
 import { nameList } from '../model/name-list.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import { type Archive, idOf, timeOf } from './archive.ts';
-import { type BackupParts, Copies, type Job, passOver, type Series } from './copies.ts';
+import { type BackupDeps, Copies, type Job, passOver, type Series } from './copies.ts';
 import { copyCluster } from './copy-cluster.ts';
 import type { Cut } from './cut.ts';
 import { BackupError, MismatchError } from './errors.ts';
 import {
   isFinishing,
-  isMakingRoom,
+  isFreeingSpace,
   isPrune,
   LapsedError,
   Lease,
-  type LeaseParts,
+  type LeaseDeps,
 } from './lease.ts';
 import { topicsWithGaps } from './losses.ts';
 import { filesOf, type Manifest } from './manifest.ts';
@@ -28,9 +28,9 @@ const MAX_SKEW_MS = 30 * 60_000;
 /** How far an id may follow one that lies in the future. */
 const MAX_STEP_MS = 1_000;
 
-export type { BackupParts };
+export type { BackupDeps };
 
-export const leaseParts = ({ archive, cluster, warn }: BackupParts): LeaseParts => ({
+export const leaseDeps = ({ archive, cluster, warn }: BackupDeps): LeaseDeps => ({
   archive,
   warn,
   env: cluster.env,
@@ -38,21 +38,21 @@ export const leaseParts = ({ archive, cluster, warn }: BackupParts): LeaseParts 
 });
 
 /** @param isFull reuses nothing of earlier backups */
-export const createBackup = (parts: BackupParts, isFull = false): Promise<Manifest> =>
-  backUp(parts, { writer: isFull ? 'full' : 'create' });
+export const createBackup = (deps: BackupDeps, isFull = false): Promise<Manifest> =>
+  backUp(deps, { writer: isFull ? 'full' : 'create' });
 
 /** Makes the next backup of a continuous run. */
-export const continueSeries = (parts: BackupParts, series: Series): Promise<Manifest> =>
-  backUp(parts, { writer: 'continuous', series });
+export const continueSeries = (deps: BackupDeps, series: Series): Promise<Manifest> =>
+  backUp(deps, { writer: 'continuous', series });
 
-async function backUp(parts: BackupParts, how: Omit<Job, 'clusterId'>): Promise<Manifest> {
-  const { cluster, archive, warn } = parts;
+async function backUp(deps: BackupDeps, how: Omit<Job, 'clusterId'>): Promise<Manifest> {
+  const { cluster, archive, warn } = deps;
   const job = { ...how, clusterId: (await cluster.snapshot()).image.cluster!.clusterId };
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
-    const manifest = await underLease(parts, job).catch(async (error: unknown) => {
+    const manifest = await underLease(deps, job).catch(async (error: unknown) => {
       if (error instanceof LapsedError && attempt < MAX_ATTEMPTS) return undefined;
-      const hasRoom = isOutOfSpace(error) && (await makeRoom(parts));
-      if (!hasRoom || job.writer === 'full') throw error;
+      const hasSpace = isOutOfSpace(error) && (await freeSpace(deps));
+      if (!hasSpace || job.writer === 'full') throw error;
       return undefined;
     });
     if (manifest === undefined) continue;
@@ -69,13 +69,13 @@ async function backUp(parts: BackupParts, how: Omit<Job, 'clusterId'>): Promise<
  * Removes what unfinished backups have copied. It may be of a topic that is deleted next, and would
  * then block all backups. Returns whether a `--full` was in the way.
  */
-async function makeRoom(parts: BackupParts): Promise<boolean> {
-  const { archive, warn } = parts;
+async function freeSpace(deps: BackupDeps): Promise<boolean> {
+  const { archive, warn } = deps;
   if ((await archive.ids()).length === 0) return false;
   const begun = (await archive.unfinished('full')) ?? (await archive.unfinished('create'));
-  const { freedBytes } = await pruneBackups(leaseParts(parts), {
+  const { freedBytes } = await pruneBackups(leaseDeps(deps), {
     stays: () => true,
-    makesRoom: true,
+    freesSpace: true,
   });
   if (freedBytes === 0) return false;
   const { location } = archive.store;
@@ -88,16 +88,16 @@ async function makeRoom(parts: BackupParts): Promise<boolean> {
 }
 
 /** Undefined if another backup came between, so that this one must begin again. */
-async function underLease(parts: BackupParts, job: Job): Promise<Manifest | undefined> {
-  const { archive } = parts;
+async function underLease(deps: BackupDeps, job: Job): Promise<Manifest | undefined> {
+  const { archive } = deps;
   const { writer, clusterId, series } = job;
-  const { manifest: base, lastId } = await newestOf(parts, job, series?.trusted);
+  const { manifest: base, lastId } = await newestOf(deps, job, series?.trusted);
   if ((lastId ?? '') < (series?.lastId ?? ''))
-    parts.warn(
+    deps.warn(
       `backup ${series?.lastId} has vanished from ${archive.store.location}, so its records are copied again; check that the disk is still mounted, and who removes files there`,
     );
-  const lease = new Lease(leaseParts(parts), { kind: writer, clusterId, backup: base?.id });
-  const finish = new Lease(leaseParts(parts), { kind: 'finish' });
+  const lease = new Lease(leaseDeps(deps), { kind: writer, clusterId, backup: base?.id });
+  const finish = new Lease(leaseDeps(deps), { kind: 'finish' });
   await lease.take();
   try {
     const { live } = await lease.others();
@@ -110,16 +110,16 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
         'a backup of another cluster',
         (each) => (each.clusterId ?? clusterId) > clusterId,
       );
-    const isInWay = series === undefined ? isPrune : isMakingRoom;
+    const isInWay = series === undefined ? isPrune : isFreeingSpace;
     if (live.some(isInWay)) await lease.waitFor('a prune', isInWay);
     if (live.some(isFinishing)) await lease.waitFor('the end of another backup', isFinishing);
     // A prune that has missed the lease spares only the newest backup.
     if ((await archive.ids()).at(-1) !== lastId && writer !== 'full') return undefined;
-    const copies = new Copies(parts, job, base);
+    const copies = new Copies(deps, job, base);
     await copies.load();
     try {
       const newest = { manifest: base, lastId };
-      return await copyAndComplete(parts, job, { lease, finish }, copies, newest);
+      return await copyAndComplete(deps, job, { lease, finish }, copies, newest);
     } catch (error) {
       // Packs get new names, so each further attempt would add all these records again.
       if (!(error instanceof MismatchError)) await copies.save().catch(() => {});
@@ -132,20 +132,20 @@ async function underLease(parts: BackupParts, job: Job): Promise<Manifest | unde
 }
 
 async function copyAndComplete(
-  parts: BackupParts,
+  deps: BackupDeps,
   job: Job,
   { lease, finish }: Record<'lease' | 'finish', Lease>,
   copies: Copies,
   base: Newest,
 ): Promise<Manifest | undefined> {
-  const { archive, cluster } = parts;
+  const { archive, cluster } = deps;
   const { writer, series } = job;
   if (series === undefined) await copies.save();
-  const copied = await catchUp(parts, job, finish, copies, base);
+  const copied = await catchUp(deps, job, finish, copies, base);
   if (copied === undefined) return undefined;
   const { cut, content, newest } = copied;
   const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
-  const id = nextId(parts, job, cut, newest);
+  const id = nextId(deps, job, cut, newest);
   const manifest = { id, ...content, generation, ...(series && { isContinuous: true as const }) };
   cluster.signal?.throwIfAborted();
   lease.check();
@@ -154,7 +154,7 @@ async function copyAndComplete(
   lease.check();
   const rival = (await archive.ids()).find((each) => each > (newest.lastId ?? '') && each !== id);
   if (rival !== undefined)
-    parts.warn(
+    deps.warn(
       `backups ${id} and ${rival} ended together, so a restore may take the older for the newer if the clocks of their machines differ; the next backup corrects that`,
     );
   await finish.release();
@@ -164,14 +164,14 @@ async function copyAndComplete(
     await lease.waitFor('a continuous backup', ({ name }) =>
       running.some((each) => each.name === name),
     );
-    if (generationOf(await newestOf(parts, job, manifest)) < generation) return undefined;
+    if (generationOf(await newestOf(deps, job, manifest)) < generation) return undefined;
   }
   await copies.forget();
-  for (const text of doubtsOf(cut, manifest, newest)) parts.warn(text);
+  for (const text of doubtsOf(cut, manifest, newest)) deps.warn(text);
   return manifest;
 }
 
-function nextId({ cluster }: BackupParts, { series }: Job, cut: Cut, newest: Newest): string {
+function nextId({ cluster }: BackupDeps, { series }: Job, cut: Cut, newest: Newest): string {
   const lastMs = newest.lastId === undefined ? 0 : timeOf(newest.lastId);
   // With longer steps, the ids of frequent backups would stay ahead of the clock for good.
   const maxStepMs = series ? Math.min(MAX_STEP_MS, Math.ceil(series.everyMs / 4)) : MAX_STEP_MS;
@@ -184,22 +184,22 @@ function nextId({ cluster }: BackupParts, { series }: Job, cut: Cut, newest: New
  * Copies in rounds until no other backup has ended during one. That backup may show a later moment,
  * and restores and prunes take the order of the ids for that of the moments.
  */
-async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copies, base: Newest) {
-  const { clock } = parts.cluster.env;
+async function catchUp(deps: BackupDeps, job: Job, finish: Lease, copies: Copies, base: Newest) {
+  const { clock } = deps.cluster.env;
   const isMerged = job.series !== undefined || base.manifest?.isContinuous === true;
   let before = base;
   let lastMs = Number.POSITIVE_INFINITY;
   for (let stalls = 0; stalls < MAX_ATTEMPTS; ) {
     const beganMs = clock.monotonicMs();
-    const copied = await copyCluster(parts, copies, isMerged);
+    const copied = await copyCluster(deps, copies, isMerged);
     if (copied.content.clusterId !== job.clusterId)
-      throw otherCluster(parts.archive, job.clusterId, copied.content.clusterId);
+      throw otherCluster(deps.archive, job.clusterId, copied.content.clusterId);
     // A continuous backup saves these requests while it is alone in the destination.
     if (job.series === undefined || before !== base) {
       await copies.save();
-      await parts.archive.checkSizes(filesOf(copied.content.topics));
+      await deps.archive.checkSizes(filesOf(copied.content.topics));
     }
-    const newest = await newestOf(parts, job, before.manifest, before.lastId);
+    const newest = await newestOf(deps, job, before.manifest, before.lastId);
     // It would bring back the files that a --full has just replaced.
     if (job.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;
     if (newest.lastId === before.lastId) return { ...copied, newest };
@@ -207,7 +207,7 @@ async function catchUp(parts: BackupParts, job: Job, finish: Lease, copies: Copi
     if (tookMs >= CATCHING_UP * lastMs) {
       if (tookMs > MAX_FINISH_MS)
         throw new BackupError(
-          `this backup is too slow to catch up with the others in ${parts.archive.store.location}; run it again at a higher rate, or stop the others meanwhile`,
+          `this backup is too slow to catch up with the others in ${deps.archive.store.location}; run it again at a higher rate, or stop the others meanwhile`,
         );
       if (++stalls === 1) await finish.take();
     }
@@ -239,17 +239,17 @@ const generationOf = ({ manifest }: Newest): number => manifest?.generation ?? 0
 
 /** @param known is the answer while `knownId` is the last id */
 async function newestOf(
-  parts: BackupParts,
+  deps: BackupDeps,
   { clusterId }: Job,
   known: Manifest | undefined,
   knownId = known?.id,
 ): Promise<Newest> {
-  const { archive } = parts;
+  const { archive } = deps;
   const ids = await archive.ids();
   const lastId = ids.at(-1);
   let manifest = lastId === knownId ? known : undefined;
   for (const id of lastId === knownId ? [] : ids.toReversed())
-    manifest ??= await archive.manifest(id).catch(passOver(parts));
+    manifest ??= await archive.manifest(id).catch(passOver(deps));
   // The backups of a new, empty cluster would push out those that can fill it.
   if (manifest !== undefined && manifest.clusterId !== clusterId)
     throw otherCluster(archive, manifest.clusterId, clusterId);

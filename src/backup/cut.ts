@@ -172,13 +172,13 @@ async function endsOf(
     parts.map(async (part) => {
       const partitions = part.map((place) => ({ place: place.led, copiedTo: copiedTo(place) }));
       const { leader } = part[0]!;
-      const answer = await cluster.call(
+      const response = await cluster.call(
         leader,
         backupMethods.findEnds,
         { partitions, cutId },
         CALL_MS,
       );
-      for (const [at, place] of part.entries()) ends.set(place, answer.partitions[at]!);
+      for (const [at, place] of part.entries()) ends.set(place, response.partitions[at]!);
     }),
   );
   return places.map((place) => ({ ...place, ...ends.get(place)! }));

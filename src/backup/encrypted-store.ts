@@ -1,7 +1,12 @@
 import type { Timers } from '../env/ports.ts';
-import { AgeKey, type KeyFile } from '../store/age-key.ts';
-import { AgeStore, undecryptable } from '../store/age-store.ts';
-import { type GetOptions, type Store, type StoredObject, WrongKeyError } from '../store/store.ts';
+import { AgeKey, type KeyFile } from '../object-store/age-key.ts';
+import { AgeStore, undecryptable } from '../object-store/age-store.ts';
+import {
+  type GetOptions,
+  type Store,
+  type StoredObject,
+  WrongKeyError,
+} from '../object-store/store.ts';
 import { unfinishedName } from './archive.ts';
 import { MismatchError } from './errors.ts';
 import { LEASES } from './lease.ts';

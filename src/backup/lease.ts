@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { delay } from '../env/abortable.ts';
 import type { Timer } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
-import type { StoredObject } from '../store/store.ts';
+import type { StoredObject } from '../object-store/store.ts';
 import type { Archive } from './archive.ts';
 import { BackupError } from './errors.ts';
 import type { BackupEnv } from './transfer.ts';
@@ -18,7 +18,7 @@ const POLL_MS = 500;
 const NAME =
   /^leases\/(create|full|continuous|finish|read|restore|prune),([\w-]+),([^,]*),([\w.]*),$/;
 
-export interface LeaseParts {
+export interface LeaseDeps {
   readonly archive: Archive;
   readonly env: BackupEnv;
   readonly signal?: AbortSignal | undefined;
@@ -54,16 +54,16 @@ export class LapsedError extends BackupError {
  * times of the files, so the clocks of the commands need not agree.
  */
 export class Lease {
-  readonly #parts: LeaseParts;
+  readonly #deps: LeaseDeps;
   readonly #name: string;
   #renewed: { readonly monotonicMs: number; readonly wallMs: number } | undefined;
   #hasLapsed = false;
   #timer: Timer | undefined;
   #renewing: Promise<void> | undefined;
 
-  constructor(parts: LeaseParts, { kind, holder, clusterId = '', backup = '' }: Claim) {
-    const fields = [kind, holder ?? randomId(parts.env.random), clusterId, backup];
-    this.#parts = parts;
+  constructor(deps: LeaseDeps, { kind, holder, clusterId = '', backup = '' }: Claim) {
+    const fields = [kind, holder ?? randomId(deps.env.random), clusterId, backup];
+    this.#deps = deps;
     this.#name = `${LEASES}${fields.map(encodeURIComponent).join()},`;
   }
 
@@ -76,21 +76,21 @@ export class Lease {
   check(): void {
     if (this.#hasLapsed || this.#isOverdue())
       throw new LapsedError(
-        `this command could not renew its lease in ${this.#parts.archive.store.location} for ${TRUST_MS / 1000} s; run it again`,
+        `this command could not renew its lease in ${this.#deps.archive.store.location} for ${TRUST_MS / 1000} s; run it again`,
       );
   }
 
   /** A lease that was not taken judges them by the clock of this machine. */
   async others(): Promise<Leases> {
-    const files = await this.#parts.archive.files(LEASES);
-    const nowMs = files.get(this.#name)?.modifiedMs ?? this.#parts.env.clock.wallMs();
+    const files = await this.#deps.archive.files(LEASES);
+    const nowMs = files.get(this.#name)?.modifiedMs ?? this.#deps.env.clock.wallMs();
     files.delete(this.#name);
     return leasesAt(nowMs, files.values());
   }
 
   /** Resolves when no other lease is in the way. */
   async waitFor(what: string, isInWay: (other: Leases['live'][number]) => boolean): Promise<void> {
-    const { env, signal, warn } = this.#parts;
+    const { env, signal, warn } = this.#deps;
     for (let waitedMs = 0; ; waitedMs += POLL_MS) {
       if (!(await this.others()).live.some(isInWay)) return;
       if (waitedMs === RENEW_MS)
@@ -109,19 +109,19 @@ export class Lease {
   async release(): Promise<void> {
     await this.stop();
     // A lease that cannot be removed expires.
-    if (this.#renewed) await this.#parts.archive.store.remove(this.#name).catch(() => {});
+    if (this.#renewed) await this.#deps.archive.store.remove(this.#name).catch(() => {});
   }
 
   async #renew(): Promise<void> {
-    const { clock } = this.#parts.env;
+    const { clock } = this.#deps.env;
     const began = { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
-    await this.#parts.archive.store.put(this.#name, new Uint8Array());
+    await this.#deps.archive.store.put(this.#name, new Uint8Array());
     this.#hasLapsed ||= this.#isOverdue();
     this.#renewed = began;
   }
 
   #renewLater(): void {
-    this.#timer = this.#parts.env.timers.after(RENEW_MS, () => {
+    this.#timer = this.#deps.env.timers.after(RENEW_MS, () => {
       const again = (): void => this.#timer && this.#renewLater();
       this.#renewing = this.#renew().then(again, again);
     });
@@ -130,7 +130,7 @@ export class Lease {
   /** The monotonic clock stands still while a machine is suspended. */
   #isOverdue(): boolean {
     if (this.#renewed === undefined) return false;
-    const { clock } = this.#parts.env;
+    const { clock } = this.#deps.env;
     const { monotonicMs, wallMs } = this.#renewed;
     return Math.max(clock.monotonicMs() - monotonicMs, clock.wallMs() - wallMs) > TRUST_MS;
   }
@@ -154,26 +154,26 @@ export const isPrune = ({ kind }: Claim): boolean => kind === 'prune';
 export const isFinishing = ({ kind }: Claim): boolean => kind === 'finish';
 
 /** A prune that gives up unfinished backups. Even a continuous backup waits for it. */
-export const MAKING_ROOM: Claim = { kind: 'prune', backup: 'unfinished' };
+export const FREEING_SPACE: Claim = { kind: 'prune', backup: 'unfinished' };
 
-export const isMakingRoom = ({ backup }: Claim): boolean => backup === MAKING_ROOM.backup;
+export const isFreeingSpace = ({ backup }: Claim): boolean => backup === FREEING_SPACE.backup;
 
 /** Lets all other backups go. These stay until a run for the same target succeeds, or for a day. */
 export type KeepOnly = (ids: readonly string[], target: string) => Promise<void>;
 
 /** Keeps all backups from being removed during the work. */
 export async function whileReading<T>(
-  parts: LeaseParts,
+  deps: LeaseDeps,
   work: (keepOnly: KeepOnly) => Promise<T>,
 ): Promise<T> {
   // A mistyped source must not get a folder.
-  await parts.archive.someIds();
-  const all = new Lease(parts, { kind: 'read' });
+  await deps.archive.someIds();
+  const all = new Lease(deps, { kind: 'read' });
   try {
     await all.take();
   } catch (error) {
-    parts.signal?.throwIfAborted();
-    parts.warn(
+    deps.signal?.throwIfAborted();
+    deps.warn(
       `the command goes on without a lease, so a prune or a continuous backup may remove what it reads: ${(error as Error).message}`,
     );
     return await work(async () => {});
@@ -183,11 +183,11 @@ export async function whileReading<T>(
     await all.waitFor('a prune', isPrune);
     const result = await work(async (ids, target) => {
       const holder = hash('sha256', target).slice(0, 16);
-      kept = ids.map((backup) => new Lease(parts, { kind: 'restore', holder, backup }));
+      kept = ids.map((backup) => new Lease(deps, { kind: 'restore', holder, backup }));
       for (const lease of kept) await lease.take();
       // After an outage of the store, a prune may have found the first lease expired.
       await all.waitFor('a prune', isPrune);
-      for (const id of ids) await parts.archive.someIds(id);
+      for (const id of ids) await deps.archive.someIds(id);
       await all.release();
     });
     for (const lease of kept) await lease.release();

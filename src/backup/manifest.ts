@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { TopicOrigin } from '../metadata/backups.ts';
 import type { TopicId } from '../model/ids.ts';
-import { DamageError } from '../store/store.ts';
+import { DamageError } from '../object-store/store.ts';
 import { MismatchError } from './errors.ts';
 
 /** The version of a file. 2 is compressed, and may name packs. A reader refuses a higher one. */

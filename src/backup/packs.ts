@@ -1,7 +1,7 @@
 import { crc32c } from '../codec/crc32c.ts';
 import type { Random } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
-import type { Store } from '../store/store.ts';
+import type { Store } from '../object-store/store.ts';
 import { bytesOf, CHUNK_BYTES, type Chunk, type ChunkFacts, packName } from './manifest.ts';
 
 /** A larger chunk gets a pack of its own. */

@@ -1,9 +1,9 @@
 import { delay } from '../env/abortable.ts';
-import { forEachLimited } from '../env/serial-lane.ts';
-import { DamageError, type StoredObject } from '../store/store.ts';
+import { forEachLimited } from '../env/concurrency.ts';
+import { DamageError, type StoredObject } from '../object-store/store.ts';
 import { type Archive, checkSizes, manifestName, unfinishedName } from './archive.ts';
 import { BackupError } from './errors.ts';
-import { type Claim, isPrune, Lease, type LeaseParts, type Leases, MAKING_ROOM } from './lease.ts';
+import { type Claim, FREEING_SPACE, isPrune, Lease, type LeaseDeps, type Leases } from './lease.ts';
 import { Coverage, type TopicLoss } from './losses.ts';
 import { chunkName, filesOf, type Manifest, PACKS, WRITERS } from './manifest.ts';
 import type { Rule } from './prune-rules.ts';
@@ -19,7 +19,7 @@ export interface PruneOptions {
   readonly stays: Rule;
   readonly isDryRun?: boolean;
   /** Removes at once what unfinished backups have copied, unless they are running. */
-  readonly makesRoom?: boolean;
+  readonly freesSpace?: boolean;
 }
 
 export interface Pruned {
@@ -33,18 +33,18 @@ export interface Pruned {
 }
 
 /** Removes old backups, and the files that no other needs. */
-export async function pruneBackups(parts: LeaseParts, options: PruneOptions): Promise<Pruned> {
-  const { archive } = parts;
+export async function pruneBackups(deps: LeaseDeps, options: PruneOptions): Promise<Pruned> {
+  const { archive } = deps;
   // A backup whose lease comes too late to be seen builds on this one, or on a newer one.
   const newest = (await archive.someIds()).at(-1)!;
-  const claim: Claim = options.makesRoom ? MAKING_ROOM : { kind: 'prune' };
-  const lease = options.isDryRun ? new Lease(parts, claim) : await soleLease(parts, claim);
+  const claim: Claim = options.freesSpace ? FREEING_SPACE : { kind: 'prune' };
+  const lease = options.isDryRun ? new Lease(deps, claim) : await soleLease(deps, claim);
   try {
     const leases = await lease.others();
     const { lists, files, ...pruned } = await plan(archive, leases, newest, options);
     if (options.isDryRun) return pruned;
     const remove = async (name: string): Promise<void> => {
-      parts.signal?.throwIfAborted();
+      deps.signal?.throwIfAborted();
       lease.check();
       await archive.store.remove(name);
     };
@@ -58,10 +58,10 @@ export async function pruneBackups(parts: LeaseParts, options: PruneOptions): Pr
 }
 
 /** Of two prunes, each might rely on a backup that the other removes. */
-async function soleLease(parts: LeaseParts, claim: Claim): Promise<Lease> {
-  const { env, signal, warn } = parts;
+async function soleLease(deps: LeaseDeps, claim: Claim): Promise<Lease> {
+  const { env, signal, warn } = deps;
   for (let attempt = 1; ; attempt++) {
-    const lease = new Lease(parts, claim);
+    const lease = new Lease(deps, claim);
     await lease.take().catch((error: Error) => {
       if (!isOutOfSpace(error)) throw error;
       warn(`there is no space for a lease, so start no restore during this prune`);
@@ -107,7 +107,7 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
     if (unfinished === undefined || unfinished instanceof DamageError) continue;
     const isOld = (lists.get(name)?.modifiedMs ?? leases.nowMs) < leases.nowMs - STRAY_MS;
     const isStale =
-      options.makesRoom || (unfinished.isFull ? isOld : (unfinished.base ?? newest) < newest);
+      options.freesSpace || (unfinished.isFull ? isOld : (unfinished.base ?? newest) < newest);
     const stays = !isStale || holds(({ kind }) => kind === writer);
     if (!stays) givenUp.push(name);
     for (const [folder, { chunks }] of Object.entries(unfinished.copies))
@@ -128,7 +128,7 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
   const files = [...stored.values(), ...lists.values()].filter(({ name, modifiedMs }) => {
     const isPack = name.startsWith(PACKS);
     const isChunk = !isPack && name.startsWith('data/');
-    const isInWay = options.makesRoom && (isChunk || isPack);
+    const isInWay = options.freesSpace && (isChunk || isPack);
     const isOld = isInWay || modifiedMs < leases.nowMs - STRAY_MS;
     if (uses.needed.has(name)) return false;
     if (!uses.released.has(name) && !(isOld && OWN_FILE.test(name))) return false;

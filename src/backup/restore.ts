@@ -1,13 +1,13 @@
 import { argumentError } from '../client/errors.ts';
 import { isInternalTopic } from '../metadata/image.ts';
-import { type BackupParts, leaseParts } from './create.ts';
+import { type BackupDeps, leaseDeps } from './create.ts';
 import { whileReading } from './lease.ts';
 import type { Manifest } from './manifest.ts';
 import { carryOut } from './restore/carry-out.ts';
+import { inspect } from './restore/inspect-target.ts';
 import type { RestoreOptions } from './restore/options.ts';
 import { type Plan, planRestore } from './restore/plan.ts';
 import { checkRights } from './restore/rights.ts';
-import { survey } from './restore/survey.ts';
 import { validate } from './restore/validate.ts';
 
 export type { Plan, RestoreOptions };
@@ -21,26 +21,26 @@ export interface Restored {
 
 /** @param onPlan gets the checked plan, before the first change */
 export async function restoreBackup(
-  parts: BackupParts,
+  deps: BackupDeps,
   options: RestoreOptions,
   onPlan?: (plan: Plan) => Promise<void>,
 ): Promise<Restored> {
   if (options.as !== undefined && isInternalTopic(options.as))
     throw argumentError(`--as ${options.as}: names that begin with __ belong to the brokers`);
-  return await whileReading(leaseParts(parts), async (keepOnly) => {
-    const facts = await survey(parts, options);
+  return await whileReading(leaseDeps(deps), async (keepOnly) => {
+    const facts = await inspect(deps, options);
     const decision = planRestore(facts);
     const { plan } = decision;
     checkRights(facts, decision);
-    await validate(parts.cluster, plan);
+    await validate(deps.cluster, plan);
     await onPlan?.(plan);
-    for (const text of plan.warnings) parts.warn(text);
+    for (const text of plan.warnings) deps.warn(text);
     const { manifest, around } = facts.selection;
     if (options.isDryRun) return { manifest, plan, topics: [] };
     const ids = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
-    const { clusterId } = (await parts.cluster.snapshot()).image.cluster!;
+    const { clusterId } = (await deps.cluster.snapshot()).image.cluster!;
     await keepOnly([...new Set(ids)], [clusterId, options.as ?? options.topic].join());
-    await carryOut(parts, facts, decision);
+    await carryOut(deps, facts, decision);
     return { manifest, plan, topics: plan.topics.map(({ name }) => name) };
   });
 }

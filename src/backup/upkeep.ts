@@ -1,6 +1,6 @@
-import { forEachLimited } from '../env/serial-lane.ts';
+import { forEachLimited } from '../env/concurrency.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
-import { DamageError } from '../store/store.ts';
+import { DamageError } from '../object-store/store.ts';
 import { type Archive, problemOf } from './archive.ts';
 import { bytesOf, type ChunkFile, filesOf, type Manifest } from './manifest.ts';
 import { AT_A_TIME, type Transfer } from './transfer.ts';

@@ -1,4 +1,4 @@
-import type { BrokerHeartbeat, HeartbeatAnswer } from '../controller/brokers/heartbeat.ts';
+import type { BrokerHeartbeat, HeartbeatResponse } from '../controller/brokers/heartbeat.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { BrokerEpoch, DamagedReplica, NodeId } from '../model/ids.ts';
@@ -7,10 +7,10 @@ import type { Logger } from '../telemetry/logger.ts';
 /** A broker that is not in service sends heartbeats this often, as clients wait for it. */
 const UNSETTLED_MS = 100;
 
-export interface LifecycleParts {
+export interface LifecycleDeps {
   readonly timers: Timers;
   readonly logger: Logger;
-  heartbeat(beat: BrokerHeartbeat): Promise<HeartbeatAnswer>;
+  heartbeat(beat: BrokerHeartbeat): Promise<HeartbeatResponse>;
   /** The position of the metadata that this broker has applied. */
   position(): number;
   /** Whether the broker asks to be fenced, so that other brokers lead its partitions. */
@@ -28,7 +28,7 @@ export interface LifecycleParts {
 export class BrokerLifecycle {
   readonly #identity: { readonly nodeId: NodeId; readonly brokerEpoch: BrokerEpoch };
   readonly #intervalMs: number;
-  readonly #parts: LifecycleParts;
+  readonly #deps: LifecycleDeps;
   readonly #inService = Promise.withResolvers<void>();
   readonly #left = Promise.withResolvers<void>();
   #timer: Timer | null = null;
@@ -39,11 +39,11 @@ export class BrokerLifecycle {
   constructor(
     identity: { readonly nodeId: NodeId; readonly brokerEpoch: BrokerEpoch },
     intervalMs: number,
-    parts: LifecycleParts,
+    deps: LifecycleDeps,
   ) {
     this.#identity = identity;
     this.#intervalMs = intervalMs;
-    this.#parts = parts;
+    this.#deps = deps;
     // A rejection that no caller waits for must not end the process.
     this.#inService.promise.catch(() => {});
   }
@@ -64,7 +64,7 @@ export class BrokerLifecycle {
     if (this.#isOver) return;
     this.#wantsShutdown = true;
     this.#soon();
-    const timer = this.#parts.timers.after(maxWaitMs, () => this.#left.resolve());
+    const timer = this.#deps.timers.after(maxWaitMs, () => this.#left.resolve());
     await this.#left.promise;
     timer.cancel();
     this.stop();
@@ -88,7 +88,7 @@ export class BrokerLifecycle {
     const asked = this.#wantsShutdown;
     let isSettled = false;
     try {
-      isSettled = this.#took(await this.#parts.heartbeat(this.#next()), asked);
+      isSettled = this.#took(await this.#deps.heartbeat(this.#next()), asked);
     } catch (error) {
       this.#failed(error);
     }
@@ -96,23 +96,23 @@ export class BrokerLifecycle {
     this.#isBeating = false;
     if (this.#isOver) return;
     const waitMs = isSettled && this.#wantsShutdown === asked ? this.#intervalMs : UNSETTLED_MS;
-    this.#timer = this.#parts.timers.after(waitMs, () => void this.#beat());
+    this.#timer = this.#deps.timers.after(waitMs, () => void this.#beat());
   }
 
   #next(): BrokerHeartbeat {
     return {
       ...this.#identity,
-      currentPosition: this.#parts.position(),
-      wantsFence: this.#parts.wantsFence(),
+      currentPosition: this.#deps.position(),
+      wantsFence: this.#deps.wantsFence(),
       wantsShutdown: this.#wantsShutdown,
-      damaged: this.#parts.damaged(),
+      damaged: this.#deps.damaged(),
     };
   }
 
   /**
    * Takes the controller's answer. Returns true if the next heartbeat can wait for its usual time.
    */
-  #took({ isFenced, shouldShutdown }: HeartbeatAnswer, asked: boolean): boolean {
+  #took({ isFenced, shouldShutdown }: HeartbeatResponse, asked: boolean): boolean {
     if (asked) {
       if (shouldShutdown) this.#left.resolve();
       return shouldShutdown;
@@ -122,7 +122,7 @@ export class BrokerLifecycle {
   }
 
   #failed(error: unknown): void {
-    const { logger, onReplaced } = this.#parts;
+    const { logger, onReplaced } = this.#deps;
     if (error instanceof ApiError && error.error === Errors.STALE_BROKER_EPOCH) {
       this.stop();
       onReplaced(error);

@@ -4,16 +4,16 @@ import type { ControllerApi } from '../controller/api/controller-api.ts';
 import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
+import { Semaphore } from '../env/concurrency.ts';
 import type { Patience } from '../env/patience.ts';
 import type { Clock, FileSystem, PasswordHashing, Random, Timers } from '../env/ports.ts';
-import { Lanes } from '../env/serial-lane.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { LoginConfig } from '../login/login-config.ts';
 import { Logins } from '../login/logins.ts';
 import { GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
-import type { LogEndQuestion } from '../replication/log-ends.ts';
+import type { LogEndRequest } from '../replication/log-ends.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
 import { ReplicaManager } from '../replication/replica-manager.ts';
 import type { Channel } from '../rpc/transport.ts';
@@ -21,18 +21,15 @@ import type { AuditLog } from '../telemetry/audit-log.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Metrics, readGauge } from '../telemetry/metrics.ts';
-import type { TierParts } from '../tier/tier-parts.ts';
+import type { TierDeps } from '../tier/tier-deps.ts';
 import { Tiers } from '../tier/tiers.ts';
 import { AccessControl } from './access/access-control.ts';
 import { CommitHold } from './backup/commit-hold.ts';
 import { Cuts } from './backup/cuts.ts';
 import type { BrokerConfig } from './broker-config.ts';
-import { BrokerMeters } from './broker-meters.ts';
 import { DeadLetters } from './dead-letters/dead-letters.ts';
-import { Departures } from './departures.ts';
 import { Dependants } from './dependants/dependants.ts';
 import { remoteObjects } from './dependants/remote-objects.ts';
-import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './end-offsets.ts';
 import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
 import { Erasures } from './erasures/erasures.ts';
 import { RedriveFence } from './erasures/redrive-fence.ts';
@@ -43,23 +40,26 @@ import { GroupMeters } from './groups/group-meters.ts';
 import { KeyWaits } from './keys/key-waits.ts';
 import { ANNOUNCING_READS } from './keys/read-key.ts';
 import { RecordCache } from './keys/record-cache.ts';
-import { MemoryBudget } from './memory-budget.ts';
-import { PartitionMeters } from './partition-meters.ts';
-import { PeerChannels } from './peer-channels.ts';
-import { Peers, seedPeerMethods } from './peer-services.ts';
-import { Produce } from './produce.ts';
-import { ProducerIds } from './producer-ids.ts';
+import { MemoryBudget } from './limits/memory-budget.ts';
+import { BrokerMeters } from './monitoring/broker-meters.ts';
+import { PartitionMeters } from './monitoring/partition-meters.ts';
+import { RefusalLog } from './monitoring/refusal-log.ts';
+import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './offsets/end-offsets.ts';
+import { Departures } from './peers/departures.ts';
+import { PeerChannels } from './peers/peer-channels.ts';
+import { Peers, replicaSnapshotPeerMethods } from './peers/peer-services.ts';
+import { Produce } from './produce/produce.ts';
+import { ProducerIds } from './produce/producer-ids.ts';
 import { Queues } from './queues/queues.ts';
-import { RefusalLog } from './refusal-log.ts';
+import { UncleanElections } from './replicas/unclean-elections.ts';
 import { Schedules } from './schedules/schedules.ts';
 import { ShareGroups } from './share/share-groups.ts';
 import { ShareSessions } from './share/share-sessions.ts';
-import { TopicPurges } from './topic-purges.ts';
+import { TopicPurges } from './topics/topic-purges.ts';
 import { Transactions } from './transactions/transactions.ts';
-import { UncleanElections } from './unclean-elections.ts';
 
 /** What the server gives to its broker. */
-export interface BrokerParts extends Pick<TierParts, 'tierConfig' | 'remoteStore'> {
+export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -117,7 +117,7 @@ interface Life {
  * The long-lived objects of a broker. `Broker` starts and stops them, and the use cases work with
  * them.
  */
-export interface BrokerServices extends BrokerParts, BrokerSettings {
+export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly access: AccessControl;
   readonly logins: Logins;
   readonly replicas: ReplicaManager;
@@ -145,30 +145,30 @@ export interface BrokerServices extends BrokerParts, BrokerSettings {
   readonly partitionMeters: PartitionMeters;
   readonly keyWaits: KeyWaits;
   readonly recordCache: RecordCache;
-  readonly announcingReads: Lanes;
+  readonly announcingReads: Semaphore;
   readonly refusals: RefusalLog;
 }
 
 export function makeServices(
   settings: BrokerSettings,
-  given: BrokerParts,
+  given: BrokerDeps,
   life: Life,
 ): BrokerServices {
-  const parts = { ...given, peerChannels: new PeerChannels(given.connect) };
+  const deps = { ...given, peerChannels: new PeerChannels(given.connect) };
   const { config, nodeId, topicDefaults } = settings;
-  const { clock, controller, metadata, metrics, sessionTimeoutMs, connect } = parts;
+  const { clock, controller, metadata, metrics, sessionTimeoutMs, connect } = deps;
   const { replicaLagMaxMs: lagMaxMs, copyBytesPerSecond } = config;
   const servesNearby = config.replicaSelector !== 'leader';
-  const logEnds = async (id: NodeId, questions: readonly LogEndQuestion[]) =>
-    id === nodeId ? replicas.logEnds(questions) : await askLogEnds(connect, id, questions);
+  const logEnds = async (id: NodeId, requests: readonly LogEndRequest[]) =>
+    id === nodeId ? replicas.logEnds(requests) : await askLogEnds(connect, id, requests);
   const catchUp = async (signal: AbortSignal): Promise<void> =>
     await metadata.reached(await controller.currentPosition(signal), signal);
   // The first to follow the metadata, so that a revocation holds before anything else of its entry.
-  const access = new AccessControl(parts.accessConfig, { ...parts, catchUp });
+  const access = new AccessControl(deps.accessConfig, { ...deps, catchUp });
   const replicas: ReplicaManager = new ReplicaManager(
     { nodeId, topicDefaults, lagMaxMs, copyBytesPerSecond, servesNearby, sessionTimeoutMs },
     {
-      ...parts,
+      ...deps,
       logEnds,
       controller: {
         changeIsr: (changes) =>
@@ -176,8 +176,10 @@ export function makeServices(
       },
       handOver: (handOvers) => controller.handOver(nodeId, handOvers),
       catchUp,
-      seedsOf: (leader) =>
-        new Peers(seedPeerMethods, replicas.seeds, { ...parts, nodeId }).at(leader),
+      replicaSnapshotsOf: (leader) =>
+        new Peers(replicaSnapshotPeerMethods, replicas.replicaSnapshots, { ...deps, nodeId }).at(
+          leader,
+        ),
       controllerHeardMs: life.controllerHeardMs,
       onLeaderEpoch: () => dependants.leadershipBegan(),
     },
@@ -185,26 +187,26 @@ export function makeServices(
   const image = () => replicas.image;
   const lookup: PartitionLookup = (claim) => replicas.find(claim);
   const byPartition = new PartitionMeters(metrics, config.meteredPartitionsMax, () =>
-    parts.logs.liveLogs(),
+    deps.logs.liveLogs(),
   );
   const meters = new BrokerMeters(metrics, clock, byPartition);
   const memory = new MemoryBudget(config.requestMemoryBytes);
-  const groups = new GroupCoordinator(parts.groupConfig, {
-    ...parts,
+  const groups = new GroupCoordinator(deps.groupConfig, {
+    ...deps,
     access,
     meters: new GroupMeters(metrics),
     image,
     endOffsets: (partitions) =>
       clusterEndOffsets(
         { nodeId, image: image(), offsetRanges: (led) => offsetRangesOf(replicas, led) },
-        parts.peerChannels,
+        deps.peerChannels,
         partitions,
       ),
     partition: (index) => replicas.partition(GROUPS_TOPIC, index),
   });
   const partitionCount = (topic: string): number => topicByName(image(), topic)!.partitions.length;
   const producerIds = new ProducerIds((count) => controller.allocateProducerIds(count));
-  const commitHold = new CommitHold(parts.timers);
+  const commitHold = new CommitHold(deps.timers);
   readGauge(
     metrics,
     'varve_backup_last_timestamp_seconds',
@@ -212,7 +214,7 @@ export function makeServices(
     () => (metadata.image.backupMs ?? 0) / 1000,
   );
   const transactions: Transactions = new Transactions({
-    ...parts,
+    ...deps,
     ...settings,
     commitHold,
     replicas,
@@ -221,7 +223,7 @@ export function makeServices(
     producerIds,
     catchUp,
   });
-  const cuts = new Cuts({ ...parts, nodeId, replicas, commitHold, transactions });
+  const cuts = new Cuts({ ...deps, nodeId, replicas, commitHold, transactions });
   readGauge(
     metrics,
     'varve_backup_last_hold_seconds',
@@ -240,30 +242,30 @@ export function makeServices(
     checkRedriven: (records) => redriveFence.refusal(replicas.image, records, 'client'),
   });
   const erasures: Erasures = new Erasures({
-    ...parts,
+    ...deps,
     nodeId,
     replicas,
     checkErased: (request) => deadLetterEraser.checkErased(request),
   });
   const deadLetterEraser = new DeadLetterEraser({
-    ...parts,
+    ...deps,
     ...settings,
     replicas,
     erasures,
     redriveFence,
   });
   const snapshotEraser = new SnapshotEraser({
-    ...parts,
+    ...deps,
     ...settings,
     replicas,
     erasures,
     memory,
     partitionMeters: byPartition,
   });
-  const queues: Queues = new Queues({ ...parts, nodeId, replicas, produce, erasures });
-  const deadLetters = new DeadLetters({ ...parts, nodeId, replicas, lookup, redriveFence });
+  const queues: Queues = new Queues({ ...deps, nodeId, replicas, produce, erasures });
+  const deadLetters = new DeadLetters({ ...deps, nodeId, replicas, lookup, redriveFence });
   const schedules: Schedules = new Schedules({
-    ...parts,
+    ...deps,
     ...settings,
     commitHold,
     replicas,
@@ -273,14 +275,14 @@ export function makeServices(
   });
   const isActive = () => metadata.leaderId === nodeId;
   const tiers = new Tiers({
-    ...parts,
+    ...deps,
     replicas,
     changeTiers: (request) => controller.changeTiers(request),
     catchUp: () => catchUp(life.ending),
     isController: isActive,
     retainedFrom: (partition) => dependants.retainedFrom(partition),
   });
-  parts.logs.remote = tiers.remoteLogs;
+  deps.logs.remote = tiers.remoteLogs;
   const dependants: Dependants = new Dependants(
     [
       groups,
@@ -292,13 +294,13 @@ export function makeServices(
       transactions,
       remoteObjects(tiers),
     ],
-    parts,
+    deps,
   );
   return {
-    ...parts,
+    ...deps,
     ...settings,
     access,
-    logins: new Logins(parts.loginConfig, { ...parts, access, image: () => metadata.image }),
+    logins: new Logins(deps.loginConfig, { ...deps, access, image: () => metadata.image }),
     replicas,
     lookup,
     groups,
@@ -314,22 +316,22 @@ export function makeServices(
     dependants,
     commitHold,
     cuts,
-    shareGroups: new ShareGroups({ ...parts, nodeId, groups, queues, image }),
-    shareSessions: new ShareSessions({ ...parts, replicas, queues }),
+    shareGroups: new ShareGroups({ ...deps, nodeId, groups, queues, image }),
+    shareSessions: new ShareSessions({ ...deps, replicas, queues }),
     partitionMeters: byPartition,
-    keyWaits: new KeyWaits({ ...parts, replicas }),
+    keyWaits: new KeyWaits({ ...deps, replicas }),
     recordCache: new RecordCache(),
-    announcingReads: new Lanes(ANNOUNCING_READS),
+    announcingReads: new Semaphore(ANNOUNCING_READS),
     producerIds,
-    uncleanElections: new UncleanElections({ ...parts, image, isActive, logEnds }),
+    uncleanElections: new UncleanElections({ ...deps, image, isActive, logEnds }),
     topicPurges: new TopicPurges({
-      ...parts,
+      ...deps,
       dependants,
       partitionsMax: config.deletedPartitionsMax,
       image,
       isActive,
     }),
     departures: new Departures(clock),
-    refusals: new RefusalLog(clock, parts.logger),
+    refusals: new RefusalLog(clock, deps.logger),
   };
 }

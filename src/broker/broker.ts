@@ -7,7 +7,7 @@ import { type BrokerEpoch, NO_BROKER_EPOCH, type NodeId, type Offset } from '../
 import { type BrokerApi, brokerApi } from './broker-api.ts';
 import { BrokerLifecycle } from './broker-lifecycle.ts';
 import {
-  type BrokerParts,
+  type BrokerDeps,
   type BrokerServices,
   type BrokerSettings,
   makeServices,
@@ -36,8 +36,8 @@ export class Broker {
   #hasLeftService = false;
   #controllerHeardMs = Number.POSITIVE_INFINITY;
 
-  constructor(settings: BrokerSettings, parts: BrokerParts) {
-    this.services = makeServices(settings, parts, {
+  constructor(settings: BrokerSettings, deps: BrokerDeps) {
+    this.services = makeServices(settings, deps, {
       ending: this.#ending.signal,
       brokerEpoch: () => this.#brokerEpoch,
       controllerHeardMs: () => this.#controllerHeardMs,
@@ -136,7 +136,7 @@ export class Broker {
       logger,
       heartbeat: async (beat) => {
         const stopProbing = this.#keepProbing();
-        const answer = await controller
+        const response = await controller
           .heartbeat({
             ...beat,
             lastEventId: events.lastId,
@@ -144,9 +144,9 @@ export class Broker {
             disk: this.#probeDisk(),
           })
           .finally(stopProbing);
-        if (answer.news !== undefined) events.copy(answer.news.events);
+        if (response.news !== undefined) events.copy(response.news.events);
         this.#controllerHeardMs = this.services.clock.monotonicMs();
-        return answer;
+        return response;
       },
       position: () => metadata.image.position,
       wantsFence: () => this.services.logs.isStalled && this.services.replicas.canBeTakenOver,

@@ -3,7 +3,7 @@ import type { Client, ConnectOptions } from '../client/main.ts';
 import type { Http } from '../env/http-request.ts';
 import type { Env } from '../env/ports.ts';
 import type { RunningServer, StartServerOptions } from '../server/main.ts';
-import type { Output } from './output.ts';
+import type { Output } from './output/output.ts';
 
 /** A command's view of its process and the program. Tests supply their own. */
 export interface CommandContext {

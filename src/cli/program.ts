@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { SERVER_VERSION } from '../server/version.ts';
+import { completionScript } from './arguments/completion.ts';
 import type { CommandContext } from './command-context.ts';
 import { addAcl } from './commands/acl.ts';
 import { addBackup } from './commands/backup.ts';
@@ -26,7 +27,6 @@ import { addTier } from './commands/tier.ts';
 import { addTopic } from './commands/topic.ts';
 import { addTransaction } from './commands/transaction.ts';
 import { addUser } from './commands/user.ts';
-import { completionScript } from './completion.ts';
 import { exitCodeHelp } from './exit-code.ts';
 
 /** The tree of all commands. The help and the completion are generated from it. */

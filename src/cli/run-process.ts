@@ -1,9 +1,9 @@
 import { isatty } from 'node:tty';
 import { nodeEnv } from '../env/node-env.ts';
 import type { CommandContext } from './command-context.ts';
-import { tuneHeap } from './heap-tuning.ts';
-import { watchHangups, watchInterrupts, watchParent } from './interrupts.ts';
-import { Output } from './output.ts';
+import { Output } from './output/output.ts';
+import { tuneHeap } from './process/heap-tuning.ts';
+import { watchHangups, watchInterrupts, watchParent } from './process/interrupts.ts';
 import { runCommandLine } from './run.ts';
 
 /** Runs the command line of this process; its exit code is set when the promise resolves. */
@@ -37,7 +37,7 @@ export async function runProcess(): Promise<void> {
       return await startServer(options);
     },
     spawnNode: async (args, logFile) => {
-      const { spawnNode } = await import('./spawn-node.ts');
+      const { spawnNode } = await import('./process/spawn-node.ts');
       return spawnNode(args, logFile);
     },
   };

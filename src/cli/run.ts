@@ -4,7 +4,7 @@ import { errorText } from '../client/error-text.ts';
 import { printable } from '../model/printable.ts';
 import type { CommandContext } from './command-context.ts';
 import { ExitCode, exitCodeOf, Interrupted } from './exit-code.ts';
-import { OutputClosedError } from './output.ts';
+import { OutputClosedError } from './output/output.ts';
 import { buildProgram } from './program.ts';
 
 /** Runs one command line (without node and script) and returns the exit code; never fails. */
@@ -22,7 +22,7 @@ export async function runCommandLine(
 
 function reportError(error: unknown, { errors, variables }: CommandContext): number {
   // Commander has printed its message already. Help and version are no errors.
-  if (error instanceof CommanderError) return isAnswer(error) ? ExitCode.ok : ExitCode.usage;
+  if (error instanceof CommanderError) return isResponse(error) ? ExitCode.ok : ExitCode.usage;
   if (error instanceof OutputClosedError) return ExitCode.ok;
   if (error instanceof Interrupted) return error.exitCode;
   errors.tell(`varve: ${oneLine(errorText(error))}\n`);
@@ -31,6 +31,6 @@ function reportError(error: unknown, { errors, variables }: CommandContext): num
 }
 
 /** `--help` and `--version`; help that is shown for want of a command is a mistake, and code 1. */
-const isAnswer = ({ exitCode }: CommanderError): boolean => exitCode === 0;
+const isResponse = ({ exitCode }: CommanderError): boolean => exitCode === 0;
 
 const oneLine = (text: string): string => printable(text.replace(/\s*\n\s*/g, ' ').trim());

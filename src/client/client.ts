@@ -31,26 +31,26 @@ import type { HostNode } from './cluster/broker-routes.ts';
 import { withLogin } from './cluster/client-login.ts';
 import { ClusterMetadata } from './cluster/cluster-metadata.ts';
 import { LeaderCalls } from './cluster/leader-calls.ts';
-import { Consumer, type ConsumerParts } from './consumer/consumer.ts';
+import { Consumer, type ConsumerDeps } from './consumer/consumer.ts';
 import { OffsetLookup } from './consumer/offset-lookup.ts';
 import { Pacer } from './consumer/pacer.ts';
 import { argumentError, closedError } from './errors.ts';
 import { Election } from './group/election.ts';
 import { GroupConsumer } from './group/group-consumer.ts';
-import type { GroupParts } from './group/group-start.ts';
+import type { GroupDeps } from './group/group-start.ts';
 import { EventStore } from './keys/event-store.ts';
 import { findByKey, findNames } from './keys/find-by-key.ts';
 import { KeyClient } from './keys/key-client.ts';
 import { KeyedTopic, type KeyIndex } from './keys/keyed-topic.ts';
 import { Table } from './keys/table.ts';
 import { milliseconds, onlyKnown, UnknownOptions } from './options.ts';
-import type { ProducerParts } from './producer/outbox.ts';
+import type { ProducerDeps } from './producer/outbox.ts';
 import { Producer } from './producer/producer.ts';
 import type { ProducerLimits } from './producer/producer-options.ts';
 import { Queue } from './queue/queue.ts';
 import { type AnyDatabaseOptions, DatabaseProjection } from './replay/database-projection.ts';
-import { Projection, type ProjectionParts } from './replay/projection.ts';
-import { Replay, type ReplayParts } from './replay/replay.ts';
+import { Projection, type ProjectionDeps } from './replay/projection.ts';
+import { Replay, type ReplayDeps } from './replay/replay.ts';
 import { Requester } from './request/requester.ts';
 import { RunningPipeline } from './transaction/pipeline.ts';
 import type { AnyPipelineOptions } from './transaction/pipeline-options.ts';
@@ -77,10 +77,10 @@ interface Closable {
 /** The connections of a client, for the parts of this package that have calls of their own. */
 export let channelsOf: (client: api.Client) => BrokerChannels;
 
-export type ClientParts = GroupParts & { readonly keys: KeyClient };
+export type ClientDeps = GroupDeps & { readonly keys: KeyClient };
 
 /** For a node that drives members, readers and appends itself. It must close those that it makes. */
-export let partsOf: (client: api.Client) => ClientParts;
+export let partsOf: (client: api.Client) => ClientDeps;
 
 class Client implements api.Client {
   readonly #env: ClientEnv;
@@ -103,7 +103,7 @@ class Client implements api.Client {
     partsOf = (given) => {
       const client = given as Client;
       return {
-        ...client.#consumerParts(() => {}),
+        ...client.#consumerDeps(() => {}),
         admin: client.#admin,
         keys: client.#keyClient(),
       };
@@ -114,26 +114,26 @@ class Client implements api.Client {
   constructor(
     limits: ProducerLimits,
     env: ClientEnv,
-    parts: { channels: BrokerChannels; metadata: ClusterMetadata; logger: Logger },
+    deps: { channels: BrokerChannels; metadata: ClusterMetadata; logger: Logger },
   ) {
     this.#limits = limits;
     this.#env = env;
-    this.#channels = parts.channels;
-    this.#metadata = parts.metadata;
-    this.#logger = parts.logger;
+    this.#channels = deps.channels;
+    this.#metadata = deps.metadata;
+    this.#logger = deps.logger;
     this.#pacer = new Pacer(env);
-    this.#unknown = new UnknownOptions(parts.logger);
-    this.#leaders = new LeaderCalls(env, parts.channels, parts.metadata);
+    this.#unknown = new UnknownOptions(deps.logger);
+    this.#leaders = new LeaderCalls(env, deps.channels, deps.metadata);
     this.#admin = createAdmin(
       new AdminCalls(
         limits.requestTimeoutMs,
         env,
-        parts.channels,
+        deps.channels,
         this.#leaders,
         this.#unknown,
-        parts.logger,
+        deps.logger,
       ),
-      new QueueAdmin(limits.requestTimeoutMs, env, parts.channels, this, parts.logger),
+      new QueueAdmin(limits.requestTimeoutMs, env, deps.channels, this, deps.logger),
     );
   }
 
@@ -148,8 +148,8 @@ class Client implements api.Client {
   ): Producer<K, V> | TransactionalProducer<K, V> {
     return this.#track<Producer<K, V> | TransactionalProducer<K, V>>((onClosed) =>
       isTransactional(options)
-        ? new TransactionalProducer(options, this.#env, this.#producerParts(onClosed))
-        : new Producer(options, this.#env, this.#producerParts(onClosed)),
+        ? new TransactionalProducer(options, this.#env, this.#producerDeps(onClosed))
+        : new Producer(options, this.#env, this.#producerDeps(onClosed)),
     );
   }
 
@@ -167,14 +167,14 @@ class Client implements api.Client {
     >,
   ): Pipeline {
     return this.#track((onClosed) => {
-      const parts = {
-        ...this.#consumerParts(onClosed),
+      const deps = {
+        ...this.#consumerDeps(onClosed),
         admin: this.#admin,
         limits: this.#limits,
         logger: this.#logger.child({ component: 'pipeline' }),
       };
       const any = handler as PipelineHandler<AnyRecord, unknown, unknown>;
-      return new RunningPipeline(options as AnyPipelineOptions, any, this.#env, parts);
+      return new RunningPipeline(options as AnyPipelineOptions, any, this.#env, deps);
     }).handle;
   }
 
@@ -205,10 +205,10 @@ class Client implements api.Client {
     options: ConsumerOptions<K, V> | GroupConsumerOptions<K, V>,
   ): Consumer<K, V> | GroupConsumer<K, V> {
     return this.#track<Consumer<K, V> | GroupConsumer<K, V>>((onClosed) => {
-      const parts = this.#consumerParts(onClosed);
+      const deps = this.#consumerDeps(onClosed);
       return 'group' in options
-        ? new GroupConsumer(options, this.#env, { ...parts, admin: this.#admin })
-        : new Consumer(options, this.#env, parts);
+        ? new GroupConsumer(options, this.#env, { ...deps, admin: this.#admin })
+        : new Consumer(options, this.#env, deps);
     });
   }
 
@@ -220,7 +220,7 @@ class Client implements api.Client {
     return this.#track(
       (onClosed) =>
         new Requester(queue, options, this.#env, {
-          ...this.#consumerParts(onClosed),
+          ...this.#consumerDeps(onClosed),
           logger: this.#logger.child({ component: 'requester', queue }),
           admin: this.#admin,
           limits: this.#limits,
@@ -271,7 +271,7 @@ class Client implements api.Client {
         'a projection has no `from`; it reads all records, or goes on from its `store`',
       );
     const any = options as ProjectionOptions<State, Serialization, Serialization>;
-    return this.#track((onClosed) => new Projection(any, this.#projectionParts(topic, onClosed)));
+    return this.#track((onClosed) => new Projection(any, this.#projectionDeps(topic, onClosed)));
   }
 
   databaseProjection<Tx, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
@@ -280,11 +280,11 @@ class Client implements api.Client {
   ): DatabaseProjection {
     const any = options as AnyDatabaseOptions;
     return this.#track(
-      (onClosed) => new DatabaseProjection(any, this.#projectionParts(topic, onClosed)),
+      (onClosed) => new DatabaseProjection(any, this.#projectionDeps(topic, onClosed)),
     );
   }
 
-  #projectionParts(topic: string | readonly string[], onClosed: () => void): ProjectionParts {
+  #projectionDeps(topic: string | readonly string[], onClosed: () => void): ProjectionDeps {
     const logger = this.#logger.child({ component: 'projection', topic: `${topic}` });
     return {
       topics: [topic].flat(),
@@ -359,7 +359,7 @@ class Client implements api.Client {
   #replay(
     topic: string | readonly string[],
     options: ReplayOptions<Serialization, Serialization>,
-    hooks: Pick<ReplayParts<unknown, unknown>, 'needsTombstones' | 'onWaiting'>,
+    hooks: Pick<ReplayDeps<unknown, unknown>, 'needsTombstones' | 'onWaiting'>,
   ): Replay<unknown, unknown> {
     if ('topics' in options)
       this.#unknown.tell('a replay has no `topics`; name them in its first argument');
@@ -376,13 +376,13 @@ class Client implements api.Client {
           };
           return new Consumer(consuming, this.#env, {
             ...events,
-            ...this.#consumerParts(onClosed),
+            ...this.#consumerDeps(onClosed),
           });
         }),
     });
   }
 
-  #producerParts(onClosed: () => void): ProducerParts {
+  #producerDeps(onClosed: () => void): ProducerDeps {
     return {
       channels: this.#channels,
       metadata: this.#metadata,
@@ -393,7 +393,7 @@ class Client implements api.Client {
     };
   }
 
-  #consumerParts(onClosed: () => void): ConsumerParts {
+  #consumerDeps(onClosed: () => void): ConsumerDeps {
     return {
       channels: this.#channels,
       metadata: this.#metadata,

@@ -21,7 +21,7 @@ export function every(
   newest.set(timers, byKind);
   const kind = `${ms} ${keepsProcess}`;
   const known = byKind.get(kind);
-  const shared = known?.hasRoom ? known : new SharedTimer(timers, ms, keepsProcess);
+  const shared = known?.hasCapacity ? known : new SharedTimer(timers, ms, keepsProcess);
   byKind.set(kind, shared);
   const entry = { tick };
   shared.entries.add(entry);
@@ -48,7 +48,7 @@ class SharedTimer {
     wait();
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.entries.size < MAX_CALLS_OF_TIMER;
   }
 

@@ -1,4 +1,4 @@
-import type { OldestTransaction, TransactionSurvey } from '../client/admin/transaction-survey.ts';
+import type { OldestTransaction, TransactionScan } from '../client/admin/transaction-scan.ts';
 import type {
   AccessExplanation,
   AccessMode,
@@ -63,13 +63,13 @@ export interface UserApi {
   queue(input: { queue: string }): QueueView;
   jobs(input: { queue: string; state: JobState; cursor?: string | undefined }): Paged<JobRow>;
   job(input: { queue: string; id: string }): Message;
-  deadLetters(input: { queue: string; cursor?: string | undefined }): Paged<LetterRow>;
+  deadLetters(input: { queue: string; cursor?: string | undefined }): Paged<DeadLetterRow>;
   workers(input: { queue: string }): Some<QueueWorker>;
   transactions(input: Nothing): TransactionsView;
   users(input: { part?: string | undefined }): Some<UserDescription>;
   acls(input: AclQuery): Some<Acl>;
   quotas(input: { part?: string | undefined }): Some<Quota>;
-  explain(input: Question): AccessExplanation;
+  explain(input: Request): AccessExplanation;
   preview(input: { change: ChangeName; input: unknown }): Preview & { token: string };
   confirm(input: { token: string }): { done: string };
 }
@@ -128,7 +128,7 @@ export interface AclQuery {
   readonly name?: string | undefined;
 }
 
-export interface Question {
+export interface Request {
   /** By default the visitor. */
   readonly user?: string | undefined;
   readonly host?: string | undefined;
@@ -314,7 +314,7 @@ export interface JobRow extends Omit<UnfinishedJob, 'key' | 'value' | 'headers'>
   readonly value: Payload | null;
 }
 
-export interface LetterRow extends DeadLetter {
+export interface DeadLetterRow extends DeadLetter {
   /** Null before the upgrade. */
   readonly id: string | null;
   /** In the topic of the dead letters. */
@@ -324,7 +324,7 @@ export interface LetterRow extends DeadLetter {
   readonly value: Payload | null;
 }
 
-export interface TransactionsView extends Pick<TransactionSurvey, 'coordinated' | 'stray'> {
+export interface TransactionsView extends Pick<TransactionScan, 'coordinated' | 'stray'> {
   readonly oldest: OldestTransaction | null;
   readonly warnings: readonly string[];
 }
@@ -409,7 +409,7 @@ export type ScheduleChange = 'cancelSchedule';
 export type GroupChange = 'resetOffsets' | 'deleteOffsets' | 'deleteGroup';
 export type QueueChange = 'pauseQueue' | 'resumeQueue' | 'alterQueue';
 export type JobChange = 'retryJob' | 'retryAllJobs' | 'dropJob';
-export type LetterChange = 'redrive' | 'redriveChosen' | 'discardChosen' | 'discardAll';
+export type DeadLetterChange = 'redrive' | 'redriveChosen' | 'discardChosen' | 'discardAll';
 export type TransactionChange = 'abortTransaction' | 'abortHangingTransaction';
 export type ClusterChange =
   | 'reassign'
@@ -438,7 +438,7 @@ export type ChangeName =
   | GroupChange
   | QueueChange
   | JobChange
-  | LetterChange
+  | DeadLetterChange
   | TransactionChange
   | ClusterChange
   | RebalanceChange

@@ -1,13 +1,13 @@
 import type { ObjectEntries } from 'valibot';
 import { type Fields, parse } from './inputs.ts';
 
-export type Call<Answer, Context> = (input: unknown, context: Context) => Promise<Answer>;
+export type Call<Response, Context> = (input: unknown, context: Context) => Promise<Response>;
 
 /** A call that begins only if its input has exactly these fields. */
 export const call =
-  <Entries extends ObjectEntries, Answer, Context>(
+  <Entries extends ObjectEntries, Response, Context>(
     entries: Entries,
-    answer: (input: Fields<Entries>, context: Context) => Promise<Answer>,
-  ): Call<Answer, Context> =>
+    respond: (input: Fields<Entries>, context: Context) => Promise<Response>,
+  ): Call<Response, Context> =>
   async (input, context) =>
-    answer(parse(entries, input), context);
+    respond(parse(entries, input), context);

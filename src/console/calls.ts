@@ -9,9 +9,9 @@ import { type Call, call } from './call.ts';
 import { accessChanges } from './changes/access-changes.ts';
 import { type Change, requireController, succeeded } from './changes/change.ts';
 import { clusterChanges } from './changes/cluster-changes.ts';
+import { deadLetterChanges } from './changes/dead-letter-changes.ts';
 import { groupChanges } from './changes/group-changes.ts';
 import { jobChanges } from './changes/job-changes.ts';
-import { letterChanges } from './changes/letter-changes.ts';
 import { queueChanges } from './changes/queue-changes.ts';
 import { rebalanceChanges } from './changes/rebalance-changes.ts';
 import { scheduleChanges } from './changes/schedule-changes.ts';
@@ -38,7 +38,7 @@ import { exportMessages, readMessage, readMessages } from './records/messages.ts
 import { messageOf, WHOLE } from './records/record-view.ts';
 import { Refusal } from './refusal.ts';
 import { brokerView, clusterView, contactView } from './views/cluster-views.ts';
-import { findJob, jobsView, lettersView, queuesView, queueView } from './views/queue-views.ts';
+import { deadLettersView, findJob, jobsView, queuesView, queueView } from './views/queue-views.ts';
 import { schedulesView } from './views/schedules-view.ts';
 import { groupsView, groupView, topicsView, topicView, transactionsView } from './views/views.ts';
 
@@ -71,7 +71,7 @@ export const changes: Readonly<Record<ChangeName, Change>> = {
   ...groupChanges,
   ...queueChanges,
   ...jobChanges,
-  ...letterChanges,
+  ...deadLetterChanges,
   ...transactionChanges,
   ...clusterChanges,
   ...rebalanceChanges,
@@ -138,7 +138,11 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
   deadLetters: call(
     { queue, cursor: v.optional(text(1, 65_536)) },
     ({ queue, cursor }, { session, env, signal }) =>
-      lettersView(queue, cursor, { client: session.clientFor('deadLetters', queue), env, signal }),
+      deadLettersView(queue, cursor, {
+        client: session.clientFor('deadLetters', queue),
+        env,
+        signal,
+      }),
   ),
 
   workers: call({ queue }, async ({ queue }, { session }) =>
@@ -219,8 +223,8 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
     ({ resource, name, ...who }, { session }) => {
       if (name === undefined && resource !== 'cluster') throw new Refusal(400, 'name is missing');
       const field = resource === 'transactional-id' ? 'transactionalId' : resource;
-      const question = { ...who, [field]: resource === 'cluster' || name };
-      return session.adminFor('explain', who.user ?? '').explainAccess(question);
+      const request = { ...who, [field]: resource === 'cluster' || name };
+      return session.adminFor('explain', who.user ?? '').explainAccess(request);
     },
   ),
 

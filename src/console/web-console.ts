@@ -6,12 +6,12 @@ import { ApiError } from '../model/errors.ts';
 import type { LoginApi, NodeView, UserApi } from './api.ts';
 import { calls } from './calls.ts';
 import type { ConsoleConfig } from './console-config.ts';
-import type { HttpAnswer, Route } from './http-answer.ts';
+import type { HttpResponse, Route } from './http-response.ts';
 import { Gate, type Visit } from './login/gate.ts';
 import { checkHost, checkOrigin, SECURITY_HEADERS } from './login/guard.ts';
 import { loginCalls } from './login/login-calls.ts';
-import { Oidc, type OidcParts } from './login/oidc.ts';
-import { type SessionParts, Sessions } from './login/sessions.ts';
+import { Oidc, type OidcDeps } from './login/oidc.ts';
+import { type SessionDeps, Sessions } from './login/sessions.ts';
 import { type PageFiles, pageFiles } from './page-files.ts';
 import { isDenial, Refusal } from './refusal.ts';
 import { Semaphore } from './semaphore.ts';
@@ -24,12 +24,12 @@ const CALL_MS = 25_000;
 const READS = /messages?$|^jobs?$|^deadLetters$/i;
 
 /** What the console needs from its node. */
-export type ConsoleParts = SessionParts & OidcParts & { readonly node: NodeView };
+export type ConsoleDeps = SessionDeps & OidcDeps & { readonly node: NodeView };
 
 /** Answers the requests of browsers: the files of the page, and its calls. */
 export class WebConsole {
   readonly #config: ConsoleConfig;
-  readonly #parts: ConsoleParts;
+  readonly #deps: ConsoleDeps;
   readonly #gate: Gate;
   readonly #oidc: Oidc | undefined;
   readonly #sessions: Sessions;
@@ -42,21 +42,21 @@ export class WebConsole {
   readonly #logins = new Semaphore(32, 4);
   #files: Promise<PageFiles> | undefined;
 
-  constructor(config: ConsoleConfig, parts: ConsoleParts) {
+  constructor(config: ConsoleConfig, deps: ConsoleDeps) {
     this.#config = config;
-    this.#parts = parts;
-    this.#gate = new Gate(config, parts);
-    this.#oidc = config.oidcIssuer === '' ? undefined : new Oidc(config, parts);
-    this.#sessions = new Sessions(config.sessionsMax, parts);
+    this.#deps = deps;
+    this.#gate = new Gate(config, deps);
+    this.#oidc = config.oidcIssuer === '' ? undefined : new Oidc(config, deps);
+    this.#sessions = new Sessions(config.sessionsMax, deps);
   }
 
   /** @param gone fires when the browser has gone away */
-  async answer(
+  async respond(
     request: IncomingMessage,
     path: string,
     route: Route,
     gone: AbortSignal,
-  ): Promise<HttpAnswer> {
+  ): Promise<HttpResponse> {
     const name = /^\/console\/api\/(.*)/.exec(path)?.[1];
     const methods = name === undefined ? ['GET', 'HEAD'] : ['POST'];
     const headers = { ...SECURITY_HEADERS, allow: methods.join(', ') };
@@ -68,10 +68,10 @@ export class WebConsole {
       if (name === undefined) return { status: 200, headers, ...(await this.#file(path, visit)) };
       checkOrigin(request.headers);
       const cookies: string[] = [];
-      const answer = Object.hasOwn(loginCalls, name)
+      const response = Object.hasOwn(loginCalls, name)
         ? await this.#loginCall(name as keyof LoginApi, request, visit, cookies)
         : await this.#call(name, request, visit, gone);
-      const body = JSON.stringify(answer);
+      const body = JSON.stringify(response);
       return { status: 200, headers: { ...headers, 'set-cookie': cookies }, type, body };
     } catch (error) {
       const { status, message } = refusalOf(error, gone);
@@ -84,7 +84,7 @@ export class WebConsole {
     return this.#sessions.close();
   }
 
-  async #file(path: string, visit: Visit): Promise<Pick<HttpAnswer, 'type' | 'body'>> {
+  async #file(path: string, visit: Visit): Promise<Pick<HttpResponse, 'type' | 'body'>> {
     // The first sample is taken while the browser loads the page. A call reports a failure.
     if (path === '/')
       (async () => this.#sessions.of(this.#gate.visitorOf(visit)))().catch(() => {});
@@ -107,8 +107,8 @@ export class WebConsole {
     try {
       return await loginCalls[name](input, {
         config: this.#config,
-        node: this.#parts.node,
-        access: this.#parts.access(),
+        node: this.#deps.node,
+        access: this.#deps.access(),
         gate: this.#gate,
         oidc: this.#oidc,
         sessions: this.#sessions,
@@ -131,7 +131,7 @@ export class WebConsole {
     const slots = READS.test(name) ? this.#reads : this.#calls;
     const free = slots.take(id === '' ? undefined : login.principal);
     const late = new AbortController();
-    const timer = this.#parts.env.timers.after(CALL_MS, () => {
+    const timer = this.#deps.env.timers.after(CALL_MS, () => {
       const doubt = name === 'confirm' ? '; the change may still be made' : '';
       late.abort(new Refusal(504, `the cluster did not answer in ${CALL_MS / 1000} s${doubt}`));
     });
@@ -153,7 +153,7 @@ export class WebConsole {
     const input = await readJson(request, BODY_BYTES_MAX);
     // The login may have ended while the body arrived.
     const visitor = this.#gate.visitorOf(visit);
-    const { node, env, logger, connect } = this.#parts;
+    const { node, env, logger, connect } = this.#deps;
     const who = { principal: visitor.login.principal, host: visitor.host };
     try {
       return await calls[name](input, {

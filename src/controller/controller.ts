@@ -12,13 +12,13 @@ import { fenceStep } from './brokers/fence-brokers.ts';
 import { FlapDamping } from './brokers/flap-damping.ts';
 import {
   type BrokerHeartbeat,
-  type HeartbeatAnswer,
+  type HeartbeatResponse,
   heartbeatStep,
   reasonOfHeartbeat,
   wantsToLeave,
 } from './brokers/heartbeat.ts';
 import type { BrokerRegistration } from './brokers/register-broker.ts';
-import { SessionKeeper, type SessionKeeperParts } from './brokers/session-keeper.ts';
+import { SessionKeeper, type SessionKeeperDeps } from './brokers/session-keeper.ts';
 import { ChangePlan, type DecisionContext } from './change-plan.ts';
 import { planConsequences } from './consequences.ts';
 import type { ControllerConfig } from './controller-config.ts';
@@ -119,7 +119,7 @@ export class Controller {
    * Starts to fence brokers that are silent for the session timeout, and to return partitions to
    * their preferred leaders. For clusters of several nodes.
    */
-  keepSessions(parts: Pick<SessionKeeperParts, 'clock' | 'timers' | 'patience' | 'self'>): void {
+  keepSessions(deps: Pick<SessionKeeperDeps, 'clock' | 'timers' | 'patience' | 'self'>): void {
     const { replica } = this;
     const { sessionTimeoutMs } = this.#context.config;
     const why = (first: NodeId) => ({
@@ -128,19 +128,19 @@ export class Controller {
       outage: 'the process has not outlasted an outage of the controller',
     });
     const sessions: SessionKeeper = new SessionKeeper(sessionTimeoutMs, {
-      ...parts,
+      ...deps,
       image: () => replica.image,
       fence: (ids, cause) => this.fenceBrokers(ids, why(ids[0]!)[cause]),
     });
     this.#sessions = sessions;
     const { balanceIntervalMs } = this.#context.config;
     const damping = new FlapDamping(balanceIntervalMs);
-    replica.onImage((before, after) => damping.follow(before, after, parts.clock.monotonicMs()));
+    replica.onImage((before, after) => damping.follow(before, after, deps.clock.monotonicMs()));
     const mayLead = (node: NodeId): boolean =>
       !replica.image.degradedBrokers.has(node) &&
       !this.#withDamage.has(node) &&
-      damping.mayLead(node, parts.clock.monotonicMs());
-    const balancer = new LeaderBalancer(balanceIntervalMs, parts.timers, () =>
+      damping.mayLead(node, deps.clock.monotonicMs());
+    const balancer = new LeaderBalancer(balanceIntervalMs, deps.timers, () =>
       this.write(
         (image) => ({
           records: electPreferred(image, BALANCED_AT_A_TIME, mayLead),
@@ -201,14 +201,14 @@ export class Controller {
   }
 
   /** A broker that asks to leave service leaves many partitions in several steps. */
-  async answerHeartbeat(beat: BrokerHeartbeat): Promise<HeartbeatAnswer> {
+  async respondToHeartbeat(beat: BrokerHeartbeat): Promise<HeartbeatResponse> {
     if (beat.damaged.length > 0) this.#withDamage.add(beat.nodeId);
     else this.#withDamage.delete(beat.nodeId);
     const isResigning = wantsToLeave(beat);
     if (isResigning) this.#resigning.add(beat.nodeId);
     try {
       for (;;) {
-        const answer = await this.writeFor(
+        const result = await this.writeFor(
           beat.nodeId,
           (image) => {
             const step = heartbeatStep(image, beat, RESIGNED_AT_A_TIME);
@@ -220,7 +220,7 @@ export class Controller {
           (response) => response?.isFenced === false && !isResigning,
         );
         if (beat.disk !== undefined) this.#degraded?.reported(beat.nodeId, beat.disk);
-        if (answer !== null) return answer;
+        if (result !== null) return result;
       }
     } finally {
       if (isResigning) this.#resigning.delete(beat.nodeId);

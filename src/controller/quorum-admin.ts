@@ -1,6 +1,6 @@
 import { delay } from '../env/abortable.ts';
+import { SerialQueue } from '../env/concurrency.ts';
 import type { Timers } from '../env/ports.ts';
-import { SerialLane } from '../env/serial-lane.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { NodeId } from '../model/ids.ts';
 import type { MetadataQuorum } from '../quorum/metadata-quorum.ts';
@@ -39,7 +39,7 @@ const DESCRIBE_TRIES = 4;
  */
 export class QuorumAdmin implements QuorumApi {
   readonly #selfId: NodeId;
-  readonly #leaving = new Map<NodeId, SerialLane>();
+  readonly #leaving = new Map<NodeId, SerialQueue>();
   readonly #quorum: AdministeredQuorum;
   readonly #timers: Timers;
 
@@ -105,9 +105,9 @@ export class QuorumAdmin implements QuorumApi {
 
   /** Runs the steps that take a node out, one such job at a time. */
   whileLeaving(id: NodeId, steps: () => Promise<void>): Promise<void> {
-    const lane = this.#leaving.get(id) ?? new SerialLane();
-    this.#leaving.set(id, lane);
-    return lane.run(steps).finally(() => lane.isBusy || this.#leaving.delete(id));
+    const serialQueue = this.#leaving.get(id) ?? new SerialQueue();
+    this.#leaving.set(id, serialQueue);
+    return serialQueue.run(steps).finally(() => serialQueue.isBusy || this.#leaving.delete(id));
   }
 
   /** Resolves when the steps that have begun for this node have ended. */

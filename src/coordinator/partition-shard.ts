@@ -22,7 +22,7 @@ export interface PartitionShardSettings extends CoordinatorSettings {
   readonly commitTimeoutMs: number;
 }
 
-export interface PartitionShardParts {
+export interface PartitionShardDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Called once, when this broker no longer leads the partition. */
@@ -49,7 +49,7 @@ export class PartitionShard<State, Rec> {
   readonly #settings: PartitionShardSettings;
   readonly #partition: LedPartition;
   readonly #shard: PartitionedShard<State, Rec>;
-  readonly #parts: PartitionShardParts;
+  readonly #deps: PartitionShardDeps;
   readonly #safe = Promise.withResolvers<void>();
   readonly #listener: PartitionListener;
   /** Resolves when the shard works. Rejects if it never will. */
@@ -66,12 +66,12 @@ export class PartitionShard<State, Rec> {
     settings: PartitionShardSettings,
     partition: LedPartition,
     shard: PartitionedShard<State, Rec>,
-    parts: PartitionShardParts,
+    deps: PartitionShardDeps,
   ) {
     this.#settings = settings;
     this.#partition = partition;
     this.#shard = shard;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#listener = {
       appended: () => {},
       offsetsMoved: () => this.#offsetsMoved(),
@@ -101,7 +101,7 @@ export class PartitionShard<State, Rec> {
    * next one reads the log again.
    */
   get timers(): Timers {
-    const { timers } = this.#parts;
+    const { timers } = this.#deps;
     const contained = (work: () => void) => () => {
       try {
         work();
@@ -117,7 +117,7 @@ export class PartitionShard<State, Rec> {
 
   /** Reports an unexpected error, and ends the shard. */
   fail(error: unknown): void {
-    this.#parts.onFailed(error);
+    this.#deps.onFailed(error);
     this.end(Errors.UNKNOWN_SERVER_ERROR);
   }
 
@@ -129,7 +129,7 @@ export class PartitionShard<State, Rec> {
     this.#partition.unsubscribe(this.#listener);
     this.#safe.reject(ended(error));
     this.#runtime?.retire(error);
-    this.#parts.onEnded();
+    this.#deps.onEnded();
   }
 
   #offsetsMoved(): void {
@@ -163,12 +163,12 @@ export class PartitionShard<State, Rec> {
         read.release?.();
       }
       from = read.nextOffset;
-      await this.#parts.nextTurn();
+      await this.#deps.nextTurn();
       if (this.#endedBy !== null) throw ended(this.#endedBy);
     }
     this.#runtime = new CoordinatorRuntime(
       this.#settings,
-      new PartitionLog(this.#partition, this.#parts.clock),
+      new PartitionLog(this.#partition, this.#deps.clock),
       this.#shard,
       { position: end, state },
       (cause) => ended(cause as ProtocolError),
@@ -190,7 +190,7 @@ export class PartitionShard<State, Rec> {
         const detail = `the coordinator of ${partitionName(topicPartition)} is out of service: it cannot replay the record at offset ${offset} (${cause}); to go on without that record and all before it, delete the records of this partition before offset ${offset + 1} (kafka-delete-records, or deleteRecords of the admin client)`;
         this.#unreadable = { logStartOffset, detail };
         const error = new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, detail, { cause });
-        this.#parts.onFailed(error);
+        this.#deps.onFailed(error);
         throw error;
       }
     });
@@ -199,7 +199,7 @@ export class PartitionShard<State, Rec> {
 
   /** A write times out if it was appended before the last check and is still not committed. */
   #checkLater(): void {
-    this.#timeoutCheck = this.#parts.timers.after(this.#settings.commitTimeoutMs, () => {
+    this.#timeoutCheck = this.#deps.timers.after(this.#settings.commitTimeoutMs, () => {
       const late = new ApiError(
         Errors.REQUEST_TIMED_OUT,
         'the log of the coordinator has not been committed in time; it may be later',

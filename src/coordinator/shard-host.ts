@@ -6,7 +6,7 @@ import type { Background } from '../telemetry/background.ts';
 import type { CoordinatorRuntime } from './coordinator-runtime.ts';
 import type { KeyedBytes, LedPartition } from './partition-log.ts';
 import { type PartitionedShard, PartitionShard } from './partition-shard.ts';
-import { ShardTopic, type ShardTopicParts, type ShardTopicSettings } from './shard-topic.ts';
+import { ShardTopic, type ShardTopicDeps, type ShardTopicSettings } from './shard-topic.ts';
 
 /** Most requests to one shard that wait for a commit. */
 const MAX_WAITING = 100_000;
@@ -34,7 +34,7 @@ export interface ShardKind<State, Rec, Service extends ShardService> {
   open(runtime: CoordinatorRuntime<State, Rec, KeyedBytes>, timers: Timers, index: number): Service;
 }
 
-export interface ShardHostParts extends ShardTopicParts {
+export interface ShardHostDeps extends ShardTopicDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly background: Background;
@@ -55,21 +55,21 @@ interface Hosted<State, Rec, Service> {
  */
 export class ShardHost<State, Rec, Service extends ShardService> {
   readonly #kind: ShardKind<State, Rec, Service>;
-  readonly #parts: ShardHostParts;
+  readonly #deps: ShardHostDeps;
   readonly #topic: ShardTopic;
   readonly #hosted = new Map<number, Hosted<State, Rec, Service>>();
   #turns: Promise<void> = Promise.resolve();
   #isStopped = false;
 
-  constructor(kind: ShardKind<State, Rec, Service>, parts: ShardHostParts) {
+  constructor(kind: ShardKind<State, Rec, Service>, deps: ShardHostDeps) {
     this.#kind = kind;
-    this.#parts = parts;
-    this.#topic = new ShardTopic(kind.topic, parts);
+    this.#deps = deps;
+    this.#topic = new ShardTopic(kind.topic, deps);
   }
 
   /** Begins to load the partitions that this broker has come to lead. */
   follow(): void {
-    for (const index of this.#parts.topic()?.partitions.keys() ?? []) this.#host(index);
+    for (const index of this.#deps.topic()?.partitions.keys() ?? []) this.#host(index);
   }
 
   stop(): void {
@@ -122,7 +122,7 @@ export class ShardHost<State, Rec, Service extends ShardService> {
 
   /** Lets one shard continue its long-running work per turn of the event loop. */
   readonly nextTurn = (): Promise<void> => {
-    const { timers } = this.#parts;
+    const { timers } = this.#deps;
     this.#turns = this.#turns.then(() => nextTurn(timers));
     return this.#turns;
   };
@@ -132,10 +132,10 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     const known = this.#hosted.get(index);
     if (known !== undefined && !known.shard.isEnded) return known;
     this.#hosted.delete(index);
-    const partition = this.#parts.partition(index);
+    const partition = this.#deps.partition(index);
     if (partition?.isLed !== true || this.#isStopped) return undefined;
     const { commitTimeoutMs, topic } = this.#kind;
-    const { clock, timers, background } = this.#parts;
+    const { clock, timers, background } = this.#deps;
     const settings = { maxWaiting: MAX_WAITING, commitTimeoutMs };
     const shard = new PartitionShard(settings, partition, this.#kind.shard, {
       clock,
@@ -170,7 +170,7 @@ export class ShardHost<State, Rec, Service extends ShardService> {
 
   async #whenLoaded(loading: Promise<Service>): Promise<Service> {
     const late = Promise.withResolvers<never>();
-    const timer = this.#parts.timers.after(LOAD_MAX_WAIT_MS, () =>
+    const timer = this.#deps.timers.after(LOAD_MAX_WAIT_MS, () =>
       late.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS)),
     );
     try {

@@ -14,7 +14,7 @@ export interface ShardTopicSettings {
   readonly segmentBytes: number;
 }
 
-export interface ShardTopicParts {
+export interface ShardTopicDeps {
   /** The topic in the metadata of this broker. */
   topic():
     | {
@@ -44,12 +44,12 @@ export function partitionOfKey(key: string, partitionCount: number): number {
  */
 export class ShardTopic {
   readonly #settings: ShardTopicSettings;
-  readonly #parts: ShardTopicParts;
+  readonly #deps: ShardTopicDeps;
   #creating: Promise<void> | null = null;
 
-  constructor(settings: ShardTopicSettings, parts: ShardTopicParts) {
+  constructor(settings: ShardTopicSettings, deps: ShardTopicDeps) {
     this.#settings = settings;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -59,13 +59,13 @@ export class ShardTopic {
    */
   async coordinatorOf(key: string): Promise<NodeId> {
     const { name } = this.#settings;
-    if (this.#parts.topic() === undefined) {
+    if (this.#deps.topic() === undefined) {
       this.#creating ??= this.#create().finally(() => {
         this.#creating = null;
       });
       await this.#creating;
     }
-    const topic = this.#parts.topic();
+    const topic = this.#deps.topic();
     if (topic === undefined) {
       throw unavailable(`${name} was made a moment ago, and this broker has not heard of it yet`);
     }
@@ -78,7 +78,7 @@ export class ShardTopic {
   /** @throws ApiError NOT_COORDINATOR if the topic does not exist */
   partitionOf(key: string): number {
     const { name, keeps } = this.#settings;
-    const topic = this.#parts.topic();
+    const topic = this.#deps.topic();
     if (topic === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
     if (topic.configs.get('cleanup.policy') !== 'compact') {
       throw unavailable(
@@ -97,7 +97,7 @@ export class ShardTopic {
       'max.message.bytes': `${Math.min(MAX_ENTRY_BYTES, segmentBytes)}`,
     };
     const topic = { name, partitionCount, replicationFactor, configs };
-    const refusal = await this.#parts.createTopic(topic);
+    const refusal = await this.#deps.createTopic(topic);
     if (refusal === undefined || refusal.error === Errors.TOPIC_ALREADY_EXISTS) return;
     throw unavailable(`${name}: ${refusal.detail}`);
   }

@@ -15,14 +15,14 @@ export interface HttpRequest {
   readonly onData?: (() => void) | undefined;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
 }
 
 /** Makes one request, and follows no redirect. Rejects if no whole answer comes. */
-export type Http = (request: HttpRequest) => Promise<HttpAnswer>;
+export type Http = (request: HttpRequest) => Promise<HttpResponse>;
 
 const SILENCE_MS = 60_000;
 

@@ -223,8 +223,8 @@ class NodeFile implements File {
     let stalls = 0;
     while (done < length) {
       const count = await orInterrupted(
-        call<number>('read', this.path, (answer) =>
-          fs.read(this.#fd, bytes, done, length - done, position + done, answer),
+        call<number>('read', this.path, (respond) =>
+          fs.read(this.#fd, bytes, done, length - done, position + done, respond),
         ),
         INTERRUPTED,
       );
@@ -246,12 +246,16 @@ class NodeFile implements File {
  */
 function firstOf(buffers: readonly Uint8Array[], next: number, done: number): Uint8Array[] {
   const group: Uint8Array[] = [];
-  let room = MAX_BYTES;
-  for (let at = next; at < buffers.length && room > 0 && group.length < MAX_BUFFERS; at++) {
+  let remainingBytes = MAX_BYTES;
+  for (
+    let at = next;
+    at < buffers.length && remainingBytes > 0 && group.length < MAX_BUFFERS;
+    at++
+  ) {
     const from = at === next ? done : 0;
-    const piece = buffers[at]!.subarray(from, from + room);
+    const piece = buffers[at]!.subarray(from, from + remainingBytes);
     group.push(piece);
-    room -= piece.length;
+    remainingBytes -= piece.length;
   }
   return group;
 }
@@ -259,11 +263,11 @@ function firstOf(buffers: readonly Uint8Array[], next: number, done: number): Ui
 const INTERRUPTED = -1;
 
 /** EINTR and EAGAIN are no failures. They only mean "try again". */
-async function orInterrupted(attempt: Promise<number>, answer = 0): Promise<number> {
+async function orInterrupted(attempt: Promise<number>, response = 0): Promise<number> {
   try {
     return await attempt;
   } catch (error) {
-    if (isFileError(error, 'EINTR') || isFileError(error, 'EAGAIN')) return answer;
+    if (isFileError(error, 'EINTR') || isFileError(error, 'EAGAIN')) return response;
     throw error;
   }
 }

@@ -41,16 +41,16 @@ function onRemoved(event: string | symbol): void {
 export const uncaughtErrors: UncaughtErrors = {
   watch(listener) {
     const events: NodeJS.EventEmitter = process;
-    const turn = (how: 'on' | 'off'): void => {
+    const toggle = (how: 'on' | 'off'): void => {
       events[how]('uncaughtExceptionMonitor', tell);
       events[how]('newListener', onAdded);
       events[how]('removeListener', onRemoved);
       follow(how === 'on' && hasOthers());
     };
-    if (listeners.size === 0) turn('on');
+    if (listeners.size === 0) toggle('on');
     listeners.add(listener);
     return () => {
-      if (listeners.delete(listener) && listeners.size === 0) turn('off');
+      if (listeners.delete(listener) && listeners.size === 0) toggle('off');
     };
   },
 };

@@ -1,5 +1,5 @@
 import type { Client, ClientOptions } from '../client/api/client.ts';
-import type { ClientParts } from '../client/client.ts';
+import type { ClientDeps } from '../client/client.ts';
 import type { ClientEnv } from '../client/client-env.ts';
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import type { KeyedTopic } from '../client/keys/keyed-topic.ts';
@@ -7,7 +7,7 @@ import type { Right } from '../model/acl.ts';
 import type { Caller } from '../model/caller.ts';
 import type { Channel } from '../rpc/transport.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import type { Turn } from './large-answers.ts';
+import type { Permit } from './large-responses.ts';
 import { invalid } from './statuses.ts';
 
 /** What the gateway needs of its node. */
@@ -36,7 +36,7 @@ export interface GatewayNode {
 
 /** The client that acts for one caller. */
 export interface CallerClient {
-  readonly parts: ClientParts;
+  readonly deps: ClientDeps;
   /** By topic id. */
   readonly keyedTopics: Map<string, KeyedTopic>;
   /** Keeps the client open until the result is called. */
@@ -51,7 +51,7 @@ export interface Call {
 }
 
 export interface ReadCall extends Call {
-  readonly turn: Turn;
+  readonly permit: Permit;
 }
 
 /** After this long a step ends with UNAVAILABLE. It outlasts a failover, and no proxy's patience. */
@@ -88,7 +88,7 @@ export async function topicOf(
   name: string,
   partition = 0,
 ): Promise<TopicMetadata> {
-  const { metadata } = client.parts;
+  const { metadata } = client.deps;
   const [known, now] = [metadata.topic(name), node.topic(name)];
   const count = Math.max(partition + 1, now?.partitions.length ?? 0);
   if (known !== undefined && known.topicId === now?.topicId && known.partitions.length >= count)

@@ -38,11 +38,11 @@ export class Clients {
     const release = this.#retain(entry);
     try {
       entry.client ??= {
-        parts: partsOf(await entry.opening),
+        deps: partsOf(await entry.opening),
         keyedTopics: new Map(),
         retain: () => this.#retain(entry),
       };
-      entry.client.parts.keys.router.onAbandoned ??= this.#writes.abandoned(caller);
+      entry.client.deps.keys.router.onAbandoned ??= this.#writes.abandoned(caller);
       return await work(entry.client);
     } finally {
       if (entry.client === undefined && this.#current.get(key) === entry) this.#retire(key);

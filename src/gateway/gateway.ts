@@ -16,13 +16,13 @@ import { Clients } from './clients.ts';
 import type { GatewayConfig } from './gateway-config.ts';
 import { groupOf } from './group-source.ts';
 import { append, readKey } from './keys.ts';
-import { LargeAnswers } from './large-answers.ts';
+import { LargeResponses } from './large-responses.ts';
 import { Members } from './members.ts';
 import { queueOf } from './queue-source.ts';
 import { RunningWrites } from './running-writes.ts';
 import { Sends } from './send.ts';
 import { Sessions } from './sessions.ts';
-import { answerTo, invalid } from './statuses.ts';
+import { invalid, responseTo } from './statuses.ts';
 import { type MemberCursor, memberCursor, type TopicCursor, topicCursor } from './tokens.ts';
 import { TopicReads } from './topic-reads.ts';
 
@@ -60,14 +60,14 @@ export class Gateway {
   readonly #reads: TopicReads;
   readonly #members: Members;
   readonly #writes: RunningWrites;
-  readonly #answers: LargeAnswers;
+  readonly #responses: LargeResponses;
   readonly #forwards = new Set<{ close(): Promise<void> }>();
   #isClosed = false;
 
   constructor({ memoryBytes }: GatewayConfig, node: GatewayNode) {
     this.#node = node;
     this.#writes = new RunningWrites(node.requestMemoryBytes);
-    this.#answers = new LargeAnswers(node.requestMemoryBytes, node.env.timers);
+    this.#responses = new LargeResponses(node.requestMemoryBytes, node.env.timers);
     this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
     this.#sessions = new Sessions(memoryBytes, node.env.timers, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
@@ -84,27 +84,27 @@ export class Gateway {
         this.#handler(recordMethods.append, append),
         ({ values, headers }) => values.length + headers.length,
       ),
-      read: this.#inTurn(
+      read: this.#withPermit(
         recordMethods.read,
         ({ topic }) => topic,
         cursorOfReader,
         (call, request, cursor) => this.#read(call, request, cursor),
       ),
-      consume: this.#inTurn(
+      consume: this.#withPermit(
         recordMethods.consume,
         ({ topics }) => topics[0] ?? '',
         cursorOfMember,
         (call, request, cursor) =>
           this.#members.serve(call, groupOf(call, request), { ...request, failed: [] }, cursor),
       ),
-      take: this.#inTurn(
+      take: this.#withPermit(
         recordMethods.take,
         ({ queue }) => queue,
         cursorOfMember,
         async (call, request, cursor) => {
           const queue = queueOf(call, request.queue);
-          const answer = await this.#members.serve(call, queue, request, cursor);
-          return { ...answer, jobs: answer.records };
+          const response = await this.#members.serve(call, queue, request, cursor);
+          return { ...response, jobs: response.records };
         },
       ),
     };
@@ -118,7 +118,7 @@ export class Gateway {
     this.#isClosed = true;
     this.#sessions.close();
     this.#reads.close();
-    this.#answers.close();
+    this.#responses.close();
     for (const route of this.#forwards) void route.close();
     await this.#clients.close(late.signal);
     timer.cancel();
@@ -135,36 +135,36 @@ export class Gateway {
       return this.#writes
         .run(caller, chargedBytes, () => write(request, caller, bytes, context))
         .catch((error: unknown) => {
-          throw error instanceof ApiError ? answerTo(error) : error;
+          throw error instanceof ApiError ? responseTo(error) : error;
         });
     };
   }
 
   /** A turn that the read takes lasts until its answer has left. */
-  #inTurn<Request, Response, Cursor extends { readonly node: number }>(
+  #withPermit<Request, Response, Cursor extends { readonly node: number }>(
     method: Method<Request, Response>,
     topicOf: (request: Request) => string,
     cursorOf: (request: Request) => Cursor | undefined,
     serve: (call: ReadCall, request: Request, cursor: Cursor | undefined) => Promise<Response>,
   ): Handler<Request> {
     return async (request, caller, bytes, context) => {
-      const turn = this.#answers.turnOf(caller, topicOf(request));
+      const permit = this.#responses.permitOf(caller, topicOf(request));
       const read = this.#handler(
         method,
-        (call, _, cursor) => serve({ ...call, turn }, request, cursor),
+        (call, _, cursor) => serve({ ...call, permit }, request, cursor),
         cursorOf,
       );
       try {
         const encode = await read(request, caller, bytes, context);
         return () => {
-          const answer = encode();
-          turn.leave(answer.length);
-          if (context.whenLeft === undefined) turn.end();
-          else context.whenLeft(turn.end);
-          return answer;
+          const response = encode();
+          permit.leave(response.length);
+          if (context.whenLeft === undefined) permit.end();
+          else context.whenLeft(permit.end);
+          return response;
         };
       } catch (error) {
-        turn.end();
+        permit.end();
         throw error;
       }
     };
@@ -195,7 +195,7 @@ export class Gateway {
         );
         return () => method.response.encode(response);
       } catch (error) {
-        throw answerTo(error);
+        throw responseTo(error);
       }
     };
   }

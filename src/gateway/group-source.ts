@@ -7,7 +7,7 @@ import { MAX_RECORDS } from '../rpc/api/record-service.ts';
 import type { ConsumeRequest, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
-import { type NeedsTurn, SMALL_ANSWER_BYTES, type Turn } from './large-answers.ts';
+import { type NeedsPermit, type Permit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
 import type { Ending, Source } from './member.ts';
 import type { Subject } from './members.ts';
 import { FetchedRecords, PREFETCH_BYTES, USUAL_LIMIT } from './records.ts';
@@ -54,9 +54,9 @@ class GroupSource implements Source {
       prefetchBytes: PREFETCH_BYTES,
       clientId: caller.clientId || 'varve-consume',
     } as const;
-    const settings = groupSettings(options, client.parts);
-    const parts = { ...client.parts, logger, announceAboveBytes: SMALL_ANSWER_BYTES };
-    this.#driver = new GroupDriver(settings, options, node.env, parts);
+    const settings = groupSettings(options, client.deps);
+    const deps = { ...client.deps, logger, announceAboveBytes: SMALL_RESPONSE_BYTES };
+    this.#driver = new GroupDriver(settings, options, node.env, deps);
     this.#batches = this.#driver.open({
       kind: 'in order',
       onChange() {},
@@ -78,10 +78,10 @@ class GroupSource implements Source {
     return this.#inHand.some(({ held }) => held.isLost);
   }
 
-  take(limit: number, turn: Turn): Record[] | NeedsTurn {
+  take(limit: number, permit: Permit): Record[] | NeedsPermit {
     this.#driver.throwIfFailed();
     const { state } = this.#driver;
-    const records = limit === 0 ? [] : this.#records.take(limit, turn);
+    const records = limit === 0 ? [] : this.#records.take(limit, permit);
     if ('neededBytes' in records) return records;
     const heldOf = ({ topic, partition }: Record): HeldPartition =>
       state.held.get(topic, partition)!;

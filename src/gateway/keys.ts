@@ -20,7 +20,7 @@ import {
   topicOf,
   writeLimits,
 } from './call.ts';
-import { SMALL_ANSWER_BYTES } from './large-answers.ts';
+import { SMALL_RESPONSE_BYTES } from './large-responses.ts';
 import { USUAL_LIMIT } from './records.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, keyCursor } from './tokens.ts';
@@ -94,7 +94,7 @@ export async function readKey(
   const subject = { topic: hashOf(topicId), key: crc32c(bytes) };
   const limit = bound('limit', request.limit, USUAL_LIMIT, MAX_EVENTS);
   const maxWaitMs = bound('wait_ms', request.waitMs, 0, MAX_WAIT_MS);
-  const announceAboveBytes = SMALL_ANSWER_BYTES;
+  const announceAboveBytes = SMALL_RESPONSE_BYTES;
   const seen =
     seenOf(request, subject, isTable) ??
     (await keyed.page(key, { limit: 1, announceAboveBytes }, { signal })).version ??
@@ -103,7 +103,7 @@ export async function readKey(
   const limits = { signal, timeoutMs: maxWaitMs + TIMEOUT_MS };
   let page = await keyed.page(key, { ...query, maxWaitMs, announceAboveBytes }, limits);
   if (page.announcedBytes !== undefined) {
-    await call.turn.take(page.announcedBytes);
+    await call.permit.take(page.announcedBytes);
     page = await keyed.page(key, query, { signal, timeoutMs: TIMEOUT_MS });
   }
   // A caller that appends after only a part of the events must meet a conflict.
@@ -159,8 +159,8 @@ async function open(call: Call, name: string) {
     throw invalid(
       `${name} is neither an event store nor a table; use Send and Read without a key, or create a topic with key.index=events or key.index=table`,
     );
-  const { keyedTopics, parts } = call.client;
+  const { keyedTopics, deps } = call.client;
   if (keyedTopics.get(topicId)?.name !== name)
-    keyedTopics.set(topicId, new KeyedTopic(name, keyIndex, { key: 'bytes' }, parts.keys));
+    keyedTopics.set(topicId, new KeyedTopic(name, keyIndex, { key: 'bytes' }, deps.keys));
   return { keyed: keyedTopics.get(topicId)!, isTable: keyIndex === 'table', topicId };
 }

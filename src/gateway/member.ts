@@ -2,7 +2,7 @@ import type { Timer } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type GatewayNode, type ReadCall, TIMEOUT_MS } from './call.ts';
-import { type NeedsTurn, SMALL_ANSWER_BYTES, type Turn } from './large-answers.ts';
+import { type NeedsPermit, type Permit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
 import type { Session } from './sessions.ts';
 import { invalid } from './statuses.ts';
@@ -16,7 +16,7 @@ export interface Source {
   /** Some of the unfinished records may have gone to others. */
   readonly hasLost: boolean;
   /** The records that are at hand. Without any, the source tries to get `limit` until `rest`. */
-  take(limit: number, turn: Turn): Record[] | NeedsTurn;
+  take(limit: number, permit: Permit): Record[] | NeedsPermit;
   /** Resolves when `take` may have records. */
   changed(): Promise<unknown>;
   /** No call waits any more. */
@@ -61,7 +61,7 @@ export interface MemberOptions {
   readonly onEnd: () => void;
 }
 
-export interface Answer {
+export interface Response {
   readonly records: readonly Record[];
   /** For its cursor. */
   readonly serial: number;
@@ -135,7 +135,7 @@ export class Member implements Session {
   }
 
   /** Returns the answer after `request.serial`, or one without records. */
-  async serve(request: MemberRequest, call: ReadCall): Promise<Answer> {
+  async serve(request: MemberRequest, call: ReadCall): Promise<Response> {
     const { serial } = request;
     const isRepeat = this.#isRepeat(serial);
     const isGivenBack = isRepeat && serial > this.#finished;
@@ -161,7 +161,7 @@ export class Member implements Session {
   /** A call that runs needs its records. A few are not worth a second fetch. */
   dropRecords(): void {
     const isUsed = this.#calls > (this.hasUnfinished ? 0 : this.#queuedCalls);
-    if (isUsed || this.recordBytes <= SMALL_ANSWER_BYTES) return;
+    if (isUsed || this.recordBytes <= SMALL_RESPONSE_BYTES) return;
     this.#kept = [];
     this.#hasDropped = true;
     this.#source.drop();
@@ -174,7 +174,7 @@ export class Member implements Session {
   }
 
   /** The node can wait no longer. */
-  cutOff(): void {
+  abort(): void {
     if (this.#ended === undefined)
       this.#warnOfUnfinished('a caller has not finished its records within gateway.drain.ms');
     this.end(new ApiError(Errors.BROKER_STOPPING));
@@ -223,8 +223,8 @@ export class Member implements Session {
 
   async #poll(
     { serial, limit, waitMs, onlyJoins }: MemberRequest,
-    { caller: { signal }, turn }: ReadCall,
-  ): Promise<Answer> {
+    { caller: { signal }, permit }: ReadCall,
+  ): Promise<Response> {
     const { clock } = this.#node.env;
     let dueMs: number | undefined;
     // Records that came after the call would be dropped again before the next.
@@ -238,14 +238,14 @@ export class Member implements Session {
         this.#giveBack();
         continue;
       }
-      const needs = this.#unfinished > 0 ? undefined : this.#take(onlyJoins ? 0 : limit, turn);
+      const needs = this.#unfinished > 0 ? undefined : this.#take(onlyJoins ? 0 : limit, permit);
       if (needs !== undefined) {
-        await this.#queue(needs, turn);
+        await this.#queue(needs, permit);
         continue;
       }
       if (this.#unfinished > 0) return { records: this.#kept, serial: this.#serial };
       const nowMs = clock.monotonicMs();
-      if (turn.isTaken()) dueMs ??= nowMs + DUE_MS;
+      if (permit.isTaken()) dueMs ??= nowMs + DUE_MS;
       const endMs = Math.max(untilMs, dueMs ?? untilMs);
       const leftMs = this.#source.isPlaced ? endMs - nowMs : TIMEOUT_MS;
       if (leftMs <= 0) return { records: [], serial };
@@ -253,12 +253,12 @@ export class Member implements Session {
     }
   }
 
-  async #queue({ neededBytes }: NeedsTurn, turn: Turn): Promise<void> {
+  async #queue({ neededBytes }: NeedsPermit, permit: Permit): Promise<void> {
     const { signal } = this.#queueing;
     this.#queuedCalls++;
     this.#options.onQueued();
     try {
-      await turn.take(neededBytes, signal);
+      await permit.take(neededBytes, signal);
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
@@ -273,10 +273,10 @@ export class Member implements Session {
     this.#queueing = new AbortController();
   }
 
-  #take(limit: number, turn: Turn): NeedsTurn | undefined {
-    let taken: Record[] | NeedsTurn;
+  #take(limit: number, permit: Permit): NeedsPermit | undefined {
+    let taken: Record[] | NeedsPermit;
     try {
-      taken = this.#source.take(Math.min(limit, this.#window), turn);
+      taken = this.#source.take(Math.min(limit, this.#window), permit);
     } catch (error) {
       this.end(error);
       throw error;

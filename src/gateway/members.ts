@@ -4,7 +4,7 @@ import { RecentMap } from '../model/recent-map.ts';
 import type { ConsumeResponse, TakeRequest } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { bound, type Call, MAX_WAIT_MS, type ReadCall } from './call.ts';
-import { type Answer, DRAINED, Member, type MemberRequest, type Source } from './member.ts';
+import { DRAINED, Member, type MemberRequest, type Response, type Source } from './member.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid } from './statuses.ts';
 import { hashOf, LEASE_MS, type MemberCursor, memberCursor, randomNumber } from './tokens.ts';
@@ -120,11 +120,11 @@ export class Members {
     isUnnamed: boolean,
     request: MemberRequest,
     call: ReadCall,
-  ): Promise<Answer> {
+  ): Promise<Response> {
     try {
-      const answer = await member.serve(request, call);
+      const response = await member.serve(request, call);
       this.#sessions.touch(member);
-      return answer;
+      return response;
     } catch (error) {
       // No cursor leads to this member.
       if (isUnnamed) member.end(error);
@@ -140,7 +140,7 @@ export class Members {
     this.#isDraining = true;
     const members = [...this.#unclosed];
     signal.addEventListener('abort', () => {
-      for (const member of members) member.cutOff();
+      for (const member of members) member.abort();
     });
     for (const member of members) member.drain();
     await Promise.all(members.map(({ closed }) => closed));

@@ -6,10 +6,10 @@ import { AcknowledgeType, MAX_DELAY_MS } from '../rpc/api/queue-service.ts';
 import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
-import type { NeedsTurn, Turn } from './large-answers.ts';
+import type { NeedsPermit, Permit } from './large-responses.ts';
 import type { Ending, Source } from './member.ts';
 import type { Subject } from './members.ts';
-import { ANSWER_BYTES, sizeOf } from './records.ts';
+import { RESPONSE_BYTES, sizeOf } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_JOBS = 1_000;
@@ -57,7 +57,7 @@ class QueueSource implements Source {
         suspects: new Suspects(),
         asksOneBroker: true,
       },
-      { ...client.parts, env: node.env, logger },
+      { ...client.deps, env: node.env, logger },
     );
   }
 
@@ -69,15 +69,15 @@ class QueueSource implements Source {
     return [...this.#inHand.values()].some(({ isHeld }) => !isHeld);
   }
 
-  take(limit: number, turn: Turn): Record[] | NeedsTurn {
+  take(limit: number, permit: Permit): Record[] | NeedsPermit {
     const worker = this.#worker;
     if (worker.failure !== undefined) throw this.#explained(worker.failure.error);
     worker.setConcurrency(Math.min(limit, this.#fitting));
     this.#bytesInHand = 0;
-    const neededBytes = Math.min(worker.waitingBytes, ANSWER_BYTES);
-    if (!turn.tryTake(neededBytes)) return { neededBytes };
+    const neededBytes = Math.min(worker.waitingBytes, RESPONSE_BYTES);
+    if (!permit.tryTake(neededBytes)) return { neededBytes };
     const jobs: Record[] = [];
-    while (this.#bytesInHand < ANSWER_BYTES) {
+    while (this.#bytesInHand < RESPONSE_BYTES) {
       const delivery = worker.begin();
       if (delivery === undefined) break;
       const { record, topic, partition, attempt } = delivery.job;
@@ -89,7 +89,7 @@ class QueueSource implements Source {
       this.#bytesInHand += sizeOf(job);
     }
     if (jobs.length > 0)
-      this.#fitting = Math.ceil((jobs.length * ANSWER_BYTES) / this.#bytesInHand);
+      this.#fitting = Math.ceil((jobs.length * RESPONSE_BYTES) / this.#bytesInHand);
     return jobs;
   }
 

@@ -6,11 +6,11 @@ import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
-import type { NeedsTurn, Turn } from './large-answers.ts';
+import type { NeedsPermit, Permit } from './large-responses.ts';
 
 export const USUAL_LIMIT = 500;
 /** An answer ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
-export const ANSWER_BYTES: number = 1024 * 1024;
+export const RESPONSE_BYTES: number = 1024 * 1024;
 export const PREFETCH_BYTES: number = 512 * 1024;
 const NO_HEADERS: Record['headers'] = [];
 
@@ -28,11 +28,11 @@ export class FetchedRecords {
   #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
   #failure: Failure | undefined;
   /** Of the call that takes records. */
-  #turn: Turn | undefined;
+  #permit: Permit | undefined;
   /** The next batch, while it waits for a turn. */
   #next: (FetchedBatch & { readonly generation: number }) | undefined;
   /** The memory that the last answer and the rest of its batch keep. */
-  #answerBytes = 0;
+  #responseBytes = 0;
 
   /** @param source gives the batches of `fetcher` */
   constructor(fetcher: Fetcher, source: BatchSource) {
@@ -42,21 +42,21 @@ export class FetchedRecords {
 
   get heldBytes(): number {
     const { buffer, dueBytes } = this.#fetcher;
-    return dueBytes + buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0) + this.#answerBytes;
+    return dueBytes + buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0) + this.#responseBytes;
   }
 
   /** The records that are at hand. An error is thrown only after the records before it. */
-  take(limit: number, turn: Turn): Record[] | NeedsTurn {
+  take(limit: number, permit: Permit): Record[] | NeedsPermit {
     const { announcedBytes } = this.#fetcher;
     // A leader sends as much as its credit allows.
     const neededBytes = announcedBytes > 0 ? Math.max(announcedBytes, PREFETCH_BYTES) : 0;
-    if (!turn.tryTake(neededBytes)) return { neededBytes };
+    if (!permit.tryTake(neededBytes)) return { neededBytes };
     this.#fetcher.sendAnnounced();
-    this.#turn = turn;
+    this.#permit = permit;
     const records = this.#pull(limit);
-    this.#turn = undefined;
+    this.#permit = undefined;
     if (records.length > 0 || this.#next === undefined) return records;
-    return { neededBytes: answerBytesOf(this.#next) };
+    return { neededBytes: responseBytesOf(this.#next) };
   }
 
   /** Lets go of all records. The next `take` fetches those again that it has not given out. */
@@ -64,7 +64,7 @@ export class FetchedRecords {
     this.#fetcher.suspend();
     this.#puller = undefined;
     this.#next = undefined;
-    this.#answerBytes = 0;
+    this.#responseBytes = 0;
   }
 
   #begin(): RecordPuller<Uint8Array, Uint8Array> {
@@ -79,7 +79,7 @@ export class FetchedRecords {
     // A member may have lost the partition while the batch waited.
     const next = kept && kept.generation === kept.reader.generation ? kept : this.#source.take();
     if (next === undefined) return undefined;
-    if (!this.#turn!.tryTake(answerBytesOf(next))) {
+    if (!this.#permit!.tryTake(responseBytesOf(next))) {
       this.#next = { ...next, generation: next.reader.generation };
       return undefined;
     }
@@ -92,7 +92,7 @@ export class FetchedRecords {
     const records: Record[] = [];
     let bytes = 0;
     try {
-      while (records.length < limit && bytes < ANSWER_BYTES && this.#failure === undefined) {
+      while (records.length < limit && bytes < RESPONSE_BYTES && this.#failure === undefined) {
         // Only a schema makes a puller asynchronous.
         const pulled = this.#puller.pull() as ConsumerRecord | undefined;
         if (pulled === undefined) break;
@@ -105,14 +105,14 @@ export class FetchedRecords {
     }
     const last = records.at(-1);
     if (last === undefined && this.#failure !== undefined) throw this.#failure.error;
-    this.#answerBytes = bytes + ((last?.value ?? last?.key)?.buffer.byteLength ?? 0);
+    this.#responseBytes = bytes + ((last?.value ?? last?.key)?.buffer.byteLength ?? 0);
     return records;
   }
 }
 
 /** Nothing tells how large a compressed batch will be. */
-const answerBytesOf = ({ batch }: FetchedBatch): number =>
-  batch.compression === 0 ? batch.sizeInBytes : ANSWER_BYTES;
+const responseBytesOf = ({ batch }: FetchedBatch): number =>
+  batch.compression === 0 ? batch.sizeInBytes : RESPONSE_BYTES;
 
 const recordOf = ({
   key,

@@ -106,21 +106,21 @@ function batchesOf(
   name: string,
 ): Batch[] {
   const builders: BatchBuilder[] = [];
-  let room = 0;
+  let remainingBytes = 0;
   for (let at = 0; at < records.length; at++) {
     const record = records[at]!;
     // The exact size depends on the time, so a repeat could be split at another record.
     const bytes = ProducerBatch.boundOf(record);
-    if (bytes > room) {
+    if (bytes > remainingBytes) {
       builders.push(
         new BatchBuilder({
           compression: Compression.none,
           producer: { ...producer, baseSequence: producer.baseSequence + at },
         }),
       );
-      room = batchBytes - BATCH_HEADER_BYTES;
+      remainingBytes = batchBytes - BATCH_HEADER_BYTES;
     }
-    room -= bytes;
+    remainingBytes -= bytes;
     builders.at(-1)!.append(record);
   }
   // With an id, a leader would not recognise the repeat of more.

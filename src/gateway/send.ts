@@ -3,8 +3,8 @@ import type { Deadline } from '../client/deadline.ts';
 import { errorOfMessage, VarveError } from '../client/errors.ts';
 import {
   APPENDS,
-  type KeyAnswer,
   type KeyItem,
+  type KeyResult,
   type StreamKind,
 } from '../client/keys/key-stream.ts';
 import { noPartition } from '../client/producer/admission.ts';
@@ -38,7 +38,7 @@ const LOWERED =
 /** Lets the client's router bring finished batches to their leaders. */
 const PRODUCES: StreamKind<
   KeyItem & { readonly entry: ProducePartition },
-  KeyAnswer & { readonly baseOffset: number }
+  KeyResult & { readonly baseOffset: number }
 > = {
   ...APPENDS,
   method: produceMethod as Method<unknown, unknown>,
@@ -50,7 +50,7 @@ const PRODUCES: StreamKind<
     timeoutMs: TIMEOUT_MS / 2,
     partitions: [item!.entry],
   }),
-  answersOf: ({ correlationId, partitions }: ProduceResponse) =>
+  responsesOf: ({ correlationId, partitions }: ProduceResponse) =>
     partitions.map(({ error, baseOffset }) => ({
       correlationId: correlationId - 1,
       error,
@@ -152,7 +152,7 @@ function checkSizes({ node, client }: Call, { name }: TopicMetadata, { batches }
   const limits = {
     'max.message.bytes': node.maxBatchBytes(name),
     // A larger one would end the stream that other calls share.
-    'grpc.message.max.bytes': client.parts.keys.parts.limits.maxBatchBytes,
+    'grpc.message.max.bytes': client.deps.keys.deps.limits.maxBatchBytes,
   };
   const all = [...batches.values()].flat();
   for (const [setting, most] of Object.entries(limits))
@@ -164,7 +164,7 @@ function checkSizes({ node, client }: Call, { name }: TopicMetadata, { batches }
 }
 
 const batchBytesOf = ({ node, client }: Call, { name }: TopicMetadata): number =>
-  Math.min(BATCH_BYTES, node.maxBatchBytes(name), client.parts.keys.parts.limits.maxBatchBytes);
+  Math.min(BATCH_BYTES, node.maxBatchBytes(name), client.deps.keys.deps.limits.maxBatchBytes);
 
 async function checkedTopic(
   call: Call,
@@ -188,7 +188,7 @@ async function checkedTopic(
 /** Completes the plan's positions. */
 async function produce(call: Call, known: TopicMetadata, { batches }: SendPlan): Promise<void> {
   const { name: topic, topicId, topicIdBytes } = known;
-  const { keys } = call.client.parts;
+  const { keys } = call.client.deps;
   // One batch at a time: a new leader may have only the first, and refuses an append that is in
   // part a repeat.
   const storeIn = async (partition: number, deadline: Deadline): Promise<void> => {
@@ -213,7 +213,7 @@ async function schedule(
   { delayed: entries }: SendPlan,
   { producerId, serial, fingerprint }: Serial,
 ): Promise<void> {
-  const { error, refusals } = await client.parts.channels.callAny(
+  const { error, refusals } = await client.deps.channels.callAny(
     scheduleMethod,
     {
       topic: topic.name,
@@ -244,7 +244,7 @@ async function nextId(call: Call, topic: TopicMetadata, id: Id | undefined): Pro
 }
 
 async function firstSerial({ node, client, caller }: Call): Promise<Serial> {
-  const { producerId } = await client.parts.channels.callAny(
+  const { producerId } = await client.deps.channels.callAny(
     adminMethods.allocateProducerId,
     {},
     { timeoutMs: TIMEOUT_MS, signal: caller.signal },

@@ -114,21 +114,21 @@ export class Sessions {
       if (this.#users.size === 1 && user.sessions.size === 1) break;
       this.#endOldestOf(user);
     }
-    if (this.#hasRoom) return;
+    if (this.#hasCapacity) return;
     // Sessions whose next calls wait have let go of their last answers.
     this.#recount();
-    while (!this.#hasRoom) if (!this.#dropCached()) break;
+    while (!this.#hasCapacity) if (!this.#dropCached()) break;
     this.#dropRecords();
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#bytes + this.#recordBytes <= this.#limitBytes;
   }
 
   #dropRecords(): void {
     for (const user of [...this.#users.values()].sort((a, b) => b.recordBytes - a.recordBytes))
       for (const session of user.sessions.keys()) {
-        if (this.#hasRoom) return;
+        if (this.#hasCapacity) return;
         session.dropRecords?.();
         this.#count(user, session, session.recordBytes);
       }

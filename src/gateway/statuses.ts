@@ -20,9 +20,9 @@ const LASTING: ReadonlySet<ProtocolError> = new Set([
 ]);
 
 /** The error to answer with. It has the status UNAVAILABLE if, and only if, a repeat may help. */
-export function answerTo(thrown: unknown): unknown {
+export function responseTo(thrown: unknown): unknown {
   // Its text advises an option of the TypeScript client.
-  if (VarveError.is(thrown) && thrown.code === 'OUTCOME_UNKNOWN') return answerTo(thrown.cause);
+  if (VarveError.is(thrown) && thrown.code === 'OUTCOME_UNKNOWN') return responseTo(thrown.cause);
   const error = errorIn(thrown);
   if (error === undefined) return thrown;
   const status = rpcStatusOfError(error, (thrown as Error).message);

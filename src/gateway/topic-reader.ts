@@ -7,7 +7,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
-import { type NeedsTurn, SMALL_ANSWER_BYTES } from './large-answers.ts';
+import { type NeedsPermit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
 import { FetchedRecords, PREFETCH_BYTES } from './records.ts';
 import type { Session } from './sessions.ts';
@@ -33,7 +33,7 @@ export async function endsFor(
 ): Promise<readonly number[]> {
   const limits = { timeoutMs: TIMEOUT_MS / 2, signal };
   const find = (readCommitted: boolean): Promise<readonly number[]> =>
-    client.parts.offsets.find(places, 'latest', { ...limits, readCommitted });
+    client.deps.offsets.find(places, 'latest', { ...limits, readCommitted });
   const stable = await find(true);
   if (offsets.every((offset, at) => offset <= stable[at]!)) return stable;
   const ends = await find(false);
@@ -72,23 +72,23 @@ export class TopicReader implements Session {
     );
     const table = new ReaderTable();
     // A caller that gets a new reader each time must not always be served the same partition first.
-    const turn = env.random.uint32();
-    for (const at of offsets.keys()) table.add(this.#partitions[(at + turn) % offsets.length]!);
+    const rotation = env.random.uint32();
+    for (const at of offsets.keys()) table.add(this.#partitions[(at + rotation) % offsets.length]!);
     const settings = consumerSettings(
       {
         topics: [topic.name],
         prefetchBytes: PREFETCH_BYTES,
         onOutOfRange: skipDeleted ? 'earliest' : 'error',
       },
-      client.parts,
+      client.deps,
     );
     this.#fetcher = new Fetcher(
       settings,
       env,
       {
-        ...client.parts,
+        ...client.deps,
         logger: loggerInto(this.warnings),
-        announceAboveBytes: SMALL_ANSWER_BYTES,
+        announceAboveBytes: SMALL_RESPONSE_BYTES,
       },
       table,
     );
@@ -118,7 +118,7 @@ export class TopicReader implements Session {
   }
 
   /** Returns no records only if the leaders have confirmed that there are none. */
-  async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsTurn> {
+  async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsPermit> {
     const waited = await this.#poll(call, limit, waitMs);
     if (waited !== undefined) return waited;
     const starts = this.offsets;
@@ -154,16 +154,16 @@ export class TopicReader implements Session {
 
   /** Undefined when the time is up. */
   async #poll(
-    { node, caller, turn }: ReadCall,
+    { node, caller, permit }: ReadCall,
     limit: number,
     ms: number,
     isAtEnd?: () => boolean,
-  ): Promise<Record[] | NeedsTurn | undefined> {
+  ): Promise<Record[] | NeedsPermit | undefined> {
     const { clock } = node.env;
     for (const untilMs = clock.monotonicMs() + ms; ; ) {
       caller.signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
-      const taken = this.#records.take(limit, turn);
+      const taken = this.#records.take(limit, permit);
       if ('neededBytes' in taken || taken.length > 0 || isAtEnd?.()) return taken;
       const leftMs = untilMs - clock.monotonicMs();
       if (leftMs <= 0) return undefined;

@@ -22,7 +22,7 @@ import {
   TIMEOUT_MS,
   topicOf,
 } from './call.ts';
-import type { NeedsTurn } from './large-answers.ts';
+import type { NeedsPermit } from './large-responses.ts';
 import { USUAL_LIMIT } from './records.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid, recreated } from './statuses.ts';
@@ -69,28 +69,29 @@ export class TopicReads {
     const place = JSON.stringify([caller.principal, caller.clientId, start.topic.topicId, first]);
     const untilMs = node.env.clock.monotonicMs() + waitMs;
     const leftMs = (): number => Math.max(0, untilMs - node.env.clock.monotonicMs());
-    const answer = { records: [], cursor: first, warnings: [], version: -1, erased: false };
+    const response = { records: [], cursor: first, warnings: [], version: -1, erased: false };
     let other = this.#idle.has(keyOf(first)) ? undefined : this.#watches.get(place);
     while (other !== undefined && leftMs() > 0) {
       caller.signal.throwIfAborted();
       await other.follow(untilMs, caller.signal);
       other = other.hasNews ? undefined : this.#watches.get(place);
     }
-    if (other !== undefined && (await isAtEnd(call, start))) return answer;
+    if (other !== undefined && (await isAtEnd(call, start))) return response;
     caller.signal.throwIfAborted();
     const watch = new Watch(node.env);
     if (!this.#watches.has(place)) this.#watches.set(place, watch);
     try {
       const readOwn = () => this.#readOwn(call, start, keyOf(first), limit, leftMs);
       let read = await readOwn();
-      for (; 'neededBytes' in read; read = await readOwn()) await call.turn.take(read.neededBytes);
+      for (; 'neededBytes' in read; read = await readOwn())
+        await call.permit.take(read.neededBytes);
       const { reader, records } = read;
       const cursor = cursorAt(reader.offsets);
       watch.hasNews = cursor !== first;
       if (watch.hasNews || this.#watches.get(place) === watch)
         this.#park(call, reader, keyOf(cursor));
       else reader.end();
-      return { ...answer, records, cursor, warnings: reader.warnings.splice(0) };
+      return { ...response, records, cursor, warnings: reader.warnings.splice(0) };
     } catch (error) {
       watch.hasNews = !caller.signal.aborted;
       throw explained(error, request.topic);
@@ -110,7 +111,7 @@ export class TopicReads {
     key: string,
     limit: number,
     leftMs: () => number,
-  ): Promise<{ reader: TopicReader; records: Record[] } | NeedsTurn> {
+  ): Promise<{ reader: TopicReader; records: Record[] } | NeedsPermit> {
     const [kept] = this.#idle.get(key) ?? [];
     for (let reader = kept ?? this.#open(call, start); ; reader = this.#open(call, start)) {
       this.#unpark(reader);
@@ -196,7 +197,7 @@ async function startOf(
   // A partition that is newer than the cursor is read from its beginning.
   const offsets = cursor
     ? places.map((_, at) => cursor.offsets[at] ?? 0)
-    : await call.client.parts.offsets.find(places, positionOf(request, count), limits);
+    : await call.client.deps.offsets.find(places, positionOf(request, count), limits);
   return { topic, first, offsets, skipDeleted };
 }
 

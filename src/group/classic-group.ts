@@ -4,12 +4,12 @@ import { ClassicMember, type Reply } from './classic-member.ts';
 import {
   type ClassicState,
   type DescribedGroup,
-  type JoinAnswer,
+  type JoinGroupResult,
   type JoinRequest,
   type MemberClaim,
   refusedJoin,
   refusedSync,
-  type SyncAnswer,
+  type SyncGroupResult,
   type SyncRequest,
 } from './classic-messages.ts';
 import type { StoredGroup } from './group-records.ts';
@@ -94,7 +94,7 @@ export class ClassicGroup {
     return earliest;
   }
 
-  join(request: JoinRequest, nowMs: number, reply: Reply<JoinAnswer>): void {
+  join(request: JoinRequest, nowMs: number, reply: Reply<JoinGroupResult>): void {
     const { memberId, instanceId } = request;
     if (!this.#isSupported(request)) {
       reply(refusedJoin(Errors.INCONSISTENT_GROUP_PROTOCOL, memberId));
@@ -112,7 +112,7 @@ export class ClassicGroup {
     }
   }
 
-  sync(request: SyncRequest, nowMs: number, reply: Reply<SyncAnswer>): void {
+  sync(request: SyncRequest, nowMs: number, reply: Reply<SyncGroupResult>): void {
     const error = this.#refusal(request, request.generation) ?? this.#protocolRefusal(request);
     if (error !== null) {
       reply(refusedSync(error));
@@ -183,8 +183,8 @@ export class ClassicGroup {
   /** Fails all waiting requests, as this group is not coordinated here any more. */
   abandon(error: ProtocolError, nowMs: number): void {
     for (const member of this.#members.values()) {
-      member.answerJoin(refusedJoin(error, member.memberId), nowMs);
-      member.answerSync(refusedSync(error), nowMs);
+      member.respondToJoin(refusedJoin(error, member.memberId), nowMs);
+      member.respondToSync(refusedSync(error), nowMs);
     }
   }
 
@@ -228,7 +228,7 @@ export class ClassicGroup {
     if (!isAssigned) this.#phaseDeadlineMs = nowMs + this.#rebalanceTimeoutMs;
   }
 
-  #rejoin(request: JoinRequest, nowMs: number, reply: Reply<JoinAnswer>): void {
+  #rejoin(request: JoinRequest, nowMs: number, reply: Reply<JoinGroupResult>): void {
     const { memberId, instanceId } = request;
     if (instanceId === null && this.#pending.delete(memberId)) {
       this.#add(request, memberId, nowMs, reply);
@@ -253,7 +253,7 @@ export class ClassicGroup {
     this.#awaitJoin(member, nowMs, reply);
   }
 
-  #add(request: JoinRequest, memberId: string, nowMs: number, reply: Reply<JoinAnswer>): void {
+  #add(request: JoinRequest, memberId: string, nowMs: number, reply: Reply<JoinGroupResult>): void {
     if (this.isEmpty) this.#protocolType = request.protocolType;
     const member = new ClassicMember(memberId, request);
     this.#members.set(memberId, member);
@@ -267,15 +267,15 @@ export class ClassicGroup {
     request: JoinRequest,
     old: ClassicMember,
     nowMs: number,
-    reply: Reply<JoinAnswer>,
+    reply: Reply<JoinGroupResult>,
   ): void {
     const oldLeader = this.#leaderId;
     const member = new ClassicMember(request.newMemberId, request);
     const { memberId } = member;
     member.assignment = old.assignment;
     member.hasSynced = old.hasSynced;
-    old.answerJoin(refusedJoin(Errors.FENCED_INSTANCE_ID, old.memberId), nowMs);
-    old.answerSync(refusedSync(Errors.FENCED_INSTANCE_ID), nowMs);
+    old.respondToJoin(refusedJoin(Errors.FENCED_INSTANCE_ID, old.memberId), nowMs);
+    old.respondToSync(refusedSync(Errors.FENCED_INSTANCE_ID), nowMs);
     this.#members.delete(old.memberId);
     this.#members.set(memberId, member);
     this.#instances.set(request.instanceId!, memberId);
@@ -287,15 +287,15 @@ export class ClassicGroup {
     // The member keeps its partitions, so the group does not rebalance.
     this.#save();
     member.awaitJoin(reply, nowMs);
-    const answer = this.#joined(member);
+    const response = this.#joined(member);
     const skips = request.canSkipAssignment && memberId === this.#leaderId;
     // A client that cannot skip the assignment must not learn that it is the leader.
-    const asFollower = { ...answer, leaderId: oldLeader ?? '', members: [] };
-    const told = request.canSkipAssignment ? { ...answer, skipsAssignment: skips } : asFollower;
-    member.answerJoin(told, nowMs);
+    const asFollower = { ...response, leaderId: oldLeader ?? '', members: [] };
+    const told = request.canSkipAssignment ? { ...response, skipsAssignment: skips } : asFollower;
+    member.respondToJoin(told, nowMs);
   }
 
-  #awaitJoin(member: ClassicMember, nowMs: number, reply: Reply<JoinAnswer>): void {
+  #awaitJoin(member: ClassicMember, nowMs: number, reply: Reply<JoinGroupResult>): void {
     const before = member.awaitJoin(reply, nowMs);
     before?.(refusedJoin(Errors.REBALANCE_IN_PROGRESS, member.memberId));
     if (this.#state !== 'PreparingRebalance') this.#prepare(nowMs);
@@ -307,7 +307,7 @@ export class ClassicGroup {
     const isBeginning = this.#state === 'Empty' && this.#settings.initialRebalanceDelayMs > 0;
     this.#state = 'PreparingRebalance';
     for (const member of this.#members.values()) {
-      member.answerSync(refusedSync(Errors.REBALANCE_IN_PROGRESS), nowMs);
+      member.respondToSync(refusedSync(Errors.REBALANCE_IN_PROGRESS), nowMs);
     }
     this.#phaseDeadlineMs = nowMs + this.#rebalanceTimeoutMs;
     if (isBeginning) {
@@ -354,7 +354,7 @@ export class ClassicGroup {
       member.hasSynced = !member.isJoining;
     }
     this.#save();
-    for (const member of joined) member.answerJoin(this.#joined(member), nowMs);
+    for (const member of joined) member.respondToJoin(this.#joined(member), nowMs);
   }
 
   #assign(assignments: ReadonlyMap<string, Uint8Array>, nowMs: number): void {
@@ -364,7 +364,7 @@ export class ClassicGroup {
     this.#state = 'Stable';
     this.#save();
     for (const member of this.#members.values()) {
-      member.answerSync(this.#assigned(member), nowMs);
+      member.respondToSync(this.#assigned(member), nowMs);
     }
   }
 
@@ -382,8 +382,8 @@ export class ClassicGroup {
     const { memberId, instanceId } = member;
     this.#members.delete(memberId);
     if (instanceId !== null) this.#instances.delete(instanceId);
-    member.answerJoin(refusedJoin(Errors.UNKNOWN_MEMBER_ID, memberId), nowMs);
-    member.answerSync(refusedSync(Errors.UNKNOWN_MEMBER_ID), nowMs);
+    member.respondToJoin(refusedJoin(Errors.UNKNOWN_MEMBER_ID, memberId), nowMs);
+    member.respondToSync(refusedSync(Errors.UNKNOWN_MEMBER_ID), nowMs);
   }
 
   /** After members have gone, the others share their partitions. */
@@ -413,7 +413,7 @@ export class ClassicGroup {
     });
   }
 
-  #joined(member: ClassicMember): JoinAnswer {
+  #joined(member: ClassicMember): JoinGroupResult {
     const isLeader = member.memberId === this.#leaderId;
     return {
       error: Errors.NONE,
@@ -429,7 +429,7 @@ export class ClassicGroup {
     };
   }
 
-  #assigned({ assignment }: ClassicMember): SyncAnswer {
+  #assigned({ assignment }: ClassicMember): SyncGroupResult {
     const protocolType = this.#protocolType;
     return { error: Errors.NONE, protocolType, protocol: this.#protocol, assignment };
   }

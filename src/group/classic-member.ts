@@ -1,14 +1,14 @@
 import type {
-  JoinAnswer,
   JoinedMember,
+  JoinGroupResult,
   JoinRequest,
   MemberProtocol,
-  SyncAnswer,
+  SyncGroupResult,
 } from './classic-messages.ts';
 import type { StoredMember } from './group-records.ts';
 
 /** Answers a member. Called once. */
-export type Reply<Answer> = (answer: Answer) => void;
+export type Reply<Response> = (response: Response) => void;
 
 /** The timeout of a new member that still waits for its first join. Its connection may be gone. */
 const NEW_MEMBER_MS = 300_000;
@@ -33,8 +33,8 @@ export class ClassicMember {
   deadlineMs: number = Number.POSITIVE_INFINITY;
   /** The member has received, or waits for, its assignment in this generation. */
   hasSynced = false;
-  #join: Reply<JoinAnswer> | null = null;
-  #sync: Reply<SyncAnswer> | null = null;
+  #join: Reply<JoinGroupResult> | null = null;
+  #sync: Reply<SyncGroupResult> | null = null;
   /** The member has never received a successful join response. */
   #isNew = true;
 
@@ -112,35 +112,35 @@ export class ClassicMember {
   }
 
   /** Waits for the next generation. Returns the earlier request's reply that this one replaces. */
-  awaitJoin(reply: Reply<JoinAnswer>, nowMs: number): Reply<JoinAnswer> | null {
+  awaitJoin(reply: Reply<JoinGroupResult>, nowMs: number): Reply<JoinGroupResult> | null {
     const before = this.#join;
     this.#join = reply;
     this.deadlineMs = this.#isNew ? nowMs + NEW_MEMBER_MS : Number.POSITIVE_INFINITY;
     return before;
   }
 
-  answerJoin(answer: JoinAnswer, nowMs: number): void {
+  respondToJoin(response: JoinGroupResult, nowMs: number): void {
     const reply = this.#join;
     if (reply === null) return;
     this.#join = null;
     this.#isNew = false;
     this.heardAt(nowMs);
-    reply(answer);
+    reply(response);
   }
 
   /** Waits for the assignment. Returns the earlier request's reply that this one replaces. */
-  awaitSync(reply: Reply<SyncAnswer>): Reply<SyncAnswer> | null {
+  awaitSync(reply: Reply<SyncGroupResult>): Reply<SyncGroupResult> | null {
     const before = this.#sync;
     this.#sync = reply;
     this.deadlineMs = Number.POSITIVE_INFINITY;
     return before;
   }
 
-  answerSync(answer: SyncAnswer, nowMs: number): void {
+  respondToSync(response: SyncGroupResult, nowMs: number): void {
     const reply = this.#sync;
     if (reply === null) return;
     this.#sync = null;
     this.heardAt(nowMs);
-    reply(answer);
+    reply(response);
   }
 }

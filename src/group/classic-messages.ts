@@ -36,7 +36,7 @@ export interface JoinedMember {
   readonly metadata: Uint8Array;
 }
 
-export interface JoinAnswer {
+export interface JoinGroupResult {
   readonly error: ProtocolError;
   readonly memberId: string;
   /** -1 if it has not joined. */
@@ -58,7 +58,7 @@ export interface SyncRequest extends MemberClaim {
   readonly assignments: ReadonlyMap<string, Uint8Array>;
 }
 
-export interface SyncAnswer {
+export interface SyncGroupResult {
   readonly error: ProtocolError;
   readonly protocolType: string | null;
   readonly protocol: string | null;
@@ -67,7 +67,7 @@ export interface SyncAnswer {
 
 const NOTHING = new Uint8Array(0);
 
-export const refusedJoin = (error: ProtocolError, memberId = ''): JoinAnswer => ({
+export const refusedJoin = (error: ProtocolError, memberId = ''): JoinGroupResult => ({
   error,
   memberId,
   generation: -1,
@@ -78,7 +78,7 @@ export const refusedJoin = (error: ProtocolError, memberId = ''): JoinAnswer => 
   members: [],
 });
 
-export const refusedSync = (error: ProtocolError): SyncAnswer => ({
+export const refusedSync = (error: ProtocolError): SyncGroupResult => ({
   error,
   protocolType: null,
   protocol: null,

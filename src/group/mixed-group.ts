@@ -1,11 +1,11 @@
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type {
-  JoinAnswer,
+  JoinGroupResult,
   JoinRequest,
   MemberClaim,
   MemberProtocol,
-  SyncAnswer,
+  SyncGroupResult,
   SyncRequest,
 } from './classic-messages.ts';
 import { CONSUMER_PROTOCOL, readSubscription, writeAssignment } from './consumer-protocol.ts';
@@ -37,7 +37,7 @@ export function joinMixed(
   request: JoinRequest,
   topics: GroupTopics,
   settings: ModernSettings,
-): Decision<JoinAnswer> {
+): Decision<JoinGroupResult> {
   const { instanceId, protocolType, protocols, sessionTimeoutMs } = request;
   const member = request.memberId === '' ? undefined : guestOf(group, request);
   const formerId = member?.memberId ?? group.instances.get(instanceId ?? '');
@@ -87,7 +87,7 @@ export function syncMixed(
   group: ModernGroup,
   request: SyncRequest,
   topics: GroupTopics,
-): SyncAnswer {
+): SyncGroupResult {
   const { assigned, subscribedTopicNames, classic } = currentGuest(
     group,
     request,

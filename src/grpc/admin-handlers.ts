@@ -1,10 +1,10 @@
 import type { UseCases } from '../broker/broker-api.ts';
-import type { ConfigEntry, ConfigSource } from '../broker/config-entry.ts';
-import { type OffsetSpec, PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
+import type { ConfigEntry, ConfigSource } from '../broker/configs/config-entry.ts';
+import { type OffsetSpec, PARTITIONS_AT_A_TIME } from '../broker/offsets/offsets.ts';
 import type { BrokerView, ClusterView } from '../broker/use-cases/cluster.ts';
 import type { TopicView } from '../broker/use-cases/topics.ts';
 import { toQuorumDescription } from '../controller/api/controller-codecs.ts';
-import { mapLimited } from '../env/serial-lane.ts';
+import { mapLimited } from '../env/concurrency.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { METADATA_VERSION, supportedLevelOf } from '../model/features.ts';
 import type { Refusal } from '../model/refusal.ts';

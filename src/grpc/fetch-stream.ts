@@ -1,5 +1,5 @@
 import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
-import type { FetchedRecords } from '../broker/fetch-session.ts';
+import type { FetchedRecords } from '../broker/fetch/fetch-session.ts';
 import type { OpenFetch } from '../broker/use-cases/records.ts';
 import { CorruptError } from '../codec/reader.ts';
 import type { Clock, Timers } from '../env/ports.ts';
@@ -52,8 +52,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     this.#stream = stream;
     this.#broker = broker;
     this.#useCases = broker.as(caller);
-    const parts = { ...env, quotas: broker.quotas };
-    this.#throttle = new Throttle(caller, 'consumer_byte_rate', parts, {
+    const deps = { ...env, quotas: broker.quotas };
+    this.#throttle = new Throttle(caller, 'consumer_byte_rate', deps, {
       onFree: () => this.#goOn(),
     });
     this.#throttle.charge(0);
@@ -178,10 +178,10 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     let keepsUp = true;
     try {
       for (const { records, isLast } of portionsOf(batches, fromOffset, plainLimits)) {
-        const answer = isLast
+        const response = isLast
           ? bare
           : { ...bare, nextOffset: records.at(-1)!.offset + 1, chargedBytes: 0 };
-        keepsUp = this.#stream.send({ partitions: [{ ...answer, plainRecords: records }] });
+        keepsUp = this.#stream.send({ partitions: [{ ...response, plainRecords: records }] });
       }
     } catch (thrown) {
       if (!(thrown instanceof CorruptError)) throw thrown;

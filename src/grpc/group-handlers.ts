@@ -1,5 +1,5 @@
 import type { UseCases } from '../broker/broker-api.ts';
-import { visibleTopics } from '../broker/visible-topics.ts';
+import { visibleTopics } from '../broker/topics/visible-topics.ts';
 import { assignedPartitions, CONSUMER_PROTOCOL } from '../group/consumer-protocol.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
 import type { TopicId, TopicPartition } from '../model/ids.ts';

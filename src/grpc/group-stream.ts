@@ -1,7 +1,7 @@
 import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
 import type { AssignedPartition, MemberNews } from '../broker/groups/group-member.ts';
+import { visibleTopics } from '../broker/topics/visible-topics.ts';
 import type { OpenMember } from '../broker/use-cases/groups.ts';
-import { visibleTopics } from '../broker/visible-topics.ts';
 import type { TopicPartitions } from '../group/modern-assignment.ts';
 import type { OffsetToCommit } from '../group/offset-rules.ts';
 import type { Caller } from '../model/caller.ts';
@@ -51,7 +51,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
       this.#fail(new ApiError(Errors.BROKER_OVERLOADED, detail));
       return;
     }
-    this.#last = this.#last.then(() => this.#answer(request)).catch((error) => this.#fail(error));
+    this.#last = this.#last.then(() => this.#respond(request)).catch((error) => this.#fail(error));
   }
 
   /** Messages to a member are small and rare, so they may wait in the stream. */
@@ -70,7 +70,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
     this.#member?.close();
   }
 
-  async #answer(request: JoinRequest): Promise<void> {
+  async #respond(request: JoinRequest): Promise<void> {
     if (this.#isClosed) return;
     const { correlationId, owned, commits, leave } = request;
     if (correlationId <= 0) throw invalid(`correlation id ${correlationId} is not above 0`);

@@ -71,7 +71,7 @@ export class GrpcApi {
   ) {
     this.handlers = new HandlerTable(
       onRefused,
-      (path, response, peer) => broker.refusals.noteAnswer(path, response, peer),
+      (path, response, peer) => broker.refusals.noteResponse(path, response, peer),
       new TimeSlices(env.clock, env.timers),
     );
     this.#refusals = broker.refusals;
@@ -80,14 +80,14 @@ export class GrpcApi {
     this.handlers.admit = (call) => gate.admit(call);
     const facts = { serverVersion, maxMessageBytes: config.maxMessageBytes };
     const serveCall = ([method, serve]: UnaryCall, bytes: Uint8Array, context: CallContext) =>
-      this.#answerIfAdmitted(method, bytes, context, async (request) =>
+      this.#respondIfAdmitted(method, bytes, context, async (request) =>
         serve(request, broker.as(callerOf(context)), facts),
       );
     // A bound function takes less memory than a closure with its scope.
     for (const call of CALLS)
       this.handlers.unary.set(call[0].path, serveCall.bind(undefined, call));
     this.handlers.unary.set(scheduleMethod.path, (bytes, context) =>
-      this.#answerIfAdmitted(scheduleMethod, bytes, context, async (request) => {
+      this.#respondIfAdmitted(scheduleMethod, bytes, context, async (request) => {
         const caller = callerOf(context);
         await throttleCall(caller, 'producer_byte_rate', payloadBytes(request.entries), {
           ...env,
@@ -104,16 +104,16 @@ export class GrpcApi {
       fetchMethod,
       (stream, caller) => new FetchStream(config, env, broker, caller, stream),
     );
-    const itemParts = { ...env, broker, maxUnansweredBytes: config.produceCreditBytes };
+    const itemDeps = { ...env, broker, maxUnansweredBytes: config.produceCreditBytes };
     this.#serve(
       keyMethods.append,
       (stream, caller) =>
-        new ItemStream(appendService(broker.as(caller)), stream, { ...itemParts, caller }),
+        new ItemStream(appendService(broker.as(caller)), stream, { ...itemDeps, caller }),
     );
     this.#serve(
       keyMethods.readKey,
       (stream, caller) =>
-        new ItemStream(readService(broker.as(caller)), stream, { ...itemParts, caller }),
+        new ItemStream(readService(broker.as(caller)), stream, { ...itemDeps, caller }),
     );
     this.#serve(
       workMethod,
@@ -161,15 +161,15 @@ export class GrpcApi {
   ): void {
     const method = { path, request, response: { encode: (give: () => Uint8Array) => give() } };
     this.handlers.unary.set(path, (bytes, context) =>
-      this.#answerIfAdmitted(method, bytes, context, async (request) => {
-        const answer = await serve(request, callerOf(context), bytes, context);
+      this.#respondIfAdmitted(method, bytes, context, async (request) => {
+        const respond = await serve(request, callerOf(context), bytes, context);
         if (waits) checkAdmitted(context, false);
-        return answer;
+        return respond;
       }),
     );
   }
 
-  async #answerIfAdmitted<Request, Response>(
+  async #respondIfAdmitted<Request, Response>(
     method: ServedMethod<Request, Response>,
     bytes: Uint8Array,
     context: CallContext,
@@ -178,7 +178,7 @@ export class GrpcApi {
     await this.#begun.promise;
     checkAdmitted(context, this.#isStopping);
     try {
-      return await this.handlers.answer(method, bytes, context, handler);
+      return await this.handlers.respond(method, bytes, context, handler);
     } catch (error) {
       if (error instanceof ApiError || error instanceof RpcError) {
         const refused = error instanceof ApiError ? error.error : errorOfRpcStatus(error.status);

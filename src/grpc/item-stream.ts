@@ -18,7 +18,7 @@ const ITEMS_PER_TURN = 64;
 /** What a read costs is known only afterwards, so few run at a time under a quota. */
 const READS_UNDER_QUOTA = 2;
 
-export interface ItemStreamParts {
+export interface ItemStreamDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly broker: BrokerApi;
@@ -32,22 +32,22 @@ interface ItemWait {
 }
 
 /** What an `ItemStream` serves. */
-export interface ItemService<Request, Item, Answer, Response> {
+export interface ItemService<Request, Item, Result, Response> {
   readonly name: string;
   /** At most this many items run at a time. Further ones wait for their turn. */
   readonly concurrency: number;
   /** The bytes that a quota counts: those of the items, or those of the answers. */
   readonly written?: (item: Item) => number;
-  readonly read?: (answer: Answer) => number;
+  readonly read?: (response: Result) => number;
   itemsOf(request: Request): readonly Item[];
   /** The memory that an item takes until it is answered. */
   bytesOf(item: Item): number;
   /** Begins what an item must wait for before it runs; undefined if there is nothing. */
   wait?(item: Item): ItemWait | undefined;
-  run(item: Item): Promise<Answer>;
-  refused(item: Item, error: ApiError): Answer;
-  sizeOf(answer: Answer): number;
-  responseOf(answers: readonly Answer[]): Response;
+  run(item: Item): Promise<Result>;
+  refused(item: Item, error: ApiError): Result;
+  sizeOf(response: Result): number;
+  responseOf(responses: readonly Result[]): Response;
 }
 
 /**
@@ -55,15 +55,15 @@ export interface ItemService<Request, Item, Answer, Response> {
  * reads no request while too much is unanswered, and runs no item while the client does not read
  * its answers, or is over its quota.
  */
-export class ItemStream<Request, Item, Answer, Response> implements TypedStreamEvents<Request> {
-  readonly #service: ItemService<Request, Item, Answer, Response>;
+export class ItemStream<Request, Item, Result, Response> implements TypedStreamEvents<Request> {
+  readonly #service: ItemService<Request, Item, Result, Response>;
   readonly #stream: TypedStream<Response>;
-  readonly #parts: ItemStreamParts;
+  readonly #deps: ItemStreamDeps;
   readonly #throttle: Throttle;
   readonly #waits = new Set<ItemWait>();
   readonly #ready: Item[] = [];
-  #answers: Answer[] = [];
-  #answerBytes = 0;
+  #responses: Result[] = [];
+  #responseBytes = 0;
   #running = 0;
   /** How many more items may begin before the stream waits for the next turn. */
   #share = ITEMS_PER_TURN;
@@ -76,18 +76,18 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   #isClosed = false;
 
   constructor(
-    service: ItemService<Request, Item, Answer, Response>,
+    service: ItemService<Request, Item, Result, Response>,
     stream: TypedStream<Response>,
-    parts: ItemStreamParts,
+    deps: ItemStreamDeps,
   ) {
     this.#service = service;
     this.#stream = stream;
-    this.#parts = parts;
+    this.#deps = deps;
     const key = service.read === undefined ? 'producer_byte_rate' : 'consumer_byte_rate';
     this.#throttle = new Throttle(
-      parts.caller,
+      deps.caller,
       key,
-      { ...parts, quotas: parts.broker.quotas },
+      { ...deps, quotas: deps.broker.quotas },
       {
         onFree: () => this.#proceed(),
         // An empty response tells the client that its items are not lost.
@@ -159,11 +159,11 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     try {
       const { written, read } = this.#service;
       if (written !== undefined) this.#throttle.charge(written(item));
-      const answer = await this.#service.run(item);
+      const response = await this.#service.run(item);
       // An answer without records must not make the next read wait for the debt of other streams.
-      const readBytes = read?.(answer) ?? 0;
+      const readBytes = read?.(response) ?? 0;
       if (readBytes > 0) this.#throttle.charge(readBytes);
-      this.#answer(item, answer);
+      this.#respond(item, response);
     } catch (error) {
       this.#failed(item, error);
     }
@@ -172,33 +172,33 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
   }
 
   #failed(item: Item, error: unknown): void {
-    const { broker } = this.#parts;
+    const { broker } = this.#deps;
     const refusal = error instanceof ApiError ? error : new ApiError(Errors.UNKNOWN_SERVER_ERROR);
     if (refusal !== error) broker.reportUnexpected(this.#service.name, error);
     else
       broker.refusals.note(this.#service.name, { error: refusal.error, detail: refusal.message });
-    this.#answer(item, this.#service.refused(item, refusal));
+    this.#respond(item, this.#service.refused(item, refusal));
   }
 
-  #answer(item: Item, answer: Answer): void {
+  #respond(item: Item, response: Result): void {
     this.#unanswered--;
     this.#unansweredBytes -= this.#service.bytesOf(item);
-    if (this.#answers.push(answer) === 1) {
-      this.#parts.timers.nextTurn(() => {
+    if (this.#responses.push(response) === 1) {
+      this.#deps.timers.nextTurn(() => {
         this.#send();
         this.#proceed();
       });
     }
-    this.#answerBytes += this.#service.sizeOf(answer);
-    if (this.#answerBytes >= MESSAGE_BYTES) this.#send();
+    this.#responseBytes += this.#service.sizeOf(response);
+    if (this.#responseBytes >= MESSAGE_BYTES) this.#send();
   }
 
   #send(): void {
-    const answers = this.#answers;
-    this.#answers = [];
-    this.#answerBytes = 0;
-    if (answers.length === 0 || this.#isClosed) return;
-    if (!this.#stream.send(this.#service.responseOf(answers))) this.#keepsUp = false;
+    const responses = this.#responses;
+    this.#responses = [];
+    this.#responseBytes = 0;
+    if (responses.length === 0 || this.#isClosed) return;
+    if (!this.#stream.send(this.#service.responseOf(responses))) this.#keepsUp = false;
   }
 
   #runReady(): void {
@@ -219,7 +219,7 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
       break;
     }
     if (this.#share > 0) return;
-    this.#parts.timers.nextTurn(() => {
+    this.#deps.timers.nextTurn(() => {
       this.#share = ITEMS_PER_TURN;
       this.#proceed();
     });
@@ -235,9 +235,9 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
       (end.error !== Errors.BROKER_STOPPING || this.#throttle.isWaiting)
     )
       for (const item of this.#ready.splice(0))
-        this.#answer(item, this.#service.refused(item, end));
+        this.#respond(item, this.#service.refused(item, end));
     if (this.#keepsUp) this.#runReady();
-    if (this.#end !== undefined && this.#unanswered === 0 && this.#answers.length === 0) {
+    if (this.#end !== undefined && this.#unanswered === 0 && this.#responses.length === 0) {
       this.#isClosed = true;
       if (this.#end === 'client') this.#stream.end();
       else this.#stream.fail(rpcStatusOf(this.#end));
@@ -246,7 +246,7 @@ export class ItemStream<Request, Item, Answer, Response> implements TypedStreamE
     const mustPause =
       this.#end instanceof ApiError ||
       !this.#keepsUp ||
-      this.#unansweredBytes >= this.#parts.maxUnansweredBytes;
+      this.#unansweredBytes >= this.#deps.maxUnansweredBytes;
     if (mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.#stream.pause();

@@ -5,9 +5,9 @@ import { RecentMap } from '../model/recent-map.ts';
 import { hostOf } from '../rpc/callers.ts';
 import type { Admission, Connection, Credentials, OnRefused } from '../rpc/transport.ts';
 import { readAuthorization } from './authorization.ts';
-import { MAX_CALL_WAIT_MS, Throttle, type ThrottleParts } from './throttle.ts';
+import { MAX_CALL_WAIT_MS, Throttle, type ThrottleDeps } from './throttle.ts';
 
-export interface LoginGateParts extends ThrottleParts {
+export interface LoginGateDeps extends ThrottleDeps {
   readonly logins: Logins;
   readonly onRefused: OnRefused;
   /** For the audit log; `grpc` if left out. */
@@ -17,7 +17,7 @@ export interface LoginGateParts extends ThrottleParts {
 interface KnownConnection {
   readonly origin: Origin;
   /** Set while the connection waits for `connection_creation_rate`. */
-  turn?: Promise<void> | undefined;
+  pendingAdmission?: Promise<void> | undefined;
   /** The outcome of its certificate. */
   login?: Login | LoginError;
 }
@@ -28,24 +28,25 @@ const MAX_LOGIN_ID = 64;
 /** Finds out who makes a call, before the call is read. */
 export class LoginGate {
   readonly #demandsLogin: boolean;
-  readonly #parts: LoginGateParts;
+  readonly #deps: LoginGateDeps;
   readonly #connections = new WeakMap<Connection, KnownConnection>();
   /** The login that lasts longest, by address, principal and login id. */
   readonly #renewals = new RecentMap<string, Login>(MAX_RENEWALS);
 
   /** @param demandsLogin whether a call without a login is refused in every mode */
-  constructor(demandsLogin: boolean, parts: LoginGateParts) {
+  constructor(demandsLogin: boolean, deps: LoginGateDeps) {
     this.#demandsLogin = demandsLogin;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Fails with an `ApiError`. A call without a password or token does not wait for a promise. */
   admit(call: Credentials): Admission | Promise<Admission> {
     const known = this.#connections.get(call.connection) ?? this.#connected(call);
-    if (known.turn !== undefined) return known.turn.then(() => this.admit(call));
+    if (known.pendingAdmission !== undefined)
+      return known.pendingAdmission.then(() => this.admit(call));
     // A cluster without users may stand behind a proxy that passes on its own header.
     const isWanted =
-      this.#parts.logins.isSetUp ||
+      this.#deps.logins.isSetUp ||
       (this.#demandsLogin && call.connection.certificate === undefined);
     if (call.authorization !== undefined && isWanted) return this.#withHeader(call, known.origin);
     try {
@@ -60,7 +61,7 @@ export class LoginGate {
     const client = { principal: NO_LOGIN.principal, clientId: '', host };
     // A flood would otherwise leave a debt, and a timer for each connection, for as long as it
     // likes.
-    if (this.#parts.quotas.charge(client, 'connection_creation_rate', 0) > MAX_CALL_WAIT_MS)
+    if (this.#deps.quotas.charge(client, 'connection_creation_rate', 0) > MAX_CALL_WAIT_MS)
       throw new ApiError(
         Errors.THROTTLING_QUOTA_EXCEEDED,
         `${host} is over its connection_creation_rate`,
@@ -68,19 +69,19 @@ export class LoginGate {
     const known: KnownConnection = {
       origin: {
         host,
-        listener: this.#parts.listener ?? 'grpc',
+        listener: this.#deps.listener ?? 'grpc',
         isEncrypted: connection.isEncrypted,
       },
     };
     this.#connections.set(connection, known);
-    const turn = Promise.withResolvers<void>();
+    const pendingAdmission = Promise.withResolvers<void>();
     const onFree = (): void => {
-      known.turn = undefined;
-      turn.resolve();
+      known.pendingAdmission = undefined;
+      pendingAdmission.resolve();
     };
-    const throttle = new Throttle(client, 'connection_creation_rate', this.#parts, { onFree });
+    const throttle = new Throttle(client, 'connection_creation_rate', this.#deps, { onFree });
     throttle.charge(1);
-    if (throttle.isWaiting) known.turn = turn.promise;
+    if (throttle.isWaiting) known.pendingAdmission = pendingAdmission.promise;
     return known;
   }
 
@@ -90,7 +91,7 @@ export class LoginGate {
     if (certificate === undefined) return NO_LOGIN;
     if (known.login instanceof LoginError) throw known.login;
     try {
-      known.login ??= this.#parts.logins.withCertificate(known.origin, certificate);
+      known.login ??= this.#deps.logins.withCertificate(known.origin, certificate);
       return known.login;
     } catch (error) {
       if (error instanceof LoginError) known.login = error;
@@ -99,7 +100,7 @@ export class LoginGate {
   }
 
   async #withHeader(call: Credentials, origin: Origin): Promise<Admission> {
-    const { logins } = this.#parts;
+    const { logins } = this.#deps;
     try {
       const secret = readAuthorization(call.authorization!);
       const login = await ('token' in secret
@@ -113,12 +114,12 @@ export class LoginGate {
   }
 
   #noted({ peer }: Credentials, error: unknown): unknown {
-    if (error instanceof LoginError) this.#parts.onRefused('login', peer, error.message);
+    if (error instanceof LoginError) this.#deps.onRefused('login', peer, error.message);
     return error;
   }
 
   #admitted(call: Credentials, { host }: Origin, first: Login): Admission {
-    const { logins } = this.#parts;
+    const { logins } = this.#deps;
     if (first === NO_LOGIN && this.#demandsLogin)
       throw new LoginError(
         'this listener needs a login: give a user name and password, a token, or a client certificate',

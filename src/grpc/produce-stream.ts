@@ -1,5 +1,5 @@
 import type { BrokerApi, UseCases } from '../broker/broker-api.ts';
-import { ITEM_OVERHEAD_BYTES, type ProduceResult } from '../broker/produce.ts';
+import { ITEM_OVERHEAD_BYTES, type ProduceResult } from '../broker/produce/produce.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../model/errors.ts';
@@ -47,7 +47,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   /** The memory of all unanswered requests, so that many small ones count, too. */
   #unansweredBytes = 0;
   #unansweredRequests = 0;
-  #answersWait = false;
+  #responsesWait = false;
   /** Runs while the stream reads nothing from a client that was refused. */
   #holdOffTimer: Timer | undefined;
   #paused = false;
@@ -121,7 +121,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     const { transactionalId } = request;
     const transaction = transactionalId === undefined ? undefined : { transactionalId, adds: true };
     this.#useCases.produce(items, { acks, timeoutMs, transaction }).then(
-      (results) => this.#answer(unanswered, results),
+      (results) => this.#respond(unanswered, results),
       (error: unknown) => {
         this.#broker.reportUnexpected('produce', error);
         this.#fail(Errors.UNKNOWN_SERVER_ERROR, Errors.UNKNOWN_SERVER_ERROR.message);
@@ -130,7 +130,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   }
 
   onDrain(): void {
-    this.#answersWait = false;
+    this.#responsesWait = false;
     this.#regulate();
   }
 
@@ -155,7 +155,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     this.#endHoldOff();
   }
 
-  #answer(request: Unanswered, results: readonly ProduceResult[]): void {
+  #respond(request: Unanswered, results: readonly ProduceResult[]): void {
     this.#unansweredBytes -= request.bytes;
     this.#unansweredRequests--;
     if (this.#closed) return;
@@ -177,7 +177,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   #holdOff(): void {
     if (this.#holdOffTimer !== undefined) return;
     this.#holdOffTimer = this.#timers.after(HOLD_OFF_MS, this.#readAgain);
-    this.#broker.memory.whenRoom(this.#readAgain);
+    this.#broker.memory.whenAvailable(this.#readAgain);
   }
 
   #endHoldOff(): void {
@@ -210,7 +210,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   }
 
   #send(response: ProduceResponse): void {
-    if (!this.#stream.send(response)) this.#answersWait = true;
+    if (!this.#stream.send(response)) this.#responsesWait = true;
   }
 
   /** Pauses or resumes reading, by how much is unanswered and how much the client has not read. */
@@ -218,7 +218,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     const mustPause =
       this.#stopReason !== undefined ||
       this.#holdOffTimer !== undefined ||
-      this.#answersWait ||
+      this.#responsesWait ||
       this.#throttle.isWaiting ||
       this.#unansweredBytes >= this.#config.produceCreditBytes;
     if (mustPause === this.#paused || this.#closed) return;

@@ -9,9 +9,9 @@ import type { Error as ErrorMessage } from '../rpc/generated/varve/v1/error.ts';
  * Answers one item of a request. A missing right spoils only this item, and any other error the
  * whole call.
  */
-export function orDenied<T>(answer: () => T, denied: (error: ErrorMessage) => T): T {
+export function orDenied<T>(respond: () => T, denied: (error: ErrorMessage) => T): T {
   try {
-    return answer();
+    return respond();
   } catch (error) {
     if (!(error instanceof ApiError) || error.error.grpc !== 'PERMISSION_DENIED') throw error;
     return denied(toErrorMessage(error.error, error.message));

@@ -1,5 +1,5 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
-import { LOOK_MS, QuotaWait } from '../broker/quota-wait.ts';
+import { LOOK_MS, QuotaWait } from '../broker/limits/quota-wait.ts';
 import { delay } from '../env/abortable.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
@@ -7,7 +7,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 
 type Charge = BrokerApi['quotas']['charge'];
 
-export interface ThrottleParts {
+export interface ThrottleDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly quotas: BrokerApi['quotas'];
@@ -31,7 +31,7 @@ const SLICES_PER_SECOND = 10;
 export class Throttle {
   readonly #client: Omit<Caller, 'signal'>;
   readonly #key: Parameters<Charge>[1];
-  readonly #parts: ThrottleParts;
+  readonly #deps: ThrottleDeps;
   readonly #events: ThrottleEvents;
   readonly #wait: QuotaWait;
   #toldMs = Number.NEGATIVE_INFINITY;
@@ -40,14 +40,14 @@ export class Throttle {
   constructor(
     client: Omit<Caller, 'signal'>,
     key: Parameters<Charge>[1],
-    parts: ThrottleParts,
+    deps: ThrottleDeps,
     events: ThrottleEvents,
   ) {
     this.#client = client;
     this.#key = key;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#events = events;
-    const { clock, timers, quotas } = parts;
+    const { clock, timers, quotas } = deps;
     const debtMs = (): number => quotas.charge(client, key, 0);
     this.#wait = new QuotaWait({ clock, timers, debtMs, onLook: () => this.#looked() });
   }
@@ -58,12 +58,12 @@ export class Throttle {
 
   /** The most that should be sent at once, so that the rate is even; infinite without a quota. */
   get sliceBytes(): number {
-    return Math.ceil(this.#parts.quotas.rateOf(this.#client, this.#key) / SLICES_PER_SECOND);
+    return Math.ceil(this.#deps.quotas.rateOf(this.#client, this.#key) / SLICES_PER_SECOND);
   }
 
   /** A new stream charges 0, and so takes over the debt of those before it. */
   charge(amount: number): void {
-    const waitMs = this.#parts.quotas.charge(this.#client, this.#key, amount);
+    const waitMs = this.#deps.quotas.charge(this.#client, this.#key, amount);
     if (waitMs > 0 && !this.#isClosed) this.#wait.waitFor(waitMs);
   }
 
@@ -73,7 +73,7 @@ export class Throttle {
   }
 
   #looked(): void {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     if (nowMs - this.#toldMs >= LOOK_MS / 2) {
       this.#toldMs = nowMs;
       this.#events.onWaiting?.();
@@ -93,7 +93,7 @@ export async function throttleCall(
   caller: Caller,
   key: Parameters<Charge>[1],
   amount: number,
-  { quotas, timers }: ThrottleParts,
+  { quotas, timers }: ThrottleDeps,
 ): Promise<void> {
   const debtMs = quotas.charge(caller, key, 0);
   if (debtMs > MAX_CALL_WAIT_MS) {

@@ -29,8 +29,8 @@ export class WorkStream implements TypedStreamEvents<WorkRequest> {
     this.#broker = broker;
     this.#caller = caller;
     this.#stream = stream;
-    const parts = { ...env, quotas: broker.quotas };
-    this.#throttle = new Throttle(caller, 'consumer_byte_rate', parts, {
+    const deps = { ...env, quotas: broker.quotas };
+    this.#throttle = new Throttle(caller, 'consumer_byte_rate', deps, {
       onFree: () => this.#limit(),
     });
     this.#throttle.charge(0);

@@ -7,9 +7,9 @@ import { EVENTS_TYPE } from './request-head.ts';
 const KEEP_ALIVE_MS = 15_000;
 const RETRY_MS = 1_000;
 
-export interface EventSourceParts {
+export interface EventSourceDeps {
   read(request: ReadRequest): Promise<ReadResponse>;
-  format(answer: ReadResponse): Promise<string>;
+  format(response: ReadResponse): Promise<string>;
 }
 
 /**
@@ -20,7 +20,7 @@ export interface EventSourceParts {
 export async function streamEvents(
   exchange: Exchange,
   request: ReadRequest,
-  { read, format }: EventSourceParts,
+  { read, format }: EventSourceDeps,
 ): Promise<never> {
   let cursor = `${exchange.request.headers['last-event-id'] || request.cursor}`;
   // The first event comes at once, so that a reader from the end has a position to resume at.
@@ -29,10 +29,10 @@ export async function streamEvents(
   const send = (text: string) => exchange.write(eventBytes(exchange, text));
   // A function of its own, so that no answer stays in memory during the next wait.
   const nextEvent = async (): Promise<string> => {
-    const answer = await read({ ...request, cursor, waitMs });
-    const isNews = waitMs === 0 || answer.cursor !== cursor || answer.records.length > 0;
-    const text = isNews ? `id: ${answer.cursor}\ndata: ${await format(answer)}\n\n` : ':\n\n';
-    cursor = answer.cursor;
+    const response = await read({ ...request, cursor, waitMs });
+    const isNews = waitMs === 0 || response.cursor !== cursor || response.records.length > 0;
+    const text = isNews ? `id: ${response.cursor}\ndata: ${await format(response)}\n\n` : ':\n\n';
+    cursor = response.cursor;
     waitMs = request.waitMs || KEEP_ALIVE_MS;
     return text;
   };

@@ -42,11 +42,14 @@ export class Exchange {
     this.#timers = timers;
     const { socket } = this.request;
     // No error would reach a client that does not read.
-    const cut = (): void => {
+    const destroy = (): void => {
       this.close();
       socket.destroy();
     };
-    this.#sendQueue = new SendQueue({ peer: socket.remoteAddress ?? '', fail: cut, cut }, unsent);
+    this.#sendQueue = new SendQueue(
+      { peer: socket.remoteAddress ?? '', fail: destroy, destroy },
+      unsent,
+    );
   }
 
   /** Fires when the call ends before its answer. */
@@ -186,7 +189,7 @@ export class Exchange {
     this.request.once('end', () => response.end()).resume();
   }
 
-  answer(status: number, headers: Headers, body: Uint8Array): void {
+  respond(status: number, headers: Headers, body: Uint8Array): void {
     this.begin(status, { ...headers, 'content-length': `${body.length}` });
     this.end(body);
   }

@@ -4,8 +4,8 @@ import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { CorruptError } from '../codec/reader.ts';
 import { orAbort } from '../env/abortable.ts';
+import { SerialQueue } from '../env/concurrency.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
-import { SerialLane } from '../env/serial-lane.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import { ANONYMOUS } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -24,11 +24,11 @@ import { CredentialsReader, type Proxies } from './credentials.ts';
 import { endEvents, streamEvents } from './event-stream.ts';
 import { Exchange, type HttpLimits } from './exchange.ts';
 import { checkHost, checkOrigin } from './foreign-pages.ts';
-import { formatAnswer } from './json-answers.ts';
 import { jsonOfQuery, parseRequest } from './json-requests.ts';
+import { formatResponse } from './json-responses.ts';
 import { JSON_TYPE, PROTO_TYPE, type RequestHead, readHead } from './request-head.ts';
 
-export interface HttpApiParts {
+export interface HttpApiDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -47,22 +47,22 @@ const ZLIB_CHUNK_BYTES = 128 * 1024;
 
 /** Translates HTTP requests into calls of the gRPC API's handlers. */
 export class HttpApi {
-  readonly #parts: HttpApiParts;
+  readonly #deps: HttpApiDeps;
   readonly #credentials: CredentialsReader;
   readonly #slices: TimeSlices;
   readonly #unsent: UnsentMessages;
   /** zlib gets one thread of the pool, which the disk needs too. */
-  readonly #zlib = new SerialLane();
+  readonly #zlib = new SerialQueue();
   readonly #open = new Map<Socket, Set<Exchange>>();
   readonly #streams = new Set<Exchange>();
   #ticker: Timer | undefined;
   #isStopping = false;
 
-  constructor(parts: HttpApiParts) {
-    this.#parts = parts;
-    this.#credentials = new CredentialsReader(parts.proxies);
-    this.#slices = new TimeSlices(parts.clock, parts.timers);
-    this.#unsent = new UnsentMessages(parts.limits);
+  constructor(deps: HttpApiDeps) {
+    this.#deps = deps;
+    this.#credentials = new CredentialsReader(deps.proxies);
+    this.#slices = new TimeSlices(deps.clock, deps.timers);
+    this.#unsent = new UnsentMessages(deps.limits);
     this.#tick();
   }
 
@@ -72,20 +72,20 @@ export class HttpApi {
     if (exchange === undefined) return;
     let head: RequestHead | undefined;
     try {
-      checkOrigin(exchange.request.headers, this.#parts.allowedHosts);
+      checkOrigin(exchange.request.headers, this.#deps.allowedHosts);
       head = readHead(exchange.request);
       if (head.wantsEvents) this.#streams.add(exchange);
       if (head.timeoutMs !== undefined) exchange.setDeadline(head.timeoutMs);
       const context = await this.#admit(exchange, head);
       if (head.wantsEvents) await this.#streamEvents(exchange, head, context);
-      else await this.#answer(exchange, head, context);
+      else await this.#respond(exchange, head, context);
     } catch (err) {
-      if (!isOutcome(err)) this.#parts.logger.error({ err }, 'an HTTP request failed');
+      if (!isOutcome(err)) this.#deps.logger.error({ err }, 'an HTTP request failed');
       const error = connectErrorOf(err);
       const { status, headers, json } = error;
       if (exchange.hasBegun || (head?.wantsEvents && status === UNAVAILABLE))
         endEvents(exchange, error);
-      else exchange.answer(status, { ...headers, 'content-type': JSON_TYPE }, lineOf(json));
+      else exchange.respond(status, { ...headers, 'content-type': JSON_TYPE }, lineOf(json));
     } finally {
       this.#streams.delete(exchange);
     }
@@ -104,14 +104,14 @@ export class HttpApi {
   }
 
   #tick(): void {
-    const { timers, limits } = this.#parts;
+    const { timers, limits } = this.#deps;
     this.#unsent.tick();
     this.#ticker = timers.after(limits.stalledReaderMs / STALL_TICKS, () => this.#tick());
   }
 
   /** Undefined if the client has pipelined too many requests. */
   #track(response: ServerResponse): Exchange | undefined {
-    const { limits, timers } = this.#parts;
+    const { limits, timers } = this.#deps;
     const { socket } = response.req;
     if (socket.destroyed) return undefined;
     const open = this.#open.get(socket) ?? this.#connected(socket);
@@ -148,33 +148,33 @@ export class HttpApi {
     }
     exchange.hold(request.rawHeaders.reduce((sum, { length }) => sum + length, CALL_BYTES));
     const credentials = this.#credentials.of(request);
-    const admission = await orAbort(Promise.resolve(this.#parts.admit(credentials)), signal);
+    const admission = await orAbort(Promise.resolve(this.#deps.admit(credentials)), signal);
     // After DNS rebinding, a page's GET looks like curl's. But it cannot pass TLS or log in.
     const isOpen = !credentials.connection.isEncrypted && admission.principal === ANONYMOUS;
-    if (query !== undefined && isOpen) checkHost(request.headers, this.#parts.allowedHosts);
+    if (query !== undefined && isOpen) checkHost(request.headers, this.#deps.allowedHosts);
     exchange.belongsTo(() => onBehalfOf(admission));
     const lowerReserve = (bytes: number): number => exchange.lowerReserve(bytes);
     const whenLeft = (left: () => void): void => exchange.whenLeft(left);
     return { peer: credentials.peer, signal, admission, lowerReserve, whenLeft };
   }
 
-  async #answer(exchange: Exchange, head: RequestHead, context: CallContext): Promise<void> {
+  async #respond(exchange: Exchange, head: RequestHead, context: CallContext): Promise<void> {
     const { call, format, isProto } = head;
     const request = isProto
       ? toBytes(await this.#body(exchange, head))
       : call.method.request.encode(await this.#parse(exchange, head));
-    const answer = await this.#call(call.method.path, request, context);
+    const response = await this.#call(call.method.path, request, context);
     const body = isProto
-      ? answer
+      ? response
       : await this.#slices.run(() =>
-          lineOf(formatAnswer(call.response, call.method.response.decode(answer), format)),
+          lineOf(formatResponse(call.response, call.method.response.decode(response), format)),
         );
     const headers = { 'content-type': isProto ? PROTO_TYPE : JSON_TYPE };
     if (head.acceptsGzip && body.length >= MIN_GZIP_BYTES && exchange.tryHold(body.length)) {
       const options = { level: 1, chunkSize: ZLIB_CHUNK_BYTES };
       const packed = await this.#inZlib(exchange, () => promisify(gzip)(body, options));
-      exchange.answer(200, { ...headers, 'content-encoding': 'gzip' }, packed);
-    } else exchange.answer(200, headers, body);
+      exchange.respond(200, { ...headers, 'content-encoding': 'gzip' }, packed);
+    } else exchange.respond(200, headers, body);
   }
 
   async #streamEvents(exchange: Exchange, head: RequestHead, context: CallContext): Promise<void> {
@@ -184,8 +184,8 @@ export class HttpApi {
       await streamEvents(exchange, (await this.#parse(exchange, head)) as ReadRequest, {
         read: async (next) =>
           response.decode(await this.#call(path, request.encode(next), context)),
-        format: (answer) =>
-          this.#slices.run(() => formatAnswer(head.call.response, answer, head.format)),
+        format: (result) =>
+          this.#slices.run(() => formatResponse(head.call.response, result, head.format)),
       });
     } finally {
       unwatch();
@@ -194,7 +194,7 @@ export class HttpApi {
 
   #call(path: string, request: Uint8Array, context: CallContext): Promise<Uint8Array> {
     context.signal.throwIfAborted();
-    return orAbort(this.#parts.handlers.get(path)!(request, context), context.signal);
+    return orAbort(this.#deps.handlers.get(path)!(request, context), context.signal);
   }
 
   async #parse(exchange: Exchange, head: RequestHead): Promise<object> {
@@ -227,7 +227,7 @@ export class HttpApi {
   }
 
   async #unpack(exchange: Exchange, body: Buffer): Promise<Buffer> {
-    const maxOutputLength = this.#parts.limits.maxMessageBytes;
+    const maxOutputLength = this.#deps.limits.maxMessageBytes;
     try {
       return await promisify(gunzip)(body, { maxOutputLength, chunkSize: ZLIB_CHUNK_BYTES });
     } catch (error) {

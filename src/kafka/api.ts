@@ -52,10 +52,10 @@ export interface OpenRequest {
 }
 
 /** Carries out the request. Null means no answer. Rejects only with unexpected errors. */
-export type RunRequest = (context: RequestContext) => Promise<Answer | null>;
+export type RunRequest = (context: RequestContext) => Promise<Result | null>;
 
 /** Writes the response. */
-export type Answer = (writer: FrameWriter) => void;
+export type Result = (writer: FrameWriter) => void;
 
 /** One API, without the types of its messages. */
 export interface Api {
@@ -128,12 +128,12 @@ export function api<Request extends Fields, Response extends Fields>(
         decode() {
           const message = request.read(new ByteReader(body));
           return async (context) => {
-            const answer = await serve(message, context);
-            if (answer !== null && !schema.carriesRecords) {
+            const result = await serve(message, context);
+            if (result !== null && !schema.carriesRecords) {
               const client = `${context.clientId} at ${context.clientHost}`;
-              context.refusals.noteAnswer(schema.name, answer, client);
+              context.refusals.noteResponse(schema.name, result, client);
             }
-            return answer === null ? null : (writer) => response.write(writer, answer);
+            return result === null ? null : (writer) => response.write(writer, result);
           };
         },
       };

@@ -1,4 +1,4 @@
-import type { ConfigEntry } from '../broker/config-entry.ts';
+import type { ConfigEntry } from '../broker/configs/config-entry.ts';
 import type { GroupConfigSource } from '../broker/groups/describe-group-configs.ts';
 import { formatAsJava, parseDouble } from '../config/doubles.ts';
 import type { ConfigChanges } from '../controller/settings/config-changes.ts';

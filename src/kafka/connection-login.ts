@@ -17,7 +17,7 @@ const MIN_RENEWAL_INTERVAL_MS = 1_000;
 /** What an API does that a client may use before it has logged in. */
 export type LoginRole = 'versions' | 'sasl';
 
-export interface ConnectionLoginParts {
+export interface ConnectionLoginDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logins: Logins;
@@ -26,7 +26,7 @@ export interface ConnectionLoginParts {
   /** Ends the connection at once. */
   end(reason: string, detail: string): void;
   /** Ends it behind the answer to the request that runs. */
-  endInTurn(reason: string, detail: string): void;
+  endAfterResponses(reason: string, detail: string): void;
 }
 
 /**
@@ -43,7 +43,7 @@ export interface SaslReply {
  * gets no answer: clients try again after a closed connection, but give up after any error code.
  */
 export class ConnectionLogin {
-  readonly #parts: ConnectionLoginParts;
+  readonly #deps: ConnectionLoginDeps;
   #login: Login | undefined;
   #isSasl = false;
   #exchange: SaslExchange | undefined;
@@ -53,8 +53,8 @@ export class ConnectionLogin {
   #unwatch: (() => void) | undefined;
   #isStopped = false;
 
-  constructor(parts: ConnectionLoginParts) {
-    this.#parts = parts;
+  constructor(deps: ConnectionLoginDeps) {
+    this.#deps = deps;
   }
 
   /** Undefined until the client has logged in. */
@@ -66,7 +66,7 @@ export class ConnectionLogin {
   get leftMs(): number {
     const expiresMs = this.#login?.expiresMs ?? Number.POSITIVE_INFINITY;
     if (expiresMs === Number.POSITIVE_INFINITY) return expiresMs;
-    return Math.max(0, expiresMs - this.#parts.clock.wallMs());
+    return Math.max(0, expiresMs - this.#deps.clock.wallMs());
   }
 
   /** After SaslHandshake 0, the SASL messages are frames without a header. */
@@ -76,7 +76,7 @@ export class ConnectionLogin {
 
   /** Begins a connection of a SASL listener. */
   awaitSasl(): void {
-    const { timers, end } = this.#parts;
+    const { timers, end } = this.#deps;
     this.#isSasl = true;
     this.#deadline = timers.after(LOGIN_MS, () =>
       end('no login', `the client has not logged in within ${LOGIN_MS} ms`),
@@ -89,7 +89,7 @@ export class ConnectionLogin {
    * @param certificate in DER, if the TLS handshake has verified one
    */
   beginWithoutSasl(certificate: Uint8Array | undefined): void {
-    const { logins, origin, end } = this.#parts;
+    const { logins, origin, end } = this.#deps;
     try {
       this.#hold(certificate ? logins.withCertificate(origin, certificate) : NO_LOGIN);
     } catch (error) {
@@ -104,8 +104,8 @@ export class ConnectionLogin {
   }): string | undefined {
     const login = this.#login;
     if (login === undefined) {
-      const isInTurn = api.role === 'sasl' || (api.role === 'versions' && !this.#exchange);
-      return isInTurn ? undefined : `this listener needs a SASL login before ${api.name}`;
+      const isExpected = api.role === 'sasl' || (api.role === 'versions' && !this.#exchange);
+      return isExpected ? undefined : `this listener needs a SASL login before ${api.name}`;
     }
     // As in Kafka, an idle connection outlasts its session, and can begin the next one.
     if (api.role === 'sasl' || this.leftMs > 0) return undefined;
@@ -117,24 +117,24 @@ export class ConnectionLogin {
     mechanism: string,
     isRaw: boolean,
   ): { readonly error: ProtocolError; readonly mechanisms: readonly string[] } | null {
-    const { clock, logins, origin, config, endInTurn } = this.#parts;
+    const { clock, logins, origin, config, endAfterResponses } = this.#deps;
     if (!this.#isSasl) return { error: Errors.ILLEGAL_SASL_STATE, mechanisms: [] };
     const mechanisms = logins
       .mechanisms(origin)
       .filter((each) => config.saslMechanisms.includes(each));
     const isRenewal = this.#login !== undefined;
     if (this.#exchange !== undefined || (isRenewal && isRaw)) {
-      endInTurn('login failed', 'SaslHandshake is not valid at this step of the login');
+      endAfterResponses('login failed', 'SaslHandshake is not valid at this step of the login');
       return { error: Errors.ILLEGAL_SASL_STATE, mechanisms };
     }
     if (!mechanisms.includes(mechanism)) {
-      endInTurn('login failed', `the client asks for another mechanism than ${mechanisms}`);
+      endAfterResponses('login failed', `the client asks for another mechanism than ${mechanisms}`);
       return { error: Errors.UNSUPPORTED_SASL_MECHANISM, mechanisms };
     }
     if (isRenewal) {
       const nowMs = clock.monotonicMs();
       if (nowMs - this.#renewedMs < MIN_RENEWAL_INTERVAL_MS) {
-        endInTurn('login failed', 'the client logs in again more than once a second');
+        endAfterResponses('login failed', 'the client logs in again more than once a second');
         return null;
       }
       this.#renewedMs = nowMs;
@@ -165,7 +165,7 @@ export class ConnectionLogin {
 
   /** Returns the lifetime of the session. */
   #complete(login: Login): number {
-    const { clock, config } = this.#parts;
+    const { clock, config } = this.#deps;
     if (login.principal !== (this.principal ?? login.principal))
       throw new LoginError('a connection cannot log in again as another user');
     const nowMs = clock.wallMs();
@@ -179,7 +179,7 @@ export class ConnectionLogin {
 
   #hold(login: Login): void {
     if (this.#isStopped) return;
-    const { logins, end } = this.#parts;
+    const { logins, end } = this.#deps;
     this.#unwatch?.();
     this.#login = login;
     // The expiry counts at the next request. The deletion of the user counts at once.
@@ -188,9 +188,9 @@ export class ConnectionLogin {
   }
 
   async #fail({ error, detail }: Refusal): Promise<Refusal | null> {
-    const { timers, endInTurn } = this.#parts;
+    const { timers, endAfterResponses } = this.#deps;
     await delay(FAILURE_MS, timers);
-    endInTurn('login failed', detail);
+    endAfterResponses('login failed', detail);
     // Only a new token helps, so the client must learn the reason.
     if (error === Errors.LOGIN_EXPIRED) return refuse('SASL_AUTHENTICATION_FAILED', detail);
     return error.retriable ? null : { error, detail };

@@ -44,7 +44,7 @@ export interface Encryption {
 }
 
 /** What the Kafka API gives to a connection. */
-export interface ConnectionParts extends ListenerFacts {
+export interface ConnectionDeps extends ListenerFacts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly apis: ApiTable;
@@ -74,7 +74,7 @@ interface Slot {
    */
   heldBytes: number;
   /** Undefined until there is an answer; null if the request gets none. */
-  answer: readonly Uint8Array[] | null | undefined;
+  response: readonly Uint8Array[] | null | undefined;
   /** Why the connection ends instead of answering; null if it does not. */
   refusal: string | null;
   onSent: (() => void)[];
@@ -109,7 +109,7 @@ const CHECKS_PER_LIMIT = 4;
  */
 export class Connection {
   readonly #wire: Wire;
-  readonly #parts: ConnectionParts;
+  readonly #deps: ConnectionDeps;
   readonly #intake: FrameIntake;
   readonly #login: ConnectionLogin;
   readonly #throttle: ConnectionThrottle;
@@ -118,9 +118,9 @@ export class Connection {
   #begun = 0;
   /** A request that waits for memory before it is decoded. */
   #waiting: { readonly slot: Slot; readonly opened: OpenRequest } | null = null;
-  #waitsForRoom = false;
+  #waitsForMemory = false;
   /** Since when the next request has been waiting for memory; null if it is not. */
-  #noRoomSinceMs: number | null = null;
+  #fullSinceMs: number | null = null;
   #isWireFull = false;
   #isClosed = false;
   /**
@@ -144,16 +144,16 @@ export class Connection {
   #frameSinceMs: number;
   #unsentSinceMs: number;
 
-  constructor(wire: Wire, parts: ConnectionParts) {
+  constructor(wire: Wire, deps: ConnectionDeps) {
     this.#wire = wire;
-    this.#parts = parts;
-    this.#intake = new FrameIntake(parts.config.maxRequestBytes, parts.broker.memory);
-    const nowMs = parts.clock.monotonicMs();
+    this.#deps = deps;
+    this.#intake = new FrameIntake(deps.config.maxRequestBytes, deps.broker.memory);
+    const nowMs = deps.clock.monotonicMs();
     this.#activeMs = nowMs;
     this.#frameSinceMs = nowMs;
     this.#unsentSinceMs = nowMs;
     this.#watch();
-    const { clock, timers, config, broker, peer: host, encryption } = parts;
+    const { clock, timers, config, broker, peer: host, encryption } = deps;
     this.#throttle = new ConnectionThrottle(broker.quotas, { clock, timers }, () =>
       this.#throttleEnded(),
     );
@@ -164,7 +164,7 @@ export class Connection {
       logins: broker.logins,
       origin: { host, listener: 'kafka', isEncrypted: encryption !== undefined },
       end: (reason, detail) => this.#refuse(reason, detail),
-      endInTurn: (reason, detail) => this.#refuseInTurn(reason, detail, true),
+      endAfterResponses: (reason, detail) => this.#refuseAfterResponses(reason, detail, true),
     });
   }
 
@@ -172,13 +172,13 @@ export class Connection {
    * Call it once, before any bytes come. It closes a connection whose certificate names no user.
    */
   start(): void {
-    if (this.#parts.needsSasl) this.#login.awaitSasl();
-    else this.#login.beginWithoutSasl(this.#parts.encryption?.certificate);
+    if (this.#deps.needsSasl) this.#login.awaitSasl();
+    else this.#login.beginWithoutSasl(this.#deps.encryption?.certificate);
   }
 
   data(bytes: Uint8Array): void {
     if (this.#isClosed) return;
-    if (!this.#intake.isInFrame) this.#frameSinceMs = this.#parts.clock.monotonicMs();
+    if (!this.#intake.isInFrame) this.#frameSinceMs = this.#deps.clock.monotonicMs();
     this.#intake.push(bytes);
     // The intake holds one chunk at a time, so the socket pauses until this one is used up. Node
     // buffers a little of what arrives meanwhile.
@@ -207,7 +207,7 @@ export class Connection {
   closed(): void {
     if (this.#isClosed || this.#isClientGone) return;
     this.#isClientGone = true;
-    this.#goneSinceMs = this.#parts.clock.monotonicMs();
+    this.#goneSinceMs = this.#deps.clock.monotonicMs();
     this.#isWireFull = false;
     this.#gone.abort(CALLER_GONE);
     for (const slot of this.#slots) callAll(slot.onClosed);
@@ -218,21 +218,22 @@ export class Connection {
     try {
       this.#takeFrames();
     } catch (error) {
-      if (error instanceof CorruptError) this.#refuseInTurn('malformed request', error.message);
+      if (error instanceof CorruptError)
+        this.#refuseAfterResponses('malformed request', error.message);
       else this.#fail('a Kafka request', error);
     }
   }
 
   #takeFrames(): void {
-    const { memory } = this.#parts.broker;
+    const { memory } = this.#deps.broker;
     while (this.#mayTake()) {
       if (this.#waiting !== null) {
         const { slot, opened } = this.#waiting;
         if (!memory.tryHold(opened.heapBytes)) {
-          this.#waitForRoom();
+          this.#waitForMemory();
           return;
         }
-        this.#noRoomSinceMs = null;
+        this.#fullSinceMs = null;
         slot.heldBytes += opened.heapBytes;
         this.#waiting = null;
         slot.run = this.#decode(slot, opened);
@@ -242,11 +243,11 @@ export class Connection {
       }
       const isStranger = this.#login.principal === undefined;
       const frame = this.#intake.next(isStranger ? MAX_LOGIN_BYTES : undefined);
-      if (frame === 'no-room') {
-        this.#waitForRoom();
+      if (frame === 'no-memory') {
+        this.#waitForMemory();
         return;
       }
-      this.#noRoomSinceMs = null;
+      this.#fullSinceMs = null;
       if (frame === 'more') {
         if (!this.#isClientGone) this.#wire.resume();
         else if (this.#slots.length === 0) this.#close(false);
@@ -260,52 +261,52 @@ export class Connection {
     try {
       return opened.decode();
     } catch (error) {
-      this.#parts.broker.memory.give(slot.heldBytes);
+      this.#deps.broker.memory.give(slot.heldBytes);
       throw error;
     }
   }
 
   #mayTake(): boolean {
     if (this.#isClosed || this.#isStopping || this.#refusal !== null) return false;
-    if (this.#isWireFull || this.#waitsForRoom || this.#throttle.isOn) return false;
+    if (this.#isWireFull || this.#waitsForMemory || this.#throttle.isOn) return false;
     // A step of a login decides what the next frame may be.
     if (this.#slots.at(-1)?.api.role === 'sasl') return false;
-    return this.#slots.length < this.#parts.config.pipelinedRequests;
+    return this.#slots.length < this.#deps.config.pipelinedRequests;
   }
 
-  #waitForRoom(): void {
-    const { memory } = this.#parts.broker;
+  #waitForMemory(): void {
+    const { memory } = this.#deps.broker;
     const heldBytes = this.#intake.heldBytes + (this.#waiting?.slot.heldBytes ?? 0);
     // Waiting would never end if half of the budget is free and still too little, or if the waiting
     // connections hold that half themselves.
-    if (memory.hasRoom || !memory.whenRoom(this.#onRoom, heldBytes)) {
+    if (memory.hasCapacity || !memory.whenAvailable(this.#onMemoryAvailable, heldBytes)) {
       this.#refuse('queued.max.request.bytes');
       return;
     }
-    this.#waitsForRoom = true;
-    this.#noRoomSinceMs ??= this.#parts.clock.monotonicMs();
+    this.#waitsForMemory = true;
+    this.#fullSinceMs ??= this.#deps.clock.monotonicMs();
   }
 
   /** The time for which the client had to wait counts toward no limit. */
   #throttleEnded(): void {
-    this.#activeMs = this.#parts.clock.monotonicMs();
-    this.#noRoomSinceMs &&= this.#activeMs;
+    this.#activeMs = this.#deps.clock.monotonicMs();
+    this.#fullSinceMs &&= this.#activeMs;
     this.#restartFrameClock();
     this.#advance();
   }
 
   /** The client could not send while its answers were due, so that time does not count. */
   #restartFrameClock(): void {
-    this.#frameSinceMs = this.#parts.clock.monotonicMs();
+    this.#frameSinceMs = this.#deps.clock.monotonicMs();
   }
 
   /**
    * The memory budget calls this while another connection gives memory back. The work waits for the
    * next turn, so that it does not run inside that connection's code.
    */
-  readonly #onRoom = (): void => {
-    this.#parts.timers.nextTurn(() => {
-      this.#waitsForRoom = false;
+  readonly #onMemoryAvailable = (): void => {
+    this.#deps.timers.nextTurn(() => {
+      this.#waitsForMemory = false;
       this.#proceed();
     });
   };
@@ -315,7 +316,7 @@ export class Connection {
    * and starts it.
    */
   #open({ bytes, heldBytes }: Frame): void {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     this.#activeMs = nowMs;
     this.#frameSinceMs = nowMs;
     try {
@@ -325,19 +326,22 @@ export class Connection {
       }
       const reader = new ByteReader(bytes);
       const header = readRequestHeader(reader);
-      const api = this.#parts.apis.get(header.apiKey);
-      const isVersionQuestion = header.apiKey === API_VERSIONS_KEY;
+      const api = this.#deps.apis.get(header.apiKey);
+      const isVersionRequest = header.apiKey === API_VERSIONS_KEY;
       const isServed = api !== undefined && includes(api.versions, header.apiVersion);
-      if (api === undefined || (!isServed && !isVersionQuestion)) {
+      if (api === undefined || (!isServed && !isVersionRequest)) {
         const what = `version ${header.apiVersion} of API ${header.apiKey}`;
-        this.#parts.broker.memory.give(heldBytes);
-        this.#refuseInTurn('version not served', `${what}; ApiVersions says what is served`);
+        this.#deps.broker.memory.give(heldBytes);
+        this.#refuseAfterResponses(
+          'version not served',
+          `${what}; ApiVersions says what is served`,
+        );
         return;
       }
       const objection = this.#login.objectionTo(api);
       if (objection !== undefined) {
-        this.#parts.broker.memory.give(heldBytes);
-        this.#refuseInTurn('no login', objection);
+        this.#deps.broker.memory.give(heldBytes);
+        this.#refuseAfterResponses('no login', objection);
         return;
       }
       // ApiVersions in an unknown version is answered in version 0, with the versions that are
@@ -347,7 +351,7 @@ export class Connection {
       const body = isServed ? bytes.subarray(reader.position) : new Uint8Array(0);
       this.#enqueue(api, header, clientId, version, body, heldBytes);
     } catch (error) {
-      this.#parts.broker.memory.give(heldBytes);
+      this.#deps.broker.memory.give(heldBytes);
       throw error;
     }
   }
@@ -368,7 +372,7 @@ export class Connection {
       version,
       run: null,
       heldBytes,
-      answer: undefined,
+      response: undefined,
       refusal: null,
       onSent: [],
       onClosed: [],
@@ -384,7 +388,7 @@ export class Connection {
       if (!isAlone && !(slot.api.overlaps && this.#slots[0]!.api.overlaps)) return;
       if (this.#mustWait(slot)) {
         // Requests that wait for a quota must leave memory to the other clients.
-        if (!this.#parts.broker.memory.hasRoom) this.#refuse('queued.max.request.bytes');
+        if (!this.#deps.broker.memory.hasCapacity) this.#refuse('queued.max.request.bytes');
         return;
       }
       // The session may have expired while the request waited for its turn.
@@ -405,9 +409,9 @@ export class Connection {
   /** Never rejects: an answer that cannot be written ends only its own connection. */
   async #run(slot: Slot, run: RunRequest): Promise<void> {
     try {
-      const answer = await run(this.#contextOf(slot));
+      const respond = await run(this.#contextOf(slot));
       if (this.#isClosed) return;
-      slot.answer = answer === null ? null : this.#frameOf(slot, answer);
+      slot.response = respond === null ? null : this.#frameOf(slot, respond);
       this.#send();
     } catch (error) {
       this.#fail(slot.api.name, error);
@@ -417,7 +421,7 @@ export class Connection {
   /** Ends the connection after an error that is a fault in Varve. */
   #fail(what: string, error: unknown): void {
     if (this.#isClosed) return;
-    this.#parts.broker.reportUnexpected(what, error);
+    this.#deps.broker.reportUnexpected(what, error);
     this.#close(false);
   }
 
@@ -427,7 +431,7 @@ export class Connection {
     const principal = this.#login.principal ?? ANONYMOUS;
     const known = this.#client;
     if (known?.caller.clientId === clientId && known.caller.principal === principal) return known;
-    const { broker, peer: host } = this.#parts;
+    const { broker, peer: host } = this.#deps;
     const caller = { principal, clientId, host, signal: this.#gone.signal };
     this.#client = {
       caller,
@@ -443,7 +447,7 @@ export class Connection {
   };
 
   #contextOf(slot: Slot): RequestContext {
-    const { broker, config, endpoints, peer, speaker } = this.#parts;
+    const { broker, config, endpoints, peer, speaker } = this.#deps;
     const { useCases, charge } = this.#clientOf(slot.clientId);
     return {
       broker: useCases,
@@ -451,7 +455,7 @@ export class Connection {
       speaker,
       charge,
       throttleEnded: this.#awaitThrottle,
-      nextTurn: () => nextTurn(this.#parts.timers),
+      nextTurn: () => nextTurn(this.#deps.timers),
       refusals: broker.refusals,
       config,
       endpoints,
@@ -472,22 +476,22 @@ export class Connection {
     };
   }
 
-  #frameOf({ api, header, version }: Slot, answer: (writer: FrameWriter) => void): Uint8Array[] {
+  #frameOf({ api, header, version }: Slot, respond: (writer: FrameWriter) => void): Uint8Array[] {
     const writer = new FrameWriter();
     const isFlexible = api.hasFlexibleHeader && includes(api.flexible, version);
     if (header !== NO_HEADER) writeResponseHeader(writer, header.correlationId, isFlexible);
-    answer(writer);
+    respond(writer);
     return writer.finish();
   }
 
   /** Sends every answer whose turn has come. */
   #send(): void {
-    while (this.#slots[0]?.answer !== undefined && !this.#isClosed) {
+    while (this.#slots[0]?.response !== undefined && !this.#isClosed) {
       const slot = this.#slots.shift()!;
       this.#begun--;
-      this.#activeMs = this.#parts.clock.monotonicMs();
-      if (slot.answer === null || this.#isClientGone) this.#finish(slot);
-      else this.#write(slot, slot.answer!);
+      this.#activeMs = this.#deps.clock.monotonicMs();
+      if (slot.response === null || this.#isClientGone) this.#finish(slot);
+      else this.#write(slot, slot.response!);
       if (slot.refusal !== null) this.#refuse(slot.refusal);
     }
     if (this.#isClosed) return;
@@ -495,7 +499,7 @@ export class Connection {
     // Other connections get their turn first. Otherwise a long run of requests that are answered at
     // once could block them for seconds.
     const hasMore = this.#begun < this.#slots.length || this.#intake.hasRest;
-    if (hasMore) this.#parts.timers.nextTurn(() => this.#advance());
+    if (hasMore) this.#deps.timers.nextTurn(() => this.#advance());
     else this.#advance();
   }
 
@@ -505,46 +509,46 @@ export class Connection {
     this.#begin();
     if (this.#isStopping && this.#slots.length === 0) this.#close(true);
     else this.#proceed();
-    this.#endInTurn();
+    this.#endAfterResponses();
   }
 
   #write(slot: Slot, pieces: readonly Uint8Array[]): void {
-    const { memory } = this.#parts.broker;
+    const { memory } = this.#deps.broker;
     memory.give(slot.heldBytes);
     slot.heldBytes = totalLength(pieces);
-    const hasRoom = memory.hold(slot.heldBytes);
+    const hasCapacity = memory.hold(slot.heldBytes);
     if (this.#unsent === 0) this.#unsentSinceMs = this.#activeMs;
     this.#unsent++;
     const takesMore = this.#wire.write(pieces, () => {
       this.#unsent--;
-      this.#unsentSinceMs = this.#parts.clock.monotonicMs();
+      this.#unsentSinceMs = this.#deps.clock.monotonicMs();
       this.#finish(slot);
-      this.#endInTurn();
+      this.#endAfterResponses();
     });
     if (takesMore) return;
     this.#isWireFull = true;
     // The memory budget is full of answers that clients do not read.
-    if (!hasRoom) this.#refuse('queued.max.request.bytes');
+    if (!hasCapacity) this.#refuse('queued.max.request.bytes');
   }
 
   #finish(slot: Slot): void {
-    this.#parts.broker.memory.give(slot.heldBytes);
+    this.#deps.broker.memory.give(slot.heldBytes);
     slot.heldBytes = 0;
     callAll(slot.onSent);
   }
 
   #watch(): void {
-    const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#parts.config;
+    const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
     const shortestMs = Math.min(connectionIdleMs, requestTimeoutMs, stalledReaderMs);
-    this.#timer = this.#parts.timers.after(Math.ceil(shortestMs / CHECKS_PER_LIMIT), () => {
-      const limit = this.#exceeded(this.#parts.clock.monotonicMs());
+    this.#timer = this.#deps.timers.after(Math.ceil(shortestMs / CHECKS_PER_LIMIT), () => {
+      const limit = this.#exceeded(this.#deps.clock.monotonicMs());
       if (limit === null) this.#watch();
       else this.#refuse(limit);
     });
   }
 
   #exceeded(nowMs: number): string | null {
-    const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#parts.config;
+    const { connectionIdleMs, requestTimeoutMs, stalledReaderMs } = this.#deps.config;
     if (this.#unsent > 0) {
       return nowMs - this.#unsentSinceMs >= stalledReaderMs ? 'kafka.stalled.reader.ms' : null;
     }
@@ -552,8 +556,8 @@ export class Connection {
     if (this.#throttle.isOn)
       return nowMs - this.#goneSinceMs >= requestTimeoutMs ? 'kafka.request.timeout.ms' : null;
     if (this.#slots.length > 0) return null;
-    if (this.#intake.isInFrame || this.#noRoomSinceMs !== null) {
-      const sinceMs = this.#noRoomSinceMs ?? this.#frameSinceMs;
+    if (this.#intake.isInFrame || this.#fullSinceMs !== null) {
+      const sinceMs = this.#fullSinceMs ?? this.#frameSinceMs;
       return nowMs - sinceMs >= requestTimeoutMs ? 'kafka.request.timeout.ms' : null;
     }
     return nowMs - this.#activeMs >= connectionIdleMs ? 'kafka.connections.max.idle.ms' : null;
@@ -563,23 +567,23 @@ export class Connection {
    * Ends the connection behind the answers to earlier requests. Kafka does the same, as it reads a
    * request only when those before it are answered.
    */
-  #refuseInTurn(reason: string, detail: string, lingers = false): void {
+  #refuseAfterResponses(reason: string, detail: string, lingers = false): void {
     this.#refusal = { reason, detail, lingers };
     this.#wire.pause();
-    this.#endInTurn();
+    this.#endAfterResponses();
   }
 
-  #endInTurn(): void {
+  #endAfterResponses(): void {
     if (this.#refusal === null || this.#slots.length > 0 || this.#unsent > 0) return;
     const { reason, detail, lingers } = this.#refusal;
     if (lingers)
-      this.#linger ??= this.#parts.timers.after(LINGER_MS, () => this.#refuse(reason, detail));
+      this.#linger ??= this.#deps.timers.after(LINGER_MS, () => this.#refuse(reason, detail));
     else this.#refuse(reason, detail);
   }
 
   #refuse(reason: string, detail?: string): void {
     if (this.#isClosed) return;
-    this.#parts.onRefused(reason, detail);
+    this.#deps.onRefused(reason, detail);
     this.#close(false);
   }
 
@@ -587,12 +591,12 @@ export class Connection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#gone.abort(CALLER_GONE);
-    const { memory } = this.#parts.broker;
+    const { memory } = this.#deps.broker;
     this.#timer?.cancel();
     this.#linger?.cancel();
     this.#login.stop();
     this.#throttle.stop();
-    memory.stopWaiting(this.#onRoom);
+    memory.stopWaiting(this.#onMemoryAvailable);
     memory.give(this.#intake.heldBytes);
     const slots = [...this.#slots, ...(this.#waiting === null ? [] : [this.#waiting.slot])];
     for (const slot of slots) {
@@ -600,7 +604,7 @@ export class Connection {
       this.#finish(slot);
     }
     this.#wire.close(isGraceful);
-    this.#parts.onClosed();
+    this.#deps.onClosed();
   }
 }
 

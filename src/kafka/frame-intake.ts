@@ -82,12 +82,12 @@ export class FrameIntake {
   }
 
   /**
-   * Returns the next frame; `more` if it needs more bytes; or `no-room` if the memory budget is
-   * full. After `no-room`, call it again when there is room.
+   * Returns the next frame; `more` if it needs more bytes; or `no-memory` if the memory budget is
+   * full. After `no-memory`, call it again when there is room.
    *
    * @throws CorruptError if the announced size is too large or negative
    */
-  next(maxBytesBeforeLogin?: number): Frame | 'more' | 'no-room' {
+  next(maxBytesBeforeLogin?: number): Frame | 'more' | 'no-memory' {
     while (this.#sizeBytes < SIZE_BYTES) {
       if (this.#rest.length === 0) return 'more';
       this.#size = (this.#size << 8) | this.#rest[0]!;
@@ -96,7 +96,7 @@ export class FrameIntake {
       if (this.#sizeBytes === SIZE_BYTES) this.#checkSize(maxBytesBeforeLogin);
     }
     const count = Math.min(this.#size - this.#filled, this.#rest.length);
-    if (!this.#makeRoom(this.#filled + count)) return 'no-room';
+    if (!this.#ensureCapacity(this.#filled + count)) return 'no-memory';
     this.#frame.set(this.#rest.subarray(0, count), this.#filled);
     this.#filled += count;
     this.#rest = restOf(this.#rest, count);
@@ -126,7 +126,7 @@ export class FrameIntake {
     );
   }
 
-  #makeRoom(bytes: number): boolean {
+  #ensureCapacity(bytes: number): boolean {
     if (bytes <= this.#frame.length) return true;
     const wanted = Math.max(FIRST_BYTES, bytes * MAX_GROWTH);
     const capacity = Math.min(this.#size, wanted);

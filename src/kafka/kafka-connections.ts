@@ -10,7 +10,7 @@ const apis: ApiTable = new Map(servedApis.map((api) => [api.key, api]));
 /** The longest time for which `connection_creation_rate` holds a connection back. */
 const MAX_DELAY_MS = 1_000;
 
-export interface KafkaConnectionsParts {
+export interface KafkaConnectionsDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   /**
@@ -22,13 +22,13 @@ export interface KafkaConnectionsParts {
 
 /** All connections of Kafka clients to this broker, from every listener. */
 export class KafkaConnections {
-  readonly #parts: KafkaConnectionsParts;
+  readonly #deps: KafkaConnectionsDeps;
   readonly #open = new Set<Connection>();
   readonly #speakers = new Speakers();
   #isStopping = false;
 
-  constructor(parts: KafkaConnectionsParts) {
-    this.#parts = parts;
+  constructor(deps: KafkaConnectionsDeps) {
+    this.#deps = deps;
   }
 
   get size(): number {
@@ -51,17 +51,17 @@ export class KafkaConnections {
       // A refused connection does not count, or a client that retries would never get in.
       const isAdmitted = charge(0) === 0;
       if (isAdmitted) charge(1);
-      else this.#parts.onRefused('connection_creation_rate', host);
+      else this.#deps.onRefused('connection_creation_rate', host);
       decided(isAdmitted);
     };
     const waitMs = charge(0);
     if (waitMs === 0) decide();
-    else this.#parts.timers.after(Math.min(waitMs, MAX_DELAY_MS), decide);
+    else this.#deps.timers.after(Math.min(waitMs, MAX_DELAY_MS), decide);
   }
 
   /** Starts to serve a connection that a listener has accepted. */
   connected(wire: Wire, peer: string, facts: ListenerFacts, encryption?: Encryption): Connection {
-    const { clock, timers, onRefused } = this.#parts;
+    const { clock, timers, onRefused } = this.#deps;
     const connection: Connection = new Connection(wire, {
       ...facts,
       clock,

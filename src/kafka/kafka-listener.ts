@@ -53,7 +53,7 @@ export class KafkaListener {
       this.#serve(socket, connections, facts, encryption);
     const open = tls === undefined ? serve : handshaking(tls, facts, serve, onRefused);
     // The quota comes before the TLS handshake, which is what makes a connection costly.
-    const openInTurn = (socket: Socket, address: string): void =>
+    const openInSlice = (socket: Socket, address: string): void =>
       connections.awaitQuota(address, facts, (isAdmitted) => {
         if (isAdmitted && !socket.destroyed) open(socket);
         else socket.destroy();
@@ -77,8 +77,8 @@ export class KafkaListener {
         limits.left(address);
         this.#sockets.delete(socket);
       });
-      if (begun === undefined) openInTurn(socket, address);
-      else void begun.then(() => openInTurn(socket, address));
+      if (begun === undefined) openInSlice(socket, address);
+      else void begun.then(() => openInSlice(socket, address));
     });
   }
 
@@ -123,7 +123,7 @@ export class KafkaListener {
   }
 
   /** Closes all connections at once. */
-  cut(): void {
+  destroy(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 

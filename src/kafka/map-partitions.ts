@@ -1,20 +1,20 @@
-import { PARTITIONS_AT_A_TIME } from '../broker/offsets.ts';
-import { mapLimited } from '../env/serial-lane.ts';
+import { PARTITIONS_AT_A_TIME } from '../broker/offsets/offsets.ts';
+import { mapLimited } from '../env/concurrency.ts';
 
 /** Calls `work` for every partition, several at a time. Answers keep the request's order. */
 export async function mapPartitions<In, Out>(
   topics: readonly { readonly name: string; readonly partitions: readonly In[] }[],
   work: (topic: string, partition: In) => Promise<Out>,
 ): Promise<{ readonly name: string; readonly partitions: readonly Out[] }[]> {
-  const questions = topics.flatMap(({ name, partitions }) =>
+  const requests = topics.flatMap(({ name, partitions }) =>
     partitions.map((partition) => ({ name, partition })),
   );
-  const answers = await mapLimited(questions, PARTITIONS_AT_A_TIME, ({ name, partition }) =>
+  const responses = await mapLimited(requests, PARTITIONS_AT_A_TIME, ({ name, partition }) =>
     work(name, partition),
   );
   let next = 0;
   return topics.map(({ name, partitions }) => ({
     name,
-    partitions: partitions.map(() => answers[next++]!),
+    partitions: partitions.map(() => responses[next++]!),
   }));
 }

@@ -51,7 +51,7 @@ export function controllerOf({
 }
 
 /** Answers that may name the current leader of each partition. */
-type Answers = readonly {
+type Responses = readonly {
   readonly [of in 'partitionResponses' | 'partitions']?: readonly {
     readonly currentLeader: { readonly leaderId: number } | null;
   }[];
@@ -59,11 +59,11 @@ type Answers = readonly {
 
 /** The addresses of all leaders that the answers name. */
 export function leaderEndpoints(
-  answers: Answers,
+  responses: Responses,
   { endpoints }: RequestContext,
 ): readonly MessageOf<NodeEndpointFields>[] {
   const leaders = new Set<number>();
-  for (const { partitions = [], partitionResponses = partitions } of answers) {
+  for (const { partitions = [], partitionResponses = partitions } of responses) {
     for (const { currentLeader } of partitionResponses) {
       if (currentLeader !== null) leaders.add(currentLeader.leaderId);
     }

@@ -1,7 +1,7 @@
 import type {
   AcknowledgedPartition,
   AcknowledgedRange,
-  SharePartitionAnswer,
+  SharePartitionResponse,
 } from '../broker/share/share-messages.ts';
 import type { AssignedTopic } from '../group/share-members.ts';
 import type { Refusal } from '../model/refusal.ts';
@@ -65,8 +65,8 @@ const leaderOf = (refusal: Refusal | PartitionRefusal | undefined): Leader =>
  * leaders.
  */
 export function answeredPartitions<Own>(
-  answers: readonly SharePartitionAnswer[],
-  ownFields: (answer: SharePartitionAnswer) => Own,
+  results: readonly SharePartitionResponse[],
+  ownFields: (response: SharePartitionResponse) => Own,
   { endpoints }: RequestContext,
 ): {
   responses: {
@@ -76,12 +76,12 @@ export function answeredPartitions<Own>(
   nodeEndpoints: Endpoint[];
 } {
   const leaders = new Set<number>();
-  const responses = [...Map.groupBy(answers, ({ topicId }) => topicId)].map(([id, ofTopic]) => ({
+  const responses = [...Map.groupBy(results, ({ topicId }) => topicId)].map(([id, ofTopic]) => ({
     topicId: idBytes(id),
-    partitions: ofTopic.map((answer) => {
-      const leader = leaderOf(answer.fetchRefusal ?? answer.acknowledgeRefusal);
+    partitions: ofTopic.map((response) => {
+      const leader = leaderOf(response.fetchRefusal ?? response.acknowledgeRefusal);
       if (leader.leaderId !== -1) leaders.add(leader.leaderId);
-      return { ...ownFields(answer), partitionIndex: answer.partition, currentLeader: leader };
+      return { ...ownFields(response), partitionIndex: response.partition, currentLeader: leader };
     }),
   }));
   const named = leaders.size === 0 ? [] : endpoints().filter(({ nodeId }) => leaders.has(nodeId));

@@ -1,5 +1,5 @@
 import type { BrokerApi } from '../broker/broker-api.ts';
-import { QuotaWait } from '../broker/quota-wait.ts';
+import { QuotaWait } from '../broker/limits/quota-wait.ts';
 import type { Clock, Timers } from '../env/ports.ts';
 import type { QuotaKey } from '../metadata/access.ts';
 import type { Caller } from '../model/caller.ts';

@@ -1,7 +1,7 @@
 import { nextTurn } from '../env/abortable.ts';
+import { forEachLimited, SerialQueue } from '../env/concurrency.ts';
 import type { Clock, FileSystem, Random, DiskSpace as Space, Timers } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
-import { forEachLimited, SerialLane } from '../env/serial-lane.ts';
 import { assert } from '../model/assert.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
 import {
@@ -113,7 +113,7 @@ export class LogDirectory {
   readonly #leaving = new Map<string, Promise<void>>();
   /** Logs that are not open under their new name yet, by that name. */
   readonly #renamed = new Map<string, RenamedLog>();
-  readonly #renameLanes = Array.from({ length: RENAMED_AT_A_TIME }, () => new SerialLane());
+  readonly #renameQueues = Array.from({ length: RENAMED_AT_A_TIME }, () => new SerialQueue());
   #renameSteps = 0;
   readonly #retired: RetiredFolders;
   readonly #scrubber: Scrubber;
@@ -179,7 +179,7 @@ export class LogDirectory {
     this.#shared = {
       config,
       space,
-      makeRoom: (topicId, partition) =>
+      reserveHandle: (topicId, partition) =>
         this.#retired.removeDamaged(
           'the new copy needs the space',
           (id) => id.topicId === topicId && id.partition === partition,
@@ -419,13 +419,13 @@ export class LogDirectory {
     assert(!this.#logs.has(name) && !this.#renamed.has(name), 'a log gets a name that is free');
     const renamed = taken instanceof RenamedLog ? taken : this.#beginRename(taken);
     this.#renamed.set(name, renamed);
-    const { lane } = renamed;
+    const { queue } = renamed;
     const { health } = this.#shared;
     const areFree = Promise.allSettled([oldName, name].map((each) => this.#whenFree(each)));
-    const moved = lane.run(() => health.guard(() => renamed.move(to, areFree)));
+    const moved = queue.run(() => health.guard(() => renamed.move(to, areFree)));
     const step = ++renamed.steps;
     const isLast = (): boolean => this.#renamed.get(name) === renamed && renamed.steps === step;
-    const opened = lane.run(() =>
+    const opened = queue.run(() =>
       health.guard(async () => {
         if (!isLast() || this.#isClosed) return;
         await renamed.reopen();
@@ -579,7 +579,7 @@ export class LogDirectory {
       root: this.path,
       shared: this.#shared,
       truncatedTails: this.#truncatedTails,
-      limited: (work) => this.#renameLanes[this.#renameSteps++ % RENAMED_AT_A_TIME]!.run(work),
+      limited: (work) => this.#renameQueues[this.#renameSteps++ % RENAMED_AT_A_TIME]!.run(work),
     });
   }
 

@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path';
 import type { Counter, Family, Metrics } from '../telemetry/metrics.ts';
-import type { Damage } from './format/segment-survey.ts';
+import type { Damage } from './format/segment-inspection.ts';
 import type { LogReporter } from './log-reporter.ts';
 
 /** The part that found damage: a reader, the scrubber, or recovery at start. */

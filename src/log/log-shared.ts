@@ -35,7 +35,7 @@ export interface LogShared {
   /**
    * Removes the files that are kept of a partition's damaged log, as its new log needs the space.
    */
-  makeRoom(topicId: TopicId, partition: number): void;
+  reserveHandle(topicId: TopicId, partition: number): void;
   readonly flusher: Flusher;
   readonly journal: CommitJournal;
   readonly writeBehind: WriteBehind;

@@ -47,7 +47,7 @@ import { isCompacted, isErasable, type TopicLogConfig } from './topic-config.ts'
 import { type AppendOrigin, type AppendOutcome, LogAppender } from './write/log-appender.ts';
 import { LogTrimmer } from './write/log-trimmer.ts';
 import { LogWriter } from './write/log-writer.ts';
-import { type Seed, SeedFiles } from './write/seed-files.ts';
+import { type ReplicaSnapshot, ReplicaSnapshotFiles } from './write/replica-snapshot-files.ts';
 
 export type { AppendOrigin, AppendOutcome } from './write/log-appender.ts';
 
@@ -380,7 +380,7 @@ export class Log {
     const shortage = this.#shared.space.take(records.length);
     if (shortage !== null) {
       const isFull = this.#shared.space.refused(records.length);
-      if (isFull) this.#shared.makeRoom(this.topicId, this.topicPartition.partition);
+      if (isFull) this.#shared.reserveHandle(this.topicId, this.topicPartition.partition);
       const isFollower = epoch === NO_LEADER_EPOCH;
       if (!this.#shared.space.takeFromReserve(records.length, this.diskUseOf(records), isFollower))
         return { ok: false, error: Errors.DISK_FULL, detail: shortage };
@@ -509,20 +509,23 @@ export class Log {
     });
   }
 
-  seedFiles(): SeedFiles {
-    return new SeedFiles(this.#folder, this.#shared, this.#state, this.writer);
+  replicaSnapshotFiles(): ReplicaSnapshotFiles {
+    return new ReplicaSnapshotFiles(this.#folder, this.#shared, this.#state, this.writer);
   }
 
   /**
    * Lets the log go on behind records that only the bucket has. First empty it at the seed's log
    * start, and write the `seedFiles`. Otherwise it is like `truncateFullyAndStartAt`.
    */
-  async installSeed(seed: Seed): Promise<void> {
-    assert(this.logEndOffset === seed.logStartOffset, 'a log is emptied before it takes a seed');
-    if (seed.evictedTo === seed.logStartOffset) return;
+  async installReplicaSnapshot(replicaSnapshot: ReplicaSnapshot): Promise<void> {
+    assert(
+      this.logEndOffset === replicaSnapshot.logStartOffset,
+      'a log is emptied before it takes a seed',
+    );
+    if (replicaSnapshot.evictedTo === replicaSnapshot.logStartOffset) return;
     await this.#restart(async () => {
-      await this.seedFiles().adopt(seed);
-      await this.#trimmer.installSeed(seed);
+      await this.replicaSnapshotFiles().adopt(replicaSnapshot);
+      await this.#trimmer.installReplicaSnapshot(replicaSnapshot);
     });
   }
 
@@ -581,7 +584,7 @@ export class Log {
   }
 
   #newPass(context: CleaningContext): CompactionPass {
-    const lane = {
+    const queue = {
       run: (work: () => Promise<void>) => this.writer.run(work),
       settle: async () => {
         await this.writer.flushDurably();
@@ -590,7 +593,7 @@ export class Log {
       checkpointed: () => this.#shared.checkpoints.changed(this.writer),
       mayDropTombstones: (endOffset: Offset) => this.mayDropTombstones(endOffset),
     };
-    const log = { folder: this.#folder, shared: this.#shared, state: this.#state, lane };
+    const log = { folder: this.#folder, shared: this.#shared, state: this.#state, queue };
     return new CompactionPass(log, this.#state.config, context);
   }
 

@@ -1,4 +1,4 @@
-import { SerialLane } from '../env/serial-lane.ts';
+import { SerialQueue } from '../env/concurrency.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../model/ids.ts';
 import { BadSectorError } from './disk/bad-sectors.ts';
 import { LogCorruptError } from './disk/disk-health.ts';
@@ -13,7 +13,7 @@ import type { TruncatedTails } from './recovery/truncated-tails.ts';
 /** A smaller log is read again in less time than it takes to save its indexes and snapshots. */
 const SAVED_FROM_BYTES = 1024 * 1024;
 
-export interface RenameParts {
+export interface RenameDeps {
   /** The data directory. */
   readonly root: string;
   readonly shared: LogShared;
@@ -29,16 +29,16 @@ export interface RenameParts {
 export class RenamedLog {
   readonly topicId: TopicId;
   /** Its steps, as it may get yet another name, or be deleted, before it is open again. */
-  readonly lane: SerialLane = new SerialLane();
+  readonly queue: SerialQueue = new SerialQueue();
   /** How many names it was given. */
   steps = 0;
-  readonly #parts: RenameParts;
+  readonly #deps: RenameDeps;
   #log: Log;
   #place: TopicPartition;
 
-  constructor(log: Log, parts: RenameParts) {
+  constructor(log: Log, deps: RenameDeps) {
     this.topicId = log.topicId;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#log = log;
     this.#place = log.topicPartition;
   }
@@ -58,7 +58,7 @@ export class RenamedLog {
    * @param areFree resolves when no other log has a folder of the old or the new name
    */
   async move(to: TopicPartition, areFree: Promise<unknown>): Promise<void> {
-    const { root, shared, truncatedTails, limited } = this.#parts;
+    const { root, shared, truncatedTails, limited } = this.#deps;
     const [from, name] = [partitionName(this.#place), partitionName(to)];
     const log = this.#log;
     await areFree;
@@ -76,7 +76,7 @@ export class RenamedLog {
 
   /** Makes `log` the open log under the new name. */
   async reopen(): Promise<void> {
-    const { root, shared, limited } = this.#parts;
+    const { root, shared, limited } = this.#deps;
     const identity = logIdentity(root, this.#place, this.topicId);
     const wasClean = this.checkpoint()?.isClean;
     // An erasure in the next log would not know that the journal has the records, too.
@@ -88,16 +88,16 @@ export class RenamedLog {
   }
 
   settled(): Promise<void> {
-    return this.lane.run(async () => {});
+    return this.queue.run(async () => {});
   }
 
   /** As `Log.discard`. The folder has its last name when this resolves. */
   discard(): Promise<void> {
-    return this.lane.run(() => this.#log.discard());
+    return this.queue.run(() => this.#log.discard());
   }
 
   async #recover(identity: LogIdentity): Promise<LogContent> {
-    const { shared, truncatedTails } = this.#parts;
+    const { shared, truncatedTails } = this.#deps;
     const { files, reporter, clock } = shared;
     const { config, corruption } = this.#log;
     const { folder } = identity;

@@ -15,7 +15,7 @@ const TIMEOUT_MS = 5_000;
 const PATIENCE_MS = 1_000;
 const MAX_BYTES = 1024 * 1024;
 
-export interface KeyParts {
+export interface KeyDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly files: Pick<FileSystem, 'readFile'>;
@@ -25,7 +25,7 @@ export interface KeyParts {
 /** The public keys of one issuer. While it is away, those of the last fetch count. */
 export class IssuerKeys {
   readonly #config: IssuerConfig;
-  readonly #parts: KeyParts;
+  readonly #deps: KeyDeps;
   readonly #url: URL;
   #keys: ((header: JWSHeaderParameters) => Promise<CryptoKey>) | undefined;
   #fetchedMs = Number.NEGATIVE_INFINITY;
@@ -34,9 +34,9 @@ export class IssuerKeys {
   #fetched = Promise.resolve(false);
   #fetchedOrSlow: Promise<unknown> = this.#fetched;
 
-  constructor(config: IssuerConfig, parts: KeyParts) {
+  constructor(config: IssuerConfig, deps: KeyDeps) {
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#url = new URL(config.jwksUrl);
   }
 
@@ -65,7 +65,7 @@ export class IssuerKeys {
   }
 
   get #ageMs(): number {
-    return this.#parts.clock.monotonicMs() - this.#fetchedMs;
+    return this.#deps.clock.monotonicMs() - this.#fetchedMs;
   }
 
   #find(header: JWSHeaderParameters): Promise<CryptoKey | undefined> | undefined {
@@ -74,14 +74,14 @@ export class IssuerKeys {
   }
 
   #refresh(): void {
-    if (this.#parts.clock.monotonicMs() < this.#pausedUntilMs) return;
+    if (this.#deps.clock.monotonicMs() < this.#pausedUntilMs) return;
     const slow = Promise.withResolvers<void>();
     this.#fetched = this.#fetch(slow.resolve);
     this.#fetchedOrSlow = Promise.race([this.#fetched, slow.promise]);
   }
 
   async #fetch(onSlow: () => void): Promise<boolean> {
-    const { clock, files, logger } = this.#parts;
+    const { clock, files, logger } = this.#deps;
     const url = this.#url;
     this.#pausedUntilMs = Number.POSITIVE_INFINITY;
     try {
@@ -106,7 +106,7 @@ export class IssuerKeys {
   }
 
   async #download(onSlow: () => void): Promise<Uint8Array> {
-    const { files, timers } = this.#parts;
+    const { files, timers } = this.#deps;
     // The files are read each time, as Kubernetes renews them.
     const read = async (path: string) =>
       path === '' ? undefined : new TextDecoder().decode(await files.readFile(path)).trim();

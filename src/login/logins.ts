@@ -6,10 +6,10 @@ import { isLoopback } from '../model/hosts.ts';
 import type { AuditLog } from '../telemetry/audit-log.ts';
 import { principalMapper } from './certificates.ts';
 import { CheckQueue } from './check-queue.ts';
-import type { KeyParts } from './issuer-keys.ts';
+import type { KeyDeps } from './issuer-keys.ts';
 import { type Login, LoginError, type Origin } from './login.ts';
 import type { LoginConfig } from './login-config.ts';
-import { type PasswordParts, Passwords } from './passwords.ts';
+import { type PasswordDeps, Passwords } from './passwords.ts';
 import { readBearer, readPlain, textOf } from './sasl-messages.ts';
 import { ScramExchange } from './scram-exchange.ts';
 import { Tokens } from './tokens.ts';
@@ -23,7 +23,7 @@ export interface AccessState {
   onChange(listener: () => void): () => void;
 }
 
-export interface LoginParts extends PasswordParts, KeyParts {
+export interface LoginDeps extends PasswordDeps, KeyDeps {
   readonly audit: Pick<AuditLog, 'record'>;
   readonly access: AccessState;
 }
@@ -49,22 +49,22 @@ const NOTHING = new Uint8Array(0);
  * `NO_LOGIN`.
  */
 export class Logins {
-  readonly #parts: LoginParts;
+  readonly #deps: LoginDeps;
   readonly #passwords: Passwords;
   readonly #tokens: Tokens;
   readonly #principalOf: (certificate: Uint8Array) => string;
 
-  constructor(config: LoginConfig, parts: LoginParts) {
-    this.#parts = parts;
-    const queue = new CheckQueue(parts);
-    this.#passwords = new Passwords(parts, queue);
-    this.#tokens = new Tokens(config, parts, queue);
+  constructor(config: LoginConfig, deps: LoginDeps) {
+    this.#deps = deps;
+    const queue = new CheckQueue(deps);
+    this.#passwords = new Passwords(deps, queue);
+    this.#tokens = new Tokens(config, deps, queue);
     this.#principalOf = principalMapper(config.principalRules, config.subjectFormat);
   }
 
   /** False in an open cluster, which has no use for a password or token. */
   get isSetUp(): boolean {
-    const { access, image } = this.#parts;
+    const { access, image } = this.#deps;
     return access.mode !== 'off' || this.#tokens.isOn || image().access.users.size > 0;
   }
 
@@ -88,7 +88,7 @@ export class Logins {
   /** @param certificate in DER. The TLS handshake must have verified it. */
   withCertificate(origin: Origin, certificate: Uint8Array): Login {
     // A cluster that only requires certificates has no use for their names.
-    const isQuiet = this.#parts.access.mode === 'off';
+    const isQuiet = this.#deps.access.mode === 'off';
     try {
       const login = { ...NO_LOGIN, principal: this.#principalOf(certificate) };
       this.#tokens.checkNotReserved(login.principal);
@@ -136,7 +136,7 @@ export class Logins {
    *   checked as a principal
    */
   whyEnded(login: Login, isNeeded = false): ApiError | undefined {
-    const { access, clock, image } = this.#parts;
+    const { access, clock, image } = this.#deps;
     const { user, expiresMs, storedKey } = login;
     if (login === NO_LOGIN && isNeeded && access.mode === 'enforce')
       return new LoginError(
@@ -156,7 +156,7 @@ export class Logins {
    * the watch.
    */
   watch(login: Login, onEnd: (reason: ApiError) => void, isNeeded = false): () => void {
-    const { access, clock, timers } = this.#parts;
+    const { access, clock, timers } = this.#deps;
     let timer: Timer | undefined;
     const stop = (): void => {
       timer?.cancel();
@@ -182,7 +182,7 @@ export class Logins {
   }
 
   #scram(mechanism: ScramMechanism, first: string): Step {
-    const { image, random } = this.#parts;
+    const { image, random } = this.#deps;
     const nonce = Buffer.from(random.bytes(18)).toString('hex');
     const exchange = new ScramExchange(image(), mechanism, first, nonce);
     const next = (last: string): Step => {
@@ -229,7 +229,7 @@ export class Logins {
   #passed({ host, listener }: Origin, mechanism: string, login: Login): Login {
     const ended = this.whyEnded(login);
     if (ended !== undefined) throw ended;
-    this.#parts.audit.record({
+    this.#deps.audit.record({
       event: 'login',
       principal: login.principal,
       host,
@@ -244,10 +244,10 @@ export class Logins {
     if (!(error instanceof ApiError)) return error;
     // With stale metadata a right password may look wrong, and the client should try another
     // broker.
-    const told = this.#parts.access.staleness ?? error;
+    const told = this.#deps.access.staleness ?? error;
     const principal = told instanceof LoginError ? told.principal : undefined;
     const failure = { outcome: told.error.name, reason: told.message };
-    this.#parts.audit.record({ event: 'login', principal, host, listener, mechanism, ...failure });
+    this.#deps.audit.record({ event: 'login', principal, host, listener, mechanism, ...failure });
     return told;
   }
 }

@@ -16,7 +16,7 @@ import { type Login, loginOfUser, type Origin, wrongPassword } from './login.ts'
 
 const MAX_REMEMBERED = 20_000;
 
-export interface PasswordParts {
+export interface PasswordDeps {
   readonly random: Random;
   readonly hashing: PasswordHashing;
   image(): MetadataImage;
@@ -24,7 +24,7 @@ export interface PasswordParts {
 
 /** Checks passwords that come in the clear against the SCRAM verifiers. */
 export class Passwords {
-  readonly #parts: PasswordParts;
+  readonly #deps: PasswordDeps;
   readonly #queue: CheckQueue;
   #secret: Uint8Array | undefined;
   /**
@@ -33,14 +33,14 @@ export class Passwords {
    */
   readonly #passed = new RecentMap<string, Verifier>(MAX_REMEMBERED);
 
-  constructor(parts: PasswordParts, queue: CheckQueue) {
-    this.#parts = parts;
+  constructor(deps: PasswordDeps, queue: CheckQueue) {
+    this.#deps = deps;
     this.#queue = queue;
   }
 
   /** Rejects with `LoginError`, or with BROKER_OVERLOADED. */
   async check({ host, listener }: Origin, name: string, password: string): Promise<Login> {
-    const { image, random } = this.#parts;
+    const { image, random } = this.#deps;
     this.#secret ??= random.bytes(32);
     const digest = hmac('SCRAM-SHA-256', this.#secret, JSON.stringify([host, name, password]));
     const key = Buffer.from(digest).toString('base64');
@@ -56,11 +56,11 @@ export class Passwords {
   }
 
   async #hash(key: string, name: string, password: string): Promise<void> {
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     const user = image.access.users.get(name);
     const verifier = user?.verifiers[0] ?? falseVerifier(image, name, 'SCRAM-SHA-256');
     const { mechanism, salt, iterations, storedKey } = verifier;
-    const { pbkdf2 } = this.#parts.hashing;
+    const { pbkdf2 } = this.#deps.hashing;
     const saltedPassword = await pbkdf2(Buffer.from(password), salt, iterations, SCRAM[mechanism]);
     const given = verifierOf({ ...verifier, saltedPassword });
     if (!timingSafeEqual(given.storedKey, storedKey)) throw wrongPassword(user);

@@ -3,7 +3,7 @@ import type { JWTPayload } from 'jose';
 import { ApiError } from '../model/errors.ts';
 import { RecentMap } from '../model/recent-map.ts';
 import type { CheckQueue } from './check-queue.ts';
-import { IssuerKeys, type KeyParts } from './issuer-keys.ts';
+import { IssuerKeys, type KeyDeps } from './issuer-keys.ts';
 import { ExpiredToken, type Login, LoginError, principalFor } from './login.ts';
 import { type IssuerConfig, type LoginConfig, loginSettings } from './login-config.ts';
 
@@ -25,20 +25,20 @@ const wrongClaim = (claim: string): LoginError =>
  */
 export class Tokens {
   readonly #config: LoginConfig;
-  readonly #parts: KeyParts;
+  readonly #deps: KeyDeps;
   readonly #queue: CheckQueue;
   /** By `iss`. */
   readonly #issuers = new Map<unknown, { config: IssuerConfig; keys: IssuerKeys }>();
   /** By the hash of the token. */
   readonly #passed = new RecentMap<string, Passed>(MAX_REMEMBERED);
 
-  constructor(config: LoginConfig, parts: KeyParts, queue: CheckQueue) {
+  constructor(config: LoginConfig, deps: KeyDeps, queue: CheckQueue) {
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#queue = queue;
     for (const each of [config, ...(config.moreIssuers ?? [])])
       if (each.jwksUrl !== '')
-        this.#issuers.set(each.issuer, { config: each, keys: new IssuerKeys(each, parts) });
+        this.#issuers.set(each.issuer, { config: each, keys: new IssuerKeys(each, deps) });
   }
 
   get isOn(): boolean {
@@ -55,7 +55,7 @@ export class Tokens {
       throw new LoginError(`a token has at most ${MAX_TOKEN} characters`);
     const hash = createHash('sha256').update(token).digest('base64');
     const known = this.#passed.get(hash);
-    if (known !== undefined && this.#parts.clock.wallMs() < known.untilMs) return known.login;
+    if (known !== undefined && this.#deps.clock.wallMs() < known.untilMs) return known.login;
     const jose = await import('jose');
     const passed = await this.#verify(host, hash, token, jose).catch((error: unknown) => {
       throw refusalFor(error, jose);
@@ -104,7 +104,7 @@ export class Tokens {
   }
 
   async #verify(host: string, hash: string, token: string, jose: Jose): Promise<Passed> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const found = this.#issuers.get(jose.decodeJwt(token).iss);
     if (found === undefined) throw wrongClaim('iss');
     const { issuer, audiences, algorithms, clockSkewSeconds } = found.config;

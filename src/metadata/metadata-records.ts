@@ -217,11 +217,11 @@ export interface QueueRecord {
   /** The settings that `alterQueue` has set, and `createQueue` leaves alone. Missing if none. */
   readonly altered?: readonly string[];
   /** Missing until its first redrive or discard. */
-  readonly settled?: SettledLetters;
+  readonly settled?: SettledDeadLetters;
 }
 
 /** The dead letters that were redriven or discarded, and that their log could not delete yet. */
-export interface SettledLetters {
+export interface SettledDeadLetters {
   readonly ranges: readonly LetterRange[];
   /** The ranges have all letters whose jobs lie before this place in the redrive topic. */
   readonly checkpoint: {

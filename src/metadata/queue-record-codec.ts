@@ -1,6 +1,11 @@
 import type { ByteReader } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
-import type { QueueControls, QueueHolds, QueueRecord, SettledLetters } from './metadata-records.ts';
+import type {
+  QueueControls,
+  QueueHolds,
+  QueueRecord,
+  SettledDeadLetters,
+} from './metadata-records.ts';
 import {
   readCount,
   readFlag,
@@ -56,7 +61,7 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
   if (settled) writeSettled(out, settled);
 }
 
-function writeSettled(out: ByteWriter, { checkpoint, ranges }: SettledLetters): void {
+function writeSettled(out: ByteWriter, { checkpoint, ranges }: SettledDeadLetters): void {
   out.utf8(checkpoint.topicId);
   out.int32(checkpoint.leaderEpoch);
   out.int64(checkpoint.offset);
@@ -110,10 +115,10 @@ export const readQueue = (reader: ByteReader, version: number): QueueRecord => (
     epoch: readLong(reader),
   })),
   ...(version === 2 && { holds: readHolds(reader) }),
-  ...(version > 2 && readParts(reader)),
+  ...(version > 2 && readDeps(reader)),
 });
 
-function readParts(reader: ByteReader): Partial<QueueRecord> {
+function readDeps(reader: ByteReader): Partial<QueueRecord> {
   const [holds, controls, altered, settled] = Array.from({ length: 4 }, () => readFlag(reader));
   return {
     ...(holds && { holds: readHolds(reader) }),
@@ -137,7 +142,7 @@ const readControls = (reader: ByteReader): QueueControls => ({
   priorities: readList(reader, 8, () => ({ topic: readText(reader), priority: readCount(reader) })),
 });
 
-const readSettled = (reader: ByteReader): SettledLetters => ({
+const readSettled = (reader: ByteReader): SettledDeadLetters => ({
   checkpoint: {
     topicId: readTopicId(reader),
     leaderEpoch: readCount(reader),

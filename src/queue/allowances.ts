@@ -53,7 +53,7 @@ const LONGEST_WAIT_MS = ALLOWANCE_MS / 2;
 /** Tokens pile up for so long. It must outlast the wait between two demands of a busy leader. */
 const BURST_MS = 80;
 /** Slots that do not divide among the leaders move on so long after their first use. */
-const TURN_MS = 250;
+const SLICE_MS = 250;
 
 interface Leader {
   demand: Demand;
@@ -63,14 +63,14 @@ interface Leader {
   /** The slots of its last answer. */
   granted: number;
   /** When it began its first job of this turn. Undefined while it waits for that. */
-  turnMs: number | undefined;
+  sliceStartMs: number | undefined;
   /** The same for its last turn that is over. */
-  lastTurnMs: number;
+  lastSliceMs: number;
   /** The tokens that it gets with its next demand. */
   credit: number;
 }
 
-const NEWCOMER = { slots: 0, granted: 0, turnMs: undefined, lastTurnMs: -1, credit: 0 };
+const NEWCOMER = { slots: 0, granted: 0, sliceStartMs: undefined, lastSliceMs: -1, credit: 0 };
 
 /**
  * Shares the rate and the concurrency of one queue among its leaders: equally among those with jobs
@@ -100,7 +100,8 @@ export class Allowances {
       this.#orphan(known, facts, nowMs);
     const leader: Leader = known ?? { ...NEWCOMER, demand, heardMs: nowMs };
     this.#leaders.set(demand.nodeId, Object.assign(leader, { demand, heardMs: nowMs }));
-    if (demand.begun > 0) [this.#activeMs, leader.turnMs] = [nowMs, leader.turnMs ?? nowMs];
+    if (demand.begun > 0)
+      [this.#activeMs, leader.sliceStartMs] = [nowMs, leader.sliceStartMs ?? nowMs];
     this.#expire(facts, nowMs);
     const slots = facts.concurrency > 0 ? this.#slotsOf(leader, facts) : 0;
     leader.granted = slots;
@@ -125,8 +126,8 @@ export class Allowances {
 
   #expire(facts: QueueFacts, nowMs: number): void {
     for (const [nodeId, leader] of this.#leaders) {
-      if (leader.turnMs !== undefined && nowMs - leader.turnMs >= TURN_MS)
-        [leader.lastTurnMs, leader.turnMs] = [leader.turnMs, undefined];
+      if (leader.sliceStartMs !== undefined && nowMs - leader.sliceStartMs >= SLICE_MS)
+        [leader.lastSliceMs, leader.sliceStartMs] = [leader.sliceStartMs, undefined];
       if (nowMs - leader.heardMs <= ALLOWANCE_MS) continue;
       leader.demand = { ...leader.demand, wanted: 0, begun: 0 };
       if (!facts.leaderIds.has(nodeId) && this.#leaders.delete(nodeId))
@@ -145,7 +146,7 @@ export class Allowances {
   }
 
   #slotsOf(asking: Leader, facts: QueueFacts): number {
-    const leaders = [...this.#leaders.values()].sort((a, b) => a.lastTurnMs - b.lastTurnMs);
+    const leaders = [...this.#leaders.values()].sort((a, b) => a.lastSliceMs - b.lastSliceMs);
     if (!this.#isReady) return 0;
     const wanting = leaders.filter(({ demand }) => demand.wanted > 0);
     // A leader without waiting jobs cannot give its running ones up.

@@ -395,8 +395,8 @@ export class PartitionJobs {
 
   #fail(job: Job, error: string): void {
     if (job.failures++ === 0) this.failedCount++;
-    const hasRoom = this.#errorBytes < MAX_ERROR_BYTES;
-    this.#setError(job, hasRoom ? error : endOfError(error));
+    const hasCapacity = this.#errorBytes < MAX_ERROR_BYTES;
+    this.#setError(job, hasCapacity ? error : endOfError(error));
   }
 
   #setError(job: Job, error: string): void {

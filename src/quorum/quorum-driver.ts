@@ -13,9 +13,9 @@ import { RaftNode, type RaftStatus } from '../raft/raft-node.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { IndexWaiters } from './index-waiters.ts';
+import { collectInSlices } from './peers/collect-in-slices.ts';
 import { snapshotChunks } from './peers/snapshot-chunks.ts';
 import { IncomingSnapshot } from './peers/snapshot-stream.ts';
-import { takeInTurns } from './peers/take-in-turns.ts';
 import { cannotStore, notKnown, refusal } from './quorum-errors.ts';
 import type { RaftStorage, StartState } from './storage/raft-storage.ts';
 import { groupWrites, type WaitingWrite } from './storage/write-groups.ts';
@@ -71,7 +71,7 @@ export interface DriverOptions {
   onFatal(error: unknown): void;
 }
 
-export interface DriverParts {
+export interface DriverDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -97,7 +97,7 @@ interface Read {
  */
 export class QuorumDriver {
   readonly #options: DriverOptions;
-  readonly #parts: DriverParts;
+  readonly #deps: DriverDeps;
   readonly #node: RaftNode;
   readonly #start: StartState;
   readonly #applying: ApplyQueue;
@@ -129,18 +129,18 @@ export class QuorumDriver {
   /** The disk has failed or was released, so the driver does nothing any more. */
   #isOver = false;
 
-  constructor(options: DriverOptions, start: StartState, parts: DriverParts) {
+  constructor(options: DriverOptions, start: StartState, deps: DriverDeps) {
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#start = start;
-    const { random, timers, machine } = parts;
+    const { random, timers, machine } = deps;
     this.#node = new RaftNode(options.self, options.raft, start, () => random.uint32() / 2 ** 32);
     this.#snapshotIndex = start.snapshot?.last.index ?? 0;
     this.#applying = new ApplyQueue(this.#snapshotIndex, timers, machine, {
       onApplied: (index) => this.#applied(index),
       onError: (error) => this.#fail(error),
     });
-    this.#ticker = new Ticker(options.tickMs, parts, {
+    this.#ticker = new Ticker(options.tickMs, deps, {
       ticksAtOnce: () => (this.#stoppedBy === null ? this.#node.ticksAtOnce : 0),
       tick: (isLate) => {
         if (this.#stoppedBy === null)
@@ -175,7 +175,7 @@ export class QuorumDriver {
   start(): void {
     const { snapshot, records } = this.#start;
     if (snapshot !== null && snapshot.last.index > 0) {
-      this.#parts.machine.restore(snapshot, records);
+      this.#deps.machine.restore(snapshot, records);
     }
     this.#run((node) => node.start());
   }
@@ -194,12 +194,12 @@ export class QuorumDriver {
   received(from: Member, to: Member, message: RaftMessage): void {
     if (this.#stoppedBy !== null) return;
     if (message.kind === 'snapshot-chunk' && !this.#incoming.accepts(message)) {
-      this.#parts.logger.warn({ from: from.id }, 'a snapshot of the metadata came damaged');
+      this.#deps.logger.warn({ from: from.id }, 'a snapshot of the metadata came damaged');
       return;
     }
     const whole = message.kind === 'snapshot-chunk' ? this.#incoming.whole : null;
-    if (whole !== null && this.#parts.machine.isOtherHistory?.(whole.meta, whole.records)) {
-      this.#parts.network.expel?.(from);
+    if (whole !== null && this.#deps.machine.isOtherHistory?.(whole.meta, whole.records)) {
+      this.#deps.network.expel?.(from);
       return;
     }
     this.#run((node) => node.step(from, to, message));
@@ -286,17 +286,17 @@ export class QuorumDriver {
     this.#stoppedBy ??= new ApiError(Errors.NOT_CONTROLLER, 'the controller has stopped');
     this.#ticker.cancel();
     while (this.#storing !== null || this.#applying.isBusy) {
-      await (this.#storing ?? nextTurn(this.#parts.timers));
+      await (this.#storing ?? nextTurn(this.#deps.timers));
     }
     this.#isOver = true;
     this.#failAll(this.#stoppedBy);
-    await this.#parts.storage.close();
+    await this.#deps.storage.close();
   }
 
-  #ask(question: (node: RaftNode) => Outcome): Outcome {
+  #ask(request: (node: RaftNode) => Outcome): Outcome {
     if (this.#stoppedBy !== null) throw this.#stoppedBy;
     this.#ticker.catchUp();
-    const outcome = question(this.#node);
+    const outcome = request(this.#node);
     if (outcome.refused === null) this.#perform(outcome.effects);
     this.#ticker.plan();
     return outcome;
@@ -331,7 +331,7 @@ export class QuorumDriver {
         this.#persist(effect);
         return;
       case 'send':
-        this.#parts.network.send(effect.to, effect.message);
+        this.#deps.network.send(effect.to, effect.message);
         return;
       case 'apply':
         this.#applying.add(effect.entries);
@@ -355,8 +355,8 @@ export class QuorumDriver {
         this.#endTransfer('given-up');
         return;
       case 'ignored':
-        if (effect.reason === 'other-history') this.#parts.network.expel?.(effect.from);
-        this.#parts.logger.debug(
+        if (effect.reason === 'other-history') this.#deps.network.expel?.(effect.from);
+        this.#deps.logger.debug(
           { from: effect.from.id, reason: effect.reason },
           'a message of the metadata quorum was passed over',
         );
@@ -384,7 +384,7 @@ export class QuorumDriver {
   }
 
   async #storeNextTurn(): Promise<void> {
-    await nextTurn(this.#parts.timers);
+    await nextTurn(this.#deps.timers);
     try {
       while (this.#writes.length > 0 || this.#dueSnapshot !== null) {
         if (this.#isOver) return;
@@ -403,7 +403,7 @@ export class QuorumDriver {
   async #storeGroup(): Promise<void> {
     const { count, batch } = groupWrites(this.#writes);
     const last = this.#writes.splice(0, count).at(-1)!;
-    if (batch !== null) await this.#parts.storage.write(batch);
+    if (batch !== null) await this.#deps.storage.write(batch);
     // The node may be in another epoch by now. It decides what this write still proves.
     this.#run((node) => node.persisted(last.sequence));
   }
@@ -420,7 +420,7 @@ export class QuorumDriver {
     const { to, snapshot, offset, bytesMax } = effect;
     const snapshotIndex = snapshot.last.index;
     try {
-      const piece = await this.#parts.storage.readPiece(snapshotIndex, offset, bytesMax);
+      const piece = await this.#deps.storage.readPiece(snapshotIndex, offset, bytesMax);
       const { bytes, isLast } = piece ?? { bytes: null, isLast: false };
       this.#run((node) => node.chunkLoaded({ to, snapshotIndex, offset, bytes, isLast }));
     } catch (error) {
@@ -453,12 +453,12 @@ export class QuorumDriver {
     this.#isMakingSnapshot = true;
     const isWanted = () => !this.#isOver && this.#snapshotIndex === meta.last.index;
     try {
-      const { timers } = this.#parts;
+      const { timers } = this.#deps;
       const { index: lastIndex, epoch } = meta.last;
-      const records = await takeInTurns(source.records(), timers, isWanted);
+      const records = await collectInSlices(source.records(), timers, isWanted);
       const chunks =
         records &&
-        (await takeInTurns(snapshotChunks({ lastIndex, epoch, records }), timers, isWanted));
+        (await collectInSlices(snapshotChunks({ lastIndex, epoch, records }), timers, isWanted));
       if (chunks === undefined) this.#isMakingSnapshot = false;
       else {
         this.#dueSnapshot = { meta, chunks };
@@ -477,11 +477,11 @@ export class QuorumDriver {
     const lastIndex = meta.last.index;
     // The leader may have sent a newer snapshot while this one was made.
     const isNewest = lastIndex === this.#snapshotIndex;
-    if (isNewest) await this.#parts.storage.saveSnapshot(meta, chunks);
+    if (isNewest) await this.#deps.storage.saveSnapshot(meta, chunks);
     this.#dueSnapshot = null;
     this.#isMakingSnapshot = false;
     if (!isNewest) return;
-    this.#parts.logger.info({ lastIndex }, 'a snapshot of the metadata was stored');
+    this.#deps.logger.info({ lastIndex }, 'a snapshot of the metadata was stored');
     this.#run((node) => node.compact(meta));
   }
 
@@ -513,11 +513,11 @@ export class QuorumDriver {
       this.#endTransfer(null);
     }
     // A voter that finds no majority campaigns again every second; that is logged at debug.
-    this.#parts.logger[isNews ? 'info' : 'debug'](
+    this.#deps.logger[isNews ? 'info' : 'debug'](
       { role, epoch, leader: leader?.id ?? null },
       'the role in the metadata quorum has changed',
     );
-    this.#parts.machine.became(role, epoch, leader);
+    this.#deps.machine.became(role, epoch, leader);
   }
 
   #endTransfer(outcome: TransferOutcome): void {
@@ -534,7 +534,7 @@ export class QuorumDriver {
     this.#dueSnapshot = null;
     this.#applying.stop();
     this.#failAll(this.#stoppedBy);
-    this.#parts.logger.error({ err: error }, 'the metadata could not be stored or applied');
+    this.#deps.logger.error({ err: error }, 'the metadata could not be stored or applied');
     this.#options.onFatal(error);
   }
 
@@ -548,7 +548,7 @@ export class QuorumDriver {
     if (this.#role !== 'leader') return;
     this.#role = 'follower';
     this.#leader = null;
-    this.#parts.machine.became('follower', this.#node.status.epoch, null);
+    this.#deps.machine.became('follower', this.#node.status.epoch, null);
   }
 }
 

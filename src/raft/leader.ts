@@ -9,7 +9,7 @@ import {
 import type { RefusalReason } from './effects.ts';
 import { type Entry, entryBytes, type Position } from './entry.ts';
 import { majorityIndex, majorityOf } from './majority.ts';
-import type { HeartbeatAnswer, RaftMessage, VoteRequest } from './messages.ts';
+import type { HeartbeatResponse, RaftMessage, VoteRequest } from './messages.ts';
 import type { NodeContext } from './node-context.ts';
 import type { Progress } from './progress.ts';
 import { ReadRounds } from './read-rounds.ts';
@@ -89,7 +89,7 @@ export class Leader implements Role {
   get isFollowed(): boolean {
     // The heartbeats of reads then help to keep the followers from campaigning.
     if (this.#context.overloadedTicks > 0) return false;
-    const answered = [...this.replication.all].filter(({ hasAnswered }) => hasAnswered);
+    const answered = [...this.replication.all].filter(({ hasResponded }) => hasResponded);
     return this.#areMajority(answered.map(({ member }) => member));
   }
 
@@ -124,7 +124,7 @@ export class Leader implements Role {
     switch (message.kind) {
       case 'append-answer':
         if (message.matchIndex > this.#context.log.last.index) break;
-        if (this.replication.answered(progress, message)) this.#advanceCommit();
+        if (this.replication.handleResponse(progress, message)) this.#advanceCommit();
         this.#finishHandover(progress);
         this.replication.sendTo(progress);
         return;
@@ -132,10 +132,10 @@ export class Leader implements Role {
         this.replication.refused(progress, message);
         return;
       case 'heartbeat-answer':
-        this.#heartbeatAnswered(progress, message);
+        this.#onHeartbeatResponse(progress, message);
         return;
       case 'snapshot-answer':
-        if (!this.replication.chunkAnswered(progress, message)) {
+        if (!this.replication.onChunkResponse(progress, message)) {
           this.#context.ignore(from, 'unexpected');
         }
         return;
@@ -250,9 +250,9 @@ export class Leader implements Role {
     this.replication.sendAll();
   }
 
-  #heartbeatAnswered(progress: Progress, { round }: HeartbeatAnswer): void {
-    progress.hasAnswered = true;
-    this.#reads.answered(progress.member, round);
+  #onHeartbeatResponse(progress: Progress, { round }: HeartbeatResponse): void {
+    progress.hasResponded = true;
+    this.#reads.handleResponse(progress.member, round);
     this.#finishReads();
     // The `timeout-now` that told it to campaign may have been lost.
     this.#finishHandover(progress);

@@ -17,7 +17,7 @@ export interface VoteRequest {
   readonly last: Position;
 }
 
-export interface VoteAnswer {
+export interface VoteResponse {
   readonly kind: 'vote-answer';
   /** The epoch of the request if the vote is granted, otherwise that of the answering node. */
   readonly epoch: LeaderEpoch;
@@ -35,7 +35,7 @@ export interface Append {
 }
 
 /** The follower's log durably matches the leader's up to `matchIndex`. */
-export interface AppendAnswer {
+export interface AppendResponse {
   readonly kind: 'append-answer';
   readonly epoch: LeaderEpoch;
   readonly matchIndex: number;
@@ -60,7 +60,7 @@ export interface Heartbeat {
 }
 
 /** Also tells the leader of an old epoch that there is a newer one. */
-export interface HeartbeatAnswer {
+export interface HeartbeatResponse {
   readonly kind: 'heartbeat-answer';
   readonly epoch: LeaderEpoch;
   readonly round: number;
@@ -81,7 +81,7 @@ export interface SnapshotChunk {
  * Asks for the next piece of a snapshot. When the snapshot is complete or not needed, the follower
  * sends an `append-answer` instead.
  */
-export interface SnapshotAnswer {
+export interface SnapshotResponse {
   readonly kind: 'snapshot-answer';
   readonly epoch: LeaderEpoch;
   readonly snapshotIndex: number;
@@ -99,12 +99,12 @@ export type LeaderMessage = Append | Heartbeat | SnapshotChunk;
 
 export type RaftMessage =
   | VoteRequest
-  | VoteAnswer
+  | VoteResponse
   | LeaderMessage
-  | AppendAnswer
+  | AppendResponse
   | AppendRefusal
-  | HeartbeatAnswer
-  | SnapshotAnswer
+  | HeartbeatResponse
+  | SnapshotResponse
   | TimeoutNow;
 
 /** Epochs are stored as int32. */

@@ -40,7 +40,7 @@ export class Progress {
   /** The ticks since its last message. */
   silentTicks = 0;
   /** An answer to a heartbeat has come since the last one was sent. */
-  hasAnswered = false;
+  hasResponded = false;
   /** In state `probe`: the leader sends no entries before it hears from the follower. */
   isPaused = false;
   /** How many more appends the leader may send in this tick. Only learners have a limit. */
@@ -66,7 +66,7 @@ export class Progress {
   }
 
   /** True if the leader may send another message with entries. */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     if (this.#transfer !== null || this.appendsLeft <= 0) return false;
     if (this.#state === 'probe') return !this.isPaused;
     return (

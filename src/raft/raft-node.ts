@@ -18,8 +18,8 @@ import {
   type LeaderMessage,
   positionsOf,
   type RaftMessage,
-  type VoteAnswer,
   type VoteRequest,
+  type VoteResponse,
 } from './messages.ts';
 import { NodeContext } from './node-context.ts';
 import { type RaftConfig, validateRaftConfig } from './raft-config.ts';
@@ -279,9 +279,9 @@ export class RaftNode {
     return this.#context.takeEffects();
   }
 
-  #ask(question: (leader: Leader) => RefusalReason | null): Outcome {
+  #ask(request: (leader: Leader) => RefusalReason | null): Outcome {
     const { leader } = this.#role;
-    const refused = this.#role instanceof Leader ? question(this.#role) : 'not-leader';
+    const refused = this.#role instanceof Leader ? request(this.#role) : 'not-leader';
     if (refused !== null) return { refused, leader };
     return { refused, last: this.#context.log.last, effects: this.#context.takeEffects() };
   }
@@ -310,11 +310,16 @@ export class RaftNode {
       this.#context.setHardState(request.epoch, this.#context.votedFor ?? from);
       this.#role.voted();
     }
-    const answerEpoch = isGranted ? request.epoch : this.#context.epoch;
-    const answer: VoteAnswer = { kind: 'vote-answer', epoch: answerEpoch, isPreVote, isGranted };
+    const responseEpoch = isGranted ? request.epoch : this.#context.epoch;
+    const response: VoteResponse = {
+      kind: 'vote-answer',
+      epoch: responseEpoch,
+      isPreVote,
+      isGranted,
+    };
     // A pre-vote promises nothing, so the answer need not wait for the disk.
-    if (isPreVote) this.#context.send(from, answer);
-    else this.#context.sendWhenPersisted(from, answer);
+    if (isPreVote) this.#context.send(from, response);
+    else this.#context.sendWhenPersisted(from, response);
   }
 
   #mayVote(candidate: Member, { epoch }: VoteRequest): boolean {

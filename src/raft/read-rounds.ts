@@ -57,7 +57,7 @@ export class ReadRounds {
   /**
    * A follower has answered a heartbeat of this round. An answer to an older round proves nothing.
    */
-  answered(member: Member, round: number): void {
+  handleResponse(member: Member, round: number): void {
     if (this.#current?.number !== round) return;
     const { heardOf } = this.#current;
     if (!heardOf.some((one) => sameMember(one, member))) heardOf.push(member);

@@ -1,7 +1,7 @@
 import { assert } from '../model/assert.ts';
 import type { NodeId } from '../model/ids.ts';
 import { type Configuration, type Member, sameMember } from './configuration.ts';
-import type { AppendAnswer, AppendRefusal, SnapshotAnswer } from './messages.ts';
+import type { AppendRefusal, AppendResponse, SnapshotResponse } from './messages.ts';
 import type { NodeContext } from './node-context.ts';
 import { Progress, type Transfer } from './progress.ts';
 
@@ -59,7 +59,7 @@ export class Replication {
 
   sendTo(progress: Progress): void {
     const { log, commitIndex } = this.#context;
-    while (progress.hasRoom) {
+    while (progress.hasCapacity) {
       const hasEntries = progress.nextIndex <= log.last.index;
       const knows = progress.sentCommitIndex >= Math.min(commitIndex, progress.nextIndex - 1);
       if (!hasEntries && knows) return;
@@ -71,7 +71,7 @@ export class Replication {
   sendHeartbeats(round: number, to: Iterable<Progress> = this.all): void {
     const { epoch, commitIndex } = this.#context;
     for (const progress of to) {
-      progress.hasAnswered = false;
+      progress.hasResponded = false;
       this.#context.send(progress.member, {
         kind: 'heartbeat',
         epoch,
@@ -97,7 +97,7 @@ export class Replication {
   }
 
   /** True if the answer confirms more of the log than the leader knew of. */
-  answered(progress: Progress, { matchIndex }: AppendAnswer): boolean {
+  handleResponse(progress: Progress, { matchIndex }: AppendResponse): boolean {
     const isNews = progress.matched(matchIndex);
     const { transfer } = progress;
     const isOverSnapshot = transfer !== null && matchIndex >= this.#context.log.base.index;
@@ -111,7 +111,7 @@ export class Replication {
   }
 
   /** The follower asks for a piece of the snapshot. False if the leader does not expect that. */
-  chunkAnswered(progress: Progress, { snapshotIndex, nextOffset }: SnapshotAnswer): boolean {
+  onChunkResponse(progress: Progress, { snapshotIndex, nextOffset }: SnapshotResponse): boolean {
     const { transfer } = progress;
     if (transfer?.snapshot.last.index !== snapshotIndex || transfer.isLoading) return false;
     // A duplicate answer: that piece is on its way. The follower may ask for any other piece, as it

@@ -28,6 +28,6 @@ export const DeadLetterHeader: {
 export const FENCE_HEADER: string = `${PREFIX}fence`;
 
 /** On a job that a broker has redriven: where its letter lies. No client may write it. */
-export const LETTER_HEADER: string = `${PREFIX}letter`;
+export const DEAD_LETTER_HEADER: string = `${PREFIX}letter`;
 
 export const isDeadLetterHeader = (name: string): boolean => name.startsWith(PREFIX);

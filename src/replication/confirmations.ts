@@ -12,7 +12,7 @@ const CONTROLLER_MS = 1_500;
  */
 const REST_MS = 1_000;
 
-export interface ConfirmationParts {
+export interface ConfirmationDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   /** True when a follower has said, after this call, that it still follows the partition. */
@@ -26,17 +26,17 @@ export interface ConfirmationParts {
  * deposed without knowing it, and a follower may have left the ISR.
  */
 export class Confirmations {
-  readonly #parts: ConfirmationParts;
+  readonly #deps: ConfirmationDeps;
   readonly #controller = new SharedRound(() => this.#askController());
   #restsUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: ConfirmationParts) {
-    this.#parts = parts;
+  constructor(deps: ConfirmationDeps) {
+    this.#deps = deps;
   }
 
   /** True if the replica has every record that was safe before this call. Never rejects. */
   async confirm(partition: Partition): Promise<boolean> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     if (clock.monotonicMs() < this.#restsUntilMs) return false;
     const epoch = partition.readableEpoch;
     if (!(await this.#askFollowers(partition)) && !(await this.#controller.join())) {
@@ -55,18 +55,18 @@ export class Confirmations {
     const { inSync } = partition;
     if (inSync === null || !inSync.hasMinInSync || !inSync.hasOthers) return false;
     const late = Promise.withResolvers<boolean[]>();
-    const timer = this.#parts.timers.after(FOLLOWERS_MS, () => late.resolve([false]));
-    const echoes = [...inSync.mayLead].map((node) => this.#parts.echo(node, partition));
-    const answers = await Promise.race([Promise.all(echoes), late.promise]);
+    const timer = this.#deps.timers.after(FOLLOWERS_MS, () => late.resolve([false]));
+    const echoes = [...inSync.mayLead].map((node) => this.#deps.echo(node, partition));
+    const responses = await Promise.race([Promise.all(echoes), late.promise]);
     timer.cancel();
-    return !answers.includes(false);
+    return !responses.includes(false);
   }
 
   async #askController(): Promise<boolean> {
     const late = new AbortController();
-    const timer = this.#parts.timers.after(CONTROLLER_MS, () => late.abort());
+    const timer = this.#deps.timers.after(CONTROLLER_MS, () => late.abort());
     try {
-      await this.#parts.catchUp(late.signal);
+      await this.#deps.catchUp(late.signal);
       return true;
     } catch {
       return false;

@@ -4,7 +4,7 @@ import type { Clock, Timer, Timers } from '../env/ports.ts';
  * Reads one range of old records for a follower. Returns the bytes that were sent; 0 if none could
  * be.
  */
-export type CopyTurn = () => number | Promise<number>;
+export type CopyStep = () => number | Promise<number>;
 
 /** The throttle makes up for at most this much lost time, after a late timer or an idle period. */
 const MAKE_UP_MS = 100;
@@ -17,7 +17,7 @@ export class CopyThrottle {
   #bytesPerSecond: number;
   readonly #clock: Clock;
   readonly #timers: Timers;
-  #waiting: CopyTurn[] = [];
+  #waiting: CopyStep[] = [];
   #isBusy = false;
   #pause: Timer | undefined;
   /** The time at which the rate allows the bytes that were copied so far. */
@@ -34,7 +34,7 @@ export class CopyThrottle {
   }
 
   /** The most bytes of one turn: about a second's worth, so that no follower waits long. */
-  get bytesPerTurn(): number {
+  get bytesPerStep(): number {
     return this.#bytesPerSecond || Number.POSITIVE_INFINITY;
   }
 
@@ -49,11 +49,11 @@ export class CopyThrottle {
   }
 
   /** Calls `turn` after all turns that were queued earlier; never inside this call. */
-  queue(turn: CopyTurn): void {
-    this.#waiting.push(turn);
+  queue(step: CopyStep): void {
+    this.#waiting.push(step);
     if (this.#isBusy) return;
     this.#isBusy = true;
-    this.#nextTurnAfter(0);
+    this.#nextStepAfter(0);
   }
 
   /** Resolves at its turn, in which it counts the bytes. */
@@ -66,10 +66,10 @@ export class CopyThrottle {
     );
   }
 
-  #nextTurnAfter(bytes: number): void {
+  #nextStepAfter(bytes: number): void {
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = Math.max(this.#allowedAtMs, nowMs - MAKE_UP_MS);
-    this.#allowedAtMs = sinceMs + (bytes * 1000) / this.bytesPerTurn;
+    this.#allowedAtMs = sinceMs + (bytes * 1000) / this.bytesPerStep;
     const waitMs = this.#allowedAtMs - nowMs;
     if (waitMs > 0) this.#pause = this.#timers.after(waitMs, () => this.#next());
     else this.#timers.nextTurn(() => this.#next());
@@ -77,13 +77,13 @@ export class CopyThrottle {
 
   #next(): void {
     this.#pause = undefined;
-    const turn = this.#waiting.shift();
-    if (turn === undefined) {
+    const step = this.#waiting.shift();
+    if (step === undefined) {
       this.#isBusy = false;
       return;
     }
-    const bytes = turn();
-    if (typeof bytes === 'number') this.#nextTurnAfter(bytes);
-    else void bytes.then((copied) => this.#nextTurnAfter(copied));
+    const bytes = step();
+    if (typeof bytes === 'number') this.#nextStepAfter(bytes);
+    else void bytes.then((copied) => this.#nextStepAfter(copied));
   }
 }

@@ -102,20 +102,20 @@ export class DamagedReplicas {
 
   async #compare(leader: NodeId, waiting: readonly [Partition, PartitionImage][]): Promise<void> {
     if (this.#asked.has(leader)) return;
-    const questions = waiting.map(([{ topicPartition, topicId, log }, { leaderEpoch }]) => ({
+    const requests = waiting.map(([{ topicPartition, topicId, log }, { leaderEpoch }]) => ({
       ...topicPartition,
       end: { topicId, leaderEpoch, ...safeEndOf(log) },
     }));
     this.#asked.add(leader);
     const ends = await this.#deps
-      .logEnds(leader, questions)
+      .logEnds(leader, requests)
       .finally(() => this.#asked.delete(leader));
     for (const [at, [replica, state]] of waiting.slice(0, ends.length).entries()) {
       // Meanwhile the partition may have changed, or the replica may have been closed.
       if (this.#waiting.get(replica) !== state) continue;
       const { continues, logStartOffset, unchecked, damaged } = ends[at]!;
       const { log, follower, topicPartition } = replica;
-      const to = questions[at]!.end.nextOffset;
+      const to = requests[at]!.end.nextOffset;
       if (continues || logStartOffset >= to) this.#redundant.add(replica);
       if (continues && logStartOffset < to) follower.conflict = undefined;
       if (this.#redundant.has(replica) || log.isGivenUp) this.#deps.refill(replica);

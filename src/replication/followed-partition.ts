@@ -14,13 +14,13 @@ import type { SeedService } from '../rpc/generated/varve/internal/v1/tier.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { endOf, markedEndOf, predates, truncationOffset } from './divergence.ts';
 import type { Partition } from './partition.ts';
+import { ReplicaSnapshotCopy } from './replica-snapshots.ts';
 import type {
   Divergence,
   ReplicaPosition,
   ReplicaProgress,
   ReplicaPush,
 } from './replicate-messages.ts';
-import { SeedCopy } from './seeds.ts';
 
 /**
  * What the link does after a push: it continues the session, calls `beginWith` for that push and
@@ -48,7 +48,7 @@ export class FollowedPartition {
   #markerOffset: Offset = offset(0);
   #isRaisingStart = false;
   #isOver = false;
-  #seedCopy: SeedCopy | undefined;
+  #replicaSnapshotCopy: ReplicaSnapshotCopy | undefined;
 
   constructor(partition: Partition, leaderEpoch: LeaderEpoch, logger: Logger) {
     this.partition = partition;
@@ -170,13 +170,17 @@ export class FollowedPartition {
   }
 
   /** Tries to restart the log at the local start of the leader's. */
-  async seed(leader: SeedService): Promise<void> {
+  async replicaSnapshot(leader: SeedService): Promise<void> {
     const { partition } = this;
-    this.#seedCopy ??= new SeedCopy(partition, this.leaderEpoch, () => this.#isOver);
+    this.#replicaSnapshotCopy ??= new ReplicaSnapshotCopy(
+      partition,
+      this.leaderEpoch,
+      () => this.#isOver,
+    );
     const { log, topicPartition } = partition;
     const from = log.logEndOffset;
     try {
-      await partition.follower.truncate(() => this.#seedCopy!.run(leader));
+      await partition.follower.truncate(() => this.#replicaSnapshotCopy!.run(leader));
       if (log.localStartOffset > Math.max(from, log.logStartOffset))
         this.#logger.info(
           { partition: partitionName(topicPartition), from, to: log.localStartOffset },

@@ -36,7 +36,7 @@ const DISK_READS_MAX = 4;
 const OFFSETS_DELAY_MS = 50;
 
 /** What a feed needs of its broker. */
-export interface FeedParts {
+export interface FeedDeps {
   readonly timers: Timers;
   /** Limits the rate of followers that copy old records; undefined for no limit. */
   readonly throttleOf?: ((partition: Partition, follower: NodeId) => CopyThrottle) | undefined;
@@ -61,7 +61,7 @@ interface Session extends Subscription {
   readonly partition: Partition;
   nextOffset: Offset;
   /** The ends of both logs at the session's last turn in the copy window, or at its start. */
-  lastTurn: { readonly follower: Offset; readonly leader: Offset };
+  lastServed: { readonly follower: Offset; readonly leader: Offset };
   /** The follower does not know the newest high watermark or log start offset. */
   hasStaleOffsets: boolean;
   isReading: boolean;
@@ -77,7 +77,7 @@ interface Session extends Subscription {
 export class FollowerFeed {
   readonly #follower: NodeId;
   readonly #brokerEpoch: BrokerEpoch;
-  readonly #parts: FeedParts;
+  readonly #deps: FeedDeps;
   readonly #sessions = new Map<number, Session>();
   /** The newest session of each partition. */
   readonly #newest = new Map<Partition, Session>();
@@ -100,10 +100,10 @@ export class FollowerFeed {
   #isSinkFull = false;
   #isClosed = false;
 
-  constructor(follower: NodeId, brokerEpoch: BrokerEpoch, parts: FeedParts) {
+  constructor(follower: NodeId, brokerEpoch: BrokerEpoch, deps: FeedDeps) {
     this.#follower = follower;
     this.#brokerEpoch = brokerEpoch;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** The follower grants credit for this many more bytes of records. */
@@ -114,7 +114,7 @@ export class FollowerFeed {
 
   /** Begins a session. The follower says where its log ends, and gets the records after that. */
   begin(position: ReplicaPosition): void {
-    const found = this.#parts.find(position);
+    const found = this.#deps.find(position);
     if (!('log' in found)) {
       this.#end(position.session, { errorCode: found.code });
       return;
@@ -187,7 +187,7 @@ export class FollowerFeed {
       id,
       partition,
       nextOffset,
-      lastTurn: { follower: nextOffset, leader: partition.log.logEndOffset },
+      lastServed: { follower: nextOffset, leader: partition.log.logEndOffset },
       hasStaleOffsets: true,
       isReading: false,
       isQueued: false,
@@ -220,7 +220,7 @@ export class FollowerFeed {
       flushedOffset: leader.countedOffset(flushedOffset, hasMarker),
       logStartOffset,
     });
-    this.#parts.reported(partition);
+    this.#deps.reported(partition);
   }
 
   /** Tells the follower that a session has ended or is refused. */
@@ -249,7 +249,7 @@ export class FollowerFeed {
   #pumpSoon(): void {
     if (this.#isPumpDue || this.#isClosed) return;
     this.#isPumpDue = true;
-    this.#parts.timers.nextTurn(() => {
+    this.#deps.timers.nextTurn(() => {
       this.#isPumpDue = false;
       this.#pump();
     });
@@ -258,7 +258,7 @@ export class FollowerFeed {
   #sendOffsetsLater(): void {
     if (this.#areOffsetsDue) return;
     this.#areOffsetsDue = true;
-    this.#parts.timers.after(OFFSETS_DELAY_MS, () => {
+    this.#deps.timers.after(OFFSETS_DELAY_MS, () => {
       this.#areOffsetsDue = false;
       if (this.#isClosed) return;
       for (const session of this.#withStaleOffsets) this.#gather(pushOf(session, []), 0);
@@ -288,7 +288,7 @@ export class FollowerFeed {
       const isFull = this.#copyWindow.bytes >= COPY_WINDOW_BYTES;
       if (isFull || !this.#canSend || this.#copier?.isReading) return;
       this.#copier = session;
-      session.lastTurn = {
+      session.lastServed = {
         follower: session.nextOffset,
         leader: session.partition.log.logEndOffset,
       };
@@ -309,7 +309,7 @@ export class FollowerFeed {
   #isHeldBack(session: Session): boolean {
     const { partition, nextOffset } = session;
     if (!partition.leader?.mayThrottle(nextOffset)) return false;
-    const throttle = this.#parts.throttleOf?.(partition, this.#follower);
+    const throttle = this.#deps.throttleOf?.(partition, this.#follower);
     if (!throttle?.hasLimit) return false;
     if (session.isQueued) return true;
     session.isQueued = true;
@@ -318,7 +318,7 @@ export class FollowerFeed {
       if (session.isOver || session.isReading) return 0;
       if (this.#canSend) {
         this.#ready.delete(session);
-        const bytes = this.#read(session, Math.min(READ_BYTES, throttle.bytesPerTurn));
+        const bytes = this.#read(session, Math.min(READ_BYTES, throttle.bytesPerStep));
         this.#pumpSoon();
         return bytes;
       }
@@ -354,7 +354,7 @@ export class FollowerFeed {
         if (session.isOver) return 0;
         this.#drop(session);
         this.#end(session.id, { errorCode: Errors.UNKNOWN_SERVER_ERROR.code });
-        this.#parts.failed(error);
+        this.#deps.failed(error);
         return 0;
       },
     );
@@ -376,8 +376,8 @@ export class FollowerFeed {
       return 0;
     }
     const hasClaimedTimes = session.nextOffset < session.partition.log.uncheckedBefore;
-    const isItsTurn = session === this.#copier && session.nextOffset === session.lastTurn.follower;
-    if (isItsTurn) this.#copyWindow.sent(session.id, nextOffset, bytes);
+    const isCopier = session === this.#copier && session.nextOffset === session.lastServed.follower;
+    if (isCopier) this.#copyWindow.sent(session.id, nextOffset, bytes);
     session.nextOffset = nextOffset;
     this.#credit.spend(bytes);
     this.#gather({ ...pushOf(session, batches), hasClaimedTimes }, bytes);
@@ -398,7 +398,7 @@ export class FollowerFeed {
     this.#gathered = [];
     this.#gatheredBytes = 0;
     this.#releases = [];
-    const keepsUp = this.#parts.send(pushes, () => {
+    const keepsUp = this.#deps.send(pushes, () => {
       for (const release of releases) release();
     });
     if (!keepsUp) this.#isSinkFull = true;
@@ -409,10 +409,10 @@ export class FollowerFeed {
  * Whether a session may yield to others: no producer waits for its next records, and it catches up
  * fast enough.
  */
-function mayYield({ partition, nextOffset, lastTurn }: Session): boolean {
+function mayYield({ partition, nextOffset, lastServed }: Session): boolean {
   if (!partition.leader?.mayThrottle(nextOffset)) return false;
-  const appended = partition.log.logEndOffset - lastTurn.leader;
-  return nextOffset - lastTurn.follower >= LEAST_COPY_SPEED * appended;
+  const appended = partition.log.logEndOffset - lastServed.leader;
+  return nextOffset - lastServed.follower >= LEAST_COPY_SPEED * appended;
 }
 
 const NOTHING = {

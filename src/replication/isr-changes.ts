@@ -27,7 +27,7 @@ export interface IsrController {
   changeIsr(changes: readonly IsrChange[]): Promise<readonly ProtocolError[]>;
 }
 
-export interface IsrChangesParts {
+export interface IsrChangesDeps {
   canJoin(partition: Partition, ...candidate: Parameters<LeaderView['canJoin']>): boolean;
   readonly timers: Timers;
   readonly random: Random;
@@ -50,14 +50,14 @@ interface Asked {
  * AlterPartition). All partitions share one request at a time.
  */
 export class IsrChanges {
-  readonly #parts: IsrChangesParts;
+  readonly #deps: IsrChangesDeps;
   readonly #partitions = new Set<Partition>();
   #isAsking = false;
   #failures = 0;
   #isStopped = false;
 
-  constructor(parts: IsrChangesParts) {
-    this.#parts = parts;
+  constructor(deps: IsrChangesDeps) {
+    this.#deps = deps;
   }
 
   /** Call it when the ISR of a partition may have to change. */
@@ -76,13 +76,13 @@ export class IsrChanges {
     return leader?.inSync.wanted({
       ...offsets,
       epochStartOffset: leader.epochStartOffset,
-      canJoin: (...candidate) => this.#parts.canJoin(partition, ...candidate),
+      canJoin: (...candidate) => this.#deps.canJoin(partition, ...candidate),
     });
   }
 
   #askAfter(ms: number): void {
     this.#isAsking = true;
-    this.#parts.timers.after(ms, () => void this.#ask());
+    this.#deps.timers.after(ms, () => void this.#ask());
   }
 
   async #ask(): Promise<void> {
@@ -90,13 +90,13 @@ export class IsrChanges {
     if (asked.length > 0 && !this.#isStopped) {
       try {
         const changes = asked.map(({ partition, proposal }) => changeOf(partition, proposal));
-        const errors = await this.#parts.controller.changeIsr(changes);
+        const errors = await this.#deps.controller.changeIsr(changes);
         const refused = asked.filter((each, i) => !wasTaken(each, errors[i]!));
         this.#failures = refused.length === 0 ? 0 : this.#failures + 1;
       } catch (err) {
         this.#failures++;
         for (const { inSync, proposal } of asked) inSync.uncertain(proposal);
-        this.#parts.logger.warn({ err }, 'it is not known whether in-sync sets were changed');
+        this.#deps.logger.warn({ err }, 'it is not known whether in-sync sets were changed');
       }
     }
     this.#isAsking = false;
@@ -105,7 +105,7 @@ export class IsrChanges {
     // be newer.
     for (const { partition } of asked) if (this.#wanted(partition)) this.#partitions.add(partition);
     if (this.#partitions.size === 0) return;
-    this.#askAfter(backoffMs(BETWEEN_ATTEMPTS, this.#failures, this.#parts.random));
+    this.#askAfter(backoffMs(BETWEEN_ATTEMPTS, this.#failures, this.#deps.random));
   }
 
   #takeWanted(): Asked[] {

@@ -39,14 +39,14 @@ const PARTS_PER_REQUEST = 2_000;
  */
 const BEGUN_PER_TURN = 1_000;
 
-export interface LinkParts {
+export interface LinkDeps {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
   readonly background: Background;
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
-  seedsOf(leader: NodeId): SeedService;
+  replicaSnapshotsOf(leader: NodeId): SeedService;
   /** How this broker identifies itself to a leader. */
   subscriber(leader: NodeId): Subscriber;
 }
@@ -69,7 +69,7 @@ interface Connection {
  */
 export class LeaderLink {
   readonly #leader: NodeId;
-  readonly #parts: LinkParts;
+  readonly #deps: LinkDeps;
   readonly #followed = new Map<Partition, FollowedPartition>();
   #connection: Connection | null = null;
   /** Set while the link waits for its next attempt to connect. */
@@ -85,9 +85,9 @@ export class LeaderLink {
   /** The last problem that was logged, so that it is logged once. */
   #lastProblem = '';
 
-  constructor(leader: NodeId, parts: LinkParts) {
+  constructor(leader: NodeId, deps: LinkDeps) {
     this.#leader = leader;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Number of partitions that are followed. */
@@ -103,7 +103,7 @@ export class LeaderLink {
       return;
     }
     if (before !== undefined) this.unfollow(partition);
-    const followed = new FollowedPartition(partition, leaderEpoch, this.#parts.logger);
+    const followed = new FollowedPartition(partition, leaderEpoch, this.#deps.logger);
     this.#followed.set(partition, followed);
     partition.follower.onProgress = () => this.#progressed(followed);
     if (this.#connection !== null) this.#begin(followed);
@@ -135,12 +135,12 @@ export class LeaderLink {
   #connectSoon(): void {
     this.#retry?.cancel();
     // Connects in a later turn, as more partitions will be added in this one.
-    this.#retry = this.#parts.timers.after(0, () => this.#connect());
+    this.#retry = this.#deps.timers.after(0, () => this.#connect());
   }
 
   #connectLater(): void {
     if (this.#followed.size === 0 || this.#retry !== null) return;
-    const { random, timers } = this.#parts;
+    const { random, timers } = this.#deps;
     const waitMs = backoffMs(BETWEEN_ATTEMPTS, this.#attempts++, random);
     this.#retry = timers.after(waitMs, () => this.#connect());
   }
@@ -148,7 +148,7 @@ export class LeaderLink {
   #connect(): void {
     this.#retry = null;
     if (this.#connection !== null || this.#followed.size === 0) return;
-    const channel = this.#parts.connect(this.#leader);
+    const channel = this.#deps.connect(this.#leader);
     if (channel === undefined) {
       this.#connectLater();
       return;
@@ -173,7 +173,7 @@ export class LeaderLink {
     };
     this.#connection = connection;
     stream.send({
-      subscriber: this.#parts.subscriber(this.#leader),
+      subscriber: this.#deps.subscriber(this.#leader),
       creditBytes: window.takeGrant(),
       positions: [],
       progress: [],
@@ -187,12 +187,12 @@ export class LeaderLink {
     for (const followed of waiting.splice(0, BEGUN_PER_TURN)) {
       if (!followed.isOver) this.#beginSoon(followed);
     }
-    if (waiting.length > 0) this.#parts.timers.nextTurn(() => this.#beginAll(connection, waiting));
+    if (waiting.length > 0) this.#deps.timers.nextTurn(() => this.#beginAll(connection, waiting));
   }
 
   /** Begins a session by telling the leader where the replica ends. */
   #begin(followed: FollowedPartition): void {
-    this.#parts.background(
+    this.#deps.background(
       'follow a partition',
       followed.prepare().then(() => {
         // The connection or the leader of the partition may have changed meanwhile.
@@ -214,11 +214,11 @@ export class LeaderLink {
     const changed = change.then(() => {
       if (!followed.isOver) this.#beginSoon(followed);
     });
-    this.#parts.background(what, changed);
+    this.#deps.background(what, changed);
   }
 
   #beginLater(followed: FollowedPartition): void {
-    const { timers, random } = this.#parts;
+    const { timers, random } = this.#deps;
     const waitMs = backoffMs(BETWEEN_ATTEMPTS, followed.failures++, random);
     timers.after(waitMs, () => {
       if (!followed.isOver) this.#beginSoon(followed);
@@ -253,14 +253,14 @@ export class LeaderLink {
     if (after === 'goes on') return;
     this.#endSession(followed, errorCode === Errors.NONE.code);
     connection.window.taken(totalLength(push.records) + followed.forgetUnflushed());
-    if (errorCode === Errors.OFFSET_MOVED_TO_TIERED_STORAGE.code) this.#seed(followed);
+    if (errorCode === Errors.OFFSET_MOVED_TO_TIERED_STORAGE.code) this.#replicaSnapshot(followed);
     else if (after === 'try later') this.#beginLater(followed);
     else this.#beginAfter('begin a replica', followed, followed.beginWith(push));
   }
 
-  #seed(followed: FollowedPartition): void {
-    const seeded = followed.seed(this.#parts.seedsOf(this.#leader));
-    this.#parts.background(
+  #replicaSnapshot(followed: FollowedPartition): void {
+    const seeded = followed.replicaSnapshot(this.#deps.replicaSnapshotsOf(this.#leader));
+    this.#deps.background(
       'seed a replica',
       seeded.finally(() => this.#beginLater(followed)),
     );
@@ -290,7 +290,7 @@ export class LeaderLink {
   #sendSoon(): void {
     if (this.#isSendDue) return;
     this.#isSendDue = true;
-    this.#parts.timers.nextTurn(() => {
+    this.#deps.timers.nextTurn(() => {
       this.#isSendDue = false;
       this.#send();
     });
@@ -324,7 +324,7 @@ export class LeaderLink {
   }
 
   #scheduleTick(connection: Connection): void {
-    this.#tickTimer = this.#parts.timers.after(TICK_MS, () => {
+    this.#tickTimer = this.#deps.timers.after(TICK_MS, () => {
       if (this.#connection !== connection) return;
       if (connection.misses++ >= MISSES_MAX) {
         connection.stream.fail(SILENT);
@@ -342,7 +342,7 @@ export class LeaderLink {
     if (this.#lastProblem !== message) {
       this.#lastProblem = message;
       const fields = { leader: this.#leader, reason: message };
-      this.#parts.logger.warn(fields, 'the stream from a leader has ended');
+      this.#deps.logger.warn(fields, 'the stream from a leader has ended');
     }
     this.#forget(connection);
     this.#connectLater();
@@ -369,7 +369,7 @@ export class LeaderLink {
       followed.partition.follower.disconnected();
       followed.forgetUnflushed();
     }
-    this.#parts.background('close a connection to a leader', channel.close());
+    this.#deps.background('close a connection to a leader', channel.close());
   }
 }
 

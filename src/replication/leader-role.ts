@@ -58,7 +58,7 @@ export class LeaderRole {
   readonly inSync: InSyncReplicas;
   readonly subscriptions: Set<Subscription> = new Set();
   /** When a follower last asked for a part of a seed, in monotonic ms. */
-  seededAtMs: number = Number.NEGATIVE_INFINITY;
+  snapshotReadAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #log: Log;
   #needsMarker: boolean;
   /** The replicas that were in sync or eligible when the leadership began. */

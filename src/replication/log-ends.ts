@@ -2,7 +2,7 @@ import { NO_LEADER_EPOCH, type NodeId, type Offset, type TopicPartition } from '
 import type { LogEnd, MarkedEnd } from './divergence.ts';
 
 /** Asks a replica where its log ends, and whether it continues a log with this end. */
-export interface LogEndQuestion extends TopicPartition {
+export interface LogEndRequest extends TopicPartition {
   readonly end?: ComparedEnd | undefined;
 }
 
@@ -25,7 +25,7 @@ export interface ReplicaEnd extends MarkedEnd {
 /** Returns fewer ends than questions if the broker does not respond. */
 export type AskLogEnds = (
   nodeId: NodeId,
-  questions: readonly LogEndQuestion[],
+  requests: readonly LogEndRequest[],
 ) => Promise<readonly ReplicaEnd[]>;
 
 /** The response for a log that is missing or unreadable. It ranks below an empty log. */

@@ -36,13 +36,13 @@ import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { Backlog } from './backlog.ts';
-import { type ConfirmationParts, Confirmations } from './confirmations.ts';
+import { type ConfirmationDeps, Confirmations } from './confirmations.ts';
 import { CopyThrottle } from './copy-throttle.ts';
 import { DamagedReplicas } from './damaged-replicas.ts';
 import { diskUseOf } from './disk-use.ts';
 import { copyRateSetting, logConfigOf, moveRateSetting, rateOf } from './dynamic-settings.ts';
 import { IsrChanges, type IsrController } from './isr-changes.ts';
-import { type LogEndQuestion, NO_LOG, type ReplicaEnd } from './log-ends.ts';
+import { type LogEndRequest, NO_LOG, type ReplicaEnd } from './log-ends.ts';
 import { Partition } from './partition.ts';
 import {
   type FoundPartition,
@@ -53,8 +53,8 @@ import {
   type PartitionClaim,
 } from './partition-lookup.ts';
 import { ReplicaNetwork } from './replica-network.ts';
-import { seedService } from './seeds.ts';
-import { type TailCheckParts, TailChecks } from './tail-checks.ts';
+import { replicaSnapshotService } from './replica-snapshots.ts';
+import { type TailCheckDeps, TailChecks } from './tail-checks.ts';
 
 /**
  * How often waiting requests are checked for passed deadlines, in ms. A timeout is at most this
@@ -80,9 +80,9 @@ export interface ReplicaManagerSettings {
   readonly servesNearby: boolean;
 }
 
-export interface ReplicaManagerParts
-  extends Pick<ConfirmationParts, 'catchUp'>,
-    Pick<TailCheckParts, 'logEnds' | 'handOver'> {
+export interface ReplicaManagerDeps
+  extends Pick<ConfirmationDeps, 'catchUp'>,
+    Pick<TailCheckDeps, 'logEnds' | 'handOver'> {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -97,7 +97,7 @@ export interface ReplicaManagerParts
   readonly onLeaderEpoch?: () => void;
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
-  seedsOf(leader: NodeId): SeedService;
+  replicaSnapshotsOf(leader: NodeId): SeedService;
 }
 
 /** A topic whose logs have another name than it has. */
@@ -116,9 +116,9 @@ const NOT_STARTED = Errors.LEADER_NOT_AVAILABLE;
 export class ReplicaManager implements LookupState {
   readonly nodeId: NodeId;
   /** For the followers of the partitions that this broker leads. */
-  readonly seeds: SeedService;
+  readonly replicaSnapshots: SeedService;
   readonly #settings: ReplicaManagerSettings;
-  readonly #parts: ReplicaManagerParts;
+  readonly #deps: ReplicaManagerDeps;
   readonly #isrChanges: IsrChanges;
   readonly #throttle: CopyThrottle;
   readonly #moveThrottle: CopyThrottle;
@@ -141,26 +141,28 @@ export class ReplicaManager implements LookupState {
   #tickTimer: Timer | undefined;
   #lastTickMs = 0;
 
-  constructor(settings: ReplicaManagerSettings, parts: ReplicaManagerParts) {
+  constructor(settings: ReplicaManagerSettings, deps: ReplicaManagerDeps) {
     this.nodeId = settings.nodeId;
     this.#settings = settings;
-    this.#parts = parts;
-    this.seeds = seedService(parts.clock, (source) => this.#findForFollower(source));
-    this.#backlog = new Backlog(parts.timers);
-    this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, parts.clock, parts.timers);
-    this.#moveThrottle = new CopyThrottle(0, parts.clock, parts.timers);
+    this.#deps = deps;
+    this.replicaSnapshots = replicaSnapshotService(deps.clock, (source) =>
+      this.#findForFollower(source),
+    );
+    this.#backlog = new Backlog(deps.timers);
+    this.#throttle = new CopyThrottle(settings.copyBytesPerSecond, deps.clock, deps.timers);
+    this.#moveThrottle = new CopyThrottle(0, deps.clock, deps.timers);
     this.#confirmations = new Confirmations({
-      ...parts,
+      ...deps,
       echo: async (node, partition) => (await this.#network?.echo(node, partition)) === true,
     });
     const image = (): MetadataImage => this.#image;
     const update = ({ topicId, topicPartition }: Partition): void => {
       this.#changeTopic(this.#image.topics.get(topicId)!, [topicPartition.partition]);
     };
-    this.#tailChecks = new TailChecks(this.nodeId, { ...parts, image, passed: update });
-    this.#damaged = new DamagedReplicas(this.nodeId, { ...parts, image, refill: update });
+    this.#tailChecks = new TailChecks(this.nodeId, { ...deps, image, passed: update });
+    this.#damaged = new DamagedReplicas(this.nodeId, { ...deps, image, refill: update });
     this.#isrChanges = new IsrChanges({
-      ...parts,
+      ...deps,
       canJoin: ({ topicId, topicPartition }, nodeId, brokerEpoch, staying) => {
         const topic = this.#image.topics.get(topicId);
         const state = topic?.partitions[topicPartition.partition];
@@ -190,7 +192,7 @@ export class ReplicaManager implements LookupState {
    * @param servedEpoch the last broker epoch in which an earlier incarnation was in service
    */
   start(brokerEpoch: BrokerEpoch, image: MetadataImage, servedEpoch: BrokerEpoch): void {
-    const { timers, random, logger, background } = this.#parts;
+    const { timers, random, logger, background } = this.#deps;
     const { servesNearby: servesReaders } = this.#settings;
     const clusterId = image.cluster?.clusterId ?? '';
     this.#outOfService = null;
@@ -202,8 +204,8 @@ export class ReplicaManager implements LookupState {
         logger,
         background,
         throttleOf: (partition, follower) => this.#throttleOf(partition, follower),
-        connect: (to) => this.#parts.connect(to),
-        seedsOf: (leader) => this.#parts.seedsOf(leader),
+        connect: (to) => this.#deps.connect(to),
+        replicaSnapshotsOf: (leader) => this.#deps.replicaSnapshotsOf(leader),
         find: (position) => this.#findForFollower(position),
         incarnationOf: (nodeId) => this.#image.brokers.get(nodeId),
         reported: (partition) => {
@@ -212,7 +214,7 @@ export class ReplicaManager implements LookupState {
         },
       },
     );
-    this.#lastTickMs = this.#parts.clock.monotonicMs();
+    this.#lastTickMs = this.#deps.clock.monotonicMs();
     this.#scheduleTick();
     this.#removeForgotten(image);
     this.#tailChecks.unchecked.start(brokerEpoch, servedEpoch, () => {
@@ -322,10 +324,10 @@ export class ReplicaManager implements LookupState {
    * Where the logs of this broker end; nothing while it is out of service, or one of them is not
    * settled.
    */
-  logEnds(questions: readonly LogEndQuestion[]): ReplicaEnd[] {
+  logEnds(requests: readonly LogEndRequest[]): ReplicaEnd[] {
     if (this.#outOfService !== null) return [];
     // The asker may know a topic by an older or newer name.
-    const named = questions.map((asked) => ({
+    const named = requests.map((asked) => ({
       ...asked,
       topic:
         (asked.end && this.#image.topics.get(asked.end.topicId as TopicId)?.name) ?? asked.topic,
@@ -395,9 +397,9 @@ export class ReplicaManager implements LookupState {
    * Whether the log keeps its end for the asker's leader epoch. Between two epochs the log may be
    * removed, and a truncation may empty it.
    */
-  #isSettled(asked: LogEndQuestion): boolean {
+  #isSettled(asked: LogEndRequest): boolean {
     const { topic, partition, end } = asked;
-    if (this.#parts.logs.isArriving(asked)) return false;
+    if (this.#deps.logs.isArriving(asked)) return false;
     const state = end && this.#image.topics.get(end.topicId as TopicId)?.partitions[partition];
     if (!state) return true;
     const replica = this.partition(topic, partition);
@@ -407,12 +409,12 @@ export class ReplicaManager implements LookupState {
   }
 
   #scheduleTick(): void {
-    this.#tickTimer = this.#parts.timers.after(TICK_MS, () => {
-      const nowMs = this.#parts.clock.monotonicMs();
+    this.#tickTimer = this.#deps.timers.after(TICK_MS, () => {
+      const nowMs = this.#deps.clock.monotonicMs();
       const hasStoodStill = nowMs - this.#lastTickMs > 4 * TICK_MS;
       this.#lastTickMs = nowMs;
       this.#network?.tick();
-      this.#parts.logs.removeDamaged((id) => this.#isCatchingUp(id));
+      this.#deps.logs.removeDamaged((id) => this.#isCatchingUp(id));
       this.#damaged.compareAll();
       const isCutOff = !hasStoodStill && this.#isCutOff(nowMs);
       const sessionMs = this.#sessionMs;
@@ -420,7 +422,7 @@ export class ReplicaManager implements LookupState {
         this.#network!.isSilent(node, sessionMs / TICK_MS);
       const busy = this.#busy;
       this.#busy = new Set();
-      this.#visitInTurns(busy.values(), (partition) => {
+      this.#visitInSlices(busy.values(), (partition) => {
         partition.expire(nowMs);
         if (isCutOff) partition.leader?.releaseProducers();
         const { inSync, log } = partition;
@@ -434,7 +436,7 @@ export class ReplicaManager implements LookupState {
   }
 
   /** Visits the partitions, a few thousand in each turn, and then schedules the next tick. */
-  #visitInTurns(partitions: Iterator<Partition>, visit: (partition: Partition) => void): void {
+  #visitInSlices(partitions: Iterator<Partition>, visit: (partition: Partition) => void): void {
     for (let left = VISITED_PER_TURN; left > 0; left--) {
       const next = partitions.next();
       if (next.done === true) {
@@ -443,7 +445,7 @@ export class ReplicaManager implements LookupState {
       }
       visit(next.value);
     }
-    this.#tickTimer = this.#parts.timers.after(0, () => this.#visitInTurns(partitions, visit));
+    this.#tickTimer = this.#deps.timers.after(0, () => this.#visitInSlices(partitions, visit));
   }
 
   /**
@@ -451,13 +453,13 @@ export class ReplicaManager implements LookupState {
    */
   #isCutOff(nowMs: number): boolean {
     const sessionTimeoutMs = this.#sessionMs;
-    if (nowMs - this.#parts.controllerHeardMs() <= sessionTimeoutMs) return false;
+    if (nowMs - this.#deps.controllerHeardMs() <= sessionTimeoutMs) return false;
     return this.#network?.isAnyFollowerAlive(Math.ceil(sessionTimeoutMs / TICK_MS)) === false;
   }
 
   /** The session timeout, stretched by the recent pauses of this process. */
   get #sessionMs(): number {
-    return this.#settings.sessionTimeoutMs * this.#parts.patience.factor;
+    return this.#settings.sessionTimeoutMs * this.#deps.patience.factor;
   }
 
   #isCatchingUp({ topicId, partition }: PartitionId): boolean {
@@ -469,7 +471,7 @@ export class ReplicaManager implements LookupState {
    * Topics may have been deleted since the logs were opened, and new topics may have their names.
    */
   #removeForgotten({ topics }: MetadataImage): void {
-    const { logs, background } = this.#parts;
+    const { logs, background } = this.#deps;
     const forgotten = [...logs.logs()].filter(({ topicId }) => !topics.has(topicId));
     for (const { topicPartition, topicId } of forgotten) {
       background('delete the log of a removed topic', logs.delete(topicPartition, topicId));
@@ -479,7 +481,7 @@ export class ReplicaManager implements LookupState {
   /** Topics may have been deleted or undeleted while this broker was down, or opened its logs. */
   #renameOutdated({ topics }: MetadataImage): void {
     const outdated = new Map<string, Renaming>();
-    for (const log of this.#parts.logs.logs()) {
+    for (const log of this.#deps.logs.logs()) {
       const topic = topics.get(log.topicId)!;
       const from = log.topicPartition.topic;
       if (topic.name === from) continue;
@@ -504,7 +506,7 @@ export class ReplicaManager implements LookupState {
 
   /** Each replica ends, and a new one takes its role when the log is open under the new name. */
   #rename({ topicId, partitions }: TopicImage, from: string, to: string): void {
-    const { logs, background } = this.#parts;
+    const { logs, background } = this.#deps;
     const ofTopic = this.#releaseName(from);
     const arrived = (index: number): void => {
       const topic = this.#image.topics.get(topicId);
@@ -547,7 +549,7 @@ export class ReplicaManager implements LookupState {
   }
 
   #removeTopic({ name, topicId, partitions }: TopicImage): void {
-    const { logs, background, logger } = this.#parts;
+    const { logs, background, logger } = this.#deps;
     logger.info({ topic: name, topicId }, 'topic removed');
     const ofTopic = this.#releaseName(name);
     this.#backlog.add([name], partitions.keys(), (index) => {
@@ -611,7 +613,7 @@ export class ReplicaManager implements LookupState {
   }
 
   #changePartition(topic: TopicImage, index: number, config: TopicLogConfig): void {
-    if (this.#parts.logs.isArriving({ topic: topic.name, partition: index })) return;
+    if (this.#deps.logs.isArriving({ topic: topic.name, partition: index })) return;
     const state = topic.partitions[index]!;
     if (!state.replicas.includes(this.nodeId)) {
       this.#removeReplica(topic, index, 'it has moved to other brokers');
@@ -635,7 +637,7 @@ export class ReplicaManager implements LookupState {
    * settings are valid.
    */
   #setProblems(topic: string, problems: readonly string[]): void {
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     if (problems.length === 0) {
       if (this.#unusable.delete(topic)) logger.info({ topic }, 'a topic is in service again');
       return;
@@ -656,7 +658,7 @@ export class ReplicaManager implements LookupState {
     if (leader === this.nodeId) {
       this.#network?.unfollow(partition);
       partition.follower.conflict = undefined;
-      if (!partition.isLed) this.#parts.logs.hastenRetention();
+      if (!partition.isLed) this.#deps.logs.hastenRetention();
       if (mustWait) partition.resign(Errors.LEADER_NOT_AVAILABLE);
       else
         partition.lead({
@@ -687,7 +689,7 @@ export class ReplicaManager implements LookupState {
   }
 
   #removeReplica({ name, topicId }: TopicImage, index: number, reason: string): void {
-    const { logs, background, logger } = this.#parts;
+    const { logs, background, logger } = this.#deps;
     const topicPartition = { topic: name, partition: index };
     const log = logs.log(topicPartition);
     if (log?.topicId !== topicId) return;
@@ -711,14 +713,14 @@ export class ReplicaManager implements LookupState {
     const known = this.partition(topic.name, index);
     if (known !== undefined) return known;
     const topicPartition = { topic: topic.name, partition: index };
-    return this.#add(this.#parts.logs.openLog(topicPartition, topic.topicId, config));
+    return this.#add(this.#deps.logs.openLog(topicPartition, topic.topicId, config));
   }
 
   #add(log: Log): Partition {
     const partition = new Partition(log, this.nodeId, (asked) =>
       this.#confirmations.confirm(asked),
     );
-    partition.onLeaderEpoch = this.#parts.onLeaderEpoch ?? partition.onLeaderEpoch;
+    partition.onLeaderEpoch = this.#deps.onLeaderEpoch ?? partition.onLeaderEpoch;
     partition.onBusy = () => this.#busy.add(partition);
     partition.tierPointer = () => pointerOf(this.#image, log.topicId, log.topicPartition.partition);
     log.diskUseOf = (records) => diskUseOf(records, log, this.image);

@@ -7,7 +7,7 @@ import type { HandlerTable, TypedStream, TypedStreamEvents } from '../rpc/method
 import type { Channel } from '../rpc/transport.ts';
 import type { Background } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { type FeedParts, FollowerFeed } from './follower-feed.ts';
+import { type FeedDeps, FollowerFeed } from './follower-feed.ts';
 import { IncomingStream } from './incoming-stream.ts';
 import { LeaderLink } from './leader-link.ts';
 import type { Partition } from './partition.ts';
@@ -33,16 +33,16 @@ export interface BrokerIdentity {
   readonly servesReaders: boolean;
 }
 
-export interface ReplicaNetworkParts {
+export interface ReplicaNetworkDeps {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
   readonly background: Background;
   /** Limits the rate of followers that copy old records; undefined for no limit. */
-  readonly throttleOf?: FeedParts['throttleOf'];
+  readonly throttleOf?: FeedDeps['throttleOf'];
   /** Opens a separate connection to a node; undefined while its address is unknown. */
   connect(nodeId: NodeId): Channel | undefined;
-  seedsOf(leader: NodeId): SeedService;
+  replicaSnapshotsOf(leader: NodeId): SeedService;
   /** The partition, or why this broker does not lead it in that epoch. */
   find(position: ReplicaPosition): Partition | ProtocolError;
   /** The incarnation id that this broker's metadata have for a node. */
@@ -54,7 +54,7 @@ export interface ReplicaNetworkParts {
 /** The streams by which replicas get their records: one to each leader, one from each follower. */
 export class ReplicaNetwork {
   readonly #self: BrokerIdentity;
-  readonly #parts: ReplicaNetworkParts;
+  readonly #deps: ReplicaNetworkDeps;
   readonly #links = new Map<NodeId, LeaderLink>();
   /** The leader of each followed partition. */
   readonly #leaders = new Map<Partition, NodeId>();
@@ -62,9 +62,9 @@ export class ReplicaNetwork {
   readonly #feeds = new Map<NodeId, IncomingStream>();
   #isClosed = false;
 
-  constructor(self: BrokerIdentity, parts: ReplicaNetworkParts) {
+  constructor(self: BrokerIdentity, deps: ReplicaNetworkDeps) {
     this.#self = self;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   follow(partition: Partition, leader: NodeId, leaderEpoch: LeaderEpoch): void {
@@ -72,7 +72,7 @@ export class ReplicaNetwork {
     this.#leaders.set(partition, leader);
     let link = this.#links.get(leader);
     if (link === undefined) {
-      link = new LeaderLink(leader, { ...this.#parts, subscriber: (to) => this.#subscriber(to) });
+      link = new LeaderLink(leader, { ...this.#deps, subscriber: (to) => this.#subscriber(to) });
       this.#links.set(leader, link);
     }
     link.follow(partition, leaderEpoch);
@@ -149,7 +149,7 @@ export class ReplicaNetwork {
   }
 
   #incarnationId(node: NodeId): string {
-    return this.#parts.incarnationOf(node)?.incarnationId ?? '';
+    return this.#deps.incarnationOf(node)?.incarnationId ?? '';
   }
 
   /**
@@ -158,7 +158,7 @@ export class ReplicaNetwork {
    * versions send only the epoch.
    */
   #isKnown({ nodeId, brokerEpoch, incarnationId, leaderIncarnationId }: Subscriber): boolean {
-    if (this.#parts.incarnationOf(nodeId)?.brokerEpoch !== brokerEpoch) return false;
+    if (this.#deps.incarnationOf(nodeId)?.brokerEpoch !== brokerEpoch) return false;
     if (incarnationId === '') return true;
     return (
       incarnationId === this.#incarnationId(nodeId) &&
@@ -185,7 +185,7 @@ export class ReplicaNetwork {
     }
     this.#feeds.get(nodeId)?.fail(Errors.NETWORK_EXCEPTION);
     this.#feeds.set(nodeId, incoming);
-    const { timers, throttleOf, logger, find, reported } = this.#parts;
+    const { timers, throttleOf, logger, find, reported } = this.#deps;
     return new FollowerFeed(nodeId, brokerEpoch, {
       timers,
       throttleOf,

@@ -51,7 +51,7 @@ export interface HandOver {
   readonly successor: InSyncMember;
 }
 
-export interface TailCheckParts extends UncheckedDeps {
+export interface TailCheckDeps extends UncheckedDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly logEnds: AskLogEnds;
@@ -88,7 +88,7 @@ interface Candidate {
 export class TailChecks {
   readonly unchecked: UncheckedReplicas;
   readonly #self: NodeId;
-  readonly #parts: TailCheckParts;
+  readonly #deps: TailCheckDeps;
   readonly #candidates = new Map<string, Candidate>();
   /** Brokers that have not answered the last question yet. */
   readonly #asked = new Set<NodeId>();
@@ -96,10 +96,10 @@ export class TailChecks {
   #round = 0;
   #timer: Timer | undefined;
 
-  constructor(self: NodeId, parts: TailCheckParts) {
+  constructor(self: NodeId, deps: TailCheckDeps) {
     this.#self = self;
-    this.#parts = parts;
-    this.unchecked = new UncheckedReplicas(parts);
+    this.#deps = deps;
+    this.unchecked = new UncheckedReplicas(deps);
   }
 
   /** Tells another broker where a log ends. Only an unclean election asks without its own `end`. */
@@ -145,8 +145,8 @@ export class TailChecks {
       this.remove(partition);
       return false;
     }
-    if (!knowHandOver(this.#parts.image())) {
-      this.#parts.logger.warn(
+    if (!knowHandOver(this.#deps.image())) {
+      this.#deps.logger.warn(
         { partition: partitionName(partition.topicPartition) },
         'a replica leads unchecked after a crash, as a broker of an earlier version is registered',
       );
@@ -170,23 +170,23 @@ export class TailChecks {
 
   /** Markers count only when all replicas store them. */
   #markedEndOf(log: Log): MarkedEnd {
-    return hasEpochMarkers(this.#parts.image()) ? markedEndOf(log) : endOf(log);
+    return hasEpochMarkers(this.#deps.image()) ? markedEndOf(log) : endOf(log);
   }
 
   #checkAfter(ms: number): void {
-    this.#timer ??= this.#parts.timers.after(ms, () => {
+    this.#timer ??= this.#deps.timers.after(ms, () => {
       this.#timer = undefined;
       this.#round++;
       this.#decideAll();
-      for (const { nodeId } of this.#parts.image().brokers.values()) {
-        this.#parts.background('compare logs', this.#ask(nodeId));
+      for (const { nodeId } of this.#deps.image().brokers.values()) {
+        this.#deps.background('compare logs', this.#ask(nodeId));
       }
       if (this.#candidates.size > 0) this.#checkAfter(ASK_AGAIN_MS);
     });
   }
 
   async #ask(nodeId: NodeId): Promise<void> {
-    const broker = this.#parts.image().brokers.get(nodeId)!;
+    const broker = this.#deps.image().brokers.get(nodeId)!;
     if (nodeId === this.#self || !isActive(broker) || this.#asked.has(nodeId)) return;
     const { brokerEpoch } = broker;
     const open = [...this.#candidates.values()].filter(
@@ -196,13 +196,13 @@ export class TailChecks {
         !partition.follower.isTruncating,
     );
     if (open.length === 0) return;
-    const questions = open.map(({ partition: { topicPartition, topicId, log }, state }) => ({
+    const requests = open.map(({ partition: { topicPartition, topicId, log }, state }) => ({
       ...topicPartition,
       end: { topicId, leaderEpoch: state.leaderEpoch, ...endOf(log) },
     }));
     this.#asked.add(nodeId);
-    const ends = await this.#parts
-      .logEnds(nodeId, questions)
+    const ends = await this.#deps
+      .logEnds(nodeId, requests)
       .finally(() => this.#asked.delete(nodeId));
     for (const [at, candidate] of open.slice(0, ends.length).entries()) {
       candidate.reports.set(nodeId, { ...ends[at]!, nodeId, brokerEpoch });
@@ -212,7 +212,7 @@ export class TailChecks {
   }
 
   #decideAll(): void {
-    const { brokers } = this.#parts.image();
+    const { brokers } = this.#deps.image();
     // A partition may wait for days, and must cost little meanwhile.
     const due = this.#candidates
       .values()
@@ -221,7 +221,7 @@ export class TailChecks {
       candidate.triedWith = brokers;
       this.#decide(candidate);
     }
-    this.#parts.background('hand partitions over', this.#handOver());
+    this.#deps.background('hand partitions over', this.#handOver());
   }
 
   #isOverdue({ witnessedIn }: Candidate): boolean {
@@ -233,7 +233,7 @@ export class TailChecks {
     state,
     reports,
   }: Candidate): Omit<TailCheck, 'reports'> & { reports: Report[] } {
-    const { brokers } = this.#parts.image();
+    const { brokers } = this.#deps.image();
     const { replicas, adding, isr, eligible } = state;
     const others = replicas.filter((node) => node !== this.#self);
     const active = others.filter((node) => isActive(brokers.get(node)));
@@ -263,11 +263,11 @@ export class TailChecks {
       );
       this.#raiseStart(partition, Math.max(0, ...witnesses.map((each) => each.logStartOffset)));
       this.remove(partition);
-      this.#parts.passed(partition);
+      this.#deps.passed(partition);
       return;
     }
     const fields = { partition: partitionName(topicPartition), ...check.own, successor };
-    this.#parts.logger.info(fields, 'an unchecked replica lets a newer one lead');
+    this.#deps.logger.info(fields, 'an unchecked replica lets a newer one lead');
     candidate.handOver = {
       topicId,
       partition: topicPartition.partition,
@@ -280,7 +280,7 @@ export class TailChecks {
   #raiseStart({ log, follower }: Partition, witnessed: number): void {
     const start = offset(Math.min(witnessed, log.flushedOffset));
     if (start <= log.logStartOffset) return;
-    this.#parts.background(
+    this.#deps.background(
       'raise a log start',
       follower.truncate(() => log.advanceLogStart(start)),
     );
@@ -292,9 +292,9 @@ export class TailChecks {
     if (this.#isHandingOver || due.length === 0) return;
     this.#isHandingOver = true;
     try {
-      await this.#parts.handOver(due.slice(0, HAND_OVERS_MAX));
+      await this.#deps.handOver(due.slice(0, HAND_OVERS_MAX));
     } catch (err) {
-      this.#parts.logger.warn({ err }, 'it is not known whether partitions were handed over');
+      this.#deps.logger.warn({ err }, 'it is not known whether partitions were handed over');
     }
     this.#isHandingOver = false;
   }

@@ -100,7 +100,7 @@ export const isOfTheWay = ({ code, errorCode }: RpcStatus): boolean =>
     ? code === RpcCode.UNAVAILABLE || code === RpcCode.DEADLINE_EXCEEDED
     : errorCode === Errors.NETWORK_EXCEPTION.code || errorCode === Errors.BROKER_STOPPING.code;
 
-export const noAnswer = (timeoutMs: number): RpcStatus => ({
+export const noResponse = (timeoutMs: number): RpcStatus => ({
   code: RpcCode.DEADLINE_EXCEEDED,
   message: `no answer within ${timeoutMs} ms`,
 });

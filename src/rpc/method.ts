@@ -68,7 +68,7 @@ export async function call<Request, Response>(
 ): Promise<Response> {
   const bytes = await channel.unary(method.path, method.request.encode(request), options);
   return decodeOr(method.response, bytes, (error) => {
-    throw new RpcError(malformedAnswer(error));
+    throw new RpcError(malformedResponse(error));
   });
 }
 
@@ -84,14 +84,14 @@ export function openStream<Request, Response>(
 ): TypedStream<Request> {
   const decoding = decodingEvents(method.response, events, (error) =>
     // No event comes before `stream` has returned.
-    stream.fail(malformedAnswer(error)),
+    stream.fail(malformedResponse(error)),
   );
   const stream = channel.stream(method.path, decoding, routing);
   return new EncodingStream(stream, method.request);
 }
 
 /** Called with the response to each call. */
-type OnAnswer = (path: string, response: object, peer: string) => void;
+type OnResponse = (path: string, response: object, peer: string) => void;
 
 /**
  * The handlers of a server, collected method by method. A request that cannot be decoded gets the
@@ -104,7 +104,7 @@ export class HandlerTable implements ServerHandlers {
     new Map();
   admit: ServerHandlers['admit'];
   readonly #onRefused: OnRefused;
-  readonly #onAnswer: OnAnswer;
+  readonly #onResponse: OnResponse;
   readonly #slices: Pick<TimeSlices, 'run'>;
 
   /**
@@ -113,10 +113,10 @@ export class HandlerTable implements ServerHandlers {
    */
   constructor(
     onRefused: OnRefused = () => {},
-    onAnswer: OnAnswer = () => {},
+    onResponse: OnResponse = () => {},
     slices: Pick<TimeSlices, 'run'> = { run: async (task) => task() },
   ) {
-    this.#onAnswer = onAnswer;
+    this.#onResponse = onResponse;
     this.#onRefused = onRefused;
     this.#slices = slices;
   }
@@ -125,11 +125,11 @@ export class HandlerTable implements ServerHandlers {
     method: Method<Request, Response>,
     handler: (request: Request, context: CallContext) => Promise<Response>,
   ): void {
-    this.unary.set(method.path, (bytes, context) => this.answer(method, bytes, context, handler));
+    this.unary.set(method.path, (bytes, context) => this.respond(method, bytes, context, handler));
   }
 
   /** Decodes a request, runs `handler` with it, and encodes the response. */
-  async answer<Request, Response>(
+  async respond<Request, Response>(
     method: ServedMethod<Request, Response>,
     bytes: Uint8Array,
     context: CallContext,
@@ -139,7 +139,7 @@ export class HandlerTable implements ServerHandlers {
       throw this.#refuse(error, context);
     });
     const response = await this.#slices.run(() => handler(request, context));
-    this.#onAnswer(method.path, response as object, context.peer);
+    this.#onResponse(method.path, response as object, context.peer);
     return await this.#slices.run(() => method.response.encode(response));
   }
 
@@ -165,7 +165,7 @@ export class HandlerTable implements ServerHandlers {
 export const malformedRequest = (error: CorruptError): ApiError =>
   new ApiError(Errors.INVALID_REQUEST, `malformed request: ${error.message}`, { cause: error });
 
-const malformedAnswer = (error: CorruptError): RpcStatus => ({
+const malformedResponse = (error: CorruptError): RpcStatus => ({
   code: RpcCode.INTERNAL,
   message: `malformed answer: ${error.message}`,
 });

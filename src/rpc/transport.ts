@@ -26,7 +26,7 @@ export interface TlsOptions {
 }
 
 /** Largest answer that a client takes. A broker gathers 1 MiB, but one batch may be larger. */
-export const MAX_ANSWER_BYTES: number = 128 * 1024 * 1024;
+export const MAX_RESPONSE_BYTES: number = 128 * 1024 * 1024;
 
 export interface ConnectOptions {
   readonly tls?: TlsOptions;
@@ -139,16 +139,16 @@ export interface MemoryAccount {
   hold(bytes: number): boolean;
   give(bytes: number): void;
   /** Cuts answers of unary calls when too many of them wait. */
-  readonly unread?: { add(answer: UnreadAnswer): void; delete(answer: UnreadAnswer): void };
+  readonly unread?: { add(response: UnreadResponse): void; delete(response: UnreadResponse): void };
 }
 
 /** The answer of a unary call, while it waits for its caller to read it. */
-export interface UnreadAnswer {
+export interface UnreadResponse {
   /** The same for all calls of one program. */
   readonly owner: string;
   readonly bytes: number;
   /** Ends its call, and gives its memory back. */
-  cut(): void;
+  destroy(): void;
 }
 
 export interface CallOptions extends Routing {

@@ -52,7 +52,7 @@ export interface Circumstances {
   readonly topic: TargetTopic | undefined;
   readonly now: Now;
   /** The weight that the topic may add to the shard. One record may exceed it. */
-  readonly room: number;
+  readonly freeCapacity: number;
   /** The answer beyond that. */
   readonly full: Refusal;
   /** A random number, which chooses the partition of records without a key. */
@@ -62,7 +62,7 @@ export interface Circumstances {
 }
 
 /** The most bytes of records that one batch for the topic may have. */
-export const batchRoomOf = ({ config }: TargetTopic): number =>
+export const batchCapacityOf = ({ config }: TargetTopic): number =>
   Math.min(config.maxMessageBytes, config.segmentBytes) - BATCH_HEADER_BYTES;
 
 /** Why a topic does not take a record; null if it does. */
@@ -76,7 +76,7 @@ export function refusalOf(topic: TargetTopic, bodyBytes: number, hasKey: boolean
     const detail = `the record has no key; ${name} is compacted (cleanup.policy), so each record needs one`;
     return refuse('INVALID_RECORD', detail);
   }
-  const most = Math.min(batchRoomOf(topic) - RECORD_OVERHEAD_BYTES, MAX_SCHEDULED_BYTES);
+  const most = Math.min(batchCapacityOf(topic) - RECORD_OVERHEAD_BYTES, MAX_SCHEDULED_BYTES);
   if (bodyBytes <= most) return null;
   const limit =
     most === MAX_SCHEDULED_BYTES ? 'can be scheduled' : `fit max.message.bytes of ${name}`;
@@ -124,7 +124,7 @@ export function admit(
   const stale = checkTopic(request, topic) ?? checkPartitions(request, topic!);
   if (stale !== null) return { error: toErrorMessage(stale.error, stale.detail), refusals: [] };
   const { prefix, topicId, partitionCount } = topic!;
-  let { room } = known;
+  let { freeCapacity } = known;
   const records: StoredRecord[] = [];
   const refusals: ScheduleRefusal[] = [];
   const targets: Target[] = [];
@@ -153,8 +153,8 @@ export function admit(
         const grows = repeating?.grows(name, value) ?? true;
         refusal =
           refusalOf(topic!, bodyBytesIn(value), key !== undefined) ??
-          (room > 0 || !grows ? null : full);
-        if (refusal === null && grows) room -= weightOf(name.length, bodyBytesIn(value));
+          (freeCapacity > 0 || !grows ? null : full);
+        if (refusal === null && grows) freeCapacity -= weightOf(name.length, bodyBytesIn(value));
       } else {
         refusal = written;
       }

@@ -30,14 +30,14 @@ export class RepeatAdmission {
   readonly #nowMs: number;
   readonly #changedKeys = new Set<string>();
   readonly #changed = new Repeats();
-  #room: number;
+  #freeCapacity: number;
 
   constructor(stored: Repeats, topic: Topic, now: Now) {
     this.#stored = stored;
     this.#topic = topic;
     // While the clock is in doubt, the later time could pass over ticks for as long as the jump is.
     this.#nowMs = now.earliestMs;
-    this.#room = stored.roomFor(topic.prefix);
+    this.#freeCapacity = stored.capacityFor(topic.prefix);
   }
 
   /** Appends the value of the entry, and returns a view of it. */
@@ -50,7 +50,7 @@ export class RepeatAdmission {
     const standing = this.#standing(key);
     const tickMs = firstTick(entry, standing, this.#nowMs);
     if (typeof tickMs === 'string') return refuse('INVALID_REQUEST', tickMs);
-    if (standing === undefined && this.#room-- <= 0) {
+    if (standing === undefined && this.#freeCapacity-- <= 0) {
       const detail = `a partition of __scheduled may hold ${MAX_REPEATS} repeating records, and topic ${this.#topic.name} has used its share; cancel some`;
       return refuse('SCHEDULES_FULL', detail);
     }

@@ -44,8 +44,8 @@ export class Repeats {
   }
 
   /** How many entries a topic may add. */
-  roomFor(prefix: string): number {
-    return this.#counts.roomFor(prefix, MAX_REPEATS);
+  capacityFor(prefix: string): number {
+    return this.#counts.capacityFor(prefix, MAX_REPEATS);
   }
 
   keysOf(topicId: TopicId): string[] {

@@ -1,7 +1,7 @@
 import { ByteWriter } from '../codec/writer.ts';
 import type { TopicId } from '../model/ids.ts';
 import { type Refusal, refuse } from '../model/refusal.ts';
-import { batchRoomOf, refusalOf, type TargetTopic } from './admission.ts';
+import { batchCapacityOf, refusalOf, type TargetTopic } from './admission.ts';
 import type { Entry } from './entry-buffer.ts';
 import type { Repeats } from './repeats.ts';
 import {
@@ -98,11 +98,12 @@ export function planRound(window: Window, facts: RoundFacts): Round {
       round.unknown.push(target);
       continue;
     }
-    const room = topic === 'deleted' ? OUTBOX_BYTES : Math.min(OUTBOX_BYTES, batchRoomOf(topic));
+    const maxBytes =
+      topic === 'deleted' ? OUTBOX_BYTES : Math.min(OUTBOX_BYTES, batchCapacityOf(topic));
     let bytes = 0;
     const due = window.firstOf(target, ({ dueMs, key, bodyBytes }) => {
       const more = key.length + bodyBytes + RECORD_OVERHEAD_BYTES;
-      if (dueMs > nowMs || (bytes > 0 && bytes + more > room)) return false;
+      if (dueMs > nowMs || (bytes > 0 && bytes + more > maxBytes)) return false;
       const standing = topic === 'deleted' ? undefined : window.repeats.get(key);
       // A tick that waits here stands for all of an outage. One in an outbox would have a second.
       if (standing && (facts.isDown(target) || ticks.after(standing) === undefined)) return false;

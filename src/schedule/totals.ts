@@ -36,7 +36,7 @@ export class Totals {
   }
 
   /** How much weight a topic may add. So the limit stops the topics that have most first. */
-  roomFor(prefix: string, maxWeight: number): number {
+  capacityFor(prefix: string, maxWeight: number): number {
     const left = (1 + RESERVE) * maxWeight - this.weight;
     const inReserve = (SHARE * left - this.weightUnder(prefix)) / (1 + SHARE);
     return Math.max(maxWeight - this.weight, inReserve);

@@ -3,6 +3,7 @@ import { Heap } from '../model/heap.ts';
 import type { TopicId } from '../model/ids.ts';
 import { bufferedBytes, type Entry, EntryBuffer, type Position } from './entry-buffer.ts';
 import { LiveRecords } from './live-records.ts';
+import { type LogRange, LogRanges, mayHold, topicBits, type Wanted } from './log-ranges.ts';
 import { Repeats } from './repeats.ts';
 import {
   bodyBytesIn,
@@ -17,7 +18,6 @@ import {
   targetIn,
   textOf,
 } from './stored-records.ts';
-import { mayHold, type Stretch, Stretches, topicBits, type Wanted } from './stretches.ts';
 import { weightOf } from './totals.ts';
 
 export interface WindowLimits {
@@ -39,7 +39,7 @@ export interface WindowLimits {
  * The entries for one target, as places in the buffer. The heap also has replaced and cancelled
  * ones, until they come up or `#repack` runs.
  */
-interface Lane {
+interface TargetQueue {
   readonly heap: Heap<number>;
   bytes: number;
 }
@@ -52,7 +52,7 @@ const LOOKAHEAD_MS = 600_000;
  * Shares of the budget: below which a refill begins, what it aims at, and what a cut leaves. A
  * refill that knows nothing of the entries' density cuts deep, or it would cut a dozen times.
  */
-const FILL = { low: 0.5, aim: 0.9, cut: 0.75, deepCut: 0.25 };
+const FILL = { low: 0.5, aim: 0.9, trim: 0.75, deepTrim: 0.25 };
 const MIN_BUFFER_BYTES = 64 * 1024;
 /** So many entries are sorted to place a cut. Sorting all would pause the event loop. */
 const SAMPLE = 2_000;
@@ -72,12 +72,12 @@ export class Window {
   readonly outboxes: Map<Target, Position> = new Map();
   readonly repeats: Repeats = new Repeats();
   readonly live: LiveRecords;
-  readonly stretches: Stretches;
+  readonly ranges: LogRanges;
   readonly #limits: WindowLimits;
   readonly #buffer = new EntryBuffer();
   /** The offsets of the live entries in the buffer, each with its large body once that is read. */
   readonly #loaded = new Map<number, string | null>();
-  readonly #lanes = new Map<Target, Lane>();
+  readonly #queues = new Map<Target, TargetQueue>();
   /** The short ids of the topics that were not purged when the window first met them. */
   readonly #kept = new Set<number>();
   /** Entries of one topic come in runs. */
@@ -89,16 +89,16 @@ export class Window {
   #horizonMs = NEVER;
   /** The time that the whole budget would cover, if entries stay as dense as they were. */
   #spanMs = NEVER;
-  #cutTo = FILL.cut;
+  #trimTo = FILL.trim;
   /** A topic was purged since the last refill began. */
   #hasPurged = false;
   /** The buffer has unloaded entries. One that comes back would be there twice. */
   #mustRepack = false;
 
-  constructor(limits: WindowLimits, seed: HashSeed, stretches: Stretches = new Stretches()) {
+  constructor(limits: WindowLimits, seed: HashSeed, ranges: LogRanges = new LogRanges()) {
     this.#limits = limits;
     this.live = new LiveRecords(seed);
-    this.stretches = stretches;
+    this.ranges = ranges;
   }
 
   /** The time from which entries may be missing, besides those that are parked. */
@@ -129,23 +129,23 @@ export class Window {
     }
     if (old !== undefined) {
       this.#loaded.delete(old.offset);
-      this.stretches.at(old.offset)!.weight -= old.weight;
+      this.ranges.at(old.offset)!.weight -= old.weight;
     }
     if ((old !== undefined && this.repeats.size > 0) || (readable && isRepeating(readable)))
       this.repeats.apply(textOf(key), key, readable, offset);
     if (readable === null) return;
-    const stretch = this.stretches.at(offset)!;
-    stretch.weight += weightOf(key.length, bodyBytesIn(readable));
-    stretch.topics |= topicBits(shortTopicIdIn(readable));
+    const range = this.ranges.at(offset)!;
+    range.weight += weightOf(key.length, bodyBytesIn(readable));
+    range.topics |= topicBits(shortTopicIdIn(readable));
     this.#place({ dueMs: this.#dueOf(readable), offset }, key, readable);
   }
 
   /** The targets that have entries and are not suspended, each with the time of its first. */
   heads(): { readonly target: Target; readonly dueMs: number }[] {
     const heads = [];
-    for (const [target, lane] of this.#lanes) {
-      const first = this.#first(lane);
-      if (first === undefined) this.#lanes.delete(target);
+    for (const [target, queue] of this.#queues) {
+      const first = this.#first(queue);
+      if (first === undefined) this.#queues.delete(target);
       else if (!this.#limits.isSuspended?.(target))
         heads.push({ target, dueMs: this.#buffer.dueAt(first) });
     }
@@ -157,16 +157,16 @@ export class Window {
    * are applied.
    */
   firstOf(target: Target, wants: (entry: Entry) => boolean): Entry[] {
-    const lane = this.#lanes.get(target)!;
+    const queue = this.#queues.get(target)!;
     const entries: Entry[] = [];
     const places: number[] = [];
-    for (let at = this.#first(lane); at !== undefined; at = this.#first(lane)) {
+    for (let at = this.#first(queue); at !== undefined; at = this.#first(queue)) {
       const entry = this.#buffer.entryAt(at, this.#loaded.get(this.#buffer.offsetAt(at)) ?? null);
       if (!wants(entry)) break;
       entries.push(entry);
-      places.push(lane.heap.pop()!);
+      places.push(queue.heap.pop()!);
     }
-    for (const at of places) lane.heap.push(at);
+    for (const at of places) queue.heap.push(at);
     return entries;
   }
 
@@ -181,10 +181,10 @@ export class Window {
     if (!this.#kept.delete(topic)) return;
     this.#lastKept = -1;
     this.#hasPurged = true;
-    for (const target of this.#lanes.keys())
+    for (const target of this.#queues.keys())
       if (placeOf(target).topicId === topicId) this.#unload(target);
-    for (const stretch of this.stretches.all)
-      if (mayHold(stretch, topicBits(topic))) this.#leaveIn(stretch, PURGED_MS);
+    for (const range of this.ranges.all)
+      if (mayHold(range, topicBits(topic))) this.#leaveIn(range, PURGED_MS);
   }
 
   /**
@@ -202,30 +202,30 @@ export class Window {
    * may happen to the window meanwhile, except another refill.
    */
   *refill(maxBytes: number): Generator<Wanted, void, number> {
-    const { stretches } = this;
+    const { ranges } = this;
     this.#hasPurged = false;
     const spanMs = this.#spanMs;
-    this.#cutTo = spanMs === NEVER ? FILL.deepCut : FILL.cut;
+    this.#trimTo = spanMs === NEVER ? FILL.deepTrim : FILL.trim;
     this.#reachOut();
     this.#unpark();
-    for (const stretch of stretches.all) stretch.foundMs = NEVER;
-    const wants = ({ dueMs, from }: Stretch): boolean => this.#reaches(dueMs, from);
+    for (const range of ranges.all) range.foundMs = NEVER;
+    const wants = ({ dueMs, from }: LogRange): boolean => this.#reaches(dueMs, from);
     // All records between these two offsets have been offered.
     let [from, to] = [0, 0];
-    for (let next = stretches.find(to, maxBytes, wants); next !== undefined; ) {
+    for (let next = ranges.find(to, maxBytes, wants); next !== undefined; ) {
       if (next.from > to) from = next.from;
       to = yield next;
-      for (const stretch of stretches.within(from, to)) {
-        stretch.dueMs = stretch.foundMs;
-        from = stretch.to;
+      for (const range of ranges.within(from, to)) {
+        range.dueMs = range.foundMs;
+        from = range.to;
       }
-      next = stretches.find(to, maxBytes, wants);
+      next = ranges.find(to, maxBytes, wants);
     }
-    this.#horizonMs = stretches.all.reduce(
+    this.#horizonMs = ranges.all.reduce(
       (ms, { weight, dueMs }) => (weight > 0 ? Math.min(ms, dueMs) : ms),
       NEVER,
     );
-    this.#cutTo = FILL.cut;
+    this.#trimTo = FILL.trim;
     if (this.#spanMs === spanMs && this.#fill() < FILL.low) this.#spanMs = 2 * spanMs + 1;
   }
 
@@ -233,7 +233,7 @@ export class Window {
   offer(key: Uint8Array, value: Uint8Array | null, offset: number): void {
     if (value === null || isOutboxKey(key) || !isReadable(key, value)) return;
     const dueMs = this.#dueOf(value);
-    const foundMs = this.stretches.at(offset)?.foundMs ?? NEVER;
+    const foundMs = this.ranges.at(offset)?.foundMs ?? NEVER;
     if (dueMs >= foundMs && !this.#reaches(dueMs, offset)) return;
     if (!this.#loaded.has(offset) && this.live.has(key, offset))
       this.#place({ dueMs, offset }, key, value);
@@ -271,17 +271,17 @@ export class Window {
     const free = [...this.#parked.keys()].filter((target) => !this.#limits.isHeld(target));
     if (free.length === 0) return;
     for (const target of free) this.#parked.delete(target);
-    for (const stretch of this.stretches.all) {
-      this.#leaveIn(stretch, stretch.parkedMs);
-      stretch.parkedMs = NEVER;
+    for (const range of this.ranges.all) {
+      this.#leaveIn(range, range.parkedMs);
+      range.parkedMs = NEVER;
     }
   }
 
   /** The share of the budget that the targets take which are not held. */
   #fill(): number {
     let bytes = 0;
-    for (const [target, lane] of this.#lanes)
-      if (this.#first(lane) !== undefined && !this.#limits.isHeld(target)) bytes += lane.bytes;
+    for (const [target, queue] of this.#queues)
+      if (this.#first(queue) !== undefined && !this.#limits.isHeld(target)) bytes += queue.bytes;
     return bytes / this.#limits.budgetBytes();
   }
 
@@ -290,9 +290,9 @@ export class Window {
     const { dueMs, offset } = position;
     const target = this.#reaches(dueMs, offset) ? targetIn(value) : undefined;
     if (target !== undefined && !this.#parked.has(target))
-      this.#makeRoom(bufferedBytes(key, value));
+      this.#ensureCapacity(bufferedBytes(key, value));
     if (target === undefined || !this.#reaches(dueMs, offset)) {
-      this.#leaveIn(this.stretches.at(offset)!, dueMs);
+      this.#leaveIn(this.ranges.at(offset)!, dueMs);
     } else if (this.#parked.has(target)) {
       this.#park(target, position);
     } else {
@@ -302,24 +302,24 @@ export class Window {
   }
 
   /** An entry of this time is only in the log. */
-  #leaveIn(stretch: Stretch, dueMs: number): void {
-    stretch.dueMs = Math.min(stretch.dueMs, dueMs);
-    stretch.foundMs = Math.min(stretch.foundMs, dueMs);
+  #leaveIn(range: LogRange, dueMs: number): void {
+    range.dueMs = Math.min(range.dueMs, dueMs);
+    range.foundMs = Math.min(range.foundMs, dueMs);
     this.#horizonMs = Math.min(this.#horizonMs, dueMs);
   }
 
   #park(target: Target, { dueMs, offset }: Position): void {
     this.#parked.set(target, Math.min(dueMs, this.#parked.get(target) ?? dueMs));
-    const stretch = this.stretches.at(offset)!;
-    stretch.parkedMs = Math.min(stretch.parkedMs, dueMs);
+    const range = this.ranges.at(offset)!;
+    range.parkedMs = Math.min(range.parkedMs, dueMs);
   }
 
   /** Takes a lane out of the window, and returns its live entries. */
   #unload(target: Target): Position[] {
-    const places = this.#liveOf(this.#lanes.get(target)!.heap.unordered());
+    const places = this.#liveOf(this.#queues.get(target)!.heap.unordered());
     const positions = places.map((at) => this.#positionAt(at));
     for (const { offset } of positions) this.#loaded.delete(offset);
-    this.#lanes.delete(target);
+    this.#queues.delete(target);
     this.#mustRepack = true;
     return positions;
   }
@@ -336,31 +336,31 @@ export class Window {
     return places.reduce((sum, at) => sum + this.#buffer.sizeAt(at), 0);
   }
 
-  #first(lane: Lane): number | undefined {
-    const { heap } = lane;
+  #first(queue: TargetQueue): number | undefined {
+    const { heap } = queue;
     while (heap.size > 0 && !this.#loaded.has(this.#buffer.offsetAt(heap.peek()!)))
-      lane.bytes -= this.#buffer.sizeAt(heap.pop()!);
+      queue.bytes -= this.#buffer.sizeAt(heap.pop()!);
     return heap.peek();
   }
 
   #push(target: Target, at: number): void {
-    let lane = this.#lanes.get(target);
-    if (lane === undefined) {
-      lane = { heap: new Heap<number>((a, b) => this.#buffer.compare(a, b) < 0), bytes: 0 };
-      this.#lanes.set(target, lane);
+    let queue = this.#queues.get(target);
+    if (queue === undefined) {
+      queue = { heap: new Heap<number>((a, b) => this.#buffer.compare(a, b) < 0), bytes: 0 };
+      this.#queues.set(target, queue);
     }
-    lane.heap.push(at);
-    lane.bytes += this.#buffer.sizeAt(at);
+    queue.heap.push(at);
+    queue.bytes += this.#buffer.sizeAt(at);
   }
 
   /** If the buffer is full, it drops the dead entries, and also live ones if those are many. */
-  #makeRoom(bytes: number): void {
+  #ensureCapacity(bytes: number): void {
     const buffer = this.#buffer;
     const budgetBytes = Math.floor(this.#limits.budgetBytes());
     if (buffer.used + bytes <= Math.min(buffer.capacity, budgetBytes) && !this.#mustRepack) return;
     let places = this.#liveOf(buffer.places());
-    if (this.#bytesOf(places) > FILL.cut * budgetBytes) {
-      for (const target of [...this.#lanes.keys()].filter(this.#limits.isHeld))
+    if (this.#bytesOf(places) > FILL.trim * budgetBytes) {
+      for (const target of [...this.#queues.keys()].filter(this.#limits.isHeld))
         for (const position of this.#unload(target)) this.#park(target, position);
       places = this.#cut(this.#mustRepack ? this.#liveOf(places) : places);
     }
@@ -375,7 +375,7 @@ export class Window {
     const buffer = this.#buffer;
     buffer.keepOnly(places);
     this.#mustRepack = false;
-    this.#lanes.clear();
+    this.#queues.clear();
     for (const at of buffer.places()) this.#push(buffer.targetAt(at), at);
   }
 
@@ -389,19 +389,19 @@ export class Window {
     const sample = places.filter((_, n) => n % stride === 0).sort((a, b) => buffer.compare(a, b));
     // The sizes may have the rhythm of the stride, so the sample does not tell their sum.
     const scale = this.#bytesOf(places) / this.#bytesOf(sample);
-    let room = this.#cutTo * this.#limits.budgetBytes();
+    let remainingBytes = this.#trimTo * this.#limits.budgetBytes();
     const beyond = sample.find((at) => {
-      const isFull = room <= 0;
-      room -= scale * buffer.sizeAt(at);
+      const isFull = remainingBytes <= 0;
+      remainingBytes -= scale * buffer.sizeAt(at);
       return isFull;
     });
     if (beyond === undefined) return places;
     this.#reach = this.#positionAt(beyond);
-    this.#spanMs = (this.#reach.dueMs - buffer.dueAt(sample[0]!)) / this.#cutTo;
+    this.#spanMs = (this.#reach.dueMs - buffer.dueAt(sample[0]!)) / this.#trimTo;
     for (const at of places) {
       if (buffer.compare(at, beyond) < 0) continue;
       this.#loaded.delete(buffer.offsetAt(at));
-      this.#leaveIn(this.stretches.at(buffer.offsetAt(at))!, buffer.dueAt(at));
+      this.#leaveIn(this.ranges.at(buffer.offsetAt(at))!, buffer.dueAt(at));
     }
     return places.filter((at) => buffer.compare(at, beyond) < 0);
   }

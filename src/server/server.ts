@@ -17,10 +17,10 @@ import { nodeCaller } from '../model/caller.ts';
 import { supportedFeatures } from '../model/features.ts';
 import { nodeId } from '../model/ids.ts';
 import type { Problem } from '../model/problems.ts';
+import type { Store } from '../object-store/store.ts';
 import { quorumSettings } from '../quorum/quorum-config.ts';
 import { parseAddress } from '../rpc/address.ts';
 import type { OnRefused, Transport } from '../rpc/transport.ts';
-import type { Store } from '../store/store.ts';
 import { makeBackground } from '../telemetry/background.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Metrics } from '../telemetry/metrics.ts';
@@ -69,7 +69,7 @@ export interface ServerOptions {
 }
 
 /** The parts of a server beside its settings. Tests and simulations give their own. */
-export interface ServerParts {
+export interface ServerDeps {
   readonly env: Env;
   readonly transport: Transport;
   readonly logger: Logger;
@@ -92,7 +92,7 @@ const MIN_CLOSE_MS = 10_000;
 /** A node: controller and broker on one data directory, and their listeners. */
 export class Server {
   readonly #config: ServerConfig;
-  readonly #parts: ServerParts;
+  readonly #deps: ServerDeps;
   readonly #listeners: Listeners;
   readonly #onRefused: OnRefused;
   readonly #incarnationId: string;
@@ -113,31 +113,31 @@ export class Server {
   #metadata: MetadataNode | undefined;
   #access: NodeAccess | undefined;
 
-  constructor(config: ServerConfig, settings: GivenSettings, parts: ServerParts) {
+  constructor(config: ServerConfig, settings: GivenSettings, deps: ServerDeps) {
     this.#config = config;
-    this.#parts = parts;
-    this.#incarnationId = randomId(parts.env.random);
+    this.#deps = deps;
+    this.#incarnationId = randomId(deps.env.random);
     const { sessionTimeoutMs } = parseSettings(controllerSettings, settings);
-    this.#pauses = new PauseWatch(sessionTimeoutMs, parts.env);
-    const refusals = new PeerRefusals(parts.env.clock, parts.logger, parts.metrics);
+    this.#pauses = new PauseWatch(sessionTimeoutMs, deps.env);
+    const refusals = new PeerRefusals(deps.env.clock, deps.logger, deps.metrics);
     this.#onRefused = (...refused) => refusals.note(...refused);
     const health = new HealthMetric({
-      ...parts,
-      ...parts.env,
+      ...deps,
+      ...deps.env,
       isReporter: () =>
         this.#notReady.length === 0 &&
         (this.#metadata!.replica.leaderId ?? config.nodeId) === config.nodeId,
       check: () => this.#checkHealth(),
     });
     this.#listeners = new Listeners(config, settings, {
-      ...parts,
+      ...deps,
       onRefused: this.#onRefused,
       beforeScrape: () => health.refresh(),
       readiness: () => this.readiness,
       serving: () => this.#serving(),
       throwIfEnding: () => this.#throwIfEnding(),
     });
-    registerNodeMetrics(parts.metrics, {
+    registerNodeMetrics(deps.metrics, {
       nodeId: config.nodeId,
       isReady: () => this.readiness.ready,
       connections: () => ({
@@ -156,7 +156,7 @@ export class Server {
    * @throws Error with a sentence that says what to do: the data directory is in use, belongs to
    * another node or cluster, or is damaged; a port is taken; a listener would be open to strangers
    */
-  static async start(given: ServerOptions, parts: ServerParts): Promise<Server> {
+  static async start(given: ServerOptions, deps: ServerDeps): Promise<Server> {
     const groups = Object.values(allSettings);
     const options = { ...given, settings: withoutUnitKeys(given.settings, groups) };
     // All settings are checked first, so that a node with a bad one leaves nothing on disk.
@@ -164,9 +164,9 @@ export class Server {
     for (const group of groups) parseSettings(group, options.settings);
     const config = parseSettings(serverSettings, options.settings);
     for (const warning of checkTogether(options.settings, config.voters !== '')) {
-      parts.logger.warn({ warning }, 'settings do not go together');
+      deps.logger.warn({ warning }, 'settings do not go together');
     }
-    const server = new Server(config, options.settings, parts);
+    const server = new Server(config, options.settings, deps);
     const { signal } = options;
     const end = (): void => {
       server.#endStart();
@@ -262,14 +262,14 @@ export class Server {
   }
 
   async #start(options: ServerOptions): Promise<void> {
-    const { env, logger, metrics } = this.#parts;
+    const { env, logger, metrics } = this.#deps;
     const config = this.#config;
     const plan = await planListeners(config, options.settings, env.files, logger);
     const tierConfig = parseSettings(tierSettings, options.settings);
     const remoteStore =
-      this.#parts.remoteStore ??
+      this.#deps.remoteStore ??
       (tierConfig.url === '' ? undefined : await openBucket(tierConfig, env));
-    const access = new NodeAccess(options.settings, this.#parts);
+    const access = new NodeAccess(options.settings, this.#deps);
     this.#access = access;
     await access.open(options.firstAccess);
     const all = Object.values(plan.tls).filter((each) => each !== undefined);
@@ -396,7 +396,7 @@ export class Server {
     { voters, tls }: ListenerPlan,
     settings: GivenSettings,
   ): Promise<MetadataNode> {
-    const { env, transport, logger } = this.#parts;
+    const { env, transport, logger } = this.#deps;
     if (voters.size > 0) {
       const {
         peerListener: listener,
@@ -494,7 +494,7 @@ export class Server {
     } finally {
       await this.#listeners.http?.close();
     }
-    if (wasReady) this.#parts.logger.info({}, 'stopped');
+    if (wasReady) this.#deps.logger.info({}, 'stopped');
   }
 
   /** Hands the partitions that this node leads to others first, if there are any. */
@@ -507,7 +507,7 @@ export class Server {
   async #closeData(): Promise<boolean> {
     const limitMs = Math.max(this.#config.shutdownTimeoutMs, MIN_CLOSE_MS);
     const late = Promise.withResolvers<false>();
-    const timer = this.#parts.env.timers.after(limitMs, () => late.resolve(false));
+    const timer = this.#deps.env.timers.after(limitMs, () => late.resolve(false));
     const closed = Promise.resolve(this.#data?.close()).then(() => true as const);
     try {
       if (await Promise.race([closed, late.promise])) return true;
@@ -516,7 +516,7 @@ export class Server {
     }
     // A failure after the time limit must not end the process.
     closed.catch(() => {});
-    this.#parts.logger.error(
+    this.#deps.logger.error(
       { waitedMs: limitMs },
       'stopped without the disk, which does not answer: the next start recovers the logs',
     );
@@ -535,7 +535,7 @@ export class Server {
     this.#broker?.storageFailed();
     this.#endStart();
     this.#listeners.stop();
-    this.#parts.logger.error({ err: error }, 'the node cannot go on');
-    this.#parts.onFatal(error);
+    this.#deps.logger.error({ err: error }, 'the node cannot go on');
+    this.#deps.onFatal(error);
   }
 }

@@ -10,7 +10,7 @@ import { type PeerNetwork, peerAddress } from './peer-network.ts';
 import { PortForward } from './port-forward.ts';
 
 /** What the nodes of a cluster share. */
-export interface ClusterParts {
+export interface ClusterDeps {
   readonly size: number;
   readonly network: PeerNetwork;
   readonly settings: Readonly<Record<string, string>>;
@@ -44,19 +44,19 @@ export class ClusterNode {
   readonly grpc: PortForward;
   readonly kafka: PortForward;
   httpApi: PortForward | undefined;
-  readonly #cluster: ClusterParts;
+  readonly #cluster: ClusterDeps;
   readonly #machine = memoryEnv();
   #run: Run | undefined;
   #unlocked = Promise.resolve();
 
-  private constructor(id: number, cluster: ClusterParts, grpc: PortForward, kafka: PortForward) {
+  private constructor(id: number, cluster: ClusterDeps, grpc: PortForward, kafka: PortForward) {
     this.id = id;
     this.#cluster = cluster;
     this.grpc = grpc;
     this.kafka = kafka;
   }
 
-  static async open(id: number, cluster: ClusterParts): Promise<ClusterNode> {
+  static async open(id: number, cluster: ClusterDeps): Promise<ClusterNode> {
     const node = new ClusterNode(id, cluster, await PortForward.open(), await PortForward.open());
     if (cluster.settings['http.api.listener']) node.httpApi = await PortForward.open();
     return node;
@@ -99,9 +99,9 @@ export class ClusterNode {
   kill(): void {
     const life = this.#run?.life;
     this.#run = undefined;
-    this.grpc.cut();
-    this.kafka.cut();
-    this.httpApi?.cut();
+    this.grpc.destroy();
+    this.kafka.destroy();
+    this.httpApi?.destroy();
     if (life === undefined) return;
     const [before, killing] = [this.#unlocked, life.kill()];
     this.#unlocked = before.then(() => killing);

@@ -41,7 +41,7 @@ class Link extends InProcessListener {
     this.#calls.delete(call);
   }
 
-  cut(): void {
+  destroy(): void {
     const status = { code: RpcCode.UNAVAILABLE, message: 'the connection was lost' };
     for (const call of this.#calls) call.fail(status);
   }
@@ -124,7 +124,7 @@ export class PeerNetwork {
     for (const link of this.#links) {
       if (link.from !== address && link.address !== address) continue;
       this.#links.delete(link);
-      link.cut();
+      link.destroy();
     }
   }
 }

@@ -32,13 +32,13 @@ export class PortForward {
   }
 
   /** Drops all connections, and resets new ones until `forwardTo`. */
-  cut(): void {
+  destroy(): void {
     this.#target = undefined;
     for (const socket of this.#sockets) socket.destroy();
   }
 
   close(): Promise<void> {
-    this.cut();
+    this.destroy();
     return new Promise((resolve) => this.#server.close(() => resolve()));
   }
 

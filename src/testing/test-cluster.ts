@@ -139,7 +139,7 @@ class Cluster implements TestCluster {
   async start(size: number, options: TestOptions): Promise<void> {
     const access = testAccess(options);
     this.#adminAuth = access?.adminAuth;
-    const parts = {
+    const deps = {
       size,
       network: this.#network,
       firstAccess: access?.firstAccess,
@@ -151,7 +151,7 @@ class Cluster implements TestCluster {
       },
       logger: unfailingLogger(options.logger ?? testLogger(() => this.#hasFaults)),
     };
-    for (let id = 1; id <= size; id++) this.#nodes.push(await ClusterNode.open(id, parts));
+    for (let id = 1; id <= size; id++) this.#nodes.push(await ClusterNode.open(id, deps));
     for (const node of this.#nodes) node.start();
     await this.settle();
   }

@@ -1,14 +1,14 @@
 import { CorruptError } from '../codec/reader.ts';
 import { orAbort } from '../env/abortable.ts';
+import { Semaphore } from '../env/concurrency.ts';
 import { FileError, type Timers } from '../env/ports.ts';
-import { Lanes } from '../env/serial-lane.ts';
 import {
   type ByteRange,
   DamageError,
   type Store,
   type StoredObject,
   StoreError,
-} from '../store/store.ts';
+} from '../object-store/store.ts';
 import type { Counter, Family, Metrics } from '../telemetry/metrics.ts';
 
 /** Clients give a request 30 s, and should hear the reason before. */
@@ -24,7 +24,7 @@ type Operation = 'get' | 'put' | 'list' | 'remove';
 export class Bucket {
   readonly #store: Store | undefined;
   readonly #timers: Timers;
-  readonly #recordReads = new Lanes(READS_AT_A_TIME);
+  readonly #recordReads = new Semaphore(READS_AT_A_TIME);
   readonly #running = new Set<AbortController>();
   readonly #requests: Family<Counter>;
   readonly #failures: Family<Counter>;
@@ -128,10 +128,10 @@ export class Bucket {
     this.#running.add(request);
     this.#requests.labels(operation).add(1);
     try {
-      const answer = send(this.#store, request.signal, () => {
+      const response = send(this.#store, request.signal, () => {
         hasProgressed = true;
       });
-      return await orAbort(answer, request.signal);
+      return await orAbort(response, request.signal);
     } catch (cause) {
       this.#failures.labels(operation).add(1);
       throw cause instanceof FileError ? new StoreError(cause.message, { cause }) : cause;

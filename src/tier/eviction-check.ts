@@ -1,5 +1,5 @@
 import type { TierPointer } from '../metadata/tiers.ts';
-import { DamageError } from '../store/store.ts';
+import { DamageError } from '../object-store/store.ts';
 import type { PartitionObjects } from './partition-objects.ts';
 
 /** Makes sure that the bucket still has the objects for the next eviction of one replica. */

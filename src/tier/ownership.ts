@@ -3,11 +3,11 @@ import { randomId } from '../env/random-id.ts';
 import { type BrokerImage, listedBrokers, sortedBrokers } from '../metadata/image.ts';
 import type { BucketClaim } from '../metadata/tiers.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { StoreError } from '../store/store.ts';
+import { StoreError } from '../object-store/store.ts';
 import type { Bucket } from './bucket.ts';
 import { type Claimant, claimName, judge, newestClaims, type Verdict } from './claim-rules.ts';
 import { CLAIMS, numberIn } from './format/object-names.ts';
-import type { TierParts } from './tier-parts.ts';
+import type { TierDeps } from './tier-deps.ts';
 
 const RENEWAL_MS = 60_000;
 /** A cluster that runs renews its claim well within this many periods. */
@@ -25,17 +25,17 @@ export class Ownership {
   /** Whether it has answered the last check. */
   #isReached = false;
   readonly #bucket: Bucket;
-  readonly #parts: TierParts;
+  readonly #deps: TierDeps;
   readonly #periodMs: number;
   #checkAtMs = 0;
   #renewAtMs = 0;
   #seenToken: string | undefined;
   #firstAskedMs: number | undefined;
 
-  constructor(bucket: Bucket, parts: TierParts) {
-    const { deleteDelayMs, taskIntervalMs } = parts.tierConfig;
+  constructor(bucket: Bucket, deps: TierDeps) {
+    const { deleteDelayMs, taskIntervalMs } = deps.tierConfig;
     this.#bucket = bucket;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#periodMs = Math.max(taskIntervalMs, Math.min(RENEWAL_MS, deleteDelayMs / 8));
   }
 
@@ -52,12 +52,12 @@ export class Ownership {
     if (!this.#isReached || this.verdict.state !== 'owned') return false;
     const renewals =
       numberIn(this.verdict.name) - Math.max(generation, this.#claim!.firstGeneration);
-    return (renewals - 1) * this.#periodMs >= this.#parts.tierConfig.deleteDelayMs;
+    return (renewals - 1) * this.#periodMs >= this.#deps.tierConfig.deleteDelayMs;
   }
 
   /** Call it regularly, one call at a time. Throws as `confirm` does, unless a claim is to come. */
   async keep(): Promise<void> {
-    const { clock, isController } = this.#parts;
+    const { clock, isController } = this.#deps;
     const nowMs = clock.monotonicMs();
     const claim = this.#claim;
     if (claim?.token !== this.#seenToken) {
@@ -89,11 +89,11 @@ export class Ownership {
    */
   async adopt(force: boolean): Promise<boolean> {
     const claims = await this.#bucket.list(CLAIMS);
-    await this.#parts.catchUp();
+    await this.#deps.catchUp();
     const claim = this.#claim;
     if (judge(claim, this.#claimant, claims.keys()).state !== 'foreign') return false;
     const [newest] = newestClaims(claims.keys());
-    const quietMs = this.#parts.clock.wallMs() - (claims.get(newest ?? '')?.modifiedMs ?? 0);
+    const quietMs = this.#deps.clock.wallMs() - (claims.get(newest ?? '')?.modifiedMs ?? 0);
     const waitMs = QUIET_PERIODS * this.#periodMs - quietMs;
     if (!force && newest === undefined)
       throw new ApiError(
@@ -117,7 +117,7 @@ export class Ownership {
   }
 
   get #claim(): BucketClaim | undefined {
-    return this.#parts.replicas.image.tiers.claim;
+    return this.#deps.replicas.image.tiers.claim;
   }
 
   get #isFirstClaim(): boolean {
@@ -125,12 +125,12 @@ export class Ownership {
   }
 
   get #claimant(): Claimant {
-    const { image } = this.#parts.replicas;
+    const { image } = this.#deps.replicas;
     return { clusterId: image.cluster!.clusterId, places: this.#placesOf(listedBrokers(image)) };
   }
 
   #placesOf(brokers: readonly BrokerImage[]): string[] {
-    return brokers.map(({ peerAddress }) => peerAddress || this.#parts.logs.path);
+    return brokers.map(({ peerAddress }) => peerAddress || this.#deps.logs.path);
   }
 
   /** @throws StoreError also if the bucket is another cluster's */
@@ -157,7 +157,7 @@ export class Ownership {
       return verdict;
     }
     // The metadata of this node may be older or newer than the list.
-    await this.#parts.catchUp();
+    await this.#deps.catchUp();
     return before === this.#claim?.token ? verdict : await this.#ask();
   }
 
@@ -166,7 +166,7 @@ export class Ownership {
    * the claim does not name cannot tell before then whether another one has stayed.
    */
   #checkOwnPlace(): void {
-    const { clock, replicas, sessionTimeoutMs } = this.#parts;
+    const { clock, replicas, sessionTimeoutMs } = this.#deps;
     this.#firstAskedMs ??= clock.monotonicMs();
     if (clock.monotonicMs() - this.#firstAskedMs >= 2 * PATIENCE_MAX * sessionTimeoutMs) return;
     const own = replicas.image.brokers.get(replicas.nodeId);
@@ -176,7 +176,7 @@ export class Ownership {
 
   /** @param firstGeneration missing for a renewal */
   async #replace(known: BucketClaim | undefined, firstGeneration?: number): Promise<void> {
-    const { random, changeTiers, replicas } = this.#parts;
+    const { random, changeTiers, replicas } = this.#deps;
     const line =
       firstGeneration === undefined
         ? { ...known!, generation: known!.generation + 1, previousToken: known!.token }

@@ -1,6 +1,6 @@
 import type { TierPointer } from '../metadata/tiers.ts';
 import type { PartitionId } from '../model/ids.ts';
-import type { ByteRange } from '../store/store.ts';
+import type { ByteRange } from '../object-store/store.ts';
 import type { Bucket } from './bucket.ts';
 import { type Block, checkBlocks, indexFormat, keysFormat } from './format/chunk.ts';
 import {

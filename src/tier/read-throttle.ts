@@ -33,10 +33,10 @@ export class ReadThrottle {
 
   /** The most that should wait. Others wait behind it, even if its reader has gone. */
   get burstBytes(): number {
-    return this.#throttle.bytesPerTurn / 2 / this.#weight;
+    return this.#throttle.bytesPerStep / 2 / this.#weight;
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#waitingBytes < this.burstBytes;
   }
 

@@ -13,7 +13,7 @@ import { pointerOf, type TierPointer } from '../metadata/tiers.ts';
 import { Errors } from '../model/errors.ts';
 import { partitionName } from '../model/ids.ts';
 import { RecentMap } from '../model/recent-map.ts';
-import { DamageError, StoreError } from '../store/store.ts';
+import { DamageError, StoreError } from '../object-store/store.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Bucket } from './bucket.ts';
 import { BLOCK_BYTES, type Block } from './format/chunk.ts';
@@ -37,7 +37,7 @@ interface Damage {
   readonly atMs: number;
 }
 
-export interface RemoteReaderParts {
+export interface RemoteReaderDeps {
   readonly bucket: Bucket;
   readonly throttle: ReadThrottle;
   readonly clock: Clock;
@@ -47,7 +47,7 @@ export interface RemoteReaderParts {
 
 /** Serves evicted records from the bucket, through one cache for all partitions. */
 export class RemoteReader {
-  readonly #parts: RemoteReaderParts;
+  readonly #deps: RemoteReaderDeps;
   /** Apart from the records, so that those never push out the way to themselves. */
   readonly #indexes: LoadCache;
   readonly #records: LoadCache;
@@ -56,12 +56,12 @@ export class RemoteReader {
   readonly #damage = new RecentMap<string, Damage>(LOGGED_MAX);
   readonly #loggedMs = new RecentMap<string, number>(LOGGED_MAX);
 
-  constructor(cacheBytes: number, parts: RemoteReaderParts) {
-    this.#parts = parts;
+  constructor(cacheBytes: number, deps: RemoteReaderDeps) {
+    this.#deps = deps;
     const recordBytes = (cacheBytes * 3) / 4;
-    this.#indexes = new LoadCache(cacheBytes - recordBytes, parts.clock);
-    this.#records = new LoadCache(recordBytes, parts.clock);
-    this.#replays = new Replays(recordBytes, parts.throttle, parts.clock);
+    this.#indexes = new LoadCache(cacheBytes - recordBytes, deps.clock);
+    this.#records = new LoadCache(recordBytes, deps.clock);
+    this.#replays = new Replays(recordBytes, deps.throttle, deps.clock);
   }
 
   get cachedBytes(): number {
@@ -75,14 +75,14 @@ export class RemoteReader {
   }
 
   objectsOf({ topicId, topicPartition: { partition } }: LogName): PartitionObjects {
-    return new PartitionObjects({ topicId, partition }, this.#parts.bucket, this.#indexes);
+    return new PartitionObjects({ topicId, partition }, this.#deps.bucket, this.#indexes);
   }
 
   /** What a reader has lately found missing or damaged under the present manifest. */
   damageOf(log: LogName): string | undefined {
     const damage = this.#damage.get(partitionName(log.topicPartition));
     if (damage === undefined || damage.root !== this.#pointerOf(log)?.root) return undefined;
-    const isRecent = this.#parts.clock.monotonicMs() - damage.atMs < LOGGED_EVERY_MS;
+    const isRecent = this.#deps.clock.monotonicMs() - damage.atMs < LOGGED_EVERY_MS;
     return isRecent ? `at a read, ${damage.message}` : undefined;
   }
 
@@ -119,7 +119,7 @@ export class RemoteReader {
   }
 
   #pointerOf({ topicId, topicPartition }: LogName): TierPointer | undefined {
-    return pointerOf(this.#parts.image(), topicId, topicPartition.partition);
+    return pointerOf(this.#deps.image(), topicId, topicPartition.partition);
   }
 
   /** The metadata of this node may lag, or a recovery of the quorum may have set them back. */
@@ -189,7 +189,7 @@ export class RemoteReader {
     for (let at = from, count = 0; count < rangesAhead && at < endOf(root); count++) {
       const chunk = await objects.chunkAt(root, at);
       const blocks = blocksAround(await objects.index(chunk), at, this.#replays.rangeBytes);
-      if (!this.#parts.throttle.hasRoom) return;
+      if (!this.#deps.throttle.hasCapacity) return;
       this.#records.readAhead(
         keyOf(chunk, blocks),
         () => this.#loadRange(objects, chunk, blocks),
@@ -202,13 +202,13 @@ export class RemoteReader {
   #loadRange(objects: PartitionObjects, chunk: ChunkEntry, blocks: Block[]): Promise<Uint8Array> {
     const load = () => objects.batches(chunk, blocks);
     const bytes = bytesOf(blocks);
-    return bytes > UNTHROTTLED_BYTES ? this.#parts.throttle.run(bytes, load) : load();
+    return bytes > UNTHROTTLED_BYTES ? this.#deps.throttle.run(bytes, load) : load();
   }
 
   /** Clients retry this error. So they go on by themselves when an object is put back. */
   #refusal(log: LogName, error: unknown): RemoteRefusal {
     if (!(error instanceof StoreError)) throw error;
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#deps;
     const partition = partitionName(log.topicPartition);
     const isOutage = !(error instanceof DamageError);
     const subject = isOutage ? partition : error.message;

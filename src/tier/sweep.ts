@@ -1,4 +1,4 @@
-import { forEachLimited } from '../env/serial-lane.ts';
+import { forEachLimited } from '../env/concurrency.ts';
 import type { PendingSweep } from '../metadata/tiers.ts';
 import type { Bucket } from './bucket.ts';
 import { isKind, numberIn, topicFolder } from './format/object-names.ts';

@@ -1,9 +1,9 @@
 import { backoffMs } from '../env/backoff.ts';
 import { StorageError } from '../log/disk/disk-health.ts';
 import { ApiError } from '../model/errors.ts';
-import { StoreError } from '../store/store.ts';
+import { StoreError } from '../object-store/store.ts';
 import type { LogFields } from '../telemetry/logger.ts';
-import type { TierParts } from './tier-parts.ts';
+import type { TierDeps } from './tier-deps.ts';
 
 const LONGEST_PAUSE_TICKS = 10;
 /** A change of the leader or of the controller makes work fail once or twice. */
@@ -16,20 +16,20 @@ export class Task {
   isRunning = false;
   readonly #what: string;
   readonly #fields: LogFields;
-  readonly #parts: TierParts;
+  readonly #deps: TierDeps;
   #failures = 0;
   #notBeforeMs = 0;
 
   /** @param what completes "cannot …" */
-  constructor(what: string, parts: TierParts, fields: LogFields = {}) {
+  constructor(what: string, deps: TierDeps, fields: LogFields = {}) {
     this.#what = what;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#fields = fields;
   }
 
   start(work: () => Promise<unknown>): void {
-    if (this.isRunning || this.#parts.clock.monotonicMs() < this.#notBeforeMs) return;
-    this.#parts.background(this.#what, this.#run(work));
+    if (this.isRunning || this.#deps.clock.monotonicMs() < this.#notBeforeMs) return;
+    this.#deps.background(this.#what, this.#run(work));
   }
 
   async #run(work: () => Promise<unknown>): Promise<void> {
@@ -38,7 +38,7 @@ export class Task {
       random,
       logger,
       tierConfig: { taskIntervalMs: firstMs },
-    } = this.#parts;
+    } = this.#deps;
     this.isRunning = true;
     try {
       await work();

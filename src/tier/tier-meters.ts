@@ -1,5 +1,5 @@
 import { readGauge } from '../telemetry/metrics.ts';
-import type { TierParts } from './tier-parts.ts';
+import type { TierDeps } from './tier-deps.ts';
 import type { TieredReplica } from './tiered-replica.ts';
 
 export interface TierReadings {
@@ -9,7 +9,7 @@ export interface TierReadings {
 }
 
 export function meterTiers(
-  { metrics, clock }: TierParts,
+  { metrics, clock }: TierDeps,
   { replicas, cachedBytes, isBlocked }: TierReadings,
 ): void {
   const gauge = readGauge.bind(null, metrics);

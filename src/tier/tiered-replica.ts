@@ -1,11 +1,11 @@
 import type { TierPointer } from '../metadata/tiers.ts';
 import { offset, partitionName } from '../model/ids.ts';
+import { DamageError } from '../object-store/store.ts';
 import type { Partition } from '../replication/partition.ts';
-import { DamageError } from '../store/store.ts';
 import { EvictionCheck } from './eviction-check.ts';
 import { emptyRoot, type Root } from './format/manifest.ts';
 import { agreesWith } from './leader/other-root.ts';
-import { type SharedParts, TierLeader } from './leader/tier-leader.ts';
+import { type SharedDeps, TierLeader } from './leader/tier-leader.ts';
 import type { PartitionObjects } from './partition-objects.ts';
 import type { RemoteReader } from './remote-reader.ts';
 import { Task } from './task.ts';
@@ -15,7 +15,7 @@ const SEGMENT_MS = 3_600_000;
 /** A short disk closes a segment of this size early. */
 const SHORT_SEGMENT_BYTES = 1024 * 1024;
 /** A follower that copies a seed asks more often. */
-const SEEDING_MS = 10_000;
+const SNAPSHOT_COPY_MS = 10_000;
 /** Without news only time makes a segment due, so the log is seldom asked. */
 const QUIET_TICKS = 10;
 
@@ -27,21 +27,21 @@ export class TieredReplica {
   readonly #reader: RemoteReader;
   readonly #objects: PartitionObjects;
   readonly #check: EvictionCheck;
-  readonly #parts: SharedParts;
+  readonly #deps: SharedDeps;
   readonly #tasks: Readonly<Record<'look' | 'evict' | 'resume', Task>>;
   /** The last root that this node has read itself, which shows that it has the leader's bucket. */
   #seen: (Pick<TierPointer, 'root' | 'endOffset'> & Pick<Root, 'epochs'>) | undefined;
   #active = { baseOffset: -1, sinceMs: 0 };
   #ticksToEviction = 0;
 
-  constructor(partition: Partition, reader: RemoteReader, parts: SharedParts) {
+  constructor(partition: Partition, reader: RemoteReader, deps: SharedDeps) {
     this.partition = partition;
     this.#reader = reader;
     this.#objects = reader.objectsOf(partition);
-    this.#parts = parts;
+    this.#deps = deps;
     this.#check = new EvictionCheck(this.#objects);
     const task = (what: string) =>
-      new Task(what, parts, { partition: partitionName(partition.topicPartition) });
+      new Task(what, deps, { partition: partitionName(partition.topicPartition) });
     this.#tasks = {
       look: task('read a manifest'),
       evict: task('evict segments'),
@@ -75,7 +75,7 @@ export class TieredReplica {
     const { partition } = this;
     if (!this.leader?.isLed)
       this.leader = partition.isLed
-        ? new TierLeader(partition, this.#objects, this.#parts)
+        ? new TierLeader(partition, this.#objects, this.#deps)
         : undefined;
     this.leader?.tick();
     this.#tasks.resume.start(() => this.#resume());
@@ -90,20 +90,16 @@ export class TieredReplica {
     const { isTiered, isCopyDisabled, segmentMs } = log.config;
     const { baseOffset = 0, sizeInBytes = 0 } = log.segments.at(-1) ?? {};
     if (sizeInBytes === 0 || !isTiered || isCopyDisabled) return;
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     if (baseOffset !== this.#active.baseOffset) this.#active = { baseOffset, sinceMs: nowMs };
     const isOld = nowMs - this.#active.sinceMs >= Math.min(segmentMs, SEGMENT_MS);
     const isInTheWay = isShort && log.segmentCount === 1 && sizeInBytes >= SHORT_SEGMENT_BYTES;
-    if (this.#parts.ownership.isOwner && (isOld || isInTheWay)) log.roll();
+    if (this.#deps.ownership.isOwner && (isOld || isInTheWay)) log.roll();
   }
 
   async #look(): Promise<void> {
     const { pointer } = this;
-    if (
-      pointer === undefined ||
-      pointer.root === this.#seen?.root ||
-      !this.#parts.ownership.isOwner
-    )
+    if (pointer === undefined || pointer.root === this.#seen?.root || !this.#deps.ownership.isOwner)
       return;
     const { epochs } = await this.#objects.rootOf(pointer);
     this.#seen = { ...pointer, epochs };
@@ -111,7 +107,7 @@ export class TieredReplica {
   }
 
   async #evict(neededBytes: number): Promise<void> {
-    const { ownership, clock } = this.#parts;
+    const { ownership, clock } = this.#deps;
     const { log } = this.partition;
     await this.#announceAgain();
     const isShort = neededBytes > 0;
@@ -152,7 +148,7 @@ export class TieredReplica {
   async #announce(endOffset: number, maxTimestampMs?: number): Promise<void> {
     const { topicId, topicPartition } = this.partition;
     const { partition } = topicPartition;
-    await this.#parts.changeTiers({ eviction: { topicId, partition, endOffset, maxTimestampMs } });
+    await this.#deps.changeTiers({ eviction: { topicId, partition, endOffset, maxTimestampMs } });
   }
 
   /** A recovery of the quorum may have forgotten an eviction. */
@@ -168,7 +164,7 @@ export class TieredReplica {
   get #neededByFollowers(): number {
     const { leader } = this.partition;
     if (leader === null) return Number.POSITIVE_INFINITY;
-    if (this.#parts.clock.monotonicMs() - leader.seededAtMs < SEEDING_MS) return 0;
+    if (this.#deps.clock.monotonicMs() - leader.snapshotReadAtMs < SNAPSHOT_COPY_MS) return 0;
     return Math.min(...Array.from(leader.subscriptions, ({ nextOffset }) => nextOffset));
   }
 
@@ -188,13 +184,19 @@ export class TieredReplica {
     if (!partition.mustResumeAtBucket) return;
     await follower.truncate(async () => {
       if (!partition.isBehindBucket || this.pointer?.revision !== pointer.revision) return;
-      this.#parts.logger.warn(
+      this.#deps.logger.warn(
         fields,
         'a new leader lacks uploaded records, and goes on behind them',
       );
       const { uncheckedBefore } = log;
       await log.truncateFullyAndStartAt(logStartOffset);
-      await log.installSeed({ logStartOffset, evictedTo, epochs, uncheckedBefore, files: [] });
+      await log.installReplicaSnapshot({
+        logStartOffset,
+        evictedTo,
+        epochs,
+        uncheckedBefore,
+        files: [],
+      });
     });
   }
 }

@@ -1,5 +1,5 @@
+import { Semaphore } from '../env/concurrency.ts';
 import type { Timer } from '../env/ports.ts';
-import { Lanes } from '../env/serial-lane.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import type { RemoteLogs } from '../log/remote-logs.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';
@@ -10,7 +10,7 @@ import type { Partition } from '../replication/partition.ts';
 import type { VerifyTierRequest, VerifyTierResponse } from '../rpc/generated/varve/v1/admin.ts';
 import { Bucket, NO_URL } from './bucket.ts';
 import { BLOCK_BYTES } from './format/chunk.ts';
-import type { SharedParts } from './leader/tier-leader.ts';
+import type { SharedDeps } from './leader/tier-leader.ts';
 import { Uploader } from './leader/uploader.ts';
 import { LookUps } from './look-ups.ts';
 import { NOT_CLAIMED, Ownership } from './ownership.ts';
@@ -19,8 +19,8 @@ import { ReadThrottle } from './read-throttle.ts';
 import { RemoteReader } from './remote-reader.ts';
 import { sweepTopic } from './sweep.ts';
 import { Task } from './task.ts';
+import type { TierDeps } from './tier-deps.ts';
 import { meterTiers } from './tier-meters.ts';
-import type { TierParts } from './tier-parts.ts';
 import { TieredReplica } from './tiered-replica.ts';
 import { verifyObjects } from './verify.ts';
 
@@ -32,11 +32,11 @@ export class Tiers {
   readonly ownership: Ownership;
   /** For the data directory. */
   readonly remoteLogs: RemoteLogs;
-  readonly #parts: SharedParts;
+  readonly #deps: SharedDeps;
   readonly #reader: RemoteReader;
   readonly #throttle: ReadThrottle;
   readonly #slices: TimeSlices;
-  readonly #verifying = new Lanes(1);
+  readonly #verifying = new Semaphore(1);
   readonly #claiming: Task;
   readonly #purging: Task;
   /** The topics that have `remote.storage.enable=true`. */
@@ -46,25 +46,25 @@ export class Tiers {
   #timer: Timer | undefined;
   #isStopped = false;
 
-  constructor(parts: TierParts) {
-    const { remoteStore, clock, timers, metrics, replicas, tierConfig } = parts;
+  constructor(deps: TierDeps) {
+    const { remoteStore, clock, timers, metrics, replicas, tierConfig } = deps;
     const bucket = new Bucket(remoteStore, timers, metrics);
-    const ownership = new Ownership(bucket, parts);
+    const ownership = new Ownership(bucket, deps);
     this.#throttle = new ReadThrottle(clock, timers);
     const reader = new RemoteReader(tierConfig.cacheBytes, {
-      ...parts,
+      ...deps,
       bucket,
       throttle: this.#throttle,
       image: () => replicas.image,
     });
-    const turns = { upload: new Lanes(8), erase: new Lanes(1), sweep: new Lanes(2) };
+    const permits = { upload: new Semaphore(8), erase: new Semaphore(1), sweep: new Semaphore(2) };
     this.bucket = bucket;
     this.ownership = ownership;
     this.#reader = reader;
-    this.#parts = { ...parts, ownership, uploader: new Uploader(this.#throttle, parts), turns };
+    this.#deps = { ...deps, ownership, uploader: new Uploader(this.#throttle, deps), permits };
     this.#slices = new TimeSlices(clock, timers);
-    this.#claiming = new Task('use the bucket', parts);
-    this.#purging = new Task('remove the objects of a purged topic', parts);
+    this.#claiming = new Task('use the bucket', deps);
+    this.#purging = new Task('remove the objects of a purged topic', deps);
     const lookUps = new LookUps(timers);
     this.remoteLogs = {
       read(log, range) {
@@ -75,7 +75,7 @@ export class Tiers {
       checkRetention: ({ topicPartition: { topic, partition } }, nowMs) =>
         this.replicaOf(replicas.partition(topic, partition))?.leader?.checkRetention(nowMs),
     };
-    meterTiers(parts, {
+    meterTiers(deps, {
       replicas: () => [...this.#replicas.values()],
       cachedBytes: () => reader.cachedBytes,
       isBlocked: () => this.problem !== undefined,
@@ -85,7 +85,7 @@ export class Tiers {
   /** Why this node cannot use the bucket although it has work there. */
   get problem(): string | undefined {
     if (!this.#needsBucket) return undefined;
-    if (this.#parts.remoteStore === undefined) return NO_URL;
+    if (this.#deps.remoteStore === undefined) return NO_URL;
     return this.#claiming.problem ?? (this.ownership.isOwner ? this.#purging.problem : NOT_CLAIMED);
   }
 
@@ -99,7 +99,7 @@ export class Tiers {
     pointer: TierPointer,
     range: Pick<VerifyTierRequest, 'fromOffset' | 'quick'>,
   ): Promise<VerifyTierResponse> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + VERIFYING_MS;
     const objects = new PartitionObjects(id, this.bucket);
     return this.#verifying.run(() =>
@@ -113,7 +113,7 @@ export class Tiers {
       replicas: { image },
       logger,
       remoteStore,
-    } = this.#parts;
+    } = this.#deps;
     const topics: string[] = [];
     image.topics.forEachChange(this.#image.topics, (topicId, _, topic) => {
       if (topic === undefined || !isTiered(topic)) this.#enabled.delete(topicId);
@@ -146,7 +146,7 @@ export class Tiers {
 
   #setRates(): void {
     if (this.#isStopped) return;
-    const { replicas, tierConfig, uploader } = this.#parts;
+    const { replicas, tierConfig, uploader } = this.#deps;
     const rate = (name: keyof TierRates): number =>
       rateOf(tierRateSettings[name], this.#image, replicas.nodeId) ?? tierConfig[name];
     uploader.setRate(rate('copyBytesPerSecond'));
@@ -162,7 +162,7 @@ export class Tiers {
   }
 
   #tickLater(): void {
-    const { timers, tierConfig, background } = this.#parts;
+    const { timers, tierConfig, background } = this.#deps;
     const isUsed =
       this.#enabled.size > 0 || this.#replicas.size > 0 || this.#image.tiers.claim !== undefined;
     if (this.#timer !== undefined || this.#isStopped || !isUsed) return;
@@ -179,7 +179,7 @@ export class Tiers {
     this.#reader.expire();
     if (this.#needsBucket) this.#claiming.start(() => this.ownership.keep());
     this.#purging.start(() => this.#sweepPurged());
-    const neededBytes = await this.#parts.logs.bytesToEvict();
+    const neededBytes = await this.#deps.logs.bytesToEvict();
     this.#replicas = new Map(this.#findReplicas());
     const sizeOf = ({ log }: Partition): number =>
       neededBytes > 0 && log.config.isTiered ? log.sizeInBytes : 0;
@@ -195,16 +195,16 @@ export class Tiers {
     for (const topicId of new Set([...this.#enabled, ...tiers.pointers.keys()])) {
       const { name, partitions } = topics.get(topicId)!;
       for (const index of partitions.keys()) {
-        const partition = this.#parts.replicas.partition(name, index);
+        const partition = this.#deps.replicas.partition(name, index);
         if (partition?.topicId !== topicId) continue;
         const known = this.#replicas.get(partition);
-        yield [partition, known ?? new TieredReplica(partition, this.#reader, this.#parts)];
+        yield [partition, known ?? new TieredReplica(partition, this.#reader, this.#deps)];
       }
     }
   }
 
   async #sweepPurged(): Promise<void> {
-    const { isController, changeTiers, logger } = this.#parts;
+    const { isController, changeTiers, logger } = this.#deps;
     for (const [topicId, generation] of this.#image.tiers.purged) {
       if (!isController() || !this.ownership.hasWaitedSince(generation)) continue;
       await sweepTopic(this.bucket, topicId, this.ownership);

@@ -1,10 +1,10 @@
 import type { TierPointer } from '../metadata/tiers.ts';
+import { DamageError } from '../object-store/store.ts';
 import type {
   DamagedObject,
   VerifyTierRequest,
   VerifyTierResponse,
 } from '../rpc/generated/varve/v1/admin.ts';
-import { DamageError } from '../store/store.ts';
 import { type ChunkEntry, indexAt } from './format/manifest.ts';
 import type { PartitionObjects } from './partition-objects.ts';
 

@@ -4,12 +4,12 @@ import { hash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { AwsClient } from 'aws4fetch';
 import { EncryptedStore } from '../../src/backup/encrypted-store.ts';
+import { forEachLimited } from '../../src/env/concurrency.ts';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
-import { forEachLimited } from '../../src/env/serial-lane.ts';
-import { newKey } from '../../src/store/age-key.ts';
-import { S3Store } from '../../src/store/s3-store.ts';
+import { newKey } from '../../src/object-store/age-key.ts';
+import { S3Store } from '../../src/object-store/s3-store.ts';
 import { backupDrill } from '../support/backup-drill.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 import { installOnce } from './cache.ts';
@@ -35,8 +35,8 @@ async function makeLockedBucket(url: string): Promise<void> {
     region: 'us-east-1',
   });
   const put = async (query: string, headers: Record<string, string>, body = '') => {
-    const answer = await client.fetch(url + query, { method: 'PUT', headers, body });
-    strictEqual(answer.status, 200, await answer.text());
+    const response = await client.fetch(url + query, { method: 'PUT', headers, body });
+    strictEqual(response.status, 200, await response.text());
   };
   const rule =
     '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>';

@@ -2,7 +2,7 @@ import { mkdirSync } from 'node:fs';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
-import { S3Store } from '../../src/store/s3-store.ts';
+import { S3Store } from '../../src/object-store/s3-store.ts';
 import type { Destination } from '../support/backup-drill.ts';
 import { freePort } from '../support/ports.ts';
 import { installOnce } from './cache.ts';

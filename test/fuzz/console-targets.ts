@@ -67,13 +67,13 @@ export const consoleTargets: readonly Target[] = [
         toArray: async () => [body],
       } as IncomingMessage;
       const route = { isEncrypted: true, isPrivate: true, needsLogin: true };
-      const { status, body: answer } = await web.answer(
+      const { status, body: response } = await web.respond(
         request,
         `/console/api/${name}`,
         { ...route, host: proxies.browserIn(hops) ?? '' },
         new AbortController().signal,
       );
-      if (status !== 200 && status !== 401) throw new Refusal(status, answer);
+      if (status !== 200 && status !== 401) throw new Refusal(status, response);
       if (status === 200 && name !== 'visitor' && name !== 'logout') trespass();
     },
     refuses: (error) => error instanceof Refusal,

@@ -1,9 +1,9 @@
 import { deepStrictEqual, ok } from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { CorruptError } from '../../src/codec/reader.ts';
-import { formatAnswer } from '../../src/http/json-answers.ts';
 import { MAX_DEPTH } from '../../src/http/json-reader.ts';
 import { jsonOfQuery } from '../../src/http/json-requests.ts';
+import { formatResponse } from '../../src/http/json-responses.ts';
 import { FORMATS, type Format } from '../../src/http/json-schema.ts';
 import { readHead } from '../../src/http/request-head.ts';
 import { ApiError } from '../../src/model/errors.ts';
@@ -55,7 +55,7 @@ const storedValueTarget: Target = {
   corpus: VALUES.map((value) => Buffer.from(value)),
   run(bytes) {
     const value = Buffer.from(bytes);
-    const line = formatAnswer(
+    const line = formatResponse(
       jsonMethod('Read').response,
       { records: [{ key: value, value }] },
       'json',

@@ -251,11 +251,11 @@ class KafkaAttack {
   }
 
   /** Answers have the ids of what was sent, in its order; some requests get none. */
-  #look(answers: Buffer, ids: readonly number[] | null, isEnded: boolean): void {
+  #look(responses: Buffer, ids: readonly number[] | null, isEnded: boolean): void {
     let next = 0;
     let at = 0;
-    for (; at + 8 <= answers.length; at += 4 + answers.readInt32BE(at)) {
-      const id = answers.readInt32BE(at + 4);
+    for (; at + 8 <= responses.length; at += 4 + responses.readInt32BE(at)) {
+      const id = responses.readInt32BE(at + 4);
       if (id === LAST_ID) continue;
       this.frames++;
       if (ids === null) continue;

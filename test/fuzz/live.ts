@@ -127,8 +127,8 @@ async function createQueue(address: string): Promise<void> {
 async function endOffset(address: string, topic: string): Promise<number> {
   using stranger = new Stranger(address);
   const partitions = [{ topic, partition: 0, latest: true }];
-  const answer = await stranger.unary(`${ADMIN}/ListOffsets`, { partitions });
-  return answer.partitions[0].offset;
+  const response = await stranger.unary(`${ADMIN}/ListOffsets`, { partitions });
+  return response.partitions[0].offset;
 }
 
 /** Calls by the name of the fuzzed message that they take. */

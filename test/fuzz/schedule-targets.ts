@@ -40,7 +40,7 @@ const request = { topic: 'orders', topicId: new Uint8Array(0), producerId: 9, se
 function deliver(records: readonly { key: Uint8Array; value: Uint8Array | null }[]): void {
   const limits = { budgetBytes: () => 4_096, isHeld: () => false, nowMs: () => NOW_MS };
   const window = new Window(limits, [1, 2]);
-  window.stretches.addBatch(0, records.length, 1);
+  window.ranges.addBatch(0, records.length, 1);
   for (const [offset, { key, value }] of records.entries()) window.apply(key, value, offset);
   const reads = window.refill(1);
   while (!reads.next(records.length).done)
@@ -73,7 +73,7 @@ export const scheduleTargets: readonly Target[] = [
       const records = admit(decoded, {
         topic,
         now,
-        room: 1e9,
+        freeCapacity: 1e9,
         full: null,
         spread: 5,
         repeats: new Repeats(),

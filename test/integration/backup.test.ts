@@ -2,7 +2,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { NodeRandom } from '../../src/env/node-random.ts';
-import { FolderStore } from '../../src/store/folder-store.ts';
+import { FolderStore } from '../../src/object-store/folder-store.ts';
 import { backupDrill } from '../support/backup-drill.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 

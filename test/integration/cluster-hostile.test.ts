@@ -22,18 +22,18 @@ import { ClusterProcesses, until, within } from '../support/cluster-processes.ts
 /** How a stream has ended, and what came before. */
 interface Ended {
   readonly code: RpcCode;
-  readonly answers: readonly ExchangeResponse[];
+  readonly responses: readonly ExchangeResponse[];
 }
 
 /** Sends bytes as the first message of a stream. */
 function exchange(channel: Channel, bytes: Uint8Array): Promise<Ended> {
-  const answers: ExchangeResponse[] = [];
+  const responses: ExchangeResponse[] = [];
   const ended = new Promise<Ended>((resolve) => {
     const stream = channel.stream(exchangeMethod.path, {
-      onMessage: (message) => answers.push(exchangeMethod.response.decode(message)),
+      onMessage: (message) => responses.push(exchangeMethod.response.decode(message)),
       onDrain() {},
       onEnd() {},
-      onClose: ({ code }) => resolve({ code, answers }),
+      onClose: ({ code }) => resolve({ code, responses }),
     });
     stream.send(bytes);
   });
@@ -131,8 +131,8 @@ test('what is not from a peer is refused with a line, and disturbs nobody', asyn
       kind: 'hello',
       hello: { ...good, ...different },
     });
-    const { answers } = await exchange(channel, hello);
-    expect(answers.map((each) => each.refusal)).toEqual([refusal]);
+    const { responses } = await exchange(channel, hello);
+    expect(responses.map((each) => each.refusal)).toEqual([refusal]);
     await told(line);
   }
   await channel.close();

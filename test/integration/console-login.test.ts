@@ -168,7 +168,7 @@ describe('OpenID Connect', async () => {
   /** A provider that hands out whatever token the test has made. */
   const provider = createServer(async ({ url, headers }, response) => {
     if (url === '/token') authorization = headers.authorization;
-    const answers = {
+    const responses = {
       '/.well-known/openid-configuration': {
         issuer,
         authorization_endpoint: `${issuer}/auth`,
@@ -178,7 +178,7 @@ describe('OpenID Connect', async () => {
       '/keys': { keys: [await exportJWK(keys.publicKey)] },
       '/token': { access_token: 'hush-token', token_type: 'Bearer', id_token: idToken },
     };
-    response.setHeader('content-type', 'application/json').end(JSON.stringify(answers[url!]));
+    response.setHeader('content-type', 'application/json').end(JSON.stringify(responses[url!]));
   });
   beforeAll(async () => {
     await once(provider.listen(0, '127.0.0.1'), 'listening');
@@ -216,7 +216,7 @@ describe('OpenID Connect', async () => {
       .sign(key);
     await meanwhile?.(browser);
     const back = new URLSearchParams({ code: 'hush-code', state: asked['state']!, ...query });
-    return { browser, asked, answer: await browser.call('finishOidc', { query: `?${back}` }) };
+    return { browser, asked, response: await browser.call('finishOidc', { query: `?${back}` }) };
   }
 
   test('gives the principal of a token, which is not that of a password', async () => {
@@ -239,7 +239,7 @@ describe('OpenID Connect', async () => {
       'console.oidc.client.id': id,
       'console.oidc.client.secret.file': file,
     });
-    expect((await logIn({ claims: { aud: id } }, other)).answer.status).toBe(200);
+    expect((await logIn({ claims: { aud: id } }, other)).response.status).toBe(200);
     expect(authorization).toBe(`Basic ${btoa(`${id}:a-b_c.d~e%3A%2B%25`)}`);
   });
 
@@ -260,16 +260,16 @@ describe('OpenID Connect', async () => {
     ['a name with a control character', { claims: { sub: 'a\nb' } }],
     ['another key', { key: otherKeys.privateKey }],
   ])('refuses %s', async (_, flaw) => {
-    const { browser, answer } = await logIn(flaw);
-    expect(answer).toMatchObject({ status: 401, set: [] });
+    const { browser, response } = await logIn(flaw);
+    expect(response).toMatchObject({ status: 401, set: [] });
     expect(await statusOf(browser)).toBe(401);
-    expect(node.audit('login').map((line) => line!['reason'])).toContain(answer.body.error);
-    expect(JSON.stringify([answer, node.lines])).not.toMatch(/hush|eyJ/);
+    expect(node.audit('login').map((line) => line!['reason'])).toContain(response.body.error);
+    expect(JSON.stringify([response, node.lines])).not.toMatch(/hush|eyJ/);
   });
 
   test('a provider that goes away is no failed login, and the browser learns no address', async () => {
-    const { answer } = await logIn({ meanwhile: () => provider.close().closeAllConnections() });
-    expect(answer.status).toBe(503);
-    expect(answer.body.error).not.toContain('127.0.0.1');
+    const { response } = await logIn({ meanwhile: () => provider.close().closeAllConnections() });
+    expect(response.status).toBe(503);
+    expect(response.body.error).not.toContain('127.0.0.1');
   });
 });

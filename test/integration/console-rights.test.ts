@@ -184,9 +184,9 @@ describe('the walk of all calls and changes', () => {
     '%s shows a user without rights no name',
     async (name, [input, status]) => {
       // The second time it counts as polling.
-      for (const answer of [await nobody.call(name, input), await nobody.call(name, input)]) {
-        expect(answer.status, answer.text).toBe(status);
-        expect(answer.text).not.toMatch(status === 200 ? /secret|known|shop/ : /secret/);
+      for (const response of [await nobody.call(name, input), await nobody.call(name, input)]) {
+        expect(response.status, response.text).toBe(status);
+        expect(response.text).not.toMatch(status === 200 ? /secret|known|shop/ : /secret/);
       }
     },
   );
@@ -253,11 +253,11 @@ test('a user with few rights sees their part, and a denial is logged once, with 
 test('users, rights and quotas are changed by preview, and no password is told', async () => {
   await using node = await consoleNode();
   const root = await node.browser().logIn('root');
-  const answers: string[] = [];
+  const responses: string[] = [];
   async function make(change: ChangeName, input: object, status = 200): Promise<void> {
-    const answer = await root.make(change, input);
-    expect(answer.status, answer.text).toBe(status);
-    answers.push(answer.text);
+    const response = await root.make(change, input);
+    expect(response.status, response.text).toBe(status);
+    responses.push(response.text);
   }
   await make('createUser', { user: 'cy', password: 'hush-old' });
   await make('createUser', { user: 'cy', password: 'hush-old' }, 409);
@@ -267,12 +267,12 @@ test('users, rights and quotas are changed by preview, and no password is told',
   const cy = await node.browser().logIn('cy');
   await make('grant', { user: 'cy' }, 400);
   await make('grant', { user: 'cy', operation: 'Read', topic: ['a-*'] });
-  const question = { operation: 'Describe', resource: 'topic', name: 'a-1' };
-  expect((await cy.call('explain', question)).body.allowed).toBe(true);
+  const request = { operation: 'Describe', resource: 'topic', name: 'a-1' };
+  expect((await cy.call('explain', request)).body.allowed).toBe(true);
   const { rows } = (await root.call('acls', { user: 'cy', name: 'a-1' })).body;
   await make('revoke', rows[0]);
   await make('revoke', rows[0], 404);
-  expect((await cy.call('explain', question)).body.allowed).toBe(false);
+  expect((await cy.call('explain', request)).body.allowed).toBe(false);
   await make('setQuota', { user: 'cy', producerByteRate: 0 }, 400);
   await make('setQuota', { user: 'cy', producerByteRate: 1000, consumerByteRate: null });
   expect((await root.call('quotas')).body.rows).toEqual([{ user: 'cy', producerByteRate: 1000 }]);
@@ -286,7 +286,7 @@ test('users, rights and quotas are changed by preview, and no password is told',
   await make('deleteUser', { user: 'cy' });
   expect((await root.call('users', { part: 'CY' })).body.rows).toEqual([]);
   expect(node.audit('change').at(-1)).toMatchObject({ principal: 'User:root', host: '127.0.0.1' });
-  expect(JSON.stringify([answers, node.lines])).not.toContain('hush');
+  expect(JSON.stringify([responses, node.lines])).not.toContain('hush');
 });
 
 test("another user's preview token is worth nothing", async () => {

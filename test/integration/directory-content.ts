@@ -120,13 +120,13 @@ export async function sendBatches(
     using leader = new Stranger(`${host}:${port}`);
     const stream = leader.stream(`${LOG}/Produce`);
     await nextMessage(stream);
-    const answers: Message[] = [];
+    const responses: Message[] = [];
     for (const [at, records] of batches.entries()) {
       stream.write({ correlation_id: at + 1, partitions: [{ topic, partition, records }] });
-      answers.push(...(await nextMessage(stream)).partitions);
+      responses.push(...(await nextMessage(stream)).partitions);
     }
     stream.end();
-    outcomes.push(answers);
+    outcomes.push(responses);
   }
   return outcomes;
 }

@@ -38,15 +38,15 @@ test('a leader sends readers to a replica in their rack that they can reach, whi
   caller.close();
 
   // On a busy machine a follower may lose its leader for a moment.
-  const answer = (...asked) => expect.poll(() => fetch(...asked), { timeout: 60_000 });
+  const respond = (...asked) => expect.poll(() => fetch(...asked), { timeout: 60_000 });
   const served = { errorCode: 0, preferredReadReplica: -1, hasRecords: true };
   const sent = { errorCode: 0, preferredReadReplica: followerId, hasRecords: false };
-  await answer(leaderId, `${followerId}`).toEqual(sent);
-  await answer(followerId, `${followerId}`).toEqual(served);
-  await answer(leaderId, '3').toEqual(served);
-  await answer(leaderId, '').toEqual(served);
+  await respond(leaderId, `${followerId}`).toEqual(sent);
+  await respond(followerId, `${followerId}`).toEqual(served);
+  await respond(leaderId, '3').toEqual(served);
+  await respond(leaderId, '').toEqual(served);
   const NOT_LEADER = 6;
   const OUT_OF_RANGE = 1;
-  await answer(followerId, '').toMatchObject({ errorCode: NOT_LEADER });
-  await answer(followerId, `${followerId}`, 9).toMatchObject({ errorCode: OUT_OF_RANGE });
+  await respond(followerId, '').toMatchObject({ errorCode: NOT_LEADER });
+  await respond(followerId, `${followerId}`, 9).toMatchObject({ errorCode: OUT_OF_RANGE });
 });

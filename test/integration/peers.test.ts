@@ -86,11 +86,11 @@ async function open(id: number, addressOf: () => string | undefined): Promise<Si
   );
   const lines: LogLine[] = [];
   const refused: string[] = [];
-  const parts = { timers, random: new NodeRandom(), logger: recordingLogger(lines), transport };
+  const deps = { timers, random: new NodeRandom(), logger: recordingLogger(lines), transport };
   const peers = new PeerLinks(
     { self: member, address: '', heartbeatIntervalMs: 50, processId: '', settings: new Map() },
     {
-      ...parts,
+      ...deps,
       gone: () => {},
       processInService: () => undefined,
       addressesOf: () => [addressOf() ?? []].flat(),

@@ -71,11 +71,11 @@ export class Stranger implements Disposable {
    */
   unary(method: string, request: Message): Promise<Message> {
     return new Promise((resolve, reject) => {
-      const answer = (error: ServiceError | null, response: Message): void => {
+      const respond = (error: ServiceError | null, response: Message): void => {
         if (error === null) resolve(response);
         else reject(error);
       };
-      this.#method(method)(request, { deadline: Date.now() + 20_000 }, answer);
+      this.#method(method)(request, { deadline: Date.now() + 20_000 }, respond);
     });
   }
 
@@ -151,12 +151,12 @@ export async function produce(
   const stream = stranger.stream(`${LOG}/Produce`);
   // The first message only grants credit.
   await nextMessage(stream);
-  const answers: Message[] = [];
+  const responses: Message[] = [];
   for (const [at, request] of requests.entries()) {
     stream.write({ correlation_id: at + 1, ...request });
-    answers.push(...(await nextMessage(stream)).partitions);
+    responses.push(...(await nextMessage(stream)).partitions);
   }
   stream.end();
   for await (const _ of stream) throw new Error('an answer that nobody asked for');
-  return answers;
+  return responses;
 }

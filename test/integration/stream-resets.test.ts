@@ -112,14 +112,14 @@ test('a slow reader that sends after the normal end of a stream gets every messa
   const transport = new GrpcTransport({ onUnexpectedError: console.error }, nodeEnv());
   const quiet = { onMessage() {}, onEnd() {}, onDrain() {}, onClose() {} };
   const ended = Promise.withResolvers();
-  const answer = (stream) => {
+  const respond = (stream) => {
     for (let n = 0; n < 40; n++) stream.send(Buffer.alloc(30_000));
     stream.end();
     return { ...quiet, onClose: ended.resolve };
   };
   const service = {
     unary: new Map([['/Test/Echo', async (bytes) => bytes]]),
-    streams: new Map([['/Test/Read', answer]]),
+    streams: new Map([['/Test/Read', respond]]),
   };
   const listener = await transport.listen('127.0.0.1:0', service, roomyListener);
   const channel = transport.connect(listener.address, { maxMessageBytes: 100_000 });

@@ -38,9 +38,9 @@ test('a transactional batch that a released node has stored stays visible on eve
       sequence,
       'unknown',
     );
-    const answer = await caller.ask('Produce', 9, produceRequest('t', 0, batch));
+    const response = await caller.ask('Produce', 9, produceRequest('t', 0, batch));
     caller.close();
-    return answer.responses[0].partitionResponses[0].errorCode;
+    return response.responses[0].partitionResponses[0].errorCode;
   };
   expect(await sendUnknown(0)).toBe(0);
 

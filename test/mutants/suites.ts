@@ -202,7 +202,10 @@ const all: readonly Suite[] = [
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),
   vitest('backups', ['test/unit/backup']),
-  vitest('undelete', ['test/unit/broker/undelete.test.ts', 'test/unit/log/renamed-log.test.ts']),
+  vitest('undelete', [
+    'test/unit/broker/topics/undelete.test.ts',
+    'test/unit/log/renamed-log.test.ts',
+  ]),
   accessClusters,
   transactionClusters,
   whole,

@@ -68,7 +68,7 @@ const readRecords = some(
     jobId: int64,
   }),
 );
-const answer = { cursor: text, warnings: some(fc.string({ minLength: 1 })) };
+const response = { cursor: text, warnings: some(fc.string({ minLength: 1 })) };
 const plainRecords = some(plainRecord);
 
 const version = fc.option(int64, { nil: undefined });
@@ -352,17 +352,17 @@ const kinds: Kind[] = [
   {
     name: 'ReadResponse',
     codec: recordMethods.read.response,
-    message: fc.record({ ...answer, records: readRecords, version: int64, erased: fc.boolean() }),
+    message: fc.record({ ...response, records: readRecords, version: int64, erased: fc.boolean() }),
   },
   {
     name: 'ConsumeResponse',
     codec: recordMethods.consume.response,
-    message: fc.record({ ...answer, records: readRecords }),
+    message: fc.record({ ...response, records: readRecords }),
   },
   {
     name: 'TakeResponse',
     codec: recordMethods.take.response,
-    message: fc.record({ ...answer, jobs: readRecords }),
+    message: fc.record({ ...response, jobs: readRecords }),
   },
 ];
 

@@ -187,11 +187,11 @@ class Lifecycle {
     const current = this.image.brokers.get(nodeId(id))?.brokerEpoch;
     try {
       const beat = { brokerEpoch, currentPosition, ...wants };
-      const answer = this.cluster.heartbeat(id, beat);
+      const response = this.cluster.heartbeat(id, beat);
       expect(current).toBe(brokerEpoch);
-      expect(answer.isFenced).toBe(this.cluster.broker(id).state === 'fenced');
-      expect(answer.shouldShutdown && !answer.isFenced).toBe(false);
-      this.#count(answer.isFenced ? 'told to wait' : 'told to serve');
+      expect(response.isFenced).toBe(this.cluster.broker(id).state === 'fenced');
+      expect(response.shouldShutdown && !response.isFenced).toBe(false);
+      this.#count(response.isFenced ? 'told to wait' : 'told to serve');
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       expect(error.error).toBe(Errors.STALE_BROKER_EPOCH);

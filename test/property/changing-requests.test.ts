@@ -256,7 +256,7 @@ test('whatever clients ask to change, the node goes on, and has the same after a
       await world.run(world.useCases.findCoordinator('g'));
       for (const { name, version, request } of drawn) {
         const { image } = world.broker;
-        const answer =
+        const response =
           version === undefined
             ? await grpc.call(adminMethods[name] ?? groupMethods[name], request).catch((error) => {
                 if (!(error instanceof RpcError)) throw error;
@@ -264,7 +264,7 @@ test('whatever clients ask to change, the node goes on, and has the same after a
               })
             : await connection.ask(name, version, request);
         // The controller's trial is the last guard: a request that only it stops shows a bug.
-        expect(JSON.stringify(answer)).not.toMatch(/could not (use|apply)/);
+        expect(JSON.stringify(response)).not.toMatch(/could not (use|apply)/);
         if (world.broker.image !== image) changes++;
         await world.produce([item('t', 0, makeBatch())]);
       }

@@ -1,5 +1,5 @@
 import { ClassicGroup } from '../../src/group/classic-group.ts';
-import type { JoinAnswer, SyncAnswer } from '../../src/group/classic-messages.ts';
+import type { JoinGroupResult, SyncGroupResult } from '../../src/group/classic-messages.ts';
 import type { StoredGroup } from '../../src/group/group-records.ts';
 import { Errors } from '../../src/model/errors.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
@@ -149,13 +149,13 @@ export class ClassicGroupRun {
       canSkipAssignment: true,
       newMemberId: `${consumer.name}-${this.#ids++}`,
     };
-    this.#group.join(request, this.#nowMs, (answer) => {
-      if (consumer.life === life) this.#joined(consumer, answer);
+    this.#group.join(request, this.#nowMs, (response) => {
+      if (consumer.life === life) this.#joined(consumer, response);
     });
   }
 
-  #joined(consumer: Consumer, answer: JoinAnswer): void {
-    const { error, memberId, generation, leaderId } = answer;
+  #joined(consumer: Consumer, response: JoinGroupResult): void {
+    const { error, memberId, generation, leaderId } = response;
     consumer.phase = 'out';
     if (error === Errors.MEMBER_ID_REQUIRED) consumer.memberId = memberId;
     if (error === Errors.UNKNOWN_MEMBER_ID || error === Errors.FENCED_INSTANCE_ID)
@@ -172,8 +172,8 @@ export class ClassicGroupRun {
       generation,
       isLeader: leaderId === memberId,
     });
-    consumer.skipsAssignment = answer.skipsAssignment;
-    consumer.members = answer.members.map((member) => member.memberId);
+    consumer.skipsAssignment = response.skipsAssignment;
+    consumer.members = response.members.map((member) => member.memberId);
   }
 
   #sync(consumer: Consumer): void {
@@ -191,12 +191,12 @@ export class ClassicGroupRun {
     }
     const protocol = { protocolType: 'consumer', protocol: null, assignments: shares };
     const request = { ...consumer.claim, generation, ...protocol };
-    this.#group.sync(request, this.#nowMs, (answer) => {
-      if (consumer.life === life) this.#synced(consumer, answer);
+    this.#group.sync(request, this.#nowMs, (response) => {
+      if (consumer.life === life) this.#synced(consumer, response);
     });
   }
 
-  #synced(consumer: Consumer, { error, assignment }: SyncAnswer): void {
+  #synced(consumer: Consumer, { error, assignment }: SyncGroupResult): void {
     consumer.phase = 'out';
     if (error === Errors.UNKNOWN_MEMBER_ID || error === Errors.FENCED_INSTANCE_ID)
       consumer.memberId = '';

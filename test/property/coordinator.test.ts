@@ -48,7 +48,7 @@ test('the committed state is the fold of the committed entries, and no answer is
       );
       let committed = 0;
       let isLost = false;
-      let answers = 0;
+      let responses = 0;
       const early: unknown[] = [];
       let asked = 0;
       runtime.onCommitted((before, after) => {
@@ -67,12 +67,12 @@ test('the committed state is the fold of the committed entries, and no answer is
             })
             .then(
               (response) => {
-                answers++;
+                responses++;
                 const shown = runtime.committed.slice(0, response.length);
                 if (shown.join() !== response.join()) early.push(response);
               },
               (error) => {
-                answers++;
+                responses++;
                 if (!(isLost && error instanceof ApiError)) early.push(error);
               },
             );
@@ -86,7 +86,7 @@ test('the committed state is the fold of the committed entries, and no answer is
             .then(
               () => early.push('no refusal'),
               (error) => {
-                answers++;
+                responses++;
                 // A refusal says something of the state, too: that has to be committed.
                 const isEarly = !isLost && runtime.committed.length < known;
                 if (!(error instanceof ApiError) || isEarly) early.push(error);
@@ -109,7 +109,7 @@ test('the committed state is the fold of the committed entries, and no answer is
       }
       if (!isLost) runtime.committedTo(log.entries.length);
       await settled();
-      expect(answers).toBe(asked);
+      expect(responses).toBe(asked);
       // All that an answer rested on was committed.
       expect(early).toEqual([]);
     }),

@@ -86,14 +86,14 @@ test.for([twoRoundTrips, ...drawn].map((story) => [JSON.stringify(story), story]
     let cursor = '';
     let [emptyCalls, servedMs] = [0, elapsedMs()];
     while (offsets.flat().length < count) {
-      const answer = await run(
+      const response = await run(
         begin(name, { node: 1, cursor, limit, waitMs }).catch((error) => {
           if (!hasQuota || error.status?.code !== RpcCode.UNAVAILABLE) throw error;
           return { cursor, records: [], warnings: [] };
         }),
       );
-      const { jobs, records = jobs, warnings } = answer;
-      ({ cursor } = answer);
+      const { jobs, records = jobs, warnings } = response;
+      ({ cursor } = response);
       expect(warnings).toEqual([]);
       for (const { partition, offset, attempt } of records) {
         expect(attempt).toBe(name === 'take' ? 1 : 0);
@@ -124,15 +124,15 @@ async function busyQueue(distancesMs: Map<string, number>, spec = {}) {
   distancesMs.set(hostOf(3), 20);
   let cursor = '';
   /** Takes jobs until each partition has given one, after the first ten answers. */
-  async function takeFromAll({ limit = 1, workMs = 0, idleMs = 0, mostAnswers = 40 }) {
+  async function takeFromAll({ limit = 1, workMs = 0, idleMs = 0, mostResponses = 40 }) {
     const partitions = new Set<number>();
-    for (let answers = 0; partitions.size < 3; ) {
-      expect(answers, `answers with jobs only of ${[...partitions]}`).toBeLessThan(mostAnswers);
-      const answer = await run(begin('take', { node: 1, cursor, limit, waitMs: 1 }));
-      ({ cursor } = answer);
-      if (answer.jobs.length === 0) await pass(idleMs);
-      else if (++answers > 5) await pass(workMs);
-      if (answers > 10) for (const { partition } of answer.jobs) partitions.add(partition);
+    for (let responses = 0; partitions.size < 3; ) {
+      expect(responses, `answers with jobs only of ${[...partitions]}`).toBeLessThan(mostResponses);
+      const response = await run(begin('take', { node: 1, cursor, limit, waitMs: 1 }));
+      ({ cursor } = response);
+      if (response.jobs.length === 0) await pass(idleMs);
+      else if (++responses > 5) await pass(workMs);
+      if (responses > 10) for (const { partition } of response.jobs) partitions.add(partition);
     }
   }
   return { ...world, takeFromAll };
@@ -144,7 +144,7 @@ test.for([
   [
     'sleeps between the jobs of a rate',
     { rate: { jobs: 1, perMs: 4_000 } },
-    { idleMs: 1_000, mostAnswers: 200 },
+    { idleMs: 1_000, mostResponses: 200 },
   ],
 ])('a near backlog starves no far one if the caller %s', async ([, spec, caller]) => {
   const distancesMs = new Map<string, number>();
@@ -159,10 +159,10 @@ test('a leader whose jobs always come after the call starves no near one', async
   distancesMs.set(hostOf(3), 300);
   let [cursor, count] = ['', 0];
   for (const _ of numbers(30)) {
-    const answer = await run(begin('take', { node: 1, cursor, waitMs: 1 }));
-    ({ cursor } = answer);
-    count += answer.jobs.length;
-    await pass(answer.jobs.length > 0 ? 200 : 1_000);
+    const response = await run(begin('take', { node: 1, cursor, waitMs: 1 }));
+    ({ cursor } = response);
+    count += response.jobs.length;
+    await pass(response.jobs.length > 0 ? 200 : 1_000);
   }
   expect(count).toBeGreaterThan(15);
 });

@@ -4,8 +4,8 @@ import { BrokerWorld } from '../unit/broker/broker-world.ts';
 import {
   type Begun,
   ConnectionWorld,
-  type ScriptedAnswer,
   type ScriptedName,
+  type ScriptedResponse,
 } from '../unit/kafka/connection-world.ts';
 
 const REQUESTS = 25;
@@ -33,7 +33,7 @@ export class KafkaConnectionRun {
   readonly #world: ConnectionWorld;
   readonly #sent: Sent[];
   #bytes: Buffer;
-  readonly #ended = new Map<number, ScriptedAnswer>();
+  readonly #ended = new Map<number, ScriptedResponse>();
   /** Of requests whose answers are on their way, or never will be. */
   readonly #told = new Map<number, number>();
   #heldByOthers = 0;
@@ -148,7 +148,7 @@ export class KafkaConnectionRun {
     this.#heldByOthers = 0;
   }
 
-  #endOne(how: ScriptedAnswer): void {
+  #endOne(how: ScriptedResponse): void {
     const open = this.#world.begun.filter(({ id }) => !this.#ended.has(id));
     if (open.length === 0) return;
     const one = this.#random.pick(open);
@@ -169,10 +169,10 @@ export class KafkaConnectionRun {
     const unanswered = begun.filter(({ id }) => !this.#ended.has(id));
     const isAlone = unanswered.length < 2 || unanswered.every(({ name }) => name === 'Overlap');
     if (!isAlone) throw new Error(`${unanswered.map(({ name }) => name)} are under way together`);
-    const answers = this.#expectedAnswers();
+    const responses = this.#expectedResponses();
     const given = this.#world.wire.answered;
-    if (given.join() !== answers.slice(0, given.length).join()) {
-      throw new Error(`answered ${given}, it should be ${answers}`);
+    if (given.join() !== responses.slice(0, given.length).join()) {
+      throw new Error(`answered ${given}, it should be ${responses}`);
     }
     if (begun.length - this.#answeredCount() > PIPELINED) throw new Error('too many are under way');
     if (memory.usedBytes < this.#heldByOthers) throw new Error('memory was given that others hold');
@@ -193,14 +193,14 @@ export class KafkaConnectionRun {
     return at < 0 ? this.#world.begun.length : at;
   }
 
-  #expectedAnswers(): number[] {
-    const answers: number[] = [];
+  #expectedResponses(): number[] {
+    const responses: number[] = [];
     for (const { id } of this.#world.begun) {
       const how = this.#ended.get(id);
       if (how === undefined || how === 'close') break;
-      if (how === 'answer') answers.push(id);
+      if (how === 'answer') responses.push(id);
     }
-    return answers;
+    return responses;
   }
 
   async #finish(): Promise<void> {
@@ -238,8 +238,8 @@ export class KafkaConnectionRun {
     const complete = poison?.id ?? REQUESTS;
     if (!isCut && begun.length !== complete)
       throw new Error(`${begun.length} of ${complete} began`);
-    if (wire.answered.join() !== this.#expectedAnswers().join()) {
-      throw new Error(`answered ${wire.answered}, it should be ${this.#expectedAnswers()}`);
+    if (wire.answered.join() !== this.#expectedResponses().join()) {
+      throw new Error(`answered ${wire.answered}, it should be ${this.#expectedResponses()}`);
     }
     this.#note(poison?.poison ?? 'sound');
     for (const { id, end } of begun) if (!this.#ended.has(id)) end();

@@ -2,7 +2,7 @@ import { idBytes } from '../../src/kafka/topics.ts';
 import { topicByName } from '../../src/metadata/image.ts';
 import { BatchView } from '../../src/records/batch-view.ts';
 import type { SimulatedRandom } from '../simulation/env/simulated-random.ts';
-import { answerOf, apiNamed, requestFrame } from '../support/kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from '../support/kafka-requests.ts';
 import { BrokerWorld } from '../unit/broker/broker-world.ts';
 import { ConnectionWorld } from '../unit/kafka/connection-world.ts';
 import { makeBatch } from '../unit/log/log-world.ts';
@@ -32,7 +32,7 @@ interface FetchedPartition {
   readonly records: readonly Uint8Array[] | null;
 }
 
-interface Question {
+interface Request {
   readonly partition: number;
   readonly fetchOffset: number;
   readonly partitionMaxBytes: number;
@@ -109,10 +109,10 @@ export class KafkaLogRun {
         for (const { index, records } of partitionData) this.#store(index, records[0]!);
         continue;
       }
-      const answer = answerOf(api, version, wire.frames[before + at]!) as unknown as {
+      const response = responseOf(api, version, wire.frames[before + at]!) as unknown as {
         responses: readonly { partitionResponses: readonly ProducedPartition[] }[];
       };
-      this.#learn(partitionData, answer.responses[0]!.partitionResponses);
+      this.#learn(partitionData, response.responses[0]!.partitionResponses);
     }
   }
 
@@ -137,12 +137,12 @@ export class KafkaLogRun {
 
   #learn(
     sent: readonly { readonly index: number; readonly records: readonly Uint8Array[] }[],
-    answers: readonly ProducedPartition[],
+    responses: readonly ProducedPartition[],
   ): void {
-    if (answers.length !== sent.length)
-      throw new Error(`${answers.length} of ${sent.length} answers`);
+    if (responses.length !== sent.length)
+      throw new Error(`${responses.length} of ${sent.length} answers`);
     for (const [at, { index, records }] of sent.entries()) {
-      const { errorCode, baseOffset } = answers[at]!;
+      const { errorCode, baseOffset } = responses[at]!;
       const batch = records[0]!;
       const isWhole =
         new DataView(batch.buffer, batch.byteOffset).getInt32(8) + 12 === batch.length;
@@ -168,7 +168,7 @@ export class KafkaLogRun {
 
   async #fetch(): Promise<void> {
     const random = this.#random;
-    const questions = Array.from({ length: PARTITIONS }, (_, partition) => partition)
+    const requests = Array.from({ length: PARTITIONS }, (_, partition) => partition)
       .filter(() => random.chance(0.7))
       .map((partition) => ({
         partition,
@@ -176,21 +176,21 @@ export class KafkaLogRun {
         partitionMaxBytes: random.pick([0, 1, 500, 5000, 1_000_000]),
       }));
     const maxBytes = random.pick([0, 1, 700, 3000, 1_000_000]);
-    await this.#ask(questions, maxBytes, random.pick([0, 20]));
+    await this.#ask(requests, maxBytes, random.pick([0, 20]));
   }
 
-  async #ask(questions: readonly Question[], maxBytes: number, maxWaitMs: number): Promise<number> {
+  async #ask(requests: readonly Request[], maxBytes: number, maxWaitMs: number): Promise<number> {
     const api = apiNamed('Fetch');
     const version = this.#random.between(api.versions.first, api.versions.last);
     const topicId = idBytes(topicByName(this.#broker.broker.image, 't')!.topicId);
-    const partitions = questions.map((question) => ({
+    const partitions = requests.map((request) => ({
       currentLeaderEpoch: -1,
       lastFetchedEpoch: -1,
       logStartOffset: -1,
       replicaDirectoryId: NO_ID,
-      ...question,
+      ...request,
     }));
-    const answer = await this.#reader.ask('Fetch', version, {
+    const response = await this.#reader.ask('Fetch', version, {
       clusterId: null,
       replicaId: -1,
       replicaState: null,
@@ -204,21 +204,21 @@ export class KafkaLogRun {
       topics: [{ topic: 't', topicId, partitions }],
       forgottenTopicsData: [],
     });
-    const { responses } = answer as unknown as {
+    const { responses } = response as unknown as {
       responses: readonly { partitions: readonly FetchedPartition[] }[];
     };
-    const answers = responses[0]!.partitions;
-    if (answers.length !== questions.length) throw new Error('a partition has no answer');
+    const results = responses[0]!.partitions;
+    if (results.length !== requests.length) throw new Error('a partition has no answer');
     let bytes = 0;
-    for (const [at, question] of questions.entries()) {
-      bytes += this.#checkAnswer(question, answers[at]!, maxBytes, bytes);
+    for (const [at, request] of requests.entries()) {
+      bytes += this.#checkResponse(request, results[at]!, maxBytes, bytes);
     }
     return bytes;
   }
 
   /** Returns how many bytes came. */
-  #checkAnswer(
-    { partition, fetchOffset, partitionMaxBytes }: Question,
+  #checkResponse(
+    { partition, fetchOffset, partitionMaxBytes }: Request,
     { partitionIndex, errorCode, highWatermark, records }: FetchedPartition,
     maxBytes: number,
     bytesBefore: number,

@@ -251,7 +251,7 @@ const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
           },
           { requiredKeys: [] },
         )
-        .map((parts) => ({ ...queue, ...parts })),
+        .map((deps) => ({ ...queue, ...deps })),
     ),
   fc.record({ type: fc.constantFrom('remove-queue', 'remove-user'), name: text }),
   fc.record({

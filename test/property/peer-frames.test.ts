@@ -46,12 +46,12 @@ const append = fc
     entries,
     commitIndex: count,
   })
-  .map((parts): RaftMessage => {
-    const { index } = parts.prev;
-    const list = parts.entries.map(
+  .map((fields): RaftMessage => {
+    const { index } = fields.prev;
+    const list = fields.entries.map(
       ([at, body], i) => ({ ...body, epoch: at, index: index + 1 + i }) as Entry,
     );
-    return { kind: 'append', ...parts, entries: list };
+    return { kind: 'append', ...fields, entries: list };
   });
 
 const of = <Kind extends RaftMessage['kind']>(kind: Kind, fields: object) =>
@@ -176,8 +176,8 @@ describe('frames between nodes', () => {
         const again = rewritten('IntroduceRequest', encoded);
         expect(introduceMethod.request.decode(again)).toEqual(sent);
         const response = { introduction: sent.introduction, refusal: 'no' };
-        const answer = introduceMethod.response.encode(response);
-        expect(introduceMethod.response.decode(rewritten('IntroduceResponse', answer))).toEqual(
+        const result = introduceMethod.response.encode(response);
+        expect(introduceMethod.response.decode(rewritten('IntroduceResponse', result))).toEqual(
           response,
         );
       }),
@@ -207,12 +207,12 @@ describe('frames between nodes', () => {
       fc.property(fc.uint8Array({ maxLength: 400 }), frame, fc.nat(), (noise, sent, cut) => {
         const whole = exchangeMethod.request.encode(sent);
         const inside = typeOf('ExchangeRequest');
-        const parts = [
+        const fields = [
           noise,
           whole.subarray(0, cut % whole.length),
           inside.encode(inside.create({ checksum: crc32c(noise), frame: noise })).finish(),
         ];
-        for (const part of parts) {
+        for (const part of fields) {
           for (const codec of [
             exchangeMethod.request,
             exchangeMethod.response,

@@ -20,7 +20,7 @@ const stories = fc.record({
   kind: fc.constantFrom('worker', 'take'),
   takers: fc.constantFrom(1, 1, 2, 3),
   /** The concurrency of a worker, or the limit of `Take`, which is at most 10. */
-  room: fc.constantFrom(1, 1, 2, 4, 16),
+  freeCapacity: fc.constantFrom(1, 1, 2, 4, 16),
   waitMs: fc.constantFrom(1, 5_000),
   jobMs: fc.constantFrom(10, 200, 1_500),
   distancesMs: fc.tuple(distance, distance, distance),
@@ -42,7 +42,7 @@ const stories = fc.record({
 const inStep = {
   kind: 'worker',
   takers: 1,
-  room: 4,
+  freeCapacity: 4,
   jobMs: 1_500,
   distancesMs: [5, 1, 60],
   endless: [1, 2],
@@ -57,7 +57,7 @@ test.for([inStep, ...drawn].map((story) => [JSON.stringify(story), story]))(
   'every partition has its jobs begun, once, and the takers are busy: %s',
   async ([, story]) => {
     const { kind, takers, waitMs, endless, queue, fault, nodeId } = story;
-    const room = kind === 'take' ? Math.min(story.room, 10) : story.room;
+    const room = kind === 'take' ? Math.min(story.freeCapacity, 10) : story.freeCapacity;
     const distancesMs = new Map<string, number>();
     using _far = withDistances(distancesMs, kind === 'worker');
     const { begin, connect, run, pass, admin, root, env, elapsedMs, cluster } =
@@ -81,12 +81,14 @@ test.for([inStep, ...drawn].map((story) => [JSON.stringify(story), story]))(
     }
     async function call(node: number): Promise<void> {
       for (let cursor = ''; !isOver; ) {
-        const answer = await begin('take', { node, cursor, limit: room, waitMs }).catch((error) => {
-          if (fault !== 'restart' || error.status?.code !== RpcCode.UNAVAILABLE) throw error;
-          return { cursor, jobs: [] };
-        });
-        ({ cursor } = answer);
-        await (answer.jobs.length > 0 ? work(answer.jobs) : sleep(50));
+        const response = await begin('take', { node, cursor, limit: room, waitMs }).catch(
+          (error) => {
+            if (fault !== 'restart' || error.status?.code !== RpcCode.UNAVAILABLE) throw error;
+            return { cursor, jobs: [] };
+          },
+        );
+        ({ cursor } = response);
+        await (response.jobs.length > 0 ? work(response.jobs) : sleep(50));
       }
     }
     const workers = [];

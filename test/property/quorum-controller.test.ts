@@ -24,7 +24,7 @@ interface Told {
   producerIds: number;
   leaderEpoch: number;
   brokerEpoch: number;
-  answers: number;
+  responses: number;
   readonly failures: unknown[];
 }
 
@@ -106,7 +106,7 @@ async function serve(
       }
       told.unsure.delete(name);
     }
-    told.answers++;
+    told.responses++;
   }
 }
 
@@ -120,7 +120,7 @@ async function checkLeaderEpoch(controller: AskedController, told: Told): Promis
 }
 
 test('what clients were told holds after any sequence of crashes', async () => {
-  let answers = 0;
+  let responses = 0;
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const machine = simulatedEnv({ seed });
     const random = new SimulatedRandom(seed).fork('test');
@@ -130,7 +130,7 @@ test('what clients were told holds after any sequence of crashes', async () => {
       producerIds: 0,
       leaderEpoch: -1,
       brokerEpoch: -1,
-      answers: 0,
+      responses: 0,
       failures: [],
     };
     await machine.scheduler.complete(machine.env.files.makeDirectory('/data'));
@@ -145,8 +145,8 @@ test('what clients were told holds after any sequence of crashes', async () => {
       }
       machine.restart();
     }
-    answers += told.answers;
+    responses += told.responses;
   }
   // The runs are worth something only if they got somewhere.
-  expect(answers).toBeGreaterThan(SEEDS * 10);
+  expect(responses).toBeGreaterThan(SEEDS * 10);
 });

@@ -392,9 +392,9 @@ export class ReplicationRun {
         onLed: () => {},
         patience: NO_PAUSES,
         catchUp: async () => {},
-        logEnds: async (other, questions) => {
+        logEnds: async (other, requests) => {
           await this.#late(20);
-          return this.#nodes.get(other)!.manager?.logEnds(questions) ?? [];
+          return this.#nodes.get(other)!.manager?.logEnds(requests) ?? [];
         },
         handOver: async (handOvers) => {
           await this.#late(this.#random.chance(0.1) ? 3_000 : 20);

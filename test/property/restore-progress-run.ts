@@ -182,7 +182,7 @@ export class RestoreProgressRun {
   async #records(reader: Reader): Promise<(Place & { value: string; isOpen: boolean })[]> {
     const world = this.#world;
     const name = reader.split(' ')[1]!;
-    const { cluster } = world.partsOf(world.client);
+    const { cluster } = world.depsOf(world.client);
     const { image } = await world.run(cluster.snapshot());
     const { topicId } = topicByName(image, 't')!;
     const queue = image.queues.get(name);

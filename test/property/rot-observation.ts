@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { Env } from '../../src/env/ports.ts';
-import { type Damage, SegmentSurvey } from '../../src/log/format/segment-survey.ts';
+import { type Damage, SegmentInspection } from '../../src/log/format/segment-inspection.ts';
 import type { Log } from '../../src/log/log.ts';
 import { offset } from '../../src/model/ids.ts';
 import { batchesOf, type Directory, Node, type Truth } from './rotten-directory.ts';
@@ -138,13 +138,13 @@ async function lookUpTimes(log: Log, known: readonly Truth[], lost: readonly num
       timestamps.map((timestampMs, i) => ({ timestampMs, offset: baseOffset + i })),
     );
   for (let ms = 1_000_000; ms < 1_010_000; ms += 150) {
-    const answer = await log.offsetForTime(ms, log.logEndOffset).catch((error: unknown) => error);
-    if (answer instanceof Error) {
-      expect(lost.length, answer.message).toBeGreaterThan(0);
+    const response = await log.offsetForTime(ms, log.logEndOffset).catch((error: unknown) => error);
+    if (response instanceof Error) {
+      expect(lost.length, response.message).toBeGreaterThan(0);
       continue;
     }
     const right = records.find(({ timestampMs }) => timestampMs >= ms);
-    expect((answer as { offset: number } | undefined)?.offset, `offset for ${ms}`).toBe(
+    expect((response as { offset: number } | undefined)?.offset, `offset for ${ms}`).toBe(
       right?.offset,
     );
   }
@@ -155,7 +155,7 @@ async function scrub(env: Env, log: Log, lost: readonly number[]): Promise<void>
   const found: Damage[] = [];
   for (const { path, range } of log.scrubTargets()) {
     const file = await env.files.open(path, 'read');
-    const survey = new SegmentSurvey(file, range);
+    const survey = new SegmentInspection(file, range);
     while (await survey.fill()) while (survey.next() !== null);
     found.push(...survey.damages);
     await file.close();

@@ -16,9 +16,9 @@ export const harms = ['flip', 'zero', 'truncate', 'extend', 'older'] as const;
 /**
  * A bit flips, a page is zeros, the end is missing, something follows it, an older version is back.
  */
-export type Harm = (typeof harms)[number];
+export type Impact = (typeof harms)[number];
 
-type Reactions = { readonly [harm in Harm]?: readonly Reaction[] };
+type Reactions = { readonly [harm in Impact]?: readonly Reaction[] };
 
 /** One kind of file, or part of one, and all that may become of a directory in which it rots. */
 export interface RotRow {
@@ -191,7 +191,7 @@ export function namesOf({ names }: RotRow, image: Image): string[] {
 export interface RotCase {
   readonly row: RotRow;
   readonly end: End;
-  readonly harm: Harm;
+  readonly harm: Impact;
   readonly name: string;
   readonly bytes: Uint8Array;
   /** For messages. */
@@ -225,7 +225,7 @@ export function* drawCases(
           }
           for (let i = 0; i < (harm === 'older' ? 1 : samples); i++) {
             const where = from === to ? from : random.between(from, to - 1);
-            const harmed = harm === 'older' ? older : harmAt(bytes, harm, where, to, random);
+            const harmed = harm === 'older' ? older : impactAt(bytes, harm, where, to, random);
             // Zeros may be what was there; not every file has an older version.
             if (harmed === undefined || Buffer.compare(harmed, bytes) === 0) continue;
             yield { row, end, harm, name, bytes: harmed, where };
@@ -236,9 +236,9 @@ export function* drawCases(
   }
 }
 
-function harmAt(
+function impactAt(
   bytes: Uint8Array,
-  harm: Exclude<Harm, 'older'>,
+  harm: Exclude<Impact, 'older'>,
   where: number,
   end: number,
   random: SimulatedRandom,
@@ -279,7 +279,7 @@ Where a cell has two outcomes, the first follows a graceful shutdown and the sec
 
 /** The page. */
 export function document(): string {
-  const cell = (row: RotRow, harm: Harm): string => {
+  const cell = (row: RotRow, harm: Impact): string => {
     const [clean, killed] = ends.map((end) => row[end][harm]?.join(', or ') ?? '');
     if (clean === killed || killed === '') return clean!;
     return clean === '' ? killed! : `${clean} / ${killed}`;

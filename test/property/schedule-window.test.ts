@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ShardLister } from '../../src/broker/schedules/shard-lister.ts';
 import { ByteWriter } from '../../src/codec/writer.ts';
+import { LogRanges } from '../../src/schedule/log-ranges.ts';
 import { bytesOf, targetOf, tickText, writeEntry } from '../../src/schedule/stored-records.ts';
-import { Stretches } from '../../src/schedule/stretches.ts';
 import { Window } from '../../src/schedule/window.ts';
 import { effort } from '../support/effort.ts';
 
@@ -27,14 +27,14 @@ class Shard {
   readonly waiting = new Map();
   window: Window;
   readonly #limits;
-  readonly #stretchBytes: number;
+  readonly #rangeBytes: number;
   #batches = [];
   /** The offset at which the scan goes on; null after its end. */
   #scanAt: number | null = null;
   #refill = null;
 
-  constructor(budgetBytes: number, stretchRecords: number) {
-    this.#stretchBytes = stretchRecords * RECORD_BYTES;
+  constructor(budgetBytes: number, rangeRecords: number) {
+    this.#rangeBytes = rangeRecords * RECORD_BYTES;
     this.#limits = {
       budgetBytes: () => budgetBytes,
       nowMs: () => this.nowMs,
@@ -59,7 +59,7 @@ class Shard {
   }
 
   failOver(): void {
-    this.window = new Window(this.#limits, [1, 2], new Stretches(this.#stretchBytes, 4));
+    this.window = new Window(this.#limits, [1, 2], new LogRanges(this.#rangeBytes, 4));
     [this.#scanAt, this.#refill] = [0, null];
   }
 
@@ -210,7 +210,7 @@ class Shard {
     expect([wrong, missed, window.live.totals.count]).toEqual([[], [], this.waiting.size]);
     // An entry weighs in the one stretch that has its offset. A refill reads none without weight.
     const offsets = [...this.waiting.values()].map(({ offset }) => offset);
-    const misjudged = window.stretches.all.filter(
+    const misjudged = window.ranges.all.filter(
       ({ from, to, weight }, n, all) =>
         from < all[n - 1]?.to || offsets.some((at) => from <= at && at < to) !== (weight !== 0),
     );
@@ -226,7 +226,7 @@ class Shard {
   }
 
   #apply(batch): void {
-    this.window.stretches.addBatch(batch.from, batch.to, sizeOf(batch));
+    this.window.ranges.addBatch(batch.from, batch.to, sizeOf(batch));
     for (const { key, value, offset } of batch.records) this.window.apply(key, value, offset);
   }
 
@@ -308,8 +308,8 @@ test('a window gives up each live entry once and in time, whatever happens betwe
       budget,
       fc.constantFrom(1, 8),
       steps,
-      async (budgetBytes, stretchRecords, drawn) => {
-        const shard = new Shard(budgetBytes, stretchRecords);
+      async (budgetBytes, rangeRecords, drawn) => {
+        const shard = new Shard(budgetBytes, rangeRecords);
         for (const [name, argument] of drawn) {
           if (name === 'pass') shard.nowMs += argument;
           else if (name === 'hold') shard.held.delete(argument) || shard.held.add(argument);
@@ -357,7 +357,7 @@ test('a few entries that stay among many that leave take few stretches', () => {
     shard.append([changeOf(`t/${n}`, 1e9), ...near]);
     shard.settle();
   }
-  expect(shard.window.stretches.all.length).toBeLessThan(60);
+  expect(shard.window.ranges.all.length).toBeLessThan(60);
   shard.nowMs = 1e9;
   shard.settle();
 });

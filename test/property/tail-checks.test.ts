@@ -52,7 +52,7 @@ class Election {
         },
       },
       image: () => ({ brokers: this.#brokers, features: new Map() }),
-      logEnds: (nodeId, questions) => this.#call(() => this.#answer(nodeId, questions), []),
+      logEnds: (nodeId, requests) => this.#call(() => this.#respond(nodeId, requests), []),
       handOver: (all) => this.#call(() => all.map((each) => this.#handOver(each))),
       passed: (partition) => this.#lead(partition),
     });
@@ -128,20 +128,20 @@ class Election {
     const travel = () =>
       new Promise((resolve) => this.#scheduler.after(this.#random.below(150), resolve));
     await travel();
-    const answer = this.#random.chance(this.#loss) ? unanswered : serve();
+    const response = this.#random.chance(this.#loss) ? unanswered : serve();
     await travel();
-    return answer;
+    return response;
   }
 
   #isActive(nodeId) {
     return this.#brokers.get(nodeId).state === 'unfenced';
   }
 
-  #answer(nodeId, questions) {
+  #respond(nodeId, requests) {
     const isCurrent = ({ partition, end }) =>
       end.leaderEpoch === this.#partitions[partition].state.leaderEpoch;
-    if (!this.#isActive(nodeId) || !questions.every(isCurrent)) return [];
-    return questions.map(({ partition, end }) => {
+    if (!this.#isActive(nodeId) || !requests.every(isCurrent)) return [];
+    return requests.map(({ partition, end }) => {
       const nextOffset = this.#partitions[partition].ends.get(nodeId);
       const lastEpoch = nextOffset === 0 ? -1 : 0;
       return {

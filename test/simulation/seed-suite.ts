@@ -21,12 +21,12 @@ export interface SuiteTotals<Result> {
   describe(): string[];
 }
 
-interface PlannedParts {
+interface PlannedDeps {
   readonly faults: readonly { readonly atMs: number; readonly kind: string }[];
 }
 
 /** Simulations of one kind, each of which a seed plans in advance. */
-export interface SeedSuite<Plan extends PlannedParts, Result extends SeedOutcome> {
+export interface SeedSuite<Plan extends PlannedDeps, Result extends SeedOutcome> {
   readonly name: string;
   /** Runs the seeds that it is sent, and sends what became of them. */
   readonly worker: URL;
@@ -71,7 +71,7 @@ interface SuiteOptions {
 }
 
 /** Seed after seed until one is red. The exit code. */
-export async function runSuite<Plan extends PlannedParts, Result extends SeedOutcome>(
+export async function runSuite<Plan extends PlannedDeps, Result extends SeedOutcome>(
   suite: SeedSuite<Plan, Result>,
   args: readonly string[],
 ): Promise<number> {
@@ -122,7 +122,7 @@ function parseOptions(args: readonly string[]): SuiteOptions {
   };
 }
 
-async function runOne<Plan extends PlannedParts, Result extends SeedOutcome>(
+async function runOne<Plan extends PlannedDeps, Result extends SeedOutcome>(
   suite: SeedSuite<Plan, Result>,
   { first, isTraced }: SuiteOptions,
   totals: SuiteTotals<Result>,
@@ -135,7 +135,7 @@ async function runOne<Plan extends PlannedParts, Result extends SeedOutcome>(
 }
 
 /** The first that is found to be red, or `null`. */
-function runMany<Plan extends PlannedParts, Result extends SeedOutcome>(
+function runMany<Plan extends PlannedDeps, Result extends SeedOutcome>(
   suite: SeedSuite<Plan, Result>,
   { first, seeds, workers }: SuiteOptions,
   totals: SuiteTotals<Result>,
@@ -166,7 +166,7 @@ function runMany<Plan extends PlannedParts, Result extends SeedOutcome>(
   });
 }
 
-const isGreen = <Plan extends PlannedParts, Result extends SeedOutcome>(
+const isGreen = <Plan extends PlannedDeps, Result extends SeedOutcome>(
   { voidReason }: SeedSuite<Plan, Result>,
   result: Result,
 ): boolean => result.violations.length === 0 && voidReason(result) === null;
@@ -174,7 +174,7 @@ const isGreen = <Plan extends PlannedParts, Result extends SeedOutcome>(
 /**
  * What went wrong, how to see it again, and how it looks with all left out that it does not need.
  */
-async function explain<Plan extends PlannedParts, Result extends SeedOutcome>(
+async function explain<Plan extends PlannedDeps, Result extends SeedOutcome>(
   suite: SeedSuite<Plan, Result>,
   failed: Result,
   options: SuiteOptions,
@@ -196,7 +196,7 @@ async function explain<Plan extends PlannedParts, Result extends SeedOutcome>(
   if (!options.isTraced) await showEnd(suite, plan);
 }
 
-async function smaller<Plan extends PlannedParts, Result extends SeedOutcome>(
+async function smaller<Plan extends PlannedDeps, Result extends SeedOutcome>(
   suite: SeedSuite<Plan, Result>,
   whole: Plan,
   checker: string,
@@ -210,7 +210,7 @@ async function smaller<Plan extends PlannedParts, Result extends SeedOutcome>(
   return plan;
 }
 
-async function showEnd<Plan extends PlannedParts, Result extends SeedOutcome>(
+async function showEnd<Plan extends PlannedDeps, Result extends SeedOutcome>(
   suite: SeedSuite<Plan, Result>,
   plan: Plan,
 ): Promise<void> {

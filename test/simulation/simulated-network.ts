@@ -144,10 +144,10 @@ export class NetworkEnd implements Transport {
       if (!this.#incarnation.isAlive) return cut();
       this.#cuts.add(cut);
       handle({ ...context, signal: gone.signal })
-        .then((answer) => {
+        .then((response) => {
           if (!this.#incarnation.isAlive) return;
-          this.#tap(path, answer);
-          resolve(answer);
+          this.#tap(path, response);
+          resolve(response);
         }, reject)
         .finally(() => this.#cuts.delete(cut));
     });

@@ -115,7 +115,7 @@ export class Wires {
 const wayOf = (from: string, to: string): string => `${hostOf(from)} ${hostOf(to)}`;
 const hostOf = (address: string): string => address.replace(/:\d+$/, '');
 
-interface WireParts {
+interface WireDeps {
   readonly incarnation: Incarnation;
   readonly timers: Timers;
   /** All wires of the process. */
@@ -129,16 +129,16 @@ interface WireParts {
 /** A connection of a process that may die. */
 class WiredChannel implements Channel {
   readonly #channel: Channel;
-  readonly #parts: WireParts;
+  readonly #deps: WireDeps;
   readonly #open = new Set<Wire>();
 
-  constructor(channel: Channel, parts: WireParts) {
+  constructor(channel: Channel, deps: WireDeps) {
     this.#channel = channel;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const { reaches, hears, timers, incarnation } = this.#parts;
+    const { reaches, hears, timers, incarnation } = this.#deps;
     return new Promise((resolve, reject) => {
       const { signal, timeoutMs } = options;
       const giveUp = (): void =>
@@ -160,15 +160,15 @@ class WiredChannel implements Channel {
         else waitInVain();
       };
       this.#channel.unary(path, request, options).then(
-        (answer) => settle(() => resolve(answer)),
+        (response) => settle(() => resolve(response)),
         (error: unknown) => settle(() => reject(error)),
       );
     });
   }
 
   stream(path: string, events: StreamEvents, routing?: Routing): MessageStream {
-    const { open } = this.#parts;
-    const wire = new Wire(events, this.#parts);
+    const { open } = this.#deps;
+    const wire = new Wire(events, this.#deps);
     open.add(wire);
     this.#open.add(wire);
     const closed = (): void => {
@@ -189,14 +189,14 @@ class WiredChannel implements Channel {
 /** A stream of a client. */
 class Wire {
   readonly #events: StreamEvents;
-  readonly #parts: WireParts;
+  readonly #deps: WireDeps;
   #stream: MessageStream | undefined;
   #isDead = false;
   #isClosed = false;
 
-  constructor(events: StreamEvents, parts: WireParts) {
+  constructor(events: StreamEvents, deps: WireDeps) {
     this.#events = events;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   get isDead(): boolean {
@@ -206,12 +206,12 @@ class Wire {
   /** Both sides find out that the connection is gone, each by itself. */
   reset(): void {
     this.#stream?.fail(RESET);
-    this.#parts.incarnation.deliver(() => this.#close(RESET));
+    this.#deps.incarnation.deliver(() => this.#close(RESET));
   }
 
   attach(stream: MessageStream): MessageStream {
     this.#stream = stream;
-    const { reaches } = this.#parts;
+    const { reaches } = this.#deps;
     return {
       send: (message) => this.#passes(reaches) && stream.send(message),
       sendPieces: (pieces, sent) => this.#passes(reaches) && stream.sendPieces(pieces, sent),
@@ -225,14 +225,14 @@ class Wire {
   }
 
   fail(status: RpcStatus): void {
-    if (this.#passes(this.#parts.reaches)) this.#stream!.fail(status);
-    else this.#parts.timers.nextTurn(() => this.#close(status));
+    if (this.#passes(this.#deps.reaches)) this.#stream!.fail(status);
+    else this.#deps.timers.nextTurn(() => this.#close(status));
   }
 
   events(closed: () => void): StreamEvents {
-    const { hears } = this.#parts;
+    const { hears } = this.#deps;
     const tell = (fn: () => void): void => {
-      if (this.#passes(hears)) this.#parts.incarnation.deliver(fn);
+      if (this.#passes(hears)) this.#deps.incarnation.deliver(fn);
     };
     return {
       onMessage: (message) => tell(() => this.#events.onMessage(message)),
@@ -240,7 +240,7 @@ class Wire {
       onEnd: () => tell(() => this.#events.onEnd()),
       onClose: (status) => {
         closed();
-        if (this.#passes(hears)) this.#parts.incarnation.deliver(() => this.#close(status));
+        if (this.#passes(hears)) this.#deps.incarnation.deliver(() => this.#close(status));
       },
     };
   }
@@ -255,7 +255,7 @@ class Wire {
   #passes(isWhole: () => boolean): boolean {
     if (this.#isDead || isWhole()) return !this.#isDead;
     this.#isDead = true;
-    this.#parts.timers.after(KEEPALIVE_MS, () => this.reset());
+    this.#deps.timers.after(KEEPALIVE_MS, () => this.reset());
     return false;
   }
 }

@@ -199,24 +199,24 @@ class Lane {
 
   #answered({ correlationId, creditBytes, partitions }: ProduceResponse): void {
     this.#credit.grant(creditBytes);
-    const [answer] = partitions;
+    const [response] = partitions;
     // The first message only grants credit.
-    if (answer === undefined) {
+    if (response === undefined) {
       this.#takes = true;
       return;
     }
     const phase = this.#owner.phase();
     const ms = performance.now() - this.#due.get(correlationId)!;
     this.#due.delete(correlationId);
-    if (answer.error === undefined) {
-      this.#offsets.add(answer.baseOffset);
+    if (response.error === undefined) {
+      this.#offsets.add(response.baseOffset);
       phase.acknowledged++;
       phase.acknowledgedMs.push(ms);
-    } else if (answer.error.code === Errors.BROKER_OVERLOADED.code) {
+    } else if (response.error.code === Errors.BROKER_OVERLOADED.code) {
       phase.refused++;
       phase.refusedMs.push(ms);
     } else {
-      this.#owner.fail(new Error(`a batch was refused: ${JSON.stringify(answer.error)}`));
+      this.#owner.fail(new Error(`a batch was refused: ${JSON.stringify(response.error)}`));
     }
   }
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../src/client/main.ts';
-import type { Store } from '../../src/store/store.ts';
+import type { Store } from '../../src/object-store/store.ts';
 import { startCluster } from '../../src/testing/main.ts';
 import { until } from './cluster-processes.ts';
 import { type Finished, finished, varveWith } from './processes.ts';

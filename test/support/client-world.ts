@@ -30,8 +30,8 @@ export class OperatedCluster {
     const cluster = new OperatedCluster(options);
     const { servers, addresses: brokers } = cluster;
     for (let id = 1; id <= brokers.length; id++) await cluster.startNode(id);
-    const parts = { env: servers.clients.env, transport: servers.transport };
-    cluster.#operator = await servers.run(openClient({ brokers }, parts));
+    const deps = { env: servers.clients.env, transport: servers.transport };
+    cluster.#operator = await servers.run(openClient({ brokers }, deps));
     return cluster;
   }
 

@@ -202,8 +202,8 @@ export class ControllerCluster {
       close: () => channel.close(),
       unary: async (path, request, called) => {
         if (this.#isCut(from, to)) return await this.#silence(called);
-        const answer = await channel.unary(path, request, called);
-        return this.#isCut(from, to) ? await this.#silence(called) : answer;
+        const response = await channel.unary(path, request, called);
+        return this.#isCut(from, to) ? await this.#silence(called) : response;
       },
     };
   }

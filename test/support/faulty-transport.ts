@@ -148,7 +148,8 @@ export class FaultyTransport implements Transport {
 
   #produceFilter({ toBroker, toClient }: Ways, stream: MessageStream): Ways {
     const sent = new Map<number, { request: ProduceRequest; action: ProduceAction }>();
-    const answer = (response: ProduceResponse) => toClient(produceMethod.response.encode(response));
+    const respond = (response: ProduceResponse) =>
+      toClient(produceMethod.response.encode(response));
     return {
       toBroker: (message) => {
         // The broker writes offsets into the message.
@@ -158,31 +159,31 @@ export class FaultyTransport implements Transport {
         sent.set(request.correlationId, { request, action });
         if (action === 'drop before') stream.fail(BROKEN);
         else if (typeof action === 'object' && 'error' in action) {
-          this.#timers.after(1, () => answer(refusal(request, action.error)));
+          this.#timers.after(1, () => respond(refusal(request, action.error)));
         } else if (action !== 'ignore') toBroker(message);
       },
       toClient: (message) => {
         const response = produceMethod.response.decode(message);
         const { request, action } = sent.get(response.correlationId) ?? {};
         if (action === undefined) {
-          answer({ ...response, creditBytes: this.produceCreditBytes ?? response.creditBytes });
-        } else if (action === 'answer') answer(response);
+          respond({ ...response, creditBytes: this.produceCreditBytes ?? response.creditBytes });
+        } else if (action === 'answer') respond(response);
         else if (action === 'drop after') stream.fail(BROKEN);
         else if (typeof action === 'string') return;
-        else if ('delayMs' in action) this.#timers.after(action.delayMs, () => answer(response));
-        else if ('storeThenError' in action) answer(refusal(request!, action.storeThenError));
+        else if ('delayMs' in action) this.#timers.after(action.delayMs, () => respond(response));
+        else if ('storeThenError' in action) respond(refusal(request!, action.storeThenError));
       },
     };
   }
 
   #appendFilter({ toBroker, toClient }: Ways, stream: MessageStream): Ways {
     const { request, response } = keyMethods.append;
-    let dropsAnswer = false;
+    let dropsResponse = false;
     return {
       toBroker: (message) => {
         const { appends } = request.decode(new Uint8Array(message));
         const action = this.onAppend({ appends });
-        dropsAnswer ||= action === 'drop after';
+        dropsResponse ||= action === 'drop after';
         if (action === 'drop before') stream.fail(BROKEN);
         else if (typeof action === 'object') {
           const refusals = appends.map(({ correlationId }) => ({
@@ -196,7 +197,7 @@ export class FaultyTransport implements Transport {
           this.#timers.after(1, () => toClient(response.encode({ appends: refusals })));
         } else if (action !== 'ignore') toBroker(message);
       },
-      toClient: (message) => (dropsAnswer ? stream.fail(BROKEN) : toClient(message)),
+      toClient: (message) => (dropsResponse ? stream.fail(BROKEN) : toClient(message)),
     };
   }
 

@@ -47,7 +47,7 @@ export class FlightRace implements Disposable {
   readonly #workerOf: number[] = [];
   readonly #cluster: ClusterProcesses;
   readonly #workers: ChildProcess[] = [];
-  readonly #answers: Stored[] = [];
+  readonly #responses: Stored[] = [];
   readonly #stored = new Set<number>();
   #failure: Error | undefined;
 
@@ -63,7 +63,7 @@ export class FlightRace implements Disposable {
   }
 
   get conflicts(): number {
-    return this.#answers.reduce((sum, { conflicts }) => sum + conflicts, 0);
+    return this.#responses.reduce((sum, { conflicts }) => sum + conflicts, 0);
   }
 
   /**
@@ -126,7 +126,7 @@ export class FlightRace implements Disposable {
       strictEqual(writers.size, Math.min(WORKERS, flights.length), `the writers of ${airport}`);
       for (const { offset, value } of history) offsets.set(value.number, offset);
     }
-    for (const { number, version } of this.#answers) {
+    for (const { number, version } of this.#responses) {
       if (version !== undefined)
         strictEqual(version, offsets.get(number), `the version that flight ${number} was given`);
     }
@@ -145,9 +145,9 @@ export class FlightRace implements Disposable {
       if (!child.killed) this.#failure ??= new Error(`worker ${worker} ended with ${code}`);
     });
     await within(once(child, 'message'), `worker ${worker} is ready`);
-    child.on('message', (answer: Stored) => {
-      this.#answers.push(answer);
-      this.#stored.add(answer.number);
+    child.on('message', (response: Stored) => {
+      this.#responses.push(response);
+      this.#stored.add(response.number);
     });
   }
 

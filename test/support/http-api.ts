@@ -40,6 +40,10 @@ export async function open(
 
 /** The fields of the answer, with its status and headers. */
 export async function post(...call: Parameters<typeof open>) {
-  const answer = await open(...call);
-  return { status: answer.statusCode, headers: answer.headers, ...JSON.parse(await text(answer)) };
+  const response = await open(...call);
+  return {
+    status: response.statusCode,
+    headers: response.headers,
+    ...JSON.parse(await text(response)),
+  };
 }

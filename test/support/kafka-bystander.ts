@@ -59,8 +59,8 @@ export class KafkaBystander {
     if (!told.includes(`"errorCode":0,"baseOffset":${this.records},`)) {
       throw new Error(`record ${this.records} was answered ${told}`);
     }
-    const question = fetchRequest(this.#topic, 0, this.records);
-    const fetched = await this.#client.ask('Fetch', 12, question);
+    const query = fetchRequest(this.#topic, 0, this.records);
+    const fetched = await this.#client.ask('Fetch', 12, query);
     const bytes = recordsIn(fetched);
     // All but the offset and the epoch, which the broker sets, is as it was sent.
     if (Buffer.compare(bytes.subarray(16), Buffer.from(batch.subarray(16))) !== 0) {

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { BatchBuilder } from '../../src/records/batch-builder.ts';
 import type { Message } from './kafka-messages.ts';
-import { answerOf, apiNamed, requestFrame } from './kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from './kafka-requests.ts';
 import { RawKafkaClient } from './raw-kafka.ts';
 
 const NO_ID = new Uint8Array(16);
@@ -22,7 +22,7 @@ export class KafkaCaller {
     const frame = await this.#client.ask(requestFrame(api, version, id, message));
     if (frame === null) throw new Error(`the connection was closed on ${name} ${id}`);
     if (frame.readInt32BE(4) !== id) throw new Error('an answer to another request came');
-    return answerOf(api, version, frame);
+    return responseOf(api, version, frame);
   }
 
   close(): void {
@@ -73,8 +73,8 @@ export function fetchRequest(topic: string, partition: number, fetchOffset: numb
 }
 
 /** What the answer to such a Fetch holds. */
-export function recordsIn(answer: Message): Buffer {
-  const { responses } = answer as {
+export function recordsIn(response: Message): Buffer {
+  const { responses } = response as {
     responses?: readonly { partitions: readonly { records: readonly Uint8Array[] | null }[] }[];
   };
   return Buffer.concat(responses?.[0]?.partitions[0]?.records ?? []);

@@ -46,7 +46,7 @@ export const apiNamed = (name: string): Api => {
 };
 
 /** Reads the answer in a frame. */
-export function answerOf(of: Api, version: number, frame: Uint8Array): Message {
+export function responseOf(of: Api, version: number, frame: Uint8Array): Message {
   const isFlexible = of.hasFlexibleHeader && includes(of.flexible, version);
   const body = new Uint8Array(frame.subarray(isFlexible ? 9 : 8));
   return codecOf(of, version, 'response').read(new ByteReader(body));

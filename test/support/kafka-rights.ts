@@ -76,8 +76,8 @@ export const requestOf = (api: string, given: Message): Message =>
   filled(apiNamed(api).request, given);
 
 /** All errors of an answer, as `topics.partitions 29`. */
-export function errorsIn(answer: Message, path = ''): string[] {
-  const found = Object.entries(answer).flatMap(([name, value]) => {
+export function errorsIn(response: Message, path = ''): string[] {
+  const found = Object.entries(response).flatMap(([name, value]) => {
     if (/errorCode$/i.test(name)) return value === 0 ? [] : [`${path}${name} ${value}`];
     const parts = Array.isArray(value) ? value.filter((each) => each?.constructor === Object) : [];
     return parts.flatMap((part) => errorsIn(part, `${path}${name}.`));
@@ -85,8 +85,8 @@ export function errorsIn(answer: Message, path = ''): string[] {
   return [...new Set(found)].sort();
 }
 
-export const codesIn = (answer: Message): number[] => [
-  ...new Set(errorsIn(answer).map((each) => Number(each.split(' ')[1]))),
+export const codesIn = (response: Message): number[] => [
+  ...new Set(errorsIn(response).map((each) => Number(each.split(' ')[1]))),
 ];
 
 export interface Row {
@@ -401,9 +401,9 @@ export async function logIn(
 export async function furnish(admin: Ask, pause: () => Promise<unknown>): Promise<Names> {
   const does = async (api: string, version: number, given: Message, isDone = (_) => true) => {
     for (let attempt = 1; ; attempt++) {
-      const answer = await admin(api, version, requestOf(api, given));
-      if (errorsIn(answer).length === 0 && isDone(answer)) return answer;
-      if (attempt === 300) throw new Error(`${api} keeps answering ${JSON.stringify(answer)}`);
+      const response = await admin(api, version, requestOf(api, given));
+      if (errorsIn(response).length === 0 && isDone(response)) return response;
+      if (attempt === 300) throw new Error(`${api} keeps answering ${JSON.stringify(response)}`);
       await pause();
     }
   };
@@ -455,7 +455,7 @@ export async function furnish(admin: Ask, pause: () => Promise<unknown>): Promis
   });
   const assignment = writeAssignment([{ topic, partitions: [0] }]);
   await does('SyncGroup', 3, { groupId: group, memberId, generationId, assignment });
-  const isAssigned = (answer) => answer.assignment?.topicPartitions.length > 0;
+  const isAssigned = (response) => response.assignment?.topicPartitions.length > 0;
   await does('ConsumerGroupHeartbeat', 1, beat(modern, topic), isAssigned);
   await does('ShareGroupHeartbeat', 1, beat(share, topic), isAssigned);
   await does('FindCoordinator', 3, { keyType: 1, key: transactionalId });

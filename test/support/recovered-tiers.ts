@@ -28,6 +28,6 @@ export async function recovered(configs, meanwhile, before = async (_world) => {
   await world.start(1, 3);
   await world.start(2);
   await world.pass(SWEPT_MS);
-  const parts = { env: servers.clients.env, transport: servers.transport };
-  return { ...world, client: await run(openClient({ brokers: [`${hostOf(1)}:9095`] }, parts)) };
+  const deps = { env: servers.clients.env, transport: servers.transport };
+  return { ...world, client: await run(openClient({ brokers: [`${hostOf(1)}:9095`] }, deps)) };
 }

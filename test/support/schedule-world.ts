@@ -10,7 +10,8 @@ const DELIVER = '/varve.internal.v1.SchedulerService/DeliverScheduled';
 /** Carries out a call from one broker to another. */
 type Detour = (handle: () => Promise<Uint8Array>) => Promise<Uint8Array>;
 
-export const lostAnswer = (): RpcError => new RpcError(rpcStatusOfError(Errors.NETWORK_EXCEPTION));
+export const lostResponse = (): RpcError =>
+  new RpcError(rpcStatusOfError(Errors.NETWORK_EXCEPTION));
 
 /**
  * Brokers on virtual time with the topic `t`. `__scheduled` has one partition, unless the settings

@@ -35,7 +35,7 @@ export class ScriptedStream implements StreamEvents {
   }
 
   /** Says how much has come. */
-  answer(refusal = 0, detail = ''): void {
+  respond(refusal = 0, detail = ''): void {
     const { receivedBytes } = this;
     this.stream.send(exchangeMethod.response.encode({ refusal, detail, receivedBytes }));
   }
@@ -44,7 +44,7 @@ export class ScriptedStream implements StreamEvents {
     this.receivedBytes += encoded.length;
     const frame = exchangeMethod.request.decode(encoded);
     this.frames.push(frame);
-    if (this.isAlive && frame.kind === 'ping') this.answer();
+    if (this.isAlive && frame.kind === 'ping') this.respond();
   }
 
   onDrain(): void {}

@@ -31,12 +31,12 @@ export const vote = (epoch: number, votedFor: number | null): HardState => ({
   votedFor: votedFor === null ? null : voter(votedFor),
 });
 
-export const batchOf = (parts: Partial<StorageBatch>): StorageBatch => ({
+export const batchOf = (deps: Partial<StorageBatch>): StorageBatch => ({
   hardState: null,
   truncateFrom: null,
   entries: [],
   snapshot: null,
-  ...parts,
+  ...deps,
 });
 
 /** As it comes from a leader; its records are the names of the entries. */
@@ -63,9 +63,9 @@ export interface Step {
   run(storage: RaftStorage): Promise<void>;
 }
 
-const written = (after: string, parts: Partial<StorageBatch>): Step => ({
+const written = (after: string, deps: Partial<StorageBatch>): Step => ({
   after,
-  run: (storage) => storage.write(batchOf(parts)),
+  run: (storage) => storage.write(batchOf(deps)),
 });
 
 /** Votes, entries, truncations by new leaders, snapshots of this node and of a leader. */

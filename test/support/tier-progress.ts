@@ -36,8 +36,12 @@ async function offsetAt(address: string, name: string, partitionIndex: number, t
   const caller = new KafkaCaller(address);
   const topics = [{ name, partitions: [{ partitionIndex, currentLeaderEpoch: -1, timestamp }] }];
   try {
-    const answer = await caller.ask('ListOffsets', 8, { replicaId: -1, isolationLevel: 0, topics });
-    return Number(answer.topics[0].partitions[0].offset);
+    const response = await caller.ask('ListOffsets', 8, {
+      replicaId: -1,
+      isolationLevel: 0,
+      topics,
+    });
+    return Number(response.topics[0].partitions[0].offset);
   } finally {
     caller.close();
   }

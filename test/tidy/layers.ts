@@ -21,7 +21,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['raft', pureModuleIn(1)],
   ['records', pureModuleIn(2)],
   ['telemetry', moduleIn(2)],
-  ['store', moduleIn(2)],
+  ['object-store', moduleIn(2)],
   ['log', moduleIn(3)],
   ['metadata', pureModuleIn(3)],
   ['rpc', moduleIn(3)],
@@ -69,10 +69,10 @@ export const packageModules: ReadonlyMap<string, string> = new Map([
   ['valibot', 'console'],
   ['rolldown', 'console'],
   ['commander', 'cli'],
-  ['age-encryption', 'store'],
+  ['age-encryption', 'object-store'],
   ['jose', 'login'],
-  ['@aws-sdk/credential-provider-node', 'store'],
-  ['aws4fetch', 'store'],
+  ['@aws-sdk/credential-provider-node', 'object-store'],
+  ['aws4fetch', 'object-store'],
   ['openid-client', 'console'],
 ]);
 
@@ -97,7 +97,7 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   ['console', ['node:fs/promises', 'node:module']],
   ['telemetry', ['node:module']],
   // For the modes of files, and for the library that signs requests.
-  ['store', ['node:fs/promises', 'node:module']],
+  ['object-store', ['node:fs/promises', 'node:module']],
   [
     'server',
     ['node:fs/promises', 'node:http', 'node:module', 'node:net', 'node:os', 'node:process'],

@@ -1,24 +1,24 @@
 import { partsOf } from '../../client/cluster/leader-calls.ts';
 import { VarveError } from '../../client/errors.ts';
-import { forEachLimited, mapLimited } from '../../env/serial-lane.ts';
+import { forEachLimited, mapLimited } from '../../env/concurrency.ts';
 import { encodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { PRODUCER_ID_GAP } from '../../metadata/recovery-gaps.ts';
 import { producerId, type TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import type { Cluster } from '../cluster.ts';
-import type { BackupParts } from '../create.ts';
+import type { BackupDeps } from '../create.ts';
 import { BackupError } from '../errors.ts';
 import { bytesOf } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { bytesToRestore, restorePartition, SMALL_BYTES, type Target } from './fill-partition.ts';
 import { allChunksOf } from './history.ts';
+import type { Facts } from './inspect-target.ts';
 import { sourceText } from './options.ts';
 import type { Decision } from './plan.ts';
 import type { TopicPlan } from './plan-topics.ts';
 import { WaitingRecords } from './schedules.ts';
 import type { SelectedTopic } from './selection.ts';
-import type { Facts } from './survey.ts';
 import { changesOf } from './validate.ts';
 import { writeJobs, writeOffsets } from './write-progress.ts';
 import { writeSchedules } from './write-schedules.ts';
@@ -28,12 +28,8 @@ const PIECE_BYTES = 4 * 1024 * 1024;
 const MAX_ORIGINS = 4;
 
 /** Topics stay closed to clients until the last step, and every step before it can be repeated. */
-export async function carryOut(
-  parts: BackupParts,
-  facts: Facts,
-  decision: Decision,
-): Promise<void> {
-  const { cluster } = parts;
+export async function carryOut(deps: BackupDeps, facts: Facts, decision: Decision): Promise<void> {
+  const { cluster } = deps;
   const { selection, options, metadata } = facts;
   const { plan } = decision;
   const isWhole = options.topic === undefined;
@@ -50,10 +46,10 @@ export async function carryOut(
   await writeOffsets(cluster, plan.groups, byName);
   await writeJobs(cluster, decision.queues, byName);
   if (plan.schedules.length > 0)
-    await new WaitingRecords(parts, selection, options.untilMs).visit(({ name }, entries) =>
-      writeSchedules(parts, byName.get(name)!, entries),
+    await new WaitingRecords(deps, selection, options.untilMs).visit(({ name }, entries) =>
+      writeSchedules(deps, byName.get(name)!, entries),
     );
-  await writeRecords(parts, targets);
+  await writeRecords(deps, targets);
   for (const some of partsOf(targets))
     await cluster.callAny(backupMethods.finishRestore, {
       topicIds: some.map(({ topicId }) => topicId),
@@ -126,11 +122,11 @@ async function beginTopic(
   return { ...topic, topicId: topicId as TopicId };
 }
 
-async function writeRecords(parts: BackupParts, targets: readonly Target[]): Promise<void> {
-  const { maxMessageBytes } = await parts.cluster.client.admin().capabilities();
-  const pieceBytes = Math.min(PIECE_BYTES, maxMessageBytes / 2, parts.transfer.bytesPerSecond);
+async function writeRecords(deps: BackupDeps, targets: readonly Target[]): Promise<void> {
+  const { maxMessageBytes } = await deps.cluster.client.admin().capabilities();
+  const pieceBytes = Math.min(PIECE_BYTES, maxMessageBytes / 2, deps.transfer.bytesPerSecond);
   const places = targets.flatMap((target) => target.limits.map((_, index) => ({ target, index })));
-  for (const target of targets) parts.transfer.totalBytes += bytesToRestore(target);
+  for (const target of targets) deps.transfer.totalBytes += bytesToRestore(target);
   const isSmall = ({ target, index }: (typeof places)[number]): boolean =>
     bytesOf(allChunksOf(target.histories[index]!)) < SMALL_BYTES;
   // The second pass finds all partitions whole, unless a topic without fsync has lost records
@@ -138,6 +134,6 @@ async function writeRecords(parts: BackupParts, targets: readonly Target[]): Pro
   for (let pass = 0; pass < 2; pass++)
     for (const [areSmall, some] of Map.groupBy(places, isSmall))
       await forEachLimited(some, areSmall ? 8 * AT_A_TIME : AT_A_TIME, ({ target, index }) =>
-        restorePartition(parts, target, index, pieceBytes),
+        restorePartition(deps, target, index, pieceBytes),
       );
 }

@@ -1,12 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import { VarveError } from '../../client/errors.ts';
-import { mapLimited } from '../../env/serial-lane.ts';
+import { mapLimited } from '../../env/concurrency.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { markersIn } from '../../records/erase-marker.ts';
 import { bytesOf, textOf } from '../../schedule/stored-records.ts';
 import type { Archive } from '../archive.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
-import type { BackupParts } from '../create.ts';
+import type { BackupDeps } from '../create.ts';
 import { findErasures } from '../erasures.ts';
 import { type Chunk, chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
@@ -30,7 +30,7 @@ const nameOf = (key: string): string => `${bytesOf(key)}`;
 
 /** By the new name of each event store. */
 export async function findErased(
-  { archive, cluster }: BackupParts,
+  { archive, cluster }: BackupDeps,
   image: MetadataImage,
   { manifest, topics }: Selection,
   unread: UnreadFiles,

@@ -2,7 +2,7 @@ import { topicByName } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
-import type { BackupParts } from '../create.ts';
+import type { BackupDeps } from '../create.ts';
 import { findErasures } from '../erasures.ts';
 import { BackupError } from '../errors.ts';
 import { bytesOf } from '../manifest.ts';
@@ -36,19 +36,19 @@ export const bytesToRestore = ({ histories, limits }: SelectedTopic): number =>
  * failover.
  */
 export async function restorePartition(
-  parts: BackupParts,
+  deps: BackupDeps,
   target: Target,
   index: number,
   pieceBytes: number,
 ): Promise<void> {
-  const { cluster, transfer } = parts;
+  const { cluster, transfer } = deps;
   const { end } = target.limits[index]!;
   const start = Math.min(target.histories[index]!.start, end);
   const send = (piece: Omit<Piece, 'to'>, startOffset = 0) =>
     append(cluster, target, index, { ...piece, startOffset });
   const findEnd = () => send({ batches: NOTHING, unchecked: false }, start);
   for (let at = await findEnd(); at !== end; at = await findEnd()) {
-    for await (const piece of piecesFrom(parts, target, index, at, pieceBytes)) {
+    for await (const piece of piecesFrom(deps, target, index, at, pieceBytes)) {
       if ((await send(piece)) !== piece.to) break;
       await transfer.moved(piece.batches.length, cluster.signal);
     }
@@ -68,13 +68,16 @@ function append(
     const { leader } = topic.partitions[partition]!;
     if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
     const place = { topicId, partition, leaderEpoch: -1 };
-    const answer = await cluster.call(leader, backupMethods.restoreBatches, { ...request, place });
-    return answer.endOffset;
+    const response = await cluster.call(leader, backupMethods.restoreBatches, {
+      ...request,
+      place,
+    });
+    return response.endOffset;
   });
 }
 
 async function* piecesFrom(
-  { archive }: BackupParts,
+  { archive }: BackupDeps,
   { histories, name, limits }: Target,
   index: number,
   first: number,

@@ -1,7 +1,7 @@
 import { isInternalTopic } from '../../metadata/image.ts';
 import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { counted } from '../../model/quantities.ts';
-import { type Promises, promisesOf } from '../../operations/harm.ts';
+import { type Promises, promisesOf } from '../../operations/impact.ts';
 import type { Archive } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
 import type { UnreadFiles } from './unread-files.ts';

@@ -8,7 +8,7 @@ import {
   replayAccess,
 } from '../../metadata/access.ts';
 import { type Acl, aclText } from '../../model/acl.ts';
-import type { Facts, Warn } from './survey.ts';
+import type { Facts, Warn } from './inspect-target.ts';
 
 /**
  * What becomes of a user or a right. One that is `kept` differs from the backup, or is not in it.

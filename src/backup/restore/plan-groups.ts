@@ -1,10 +1,10 @@
 import type { GroupOffsets } from '../../group/group-state.ts';
 import { topicByName } from '../../metadata/image.ts';
 import { counted } from '../../model/quantities.ts';
+import type { Facts, Warn } from './inspect-target.ts';
 import { relativesOf, topicsOnceNamed } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, type SelectedTopic } from './selection.ts';
-import type { Facts, Warn } from './survey.ts';
 
 export interface PlannedOffset {
   readonly topic: string;

@@ -4,10 +4,10 @@ import type { TopicId } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import { type Chunk, decodeJobs, encodeJobs } from '../../queue/job-chunks.ts';
 import type { QueueStates } from '../../queue/state-shard.ts';
+import type { Facts, Warn } from './inspect-target.ts';
 import { type Relative, relativesOf } from './live-topics.ts';
 import { hasState, keepsName } from './options.ts';
 import { offsetsBetween, recordsOf, type SelectedTopic } from './selection.ts';
-import type { Facts, Warn } from './survey.ts';
 
 /** How far a queue is in a partition. */
 export interface Jobs {

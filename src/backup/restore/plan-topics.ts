@@ -2,14 +2,14 @@ import { topicByName } from '../../metadata/image.ts';
 import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
-import { harmsOfSettings, promisesOf } from '../../operations/harm.ts';
+import { impactsOfSettings, promisesOf } from '../../operations/impact.ts';
 import { bytesOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';
 import { chunksWithin } from './history.ts';
+import type { Facts, Warn } from './inspect-target.ts';
 import { topicsOnceNamed } from './live-topics.ts';
 import { keepsName } from './options.ts';
 import { recordsOf, type SelectedTopic, topicNamed } from './selection.ts';
-import type { Facts, Warn } from './survey.ts';
 
 type Configs = Readonly<Record<string, string>>;
 
@@ -98,7 +98,7 @@ function planConfigs(
   const configs = { ...original, ...options.configs };
   const withDefaults = (own: Configs) => new Map(Object.entries({ ...topicDefaults, ...own }));
   const after = withDefaults(configs);
-  for (const { text } of harmsOfSettings([
+  for (const { text } of impactsOfSettings([
     { name, before: withDefaults(original), after, logs: [] },
   ]))
     warn(`topic ${text}`);

@@ -4,15 +4,15 @@ import { SCHEDULED_TOPIC } from '../../metadata/image.ts';
 import { ANONYMOUS } from '../../model/caller.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
+import { checkQueues } from './capacity.ts';
+import type { Facts, ScheduleCount, Warn } from './inspect-target.ts';
 import { lossWarnings } from './lost-earlier.ts';
 import { hasState, keepsName } from './options.ts';
 import { type AccessPlan, type AccessStep, NO_ACCESS_STEP, planAccess } from './plan-access.ts';
 import { type GroupPlan, planGroups } from './plan-groups.ts';
 import { planQueues, type QueuePlan, type QueueStep } from './plan-queues.ts';
 import { planTopic, type TopicPlan } from './plan-topics.ts';
-import { checkQueues } from './room.ts';
 import { topicNamed } from './selection.ts';
-import type { Facts, ScheduleCount, Warn } from './survey.ts';
 
 export const ACCESS_MODE = 'access.mode';
 

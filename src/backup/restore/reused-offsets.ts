@@ -1,4 +1,4 @@
-import { mapLimited } from '../../env/serial-lane.ts';
+import { mapLimited } from '../../env/concurrency.ts';
 import { SCHEDULED_TOPIC } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';

@@ -4,8 +4,8 @@ import { replayAccess } from '../../metadata/access.ts';
 import { CLUSTER_NAME, type Operation, type Right, resourceText } from '../../model/acl.ts';
 import { ANONYMOUS } from '../../model/caller.ts';
 import { nameList } from '../../model/name-list.ts';
+import type { Facts } from './inspect-target.ts';
 import { ACCESS_MODE, type Decision, type Plan } from './plan.ts';
-import type { Facts } from './survey.ts';
 
 /** Refuses a login that the brokers would refuse halfway, under the rights that hold by then. */
 export function checkRights(

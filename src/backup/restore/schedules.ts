@@ -13,7 +13,7 @@ import {
   textOf,
   tickIn,
 } from '../../schedule/stored-records.ts';
-import type { BackupParts } from '../create.ts';
+import type { BackupDeps } from '../create.ts';
 import { BackupError } from '../errors.ts';
 import { Deliveries } from './deliveries.ts';
 import { batchesOf, type History, historiesOf, historyOf } from './history.ts';
@@ -41,14 +41,14 @@ type Visit = (topic: SelectedTopic, entries: readonly ScheduleEntry[]) => Promis
 
 /** The scheduled records that waited for the selected topics, and are not among their records. */
 export class WaitingRecords {
-  readonly #parts: BackupParts;
+  readonly #deps: BackupDeps;
   readonly #selection: Selection;
   readonly #untilMs: number | undefined;
   readonly #byId: ReadonlyMap<string, SelectedTopic>;
   readonly #deliveries = new Map<History, Deliveries>();
 
-  constructor(parts: BackupParts, selection: Selection, untilMs: number | undefined) {
-    this.#parts = parts;
+  constructor(deps: BackupDeps, selection: Selection, untilMs: number | undefined) {
+    this.#deps = deps;
     this.#selection = selection;
     this.#untilMs = untilMs;
     this.#byId = new Map(selection.topics.map((topic) => [topic.backup.topicId, topic]));
@@ -76,7 +76,7 @@ export class WaitingRecords {
       }
       const before = historyOf(topicWithId(around?.before, topic!.topicId), index);
       const near = { before, after: around?.after && newest };
-      const { history, end } = await partitionAt(this.#parts.archive, newest, near, { untilMs });
+      const { history, end } = await partitionAt(this.#deps.archive, newest, near, { untilMs });
       yield { history, end: end.offset, misplaced: end.laterKept + end.earlierLeftOut };
     }
   }
@@ -89,7 +89,7 @@ export class WaitingRecords {
     const delivered = new Map<string, Set<string>>();
     const nextTicks = new Map<string, number>();
     let [ids, outboxes] = [0, 0];
-    for await (const batches of batchesOf(this.#parts.archive, history, end)) {
+    for await (const batches of batchesOf(this.#deps.archive, history, end)) {
       for (const records of batches.map(recordsIn)) {
         const targets = new Set<string>();
         for (const { key, value, offset } of records) {
@@ -146,7 +146,7 @@ export class WaitingRecords {
   }
 
   async #liveIn(shard: Shard): Promise<LiveRecords> {
-    const { random } = this.#parts.cluster.env;
+    const { random } = this.#deps.cluster.env;
     const live = new LiveRecords([random.uint32(), random.uint32()]);
     for await (const records of this.#recordsOf(shard))
       for (const { key, value, offset } of records) live.apply(key, value, offset);
@@ -155,7 +155,7 @@ export class WaitingRecords {
   }
 
   async *#recordsOf({ history, end }: Shard): AsyncIterable<PlacedRecord[]> {
-    for await (const batches of batchesOf(this.#parts.archive, history, history.start, end))
+    for await (const batches of batchesOf(this.#deps.archive, history, history.start, end))
       yield batches.flatMap(recordsIn);
   }
 
@@ -167,7 +167,7 @@ export class WaitingRecords {
     if (!this.#deliveries.has(history))
       this.#deliveries.set(
         history,
-        new Deliveries(this.#parts.archive, history, topic.limits[partition]!.end),
+        new Deliveries(this.#deps.archive, history, topic.limits[partition]!.end),
       );
     return this.#deliveries.get(history);
   }

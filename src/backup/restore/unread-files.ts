@@ -1,6 +1,6 @@
 import { FileError } from '../../env/ports.ts';
 import { counted } from '../../model/quantities.ts';
-import { StoreError } from '../../store/store.ts';
+import { StoreError } from '../../object-store/store.ts';
 import { BackupError } from '../errors.ts';
 
 /** A file that only a warning needs must not stop a restore, but the plan must tell of it. */

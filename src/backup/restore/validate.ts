@@ -1,5 +1,5 @@
 import { VarveError } from '../../client/errors.ts';
-import { forEachLimited } from '../../env/serial-lane.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Cluster } from '../cluster.ts';
 import { BackupError } from '../errors.ts';

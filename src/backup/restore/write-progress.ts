@@ -1,7 +1,7 @@
 import { CoordinatorCalls, groupCoordinator } from '../../client/cluster/coordinator-calls.ts';
 import { partsOf } from '../../client/cluster/leader-calls.ts';
 import { errorOfMessage, VarveError } from '../../client/errors.ts';
-import { forEachLimited } from '../../env/serial-lane.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { Chunk } from '../../queue/job-chunks.ts';
 import { backupMethods, groupMethods } from '../../rpc/api/services.ts';

@@ -6,7 +6,7 @@ import {
   scheduleMethod,
 } from '../../rpc/api/schedule-service.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
-import type { BackupParts } from '../create.ts';
+import type { BackupDeps } from '../create.ts';
 import type { Target } from './fill-partition.ts';
 
 /**
@@ -19,11 +19,11 @@ const NOT_TAKEN = ['MESSAGE_TOO_LARGE', 'INVALID_RECORD'];
 
 /** Nothing is delivered to the topic yet, so a second run replaces the same ids. */
 export async function writeSchedules(
-  parts: BackupParts,
+  deps: BackupDeps,
   target: Target,
   entries: readonly ScheduleEntry[],
 ): Promise<void> {
-  for (const some of inRequests(entries)) await send(parts, target, some);
+  for (const some of inRequests(entries)) await send(deps, target, some);
 }
 
 function* inRequests(entries: readonly ScheduleEntry[]): Iterable<ScheduleEntry[]> {
@@ -42,7 +42,7 @@ function* inRequests(entries: readonly ScheduleEntry[]): Iterable<ScheduleEntry[
 }
 
 async function send(
-  { cluster, warn }: BackupParts,
+  { cluster, warn }: BackupDeps,
   { name: topic, topicId }: Target,
   all: readonly ScheduleEntry[],
 ): Promise<void> {
@@ -50,11 +50,11 @@ async function send(
   for (let entries = all; entries.length > 0; ) {
     const sent = entries;
     const refusals = await cluster.retry(async () => {
-      const answer = await cluster.callAny(scheduleMethod, { ...request, entries: sent });
+      const response = await cluster.callAny(scheduleMethod, { ...request, entries: sent });
       const { error } =
-        answer.refusals.find((each) => !NOT_TAKEN.includes(each.error!.name)) ?? answer;
+        response.refusals.find((each) => !NOT_TAKEN.includes(each.error!.name)) ?? response;
       if (error !== undefined) throw errorOfMessage(error, `a scheduled record of ${topic}`);
-      return answer.refusals;
+      return response.refusals;
     });
     for (const { index, error } of refusals)
       warn(`scheduled record ${sent[index]!.id} of ${topic} is left out: ${error!.message}`);

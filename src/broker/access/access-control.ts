@@ -21,9 +21,9 @@ import type { AuditLog } from '../../telemetry/audit-log.ts';
 import type { Counter, Family, Metrics } from '../../telemetry/metrics.ts';
 import { readGauges } from '../../telemetry/metrics.ts';
 import { type Need, onTopicsOfQueue } from '../use-cases/rights.ts';
-import { Staleness, type StalenessParts } from './staleness.ts';
+import { Staleness, type StalenessDeps } from './staleness.ts';
 
-export interface AccessControlParts extends Omit<StalenessParts, 'onChange'> {
+export interface AccessControlDeps extends Omit<StalenessDeps, 'onChange'> {
   readonly metadata: Pick<MetadataReplica, 'image' | 'onImage'>;
   readonly audit: Pick<AuditLog, 'record'>;
   readonly metrics: Metrics;
@@ -48,7 +48,7 @@ export const whoIs = ({
  */
 export class AccessControl {
   readonly #config: AccessConfig;
-  readonly #parts: AccessControlParts;
+  readonly #deps: AccessControlDeps;
   readonly #superUsers: ReadonlySet<string>;
   readonly #staleness: Staleness;
   readonly #decisions = new DecisionCache();
@@ -62,13 +62,13 @@ export class AccessControl {
    * The node must have caught up with the metadata, as an empty image would say that the mode is
    * `off`.
    */
-  constructor(config: AccessConfig, parts: AccessControlParts) {
-    const { metadata, metrics } = parts;
+  constructor(config: AccessConfig, deps: AccessControlDeps) {
+    const { metadata, metrics } = deps;
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#superUsers = principalsIn(accessSettings.superUsers.key, config.superUsers);
     this.#staleness = new Staleness(config.maxStalenessMs, {
-      ...parts,
+      ...deps,
       onChange: () => this.#changed(),
     });
     this.#mode = modeOf(metadata.image, config.mode);
@@ -123,13 +123,13 @@ export class AccessControl {
     if (source !== undefined) return this.refusal(caller, source);
     const { operation, resource, name, shownAs } = need;
     const isAudit = this.#mode === 'audit';
-    const acl = decidingAcl(this.#parts.metadata.image.access, caller, need);
+    const acl = decidingAcl(this.#deps.metadata.image.access, caller, need);
     const refusal =
       shownAs === undefined
         ? denial(caller.principal, need, acl !== undefined)
         : namelessDenial(caller.principal, need, shownAs);
     if (!caller.isPolling)
-      this.#parts.audit.record({
+      this.#deps.audit.record({
         event: 'denial',
         ...whoIs(caller),
         operation,
@@ -151,7 +151,7 @@ export class AccessControl {
 
   hasIfEnforced(caller: Subject, need: Need): boolean {
     if (this.#isSuper(caller)) return true;
-    const { access } = this.#parts.metadata.image;
+    const { access } = this.#deps.metadata.image;
     const isOwn = need.isOnAny
       ? isAllowedOnAny(access, caller, need.operation, need.resource)
       : this.#decisions.isAllowed(access, caller, need);
@@ -164,7 +164,7 @@ export class AccessControl {
    * too.
    */
   #sourceLacking(caller: Subject, right: Right): Right | undefined {
-    const { image } = this.#parts.metadata;
+    const { image } = this.#deps.metadata;
     const isRead = right.operation === 'Read' && right.resource === 'topic';
     const queue = isRead ? queueOfRedriveTopic(right.name) : undefined;
     if (queue === undefined || !isAllowed(image.access, caller, right)) return undefined;
@@ -179,7 +179,7 @@ export class AccessControl {
       return { allowed: true, reason: `${subject.principal} is in super.users` };
     const source = this.#sourceLacking(subject, right);
     if (source !== undefined) return this.explain(subject, source);
-    const acl = decidingAcl(this.#parts.metadata.image.access, subject, right);
+    const acl = decidingAcl(this.#deps.metadata.image.access, subject, right);
     return {
       allowed: acl?.permission === 'allow',
       reason: reasonOf(subject.principal, right, acl),
@@ -192,7 +192,7 @@ export class AccessControl {
    * With 0 it only asks. Whoever waits asks again each second, as the quota may have changed.
    */
   charge(client: Omit<Caller, 'signal'>, key: QuotaKey, amount: number): number {
-    const { metadata, clock } = this.#parts;
+    const { metadata, clock } = this.#deps;
     const { access } = metadata.image;
     if (access.quotas.size === 0 || client.principal === nodeCaller.principal) return 0;
     const waitMs = this.#quotas.charge(access, client, key, amount, clock.monotonicMs());
@@ -202,7 +202,7 @@ export class AccessControl {
 
   /** What a quota allows the client in a second; infinite if none applies. */
   rateOf(client: Omit<Caller, 'signal'>, key: QuotaKey): number {
-    const { access } = this.#parts.metadata.image;
+    const { access } = this.#deps.metadata.image;
     const isFree = access.quotas.size === 0 || client.principal === nodeCaller.principal;
     return (isFree ? undefined : quotaOf(access, client, key)?.rate) ?? Number.POSITIVE_INFINITY;
   }

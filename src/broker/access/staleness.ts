@@ -2,7 +2,7 @@ import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Background } from '../../telemetry/background.ts';
 
-export interface StalenessParts {
+export interface StalenessDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly background: Background;
@@ -20,16 +20,16 @@ const MAX_INTERVAL_MS = 5_000;
  */
 export class Staleness {
   readonly #maxMs: number;
-  readonly #parts: StalenessParts;
+  readonly #deps: StalenessDeps;
   readonly #error: ApiError;
   #staleAtMs = Number.POSITIVE_INFINITY;
   #watching: AbortController | undefined;
   #alarm: Timer | undefined;
   #next: Timer | undefined;
 
-  constructor(maxMs: number, parts: StalenessParts) {
+  constructor(maxMs: number, deps: StalenessDeps) {
     this.#maxMs = maxMs;
-    this.#parts = parts;
+    this.#deps = deps;
     const detail = `this broker has not heard the controller for ${maxMs} ms (access.max.staleness.ms), so it may have missed a revocation`;
     this.#error = new ApiError(Errors.STALE_METADATA, detail);
   }
@@ -37,7 +37,7 @@ export class Staleness {
   /** It asks the clock, because a process that was frozen handles requests before its timers. */
   get error(): ApiError | undefined {
     if (this.#watching === undefined) return undefined;
-    return this.#parts.clock.monotonicMs() < this.#staleAtMs ? undefined : this.#error;
+    return this.#deps.clock.monotonicMs() < this.#staleAtMs ? undefined : this.#error;
   }
 
   watch(isOn: boolean): void {
@@ -47,7 +47,7 @@ export class Staleness {
     this.#next?.cancel();
     this.#watching = isOn ? new AbortController() : undefined;
     if (this.#watching === undefined) return;
-    this.#currentAt(this.#parts.clock.monotonicMs());
+    this.#currentAt(this.#deps.clock.monotonicMs());
     this.#askLater(this.#watching.signal, this.#intervalMs);
   }
 
@@ -62,18 +62,18 @@ export class Staleness {
   }
 
   #arm(): void {
-    const { clock, timers, onChange } = this.#parts;
+    const { clock, timers, onChange } = this.#deps;
     const restMs = Math.max(this.#staleAtMs - clock.monotonicMs(), 1);
     this.#alarm = timers.after(restMs, () => (this.error === undefined ? this.#arm() : onChange()));
   }
 
   #askLater(signal: AbortSignal, delayMs: number): void {
-    const { timers, background } = this.#parts;
+    const { timers, background } = this.#deps;
     this.#next = timers.after(delayMs, () => background('confirm the metadata', this.#ask(signal)));
   }
 
   async #ask(signal: AbortSignal): Promise<void> {
-    const { clock, catchUp } = this.#parts;
+    const { clock, catchUp } = this.#deps;
     const beganMs = clock.monotonicMs();
     try {
       await catchUp(signal);

@@ -6,7 +6,7 @@ import type { LeaderRole } from '../../replication/leader-role.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { CutService } from '../../rpc/generated/varve/internal/v1/cut.ts';
 import type { LedPartition, TakeCutRequest } from '../../rpc/generated/varve/v1/backup.ts';
-import { cutPeerMethods, type PeerParts, Peers } from '../peer-services.ts';
+import { cutPeerMethods, type PeerDeps, Peers } from '../peers/peer-services.ts';
 import type { CommitHold } from './commit-hold.ts';
 import { ledPartition, type NotedEnd, type NotedEnds, noteEnd } from './read-partitions.ts';
 
@@ -16,7 +16,7 @@ const HOLD_MS = 250;
 const KEPT_CUTS = 4;
 const MAX_ID_LENGTH = 64;
 
-export interface CutParts extends PeerParts {
+export interface CutDeps extends PeerDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly replicas: ReplicaManager;
@@ -47,14 +47,14 @@ export class Cuts {
     },
     endCut: async ({ cutId }) => ({ wasHeld: this.#release(cutId) }),
   };
-  readonly #parts: CutParts;
+  readonly #deps: CutDeps;
   readonly #peers: Peers<CutService>;
   readonly #noted = new Map<string, NotedEnds>();
   #hold: Hold | undefined;
 
-  constructor(parts: CutParts) {
-    this.#parts = parts;
-    this.#peers = new Peers(cutPeerMethods, this.service, parts);
+  constructor(deps: CutDeps) {
+    this.#deps = deps;
+    this.#peers = new Peers(cutPeerMethods, this.service, deps);
   }
 
   /** Drives a cut to its end, also if the caller has gone. @throws ApiError if it is void */
@@ -79,7 +79,7 @@ export class Cuts {
   }
 
   async holdCommits(id: string, partitions: readonly LedPartition[]): Promise<void> {
-    const { replicas, transactions, commitHold } = this.#parts;
+    const { replicas, transactions, commitHold } = this.#deps;
     // A coordinator that loads goes on with the markers of the one before it, and the hold must
     // wait for those.
     for (const place of partitions) {
@@ -93,7 +93,7 @@ export class Cuts {
   endsOf(cutId: string): NotedEnds {
     const ends = this.#noted.get(cutId);
     if (ends !== undefined) return ends;
-    const detail = `broker ${this.#parts.nodeId} has restarted since the cut, or has taken ${KEPT_CUTS} later ones`;
+    const detail = `broker ${this.#deps.nodeId} has restarted since the cut, or has taken ${KEPT_CUTS} later ones`;
     throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, detail);
   }
 
@@ -103,7 +103,7 @@ export class Cuts {
 
   /** Producers wait from here on, so `findEnd` confirms the leaders only after the release. */
   #holdEnds(cutId: string): void {
-    const { replicas, commitHold, clock, timers } = this.#parts;
+    const { replicas, commitHold, clock, timers } = this.#deps;
     if (commitHold.id !== cutId || this.#hold !== undefined) throw tooLate();
     const leaders: LeaderRole[] = [];
     const timer = timers.after(HOLD_MS, () => this.#release(cutId));
@@ -121,13 +121,13 @@ export class Cuts {
 
   /** False if one of the two holds had ended before. */
   #release(cutId: string): boolean {
-    const wereCommitsHeld = this.#parts.commitHold.release(cutId);
+    const wereCommitsHeld = this.#deps.commitHold.release(cutId);
     const hold = this.#hold;
     if (hold?.cutId !== cutId) return false;
     this.#hold = undefined;
     hold.timer.cancel();
     for (const leader of hold.leaders) leader.releaseHighWatermark();
-    this.lastHoldMs = this.#parts.clock.monotonicMs() - hold.beganMs;
+    this.lastHoldMs = this.#deps.clock.monotonicMs() - hold.beganMs;
     return wereCommitsHeld;
   }
 }

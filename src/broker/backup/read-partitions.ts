@@ -18,11 +18,11 @@ import type {
   ReadBatchesResponse,
 } from '../../rpc/generated/varve/v1/backup.ts';
 
-const MAX_ANSWER_BYTES = 8 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 8 * 1024 * 1024;
 /** What the log reads ahead. */
 const READ_BYTES = 1024 * 1024;
 /** A full answer may take thousands of small objects from the bucket, and the caller waits 30 s. */
-const ANSWER_MS = 5_000;
+const RESPONSE_MS = 5_000;
 
 type Replicas = Pick<ReplicaManager, 'findById'>;
 
@@ -96,8 +96,8 @@ export async function readBatches(
     throw new ApiError(Errors.OFFSET_OUT_OF_RANGE, detail);
   }
   const { log } = partition;
-  const wanted = Math.min(Math.max(1, maxBytes), MAX_ANSWER_BYTES);
-  const endMs = clock.monotonicMs() + ANSWER_MS;
+  const wanted = Math.min(Math.max(1, maxBytes), MAX_RESPONSE_BYTES);
+  const endMs = clock.monotonicMs() + RESPONSE_MS;
   const pieces: Uint8Array[] = [];
   const releases: (() => void)[] = [];
   try {

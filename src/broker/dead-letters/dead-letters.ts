@@ -9,19 +9,25 @@ import type {
   TrimLettersRequest,
   TrimLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
-import type { Answers, Dependant } from '../dependants/dependant.ts';
-import { deleteRecords } from '../offsets.ts';
-import { deadLetterPeerMethods, Peers } from '../peer-services.ts';
-import { LetterCalls } from './letter-calls.ts';
-import { LetterLog } from './letter-log.ts';
-import { awaitMetadata, type LetterParts, lettersOf, queueIn, WAIT_MS } from './letter-parts.ts';
+import type { Dependant, Responses } from '../dependants/dependant.ts';
+import { deleteRecords } from '../offsets/offsets.ts';
+import { deadLetterPeerMethods, Peers } from '../peers/peer-services.ts';
+import { DeadLetterCalls } from './dead-letter-calls.ts';
+import {
+  awaitMetadata,
+  type DeadLetterDeps,
+  deadLettersOf,
+  queueIn,
+  WAIT_MS,
+} from './dead-letter-deps.ts';
+import { DeadLetterLog } from './dead-letter-log.ts';
 import { Settler } from './settler.ts';
 
 const BETWEEN_ATTEMPTS_MS = 1_000;
 
 /** What a broker does for the dead letters and redrive topics that it leads. */
 export class DeadLetters implements Dependant {
-  readonly answers: Answers = {
+  readonly responses: Responses = {
     created: 'Settled ranges name the id of their topic, so they hide no letter of a new one.',
     deleted: 'The ranges of a deleted topic stay.',
     undeleted: 'They count again.',
@@ -36,20 +42,20 @@ export class DeadLetters implements Dependant {
     fullDisk: 'A redrive waits, and a discard needs no space.',
   };
   readonly service: DeadLetterService;
-  readonly calls: LetterCalls;
-  readonly #parts: LetterParts;
+  readonly calls: DeadLetterCalls;
+  readonly #deps: DeadLetterDeps;
   readonly #peers: Peers<DeadLetterService>;
   readonly #settlers = new WeakMap<Partition, Settler>();
   readonly #catchingUp = new Set<Settler>();
   readonly #stopping = new AbortController();
 
-  constructor(parts: LetterParts) {
-    this.#parts = parts;
+  constructor(deps: DeadLetterDeps) {
+    this.#deps = deps;
     this.service = {
       settleLetters: async (request) => {
         const { queue, position } = request.place!;
-        await awaitMetadata(parts, position);
-        const settler = this.#settlerOf(parts.replicas.partition(redriveTopicOf(queue), 0));
+        await awaitMetadata(deps, position);
+        const settler = this.#settlerOf(deps.replicas.partition(redriveTopicOf(queue), 0));
         if (settler === undefined) throw notLeader(redriveTopicOf(queue), 0);
         // A request that fails may leave jobs behind the checkpoint.
         return await settler.settle(request).finally(() => this.#catchUp(settler));
@@ -57,15 +63,15 @@ export class DeadLetters implements Dependant {
       listLetters: async (request) => (await this.#open(request.place!)).list(request),
       countLetters: async ({ place }) => (await this.#open(place!)).count(),
       findLetters: async (request) =>
-        (await this.#open(request.place!)).find(request, parts.clock.wallMs()),
+        (await this.#open(request.place!)).find(request, deps.clock.wallMs()),
       trimLetters: (request) => this.#trim(request),
     };
-    this.#peers = new Peers(deadLetterPeerMethods, this.service, parts);
-    this.calls = new LetterCalls(this.#peers, parts);
+    this.#peers = new Peers(deadLetterPeerMethods, this.service, deps);
+    this.calls = new DeadLetterCalls(this.#peers, deps);
   }
 
   follow(): void {
-    const { replicas } = this.#parts;
+    const { replicas } = this.#deps;
     for (const name of replicas.image.queues.keys())
       this.#follow(replicas.partition(redriveTopicOf(name), 0));
   }
@@ -83,20 +89,20 @@ export class DeadLetters implements Dependant {
   /** Undefined unless this broker leads it as partition 0 of a redrive topic. */
   #settlerOf(partition: Partition | undefined): Settler | undefined {
     if (!partition?.isLed || partition.topicPartition.partition !== 0) return undefined;
-    const { image } = this.#parts.replicas;
+    const { image } = this.#deps.replicas;
     const { topic } = partition.topicPartition;
     const name = queueOfRedriveTopic(topic);
     if (name === undefined || !image.queues.has(name) || !hasLifeCycle(image)) return undefined;
     if (topicByName(image, topic)?.restore?.isRunning) return undefined;
     if (!this.#settlers.get(partition)?.isLeading)
-      this.#settlers.set(partition, new Settler(name, partition, this.#peers, this.#parts));
+      this.#settlers.set(partition, new Settler(name, partition, this.#peers, this.#deps));
     return this.#settlers.get(partition);
   }
 
   /** Finishes a redrive that was interrupted, without waiting for the next one. */
   #catchUp(settler: Settler): void {
     if (!settler.isBehind || this.#catchingUp.has(settler)) return;
-    const { background, timers } = this.#parts;
+    const { background, timers } = this.#deps;
     const { signal } = this.#stopping;
     const repeat = async (): Promise<void> => {
       while (settler.isBehind && !signal.aborted) {
@@ -113,22 +119,22 @@ export class DeadLetters implements Dependant {
     );
   }
 
-  async #open({ queue, topicId, partition: index, position }: LetterPlace): Promise<LetterLog> {
-    const image = await awaitMetadata(this.#parts, position);
-    const topic = lettersOf(image, queue);
-    const partition = this.#parts.replicas.partition(topic.name, index);
+  async #open({ queue, topicId, partition: index, position }: LetterPlace): Promise<DeadLetterLog> {
+    const image = await awaitMetadata(this.#deps, position);
+    const topic = deadLettersOf(image, queue);
+    const partition = this.#deps.replicas.partition(topic.name, index);
     // A deposed leader could take a letter for missing.
     const isLed = partition?.topicId === topicId && (await partition.isConfirmedLeader());
     if (!isLed || topic.topicId !== topicId) throw notLeader(topic.name, index);
-    return new LetterLog(queueIn(image, queue), topic, partition);
+    return new DeadLetterLog(queueIn(image, queue), topic, partition);
   }
 
   async #trim({ place, ranges }: TrimLettersRequest): Promise<TrimLettersResponse> {
-    const { lookup, clock, metadata } = this.#parts;
+    const { lookup, clock, metadata } = this.#deps;
     const { queue, topicId, partition } = place!;
     const start = await (await this.#open(place!)).startWithout(ranges);
     // The name may have passed to another topic during the read.
-    const topic = lettersOf(metadata.image, queue);
+    const topic = deadLettersOf(metadata.image, queue);
     if (topic.topicId !== topicId) throw notLeader(topic.name, partition);
     const deadlineMs = clock.monotonicMs() + WAIT_MS;
     const { error, detail } = await deleteRecords(lookup, topic.name, partition, start, deadlineMs);

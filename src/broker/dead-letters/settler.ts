@@ -1,21 +1,27 @@
 import { nextTurn } from '../../env/abortable.ts';
-import { SerialLane } from '../../env/serial-lane.ts';
+import { SerialQueue } from '../../env/concurrency.ts';
 import { topicByName } from '../../metadata/image.ts';
 import type { LetterRange } from '../../metadata/metadata-records.ts';
-import { joinRanges, rangesFrom, sharedEndOf } from '../../metadata/settled-letters.ts';
+import { joinRanges, rangesFrom, sharedEndOf } from '../../metadata/settled-dead-letters.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { LeaderEpoch } from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
-import { letterOfJob } from '../../queue/letter-ids.ts';
+import { deadLetterOfJob } from '../../queue/dead-letter-ids.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type {
   DeadLetterService,
   SettleLettersRequest,
   SettleLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
-import type { Peers } from '../peer-services.ts';
-import { letterHeadersAt, walkLog } from '../queues/record-walk.ts';
-import { awaitMetadata, type LetterParts, lettersOf, queueIn, WAIT_MS } from './letter-parts.ts';
+import type { Peers } from '../peers/peer-services.ts';
+import { deadLetterHeadersAt, walkLog } from '../queues/record-walk.ts';
+import {
+  awaitMetadata,
+  type DeadLetterDeps,
+  deadLettersOf,
+  queueIn,
+  WAIT_MS,
+} from './dead-letter-deps.ts';
 
 /** They are part of the queue's record in the metadata. */
 export const MAX_RANGES = 10_000;
@@ -34,27 +40,27 @@ export class Settler {
   readonly #name: string;
   readonly #partition: Partition;
   readonly #peers: Peers<DeadLetterService>;
-  readonly #parts: LetterParts;
-  readonly #lane = new SerialLane();
+  readonly #deps: DeadLetterDeps;
+  readonly #serialQueue = new SerialQueue();
   #waiting = 0;
 
   constructor(
     name: string,
     partition: Partition,
     peers: Peers<DeadLetterService>,
-    parts: LetterParts,
+    deps: DeadLetterDeps,
   ) {
     this.leaderEpoch = partition.leaderEpoch;
     this.#name = name;
     this.#partition = partition;
     this.#peers = peers;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** The metadata may lack the letters of the jobs from here on, so retention must keep those. */
   get checkpoint(): number {
     const { topicId, log } = this.#partition;
-    const last = this.#parts.metadata.image.queues.get(this.#name)?.settled?.checkpoint;
+    const last = this.#deps.metadata.image.queues.get(this.#name)?.settled?.checkpoint;
     if (last?.topicId !== topicId) return log.logStartOffset;
     // An unclean election may have cut the log before it.
     const end = log.leaderEpochs.endOffsetFor(last.leaderEpoch as LeaderEpoch, log.logEndOffset);
@@ -68,26 +74,28 @@ export class Settler {
   /** Whether there are jobs behind the checkpoint that no request is about to read. */
   get isBehind(): boolean {
     return (
-      this.isLeading && !this.#lane.isBusy && this.checkpoint < this.#partition.log.logEndOffset
+      this.isLeading &&
+      !this.#serialQueue.isBusy &&
+      this.checkpoint < this.#partition.log.logEndOffset
     );
   }
 
   catchUp(): Promise<void> {
-    return this.#lane.run(() => this.#catchUp());
+    return this.#serialQueue.run(() => this.#catchUp());
   }
 
   async settle(request: SettleLettersRequest): Promise<SettleLettersResponse> {
     if (this.#waiting >= MAX_WAITING)
       throw new ApiError(Errors.BROKER_OVERLOADED, `too many redrives of ${this.#name} wait`);
     this.#waiting++;
-    return await this.#lane.run(() => this.#settle(request)).finally(() => this.#waiting--);
+    return await this.#serialQueue.run(() => this.#settle(request)).finally(() => this.#waiting--);
   }
 
   async #settle({ place, ids, discards }: SettleLettersRequest): Promise<SettleLettersResponse> {
-    const { metadata, replicas } = this.#parts;
+    const { metadata, replicas } = this.#deps;
     await this.#catchUp();
     const { image } = metadata;
-    const topic = lettersOf(image, this.#name);
+    const topic = deadLettersOf(image, this.#name);
     const { partition, topicId } = place!;
     // The caller's rights were checked for that topic.
     if (topic.topicId !== topicId)
@@ -115,7 +123,7 @@ export class Settler {
   async #catchUp(): Promise<void> {
     // A job whose append has timed out, here or at an earlier leader, may still be committed.
     const end = await this.#committedEnd();
-    await awaitMetadata(this.#parts);
+    await awaitMetadata(this.#deps);
     const { log } = this.#partition;
     for (let at = this.checkpoint; at < end; ) {
       let ranges: LetterRange[] = [];
@@ -123,22 +131,22 @@ export class Settler {
         this.#checkLeading();
         const walk = await walkLog(log, Math.max(at, log.logStartOffset));
         for (const cursor of walk.records(at)) {
-          const letter = letterOfJob(letterHeadersAt(cursor));
-          if (letter !== undefined && cursor.offset < end) ranges.push(letter);
+          const deadLetter = deadLetterOfJob(deadLetterHeadersAt(cursor));
+          if (deadLetter !== undefined && cursor.offset < end) ranges.push(deadLetter);
         }
         ranges = joinRanges(ranges);
         at = Math.min(walk.nextOffset, end);
-        await nextTurn(this.#parts.timers);
+        await nextTurn(this.#deps.timers);
       }
       await this.#note(ranges, at);
     }
     // The answer of the controller does not wait long for the metadata of this broker.
-    if (this.checkpoint < end) await awaitMetadata(this.#parts);
+    if (this.checkpoint < end) await awaitMetadata(this.#deps);
     this.#checkLeading();
   }
 
   #append(jobs: Uint8Array): void {
-    const { redriveFence, replicas } = this.#parts;
+    const { redriveFence, replicas } = this.#deps;
     // The leadership may have ended, and a purge may have begun, since the letters were read.
     this.#checkLeading();
     const refusal = redriveFence.refusal(replicas.image, jobs, 'broker');
@@ -152,7 +160,7 @@ export class Settler {
   async #committedEnd(): Promise<number> {
     this.#checkLeading();
     const offset = this.#partition.log.logEndOffset;
-    const deadlineMs = this.#parts.clock.monotonicMs() + WAIT_MS;
+    const deadlineMs = this.#deps.clock.monotonicMs() + WAIT_MS;
     await new Promise<void>((resolve, reject) =>
       this.#partition.whenSafe('all', {
         offset,
@@ -170,13 +178,13 @@ export class Settler {
    * @param needed the partitions that must have deleted their letters for the call to succeed
    */
   async #note(
-    letters: readonly LetterRange[],
+    deadLetters: readonly LetterRange[],
     offset: number,
     needed: readonly number[] = [],
   ): Promise<void> {
-    const { controller, metadata } = this.#parts;
+    const { controller, metadata } = this.#deps;
     const { image } = metadata;
-    const [queue, ranges] = [this.#name, joinRanges(letters)];
+    const [queue, ranges] = [this.#name, joinRanges(deadLetters)];
     const topic = topicByName(image, queueIn(image, queue).deadLetters);
     const topicId = topic?.topicId ?? '';
     const own = ranges.filter(

@@ -9,7 +9,7 @@ type NoCall = string;
  * The answer of a feature to each event in a topic's life. A broker that is down misses the calls,
  * so a call may only hasten work that also follows from durable state.
  */
-export interface Answers
+export interface Responses
   extends Readonly<Record<TopicEventKind, ((topic: TopicImage) => void) | NoCall>> {
   /** Says why the feature still needs the records of a topic. Its purge waits while it does. */
   readonly beforePurge: ((topic: TopicImage) => Promise<string | undefined>) | NoCall;
@@ -24,7 +24,7 @@ export interface Answers
 
 /** A feature of the broker that keeps state about topics. */
 export interface Dependant {
-  readonly answers: Answers;
+  readonly responses: Responses;
   /** Carries out the metadata, and the leaderships that have begun or ended. */
   follow(): void;
   stop(): void;

@@ -1,6 +1,6 @@
 import { delay } from '../../env/abortable.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
-import { forEachLimited } from '../../env/serial-lane.ts';
 import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import { topicEvents } from '../../metadata/topic-events.ts';
 import type { TopicId } from '../../model/ids.ts';
@@ -10,7 +10,7 @@ import type { Dependant } from './dependant.ts';
 const ASKED_AT_A_TIME = 8;
 const PURGE_WAIT_MS = 8_000;
 
-interface DependantsParts {
+interface DependantsDeps {
   readonly clock: Clock;
   readonly timers: Timers;
 }
@@ -18,14 +18,14 @@ interface DependantsParts {
 /** Carries each event in the life of a topic to all features that depend on topics. */
 export class Dependants {
   readonly #all: readonly Dependant[];
-  readonly #parts: DependantsParts;
+  readonly #deps: DependantsDeps;
   /** Undefined before the broker's start and after its stop. */
   #image: MetadataImage | undefined;
   #isFollowDue = false;
 
-  constructor(all: readonly Dependant[], parts: DependantsParts) {
+  constructor(all: readonly Dependant[], deps: DependantsDeps) {
     this.#all = all;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Call it when the replicas have carried out the image. */
@@ -36,8 +36,8 @@ export class Dependants {
     for (const dependant of this.#all) {
       dependant.follow();
       for (const { kind, topic } of events) {
-        const answer = dependant.answers[kind];
-        if (typeof answer === 'function') answer(topic);
+        const response = dependant.responses[kind];
+        if (typeof response === 'function') response(topic);
       }
     }
   }
@@ -46,7 +46,7 @@ export class Dependants {
   leadershipBegan(): void {
     if (this.#isFollowDue) return;
     this.#isFollowDue = true;
-    this.#parts.timers.nextTurn(() => {
+    this.#deps.timers.nextTurn(() => {
       if (this.#isFollowDue && this.#image !== undefined) this.follow(this.#image);
     });
   }
@@ -55,7 +55,7 @@ export class Dependants {
   async stillNeeded(topics: readonly TopicImage[]): Promise<Map<TopicId, string>> {
     const reasons = new Map<TopicId, string>();
     for (const {
-      answers: { beforePurge },
+      responses: { beforePurge },
     } of this.#all) {
       if (typeof beforePurge !== 'function') continue;
       await forEachLimited(topics, ASKED_AT_A_TIME, async (topic) => {
@@ -68,7 +68,7 @@ export class Dependants {
 
   /** The same for deleted topics, but it gives the features some seconds to finish. */
   async stillNeededAfterWait(topics: readonly TopicImage[]): Promise<Map<TopicId, string>> {
-    const { clock, timers } = this.#parts;
+    const { clock, timers } = this.#deps;
     const endMs = clock.monotonicMs() + PURGE_WAIT_MS;
     let reasons = await this.stillNeeded(topics);
     for (let ms = 5; reasons.size > 0 && clock.monotonicMs() < endMs; ms = Math.min(2 * ms, 500)) {
@@ -82,9 +82,9 @@ export class Dependants {
   /** The offset from which retention must keep a partition that this broker leads. */
   retainedFrom(partition: Partition): number {
     let from: number = partition.highWatermark;
-    for (const { answers } of this.#all)
-      if (typeof answers.retention === 'function')
-        from = Math.min(from, answers.retention(partition));
+    for (const { responses } of this.#all)
+      if (typeof responses.retention === 'function')
+        from = Math.min(from, responses.retention(partition));
     return from;
   }
 

@@ -3,7 +3,7 @@ import type { Dependant } from './dependant.ts';
 
 /** The objects that tiered topics have in the bucket. */
 export const remoteObjects = (tiers: Tiers): Dependant => ({
-  answers: {
+  responses: {
     created: 'Objects are named by the id of their topic, so a new topic has none of an old one.',
     deleted: 'The replicas of a deleted topic go on to upload, evict and erase.',
     undeleted: 'The topic keeps its id, and so its objects.',

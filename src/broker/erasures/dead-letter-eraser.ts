@@ -5,9 +5,9 @@ import { hasDeadLetters, queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
-import type { Answers, Dependant } from '../dependants/dependant.ts';
-import { ErasedLetters } from './erased-letters.ts';
-import { ErasureSchedule, type ErasureScheduleParts } from './erasure-schedule.ts';
+import type { Dependant, Responses } from '../dependants/dependant.ts';
+import { ErasedDeadLetters } from './erased-dead-letters.ts';
+import { ErasureSchedule, type ErasureScheduleDeps } from './erasure-schedule.ts';
 import type { Erasures } from './erasures.ts';
 import type { RedriveFence } from './redrive-fence.ts';
 
@@ -16,10 +16,10 @@ interface Pass {
   readonly topics: MetadataImage['topics'];
   readonly endOffset: number;
   readonly wasInSync: boolean;
-  readonly search: ErasedLetters;
+  readonly search: ErasedDeadLetters;
 }
 
-export interface DeadLetterEraserParts extends ErasureScheduleParts {
+export interface DeadLetterEraserDeps extends ErasureScheduleDeps {
   readonly nodeId: NodeId;
   readonly erasures: Erasures;
   readonly redriveFence: RedriveFence;
@@ -31,7 +31,7 @@ export interface DeadLetterEraserParts extends ErasureScheduleParts {
  * due, and a broker that was down catches up with its first pass.
  */
 export class DeadLetterEraser implements Dependant {
-  readonly answers: Answers = {
+  readonly responses: Responses = {
     created: 'A dead letter names the id of its topic, so a new store erases none of an old one.',
     deleted: (topic) => this.#hasten(topic),
     undeleted: 'A deleted store has answered all the while.',
@@ -45,14 +45,14 @@ export class DeadLetterEraser implements Dependant {
     revocation: 'Brokers write and erase dead letters on their own authority.',
     fullDisk: 'A pass takes space as compaction does.',
   };
-  readonly #parts: DeadLetterEraserParts;
+  readonly #deps: DeadLetterEraserDeps;
   readonly #schedule: ErasureSchedule;
   /** The last pass that has read and rewritten all of a log. */
   readonly #passes = new WeakMap<Log, Pass>();
 
-  constructor(parts: DeadLetterEraserParts) {
-    this.#parts = parts;
-    this.#schedule = new ErasureSchedule(parts, {
+  constructor(deps: DeadLetterEraserDeps) {
+    this.#deps = deps;
+    this.#schedule = new ErasureSchedule(deps, {
       name: 'dead letters',
       logs: () => this.#logs(),
       pass: (log, signal) => this.#pass(log, signal),
@@ -73,7 +73,7 @@ export class DeadLetterEraser implements Dependant {
    * @throws ApiError unless each log has had a pass that the store has answered since its deletion
    */
   checkErased(request: CheckErasedRequest): void {
-    const { nodeId, logs, replicas } = this.#parts;
+    const { nodeId, logs, replicas } = this.#deps;
     const { image } = replicas;
     for (const { name: topic, partitions } of [...image.topics.values()].filter(hasDeadLetters))
       for (const [partition, { replicas: nodeIds }] of partitions.entries()) {
@@ -85,7 +85,7 @@ export class DeadLetterEraser implements Dependant {
         this.#schedule.beginCheck();
         throw new ApiError(Errors.REQUEST_TIMED_OUT, `${topic}-${partition} is not done`);
       }
-    this.#parts.redriveFence.close(request.topicId);
+    this.#deps.redriveFence.close(request.topicId);
   }
 
   /** A redrive, or a replica that catches up, may write letters that others have removed. */
@@ -117,7 +117,7 @@ export class DeadLetterEraser implements Dependant {
   }
 
   #logs(): Log[] {
-    const { logs, replicas } = this.#parts;
+    const { logs, replicas } = this.#deps;
     // A deleted topic may come back when the store is gone.
     return [...logs.logs()].filter(
       (log) =>
@@ -128,17 +128,17 @@ export class DeadLetterEraser implements Dependant {
   }
 
   #isInSync({ topicId, topicPartition }: Log): boolean {
-    const { nodeId, replicas } = this.#parts;
+    const { nodeId, replicas } = this.#deps;
     const partition = replicas.image.topics.get(topicId)?.partitions[topicPartition.partition];
     return partition?.isr.includes(nodeId) ?? false;
   }
 
   async #pass(log: Log, signal: AbortSignal): Promise<string | undefined> {
-    const { logs, replicas } = this.#parts;
+    const { logs, replicas } = this.#deps;
     const { topics } = replicas.image;
     const endOffset = log.logEndOffset;
     const wasInSync = this.#isInSync(log);
-    const search = new ErasedLetters(log, this.#parts, signal);
+    const search = new ErasedDeadLetters(log, this.#deps, signal);
     const isDone = await logs.cleaner.removeRecords(log, (pace) => search.run(pace));
     if (isDone && search.isComplete)
       this.#passes.set(log, { topics, endOffset, wasInSync, search });
@@ -149,26 +149,26 @@ export class DeadLetterEraser implements Dependant {
   /** The markers go with their store. The reason names no topic, as it may be another team's. */
   async #whyNeeded(store: TopicImage): Promise<string | undefined> {
     if (!isEventStore(store)) return undefined;
-    const { replicas, erasures } = this.#parts;
+    const { replicas, erasures } = this.#deps;
     const { image } = replicas;
     const { topics } = image;
-    const letters = [...topics.values()].filter(hasDeadLetters);
-    const partitions = letters.flatMap((topic) => topic.partitions);
+    const deadLetters = [...topics.values()].filter(hasDeadLetters);
+    const partitions = deadLetters.flatMap((topic) => topic.partitions);
     // Another request may have purged it meanwhile.
     if (partitions.length === 0 || !topics.has(store.topicId)) return undefined;
     const unchecked = 'dead letters may still have its erased events';
     if (store.deletion === undefined) return unchecked;
-    if (letters.some(({ restore }) => restore?.isRunning))
+    if (deadLetters.some(({ restore }) => restore?.isRunning))
       return `${unchecked}, as some are being restored; finish that restore, or delete its topic`;
     if (partitions.some(({ leader }) => leader === null))
       return `${unchecked}, as one of their partitions has no leader`;
     const request = { topicId: store.topicId, deletedAtMs: store.deletion.deletedAtMs };
     const all = [...new Set(partitions.flatMap((each) => each.replicas))];
     const running = all.filter((id) => isOnline(image, id));
-    const answers = await Promise.allSettled(
+    const responses = await Promise.allSettled(
       running.map((id) => erasures.peers.at(id).checkErased(request)),
     );
-    const left = running.filter((_, at) => answers[at]!.status === 'rejected');
+    const left = running.filter((_, at) => responses[at]!.status === 'rejected');
     if (left.length === 0) return undefined;
     const down = all.filter((id) => !isOnline(image, id));
     return `${unchecked}, until broker ${(down.length > 0 ? down : left).join(', ')} has checked them`;

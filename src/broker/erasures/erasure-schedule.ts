@@ -18,7 +18,7 @@ type Attempt =
   | { readonly beganMs: number }
   | { readonly failingSinceMs: number; readonly retryMs: number };
 
-export interface ErasureScheduleParts {
+export interface ErasureScheduleDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -40,21 +40,21 @@ interface ErasureWork {
 
 /** Gives each log a pass in every period, one log at a time, and repeats a pass that has failed. */
 export class ErasureSchedule {
-  readonly #parts: ErasureScheduleParts;
+  readonly #deps: ErasureScheduleDeps;
   readonly #work: ErasureWork;
   readonly #stopping = new AbortController();
   #attempts = new WeakMap<Log, Attempt>();
   #timer: Timer | undefined;
   #isChecking = false;
 
-  constructor(parts: ErasureScheduleParts, work: ErasureWork) {
-    this.#parts = parts;
+  constructor(deps: ErasureScheduleDeps, work: ErasureWork) {
+    this.#deps = deps;
     this.#work = work;
   }
 
   start(): void {
     if (this.#timer !== undefined || this.#stopping.signal.aborted) return;
-    const { timers, logs } = this.#parts;
+    const { timers, logs } = this.#deps;
     this.#timer = timers.after(logs.cleaner.backoffMs, () => {
       this.#timer = undefined;
       this.start();
@@ -79,7 +79,7 @@ export class ErasureSchedule {
     const checked = this.#check().finally(() => {
       this.#isChecking = false;
     });
-    this.#parts.background(`erase ${this.#work.name}`, checked);
+    this.#deps.background(`erase ${this.#work.name}`, checked);
   }
 
   async #check(): Promise<void> {
@@ -91,7 +91,7 @@ export class ErasureSchedule {
   }
 
   #isDue(log: Log, periodMs: number): boolean {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const last = this.#attempts.get(log);
     if (last === undefined) return true;
     if ('retryMs' in last) return clock.monotonicMs() >= last.retryMs;
@@ -102,7 +102,7 @@ export class ErasureSchedule {
 
   /** Half the shortest time within which a store promises to erase. */
   #periodMs(): number {
-    const { replicas, topicDefaults } = this.#parts;
+    const { replicas, topicDefaults } = this.#deps;
     return [...storesByName(replicas.image).values()].flat().reduce((ms, { configs }) => {
       const config = topicLogConfig(topicDefaults, configs, () => {});
       return Math.min(ms, (config.maxCompactionLagMs + config.minCompactionLagMs) / 2);
@@ -110,7 +110,7 @@ export class ErasureSchedule {
   }
 
   async #pass(log: Log): Promise<void> {
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#deps;
     // An event that comes during the pass replaces the map, and so makes the log due again.
     const attempts = this.#attempts;
     const beganMs = clock.wallMs();

@@ -13,7 +13,7 @@ import type {
   FindMarkersResponse,
   FindRemovedRequest,
 } from '../../rpc/generated/varve/internal/v1/erasure.ts';
-import { erasurePeerMethods, type PeerParts, Peers } from '../peer-services.ts';
+import { erasurePeerMethods, type PeerDeps, Peers } from '../peers/peer-services.ts';
 import { type RecordWalk, walkLog } from '../queues/record-walk.ts';
 
 const KEYS_AT_A_TIME = 1_000;
@@ -28,7 +28,7 @@ export interface Copy extends KeyedRecord {
   readonly origin: Origin;
 }
 
-export interface ErasuresParts extends PeerParts {
+export interface ErasuresDeps extends PeerDeps {
   readonly timers: Timers;
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
   /** @throws ApiError */
@@ -43,19 +43,19 @@ export class Erasures {
   /** What this broker does for others. */
   readonly service: ErasureService;
   readonly peers: Peers<ErasureService>;
-  readonly #parts: ErasuresParts;
+  readonly #deps: ErasuresDeps;
 
-  constructor(parts: ErasuresParts) {
-    this.#parts = parts;
+  constructor(deps: ErasuresDeps) {
+    this.#deps = deps;
     this.service = {
       findMarkers: (request) => this.#findMarkers(request),
       findRemoved: async (request) => ({ offsets: await this.#findRemoved(request) }),
       async checkErased(request) {
-        parts.checkErased(request);
+        deps.checkErased(request);
         return {};
       },
     };
-    this.peers = new Peers(erasurePeerMethods, this.service, parts);
+    this.peers = new Peers(erasurePeerMethods, this.service, deps);
   }
 
   /** The offsets of the erased ones among events of a store that this broker leads. */
@@ -69,13 +69,13 @@ export class Erasures {
 
   /** The offsets of the copies whose events were erased before the call. */
   async ofCopies(copies: readonly Copy[]): Promise<number[]> {
-    const { image } = this.#parts.replicas;
-    const questions = Map.groupBy(
+    const { image } = this.#deps.replicas;
+    const requests = Map.groupBy(
       copies.flatMap((copy) => sourcesOf(image, copy.origin).map((source) => ({ copy, source }))),
       ({ copy, source }) => `${source.store.topicId}/${copy.origin.partition}`,
     );
     const erased: number[] = [];
-    for (const left of questions.values()) {
+    for (const left of requests.values()) {
       const { store } = left[0]!.source;
       const { partition } = left[0]!.copy.origin;
       while (left.length > 0) {
@@ -123,7 +123,7 @@ export class Erasures {
         throw new ApiError(Errors.KEY_INDEX_LOADING, detail);
       }
       offsets.push(found.length === 0 ? -1 : offsetOf(found[0]!));
-      if (offsets.length % KEYS_AT_A_TIME === 0) await nextTurn(this.#parts.timers);
+      if (offsets.length % KEYS_AT_A_TIME === 0) await nextTurn(this.#deps.timers);
     }
     return offsets;
   }
@@ -142,7 +142,7 @@ export class Erasures {
 
   /** It also finds those of deleted topics. */
   #replicaOf(place: { readonly topicId: string; readonly partition: number }): Partition {
-    const { replicas } = this.#parts;
+    const { replicas } = this.#deps;
     const topic = replicas.image.topics.get(place.topicId as TopicId);
     if (topic?.restore?.isRunning)
       throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic.name} is being restored`);

@@ -4,11 +4,11 @@ import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { sourcesOf } from '../../queue/origin.ts';
-import { FENCE_HEADER, LETTER_HEADER } from '../../records/dead-letter-headers.ts';
+import { DEAD_LETTER_HEADER, FENCE_HEADER } from '../../records/dead-letter-headers.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { refusalOfCorrupt, splitBatches } from '../../records/validate-batch.ts';
-import { letterHeadersAt, originAt } from '../queues/record-walk.ts';
+import { deadLetterHeadersAt, originAt } from '../queues/record-walk.ts';
 
 /** After this broker's check a purge may wait 8 s for others, and then 30 s for the controller. */
 const PURGE_MS = 60_000;
@@ -42,8 +42,11 @@ export class RedriveFence {
         const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
         while (cursor.advance()) {
           // By that header a client could delete dead letters without the right to.
-          if (from === 'client' && letterHeadersAt(cursor).some(({ key }) => key === LETTER_HEADER))
-            return refuse('INVALID_RECORD', `only brokers write the header ${LETTER_HEADER}`);
+          if (
+            from === 'client' &&
+            deadLetterHeadersAt(cursor).some(({ key }) => key === DEAD_LETTER_HEADER)
+          )
+            return refuse('INVALID_RECORD', `only brokers write the header ${DEAD_LETTER_HEADER}`);
           const refusal = this.#refusalAt(image, cursor);
           if (refusal !== null) return refusal;
         }

@@ -6,16 +6,16 @@ import { EMPTY_SNAPSHOT, snapshotHead, snapshotTableOf } from '../../model/snaps
 import { storesByName } from '../../queue/origin.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
-import type { Answers, Dependant } from '../dependants/dependant.ts';
-import { type AppendParts, appendToKeys } from '../keys/append-to-keys.ts';
+import type { Dependant, Responses } from '../dependants/dependant.ts';
+import { type AppendDeps, appendToKeys } from '../keys/append-to-keys.ts';
 import { walkLog } from '../queues/record-walk.ts';
-import { ErasureSchedule, type ErasureScheduleParts } from './erasure-schedule.ts';
+import { ErasureSchedule, type ErasureScheduleDeps } from './erasure-schedule.ts';
 import type { Copy, Erasures, KeyedRecord } from './erasures.ts';
 
 const SUFFIX = snapshotTableOf('');
 const APPENDS_AT_A_TIME = 100;
 
-export interface SnapshotEraserParts extends ErasureScheduleParts, AppendParts {
+export interface SnapshotEraserDeps extends ErasureScheduleDeps, AppendDeps {
   readonly replicas: Pick<ReplicaManager, 'image' | 'find' | 'partition'>;
   readonly erasures: Erasures;
 }
@@ -25,7 +25,7 @@ export interface SnapshotEraserParts extends ErasureScheduleParts, AppendParts {
  * does so at once, but it may die before that, and any producer can write a marker.
  */
 export class SnapshotEraser implements Dependant {
-  readonly answers: Answers = {
+  readonly responses: Responses = {
     created: 'A new table is due at once.',
     deleted: 'A deleted store still answers. A deleted table takes no writes until it is back.',
     undeleted: 'A table that has missed a pass is due at once.',
@@ -39,20 +39,20 @@ export class SnapshotEraser implements Dependant {
     revocation: 'Brokers empty snapshots on their own authority.',
     fullDisk: 'A pass whose write is refused is repeated.',
   };
-  readonly #parts: SnapshotEraserParts;
+  readonly #deps: SnapshotEraserDeps;
   readonly #schedule: ErasureSchedule;
 
-  constructor(parts: SnapshotEraserParts) {
-    this.#parts = parts;
-    this.#schedule = new ErasureSchedule(parts, {
+  constructor(deps: SnapshotEraserDeps) {
+    this.#deps = deps;
+    this.#schedule = new ErasureSchedule(deps, {
       name: 'snapshots',
-      logs: () => [...parts.logs.liveLogs()].filter((log) => this.#isToCheck(log)),
+      logs: () => [...deps.logs.liveLogs()].filter((log) => this.#isToCheck(log)),
       pass: (log, signal) => this.#pass(log, signal).catch(reasonOf),
     });
   }
 
   follow(): void {
-    if (hasLifeCycle(this.#parts.replicas.image)) this.#schedule.start();
+    if (hasLifeCycle(this.#deps.replicas.image)) this.#schedule.start();
   }
 
   stop(): void {
@@ -61,7 +61,7 @@ export class SnapshotEraser implements Dependant {
 
   #isToCheck(log: Log): boolean {
     if (log.config.keyIndex !== 'table' || this.#storesOf(log).length === 0) return false;
-    const { replicas } = this.#parts;
+    const { replicas } = this.#deps;
     const { topic, partition } = log.topicPartition;
     const isRestoring = replicas.image.topics.get(log.topicId)?.restore?.isRunning;
     return !isRestoring && replicas.partition(topic, partition)?.refusal === null;
@@ -69,11 +69,11 @@ export class SnapshotEraser implements Dependant {
 
   #storesOf({ topicPartition: { topic } }: Log): TopicImage[] {
     if (!topic.endsWith(SUFFIX)) return [];
-    return storesByName(this.#parts.replicas.image).get(topic.slice(0, -SUFFIX.length)) ?? [];
+    return storesByName(this.#deps.replicas.image).get(topic.slice(0, -SUFFIX.length)) ?? [];
   }
 
   async #pass(log: Log, signal: AbortSignal): Promise<string | undefined> {
-    const { erasures, logs } = this.#parts;
+    const { erasures, logs } = this.#deps;
     // A partition of a store that does not answer must not hold up the others.
     const failures = new Map<string, string>();
     for (let from: number = log.logStartOffset, end = log.logEndOffset; from < end; ) {
@@ -118,7 +118,7 @@ export class SnapshotEraser implements Dependant {
   /** It leaves a newer snapshot of the key alone. */
   async #empty({ topicPartition, topicId }: Log, { key, offset }: KeyedRecord): Promise<void> {
     const value = Buffer.from(EMPTY_SNAPSHOT);
-    await appendToKeys(this.#parts, {
+    await appendToKeys(this.#deps, {
       ...topicPartition,
       topicId,
       records: [{ key, value, headers: [], offset: 0, timestampMs: 0 }],

@@ -9,7 +9,7 @@ import {
 import { isKnownGroup } from '../../group/group-state.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import type { GroupConfig } from './group-config.ts';
-import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 
 /** A group with members, and the timer that expires their sessions. */
 interface Active {
@@ -28,14 +28,14 @@ interface Active {
 export class ClassicMembers {
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;
-  readonly #parts: GroupShardParts;
+  readonly #deps: GroupShardDeps;
   readonly #active = new Map<string, Active>();
   #isEnded = false;
 
-  constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
+  constructor(config: GroupConfig, runtime: GroupRuntime, deps: GroupShardDeps) {
     this.#config = config;
     this.#runtime = runtime;
-    this.#parts = parts;
+    this.#deps = deps;
     // The timers must run without any request, to expire members that died before the shard was
     // loaded.
     for (const [groupId, { members }] of runtime.latest.classic) {
@@ -76,7 +76,7 @@ export class ClassicMembers {
   }
 
   get #nowMs(): number {
-    return this.#parts.clock.monotonicMs();
+    return this.#deps.clock.monotonicMs();
   }
 
   /** Whether the group exists, by any protocol or only with offsets. */
@@ -88,22 +88,22 @@ export class ClassicMembers {
    * Puts a request to a group. The answer leaves when all earlier writes are committed. If the log
    * refuses the group's write, the group starts again from its stored state.
    */
-  async ask<Answer>(
+  async ask<Response>(
     groupId: string,
-    refused: (error: ProtocolError) => Answer,
-    question: (group: ClassicGroup, reply: (answer: Answer) => void) => void,
-  ): Promise<Answer> {
-    const { promise, resolve } = Promise.withResolvers<Answer>();
-    const reply = (answer: Answer): void =>
+    refused: (error: ProtocolError) => Response,
+    request: (group: ClassicGroup, reply: (response: Response) => void) => void,
+  ): Promise<Response> {
+    const { promise, resolve } = Promise.withResolvers<Response>();
+    const reply = (response: Response): void =>
       resolve(
         this.#runtime.whenLatest().then(
-          () => answer,
+          () => response,
           (error: unknown) => refused(coordinatorError(error)),
         ),
       );
     this.#guarded(
       groupId,
-      (group) => question(group, reply),
+      (group) => request(group, reply),
       (error) => resolve(refused(error)),
     );
     return await promise;
@@ -136,7 +136,7 @@ export class ClassicMembers {
       groupId,
       this.#config,
       (stored) => {
-        const changedMs = this.#parts.clock.wallMs();
+        const changedMs = this.#deps.clock.wallMs();
         const record = { type: 'classic-group', groupId, group: { ...stored, changedMs } } as const;
         this.#runtime.append([record]);
       },
@@ -172,7 +172,7 @@ export class ClassicMembers {
     const { state } = active.group;
     if (state.endsWith('Rebalance')) active.unsettledSinceMs ??= this.#nowMs;
     else if (active.unsettledSinceMs !== null) {
-      if (state === 'Stable') this.#parts.meters.rebalanced(this.#nowMs - active.unsettledSinceMs);
+      if (state === 'Stable') this.#deps.meters.rebalanced(this.#nowMs - active.unsettledSinceMs);
       active.unsettledSinceMs = null;
     }
   }
@@ -183,7 +183,7 @@ export class ClassicMembers {
     if (deadlineMs >= active.timerMs || this.#isEnded) return;
     active.timer?.cancel();
     active.timerMs = deadlineMs;
-    active.timer = this.#parts.timers.after(Math.max(0, deadlineMs - this.#nowMs), () => {
+    active.timer = this.#deps.timers.after(Math.max(0, deadlineMs - this.#nowMs), () => {
       active.timerMs = Number.POSITIVE_INFINITY;
       this.#guarded(
         groupId,

@@ -6,11 +6,11 @@ import { randomId } from '../../env/random-id.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import {
   type DescribedGroup,
-  type JoinAnswer,
+  type JoinGroupResult,
   type JoinRequest,
   type MemberClaim,
   refusedJoin,
-  type SyncAnswer,
+  type SyncGroupResult,
   type SyncRequest,
   unknownGroup,
 } from '../../group/classic-messages.ts';
@@ -35,13 +35,13 @@ import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Answers, Dependant } from '../dependants/dependant.ts';
+import type { Dependant, Responses } from '../dependants/dependant.ts';
 import type { GroupConfig } from './group-config.ts';
-import { type GroupLagParts, largestLags } from './group-lag.ts';
+import { type GroupLagDeps, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
 import type { GroupMeters } from './group-meters.ts';
 import type { CommitRequest, OffsetsAsker, StableOffset } from './group-offsets.ts';
-import { type GroupShardParts, groupShard } from './group-runtime.ts';
+import { type GroupShardDeps, groupShard } from './group-runtime.ts';
 import { GroupShard, type ListedGroup } from './group-shard.ts';
 
 /** Longest id of a group, in UTF-16 units. */
@@ -49,10 +49,10 @@ const MAX_GROUP_ID = 1_024;
 /** A member id holds at most this much of the client id. */
 const MAX_NAME = 200;
 
-export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'> {
+export interface GroupCoordinatorDeps extends Pick<GroupLagDeps, 'endOffsets'> {
   readonly meters: GroupMeters;
   readonly logger: Logger;
-  readonly access: GroupShardParts['access'];
+  readonly access: GroupShardDeps['access'];
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -69,7 +69,7 @@ export interface GroupCoordinatorParts extends Pick<GroupLagParts, 'endOffsets'>
  * leads. It finds the coordinator of any group.
  */
 export class GroupCoordinator implements Dependant {
-  readonly answers: Answers = {
+  readonly responses: Responses = {
     created: 'Members subscribe by name, and offsets of another topic id do not count.',
     deleted: '`follow` takes its partitions from the members. Its offsets stay, hidden.',
     undeleted: 'Offsets name the topic id, so they count again.',
@@ -84,7 +84,7 @@ export class GroupCoordinator implements Dependant {
     fullDisk: 'Commits may use the reserve.',
   };
   readonly #config: GroupConfig;
-  readonly #parts: GroupCoordinatorParts;
+  readonly #deps: GroupCoordinatorDeps;
   readonly #host: ShardHost<GroupState, GroupRecord, GroupShard>;
   /** For heartbeats, of which a large group sends hundreds at once. */
   readonly #slices: TimeSlices;
@@ -96,15 +96,15 @@ export class GroupCoordinator implements Dependant {
   #lagTimer: Timer | undefined;
   #isStopped = false;
 
-  constructor(config: GroupConfig, parts: GroupCoordinatorParts) {
+  constructor(config: GroupConfig, deps: GroupCoordinatorDeps) {
     this.#config = config;
-    this.#parts = parts;
-    this.#host = new ShardHost(groupShards(config, parts), {
-      ...parts,
-      topic: () => topicByName(parts.image(), GROUPS_TOPIC),
+    this.#deps = deps;
+    this.#host = new ShardHost(groupShards(config, deps), {
+      ...deps,
+      topic: () => topicByName(deps.image(), GROUPS_TOPIC),
       createTopic: (topic) => this.#createTopic(topic),
     });
-    this.#slices = new TimeSlices(parts.clock, parts.timers);
+    this.#slices = new TimeSlices(deps.clock, deps.timers);
     this.#sweepLater();
     if (config.lagMaxSeries > 0) this.#measureLagLater();
   }
@@ -112,8 +112,8 @@ export class GroupCoordinator implements Dependant {
   /** Takes over the groups that this broker is to coordinate now. */
   follow(): void {
     this.#host.follow();
-    const { topics, access } = this.#parts.image();
-    const acls = this.#parts.access.mode === 'enforce' ? access.acls : undefined;
+    const { topics, access } = this.#deps.image();
+    const acls = this.#deps.access.mode === 'enforce' ? access.acls : undefined;
     if (topics === this.#topics && acls === this.#acls) return;
     [this.#topics, this.#acls] = [topics, acls];
     for (const shard of this.#host.loaded) shard.modern.topicsChanged();
@@ -155,7 +155,7 @@ export class GroupCoordinator implements Dependant {
    *
    * @throws ApiError here and below: NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS
    */
-  async join(groupId: string, asked: Omit<JoinRequest, 'newMemberId'>): Promise<JoinAnswer> {
+  async join(groupId: string, asked: Omit<JoinRequest, 'newMemberId'>): Promise<JoinGroupResult> {
     const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#config;
     const { sessionTimeoutMs, memberId, instanceId, clientId } = asked;
     if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs) {
@@ -166,7 +166,7 @@ export class GroupCoordinator implements Dependant {
     return await shard.join(groupId, { ...asked, newMemberId });
   }
 
-  async sync(groupId: string, request: SyncRequest): Promise<SyncAnswer> {
+  async sync(groupId: string, request: SyncRequest): Promise<SyncGroupResult> {
     return await (await this.shardOf(named(groupId))).sync(groupId, request);
   }
 
@@ -199,8 +199,8 @@ export class GroupCoordinator implements Dependant {
     }
     const shard = await this.#shardToBegin(named(groupId), Errors.INCONSISTENT_GROUP_PROTOCOL);
     const memberId = membership.memberId || this.#newMemberId(clientId);
-    const turns = { timers: this.#parts.timers, slices: this.#slices };
-    return new GroupMember(shard, turns, { ...membership, memberId }, sink);
+    const scheduling = { timers: this.#deps.timers, slices: this.#slices };
+    return new GroupMember(shard, scheduling, { ...membership, memberId }, sink);
   }
 
   async describeModern(groupId: string): Promise<DescribedModernGroup> {
@@ -231,8 +231,8 @@ export class GroupCoordinator implements Dependant {
    */
   async stableOffsets(groupId: string, asker?: OffsetsAsker): Promise<readonly StableOffset[]> {
     const shard = await this.shardOf(groupId);
-    if (topicByName(this.#parts.image(), TRANSACTIONS_TOPIC) !== undefined) {
-      const isCurrent = await this.#parts.partition(this.partitionOf(groupId))?.isCurrent();
+    if (topicByName(this.#deps.image(), TRANSACTIONS_TOPIC) !== undefined) {
+      const isCurrent = await this.#deps.partition(this.partitionOf(groupId))?.isCurrent();
       // The shard may have ended during the wait.
       if (isCurrent !== true || shard !== (await this.shardOf(groupId)))
         throw new ApiError(Errors.NOT_COORDINATOR);
@@ -295,25 +295,25 @@ export class GroupCoordinator implements Dependant {
    */
   async #shardToBegin(groupId: string, error: ProtocolError): Promise<GroupShard> {
     const shard = await this.shardOf(groupId);
-    if (!this.#parts.image().queues.has(groupId) || shard.knows(groupId)) return shard;
+    if (!this.#deps.image().queues.has(groupId) || shard.knows(groupId)) return shard;
     const detail = `${groupId} is a queue or share group, not a consumer group; choose another name`;
     throw new ApiError(error, detail);
   }
 
   #newMemberId(name: string): string {
-    return `${name.slice(0, MAX_NAME).toWellFormed()}-${randomId(this.#parts.random)}`;
+    return `${name.slice(0, MAX_NAME).toWellFormed()}-${randomId(this.#deps.random)}`;
   }
 
   async #createTopic(topic: NewTopic): Promise<Refusal | undefined> {
-    const { controller, image } = this.#parts;
+    const { controller, image } = this.#deps;
     requireFeature(image(), COMPACTION_LEVEL, 'consumer groups need', 'UNSUPPORTED_VERSION');
     const [created] = await controller.createTopics([topic], false, nodeCaller);
     return created?.error;
   }
 
   #measureLagLater(): void {
-    this.#lagTimer = this.#parts.timers.after(this.#config.lagIntervalMs, () =>
-      this.#parts.background('measure the lag of consumer groups', this.#measureLag()),
+    this.#lagTimer = this.#deps.timers.after(this.#config.lagIntervalMs, () =>
+      this.#deps.background('measure the lag of consumer groups', this.#measureLag()),
     );
   }
 
@@ -321,19 +321,19 @@ export class GroupCoordinator implements Dependant {
     const shards = this.#host.loaded
       .map(({ committed }) => committed)
       .filter(({ offsets }) => offsets.size > 0);
-    const parts = { ...this.#parts, nextTurn: this.#host.nextTurn };
+    const deps = { ...this.#deps, nextTurn: this.#host.nextTurn };
     try {
-      this.#parts.meters.measuredLags(await largestLags(shards, this.#config.lagMaxSeries, parts));
+      this.#deps.meters.measuredLags(await largestLags(shards, this.#config.lagMaxSeries, deps));
     } finally {
       if (!this.#isStopped) this.#measureLagLater();
     }
   }
 
   #sweepLater(): void {
-    this.#sweep = this.#parts.timers.after(this.#config.retentionCheckMs, () => {
+    this.#sweep = this.#deps.timers.after(this.#config.retentionCheckMs, () => {
       const { loaded, nextTurn } = this.#host;
       const expired = Promise.all(loaded.map(({ offsets }) => offsets.expire(nextTurn)));
-      this.#parts.background(
+      this.#deps.background(
         'delete offsets of groups that have expired',
         expired.catch((error: unknown) => {
           // If the shard has moved, its new coordinator will expire these offsets.
@@ -347,7 +347,7 @@ export class GroupCoordinator implements Dependant {
 
 const groupShards = (
   config: GroupConfig,
-  parts: GroupCoordinatorParts,
+  deps: GroupCoordinatorDeps,
 ): ShardKind<GroupState, GroupRecord, GroupShard> => ({
   topic: {
     name: GROUPS_TOPIC,
@@ -358,7 +358,7 @@ const groupShards = (
   },
   shard: groupShard,
   commitTimeoutMs: config.commitTimeoutMs,
-  open: (runtime, timers) => new GroupShard(config, runtime, { ...parts, timers }),
+  open: (runtime, timers) => new GroupShard(config, runtime, { ...deps, timers }),
 });
 
 function checkGroupId(groupId: string): void {

@@ -2,7 +2,7 @@ import type { GroupState, PartitionOffset } from '../../group/group-state.ts';
 import { currentOffset } from '../../group/offset-keys.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import type { EndQuestion, OffsetRange } from '../end-offsets.ts';
+import type { EndRequest, OffsetRange } from '../offsets/end-offsets.ts';
 
 /** How many committed records of a partition follow the offset that a group has committed. */
 export interface GroupLag extends TopicPartition {
@@ -10,10 +10,10 @@ export interface GroupLag extends TopicPartition {
   readonly lag: number;
 }
 
-export interface GroupLagParts {
+export interface GroupLagDeps {
   image(): MetadataImage;
   /** One is missing if its leader does not answer. */
-  endOffsets(questions: Iterable<EndQuestion>): Promise<ReadonlyMap<EndQuestion, OffsetRange>>;
+  endOffsets(requests: Iterable<EndRequest>): Promise<ReadonlyMap<EndRequest, OffsetRange>>;
   /** Lets other work run. */
   nextTurn(): Promise<void>;
 }
@@ -28,18 +28,18 @@ const OFFSETS_PER_TURN = 5_000;
 export async function largestLags(
   shards: readonly GroupState[],
   limit: number,
-  parts: GroupLagParts,
+  deps: GroupLagDeps,
 ): Promise<GroupLag[]> {
   const read = new Map<string, TopicPartition>();
-  await visitOffsets(shards, parts, (_, name, { partition }) => read.set(name, partition));
-  const ends = await parts.endOffsets(read.values());
-  let largest: (GroupLag & EndQuestion)[] = [];
+  await visitOffsets(shards, deps, (_, name, { partition }) => read.set(name, partition));
+  const ends = await deps.endOffsets(read.values());
+  let largest: (GroupLag & EndRequest)[] = [];
   let threshold = -1;
   const keepLargest = (): void => {
     largest = largest.sort((a, b) => b.lag - a.lag).slice(0, limit);
     threshold = largest[limit - 1]?.lag ?? -1;
   };
-  await visitOffsets(shards, parts, (groupId, name, committed) => {
+  await visitOffsets(shards, deps, (groupId, name, committed) => {
     const range = ends.get(read.get(name)!);
     if (range === undefined) return;
     const lag = Math.max(0, range.end - Math.max(range.start, committed.offset));
@@ -48,37 +48,37 @@ export async function largestLags(
     if (largest.length >= 2 * limit) keepLargest();
   });
   keepLargest();
-  const questions = largest.map(({ topic, partition, countFrom }) => ({
+  const requests = largest.map(({ topic, partition, countFrom }) => ({
     topic,
     partition,
     countFrom,
   }));
-  const counts = await parts.endOffsets(questions.filter((_, at) => largest[at]!.lag > 0));
+  const counts = await deps.endOffsets(requests.filter((_, at) => largest[at]!.lag > 0));
   return largest
     .map(({ countFrom: _, ...each }, at) => ({
       ...each,
-      lag: counts.get(questions[at]!)?.recordCount ?? each.lag,
+      lag: counts.get(requests[at]!)?.recordCount ?? each.lag,
     }))
     .sort((a, b) => b.lag - a.lag);
 }
 
 async function visitOffsets(
   shards: readonly GroupState[],
-  parts: GroupLagParts,
+  deps: GroupLagDeps,
   visit: (groupId: string, partitionName: string, committed: PartitionOffset) => void,
 ): Promise<void> {
   let count = 0;
   for (const { offsets } of shards) {
     for (const [groupId, ofGroup] of offsets) {
       for (const [name, stored] of ofGroup) {
-        const committed = currentOffset(parts.image(), stored);
+        const committed = currentOffset(deps.image(), stored);
         if (committed !== undefined)
           visit(
             groupId,
             committed === stored ? name : partitionName(committed.partition),
             committed,
           );
-        if (++count % OFFSETS_PER_TURN === 0) await parts.nextTurn();
+        if (++count % OFFSETS_PER_TURN === 0) await deps.nextTurn();
       }
     }
   }

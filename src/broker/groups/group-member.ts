@@ -104,7 +104,7 @@ export class GroupMember {
       replaced: () =>
         this.#fail(new ApiError(Errors.NETWORK_EXCEPTION, 'the member has opened a newer stream')),
     });
-    return this.#inTurn(() => this.#tell(ownedPartitions, { joining: this.#membership }));
+    return this.#serially(() => this.#tell(ownedPartitions, { joining: this.#membership }));
   }
 
   /**
@@ -115,7 +115,7 @@ export class GroupMember {
    * @throws ApiError if it is no member any more
    */
   heartbeat(owned: readonly TopicPartitions[] | null, assignmentNumber = 0): Promise<MemberNews> {
-    return this.#inTurn(() => {
+    return this.#serially(() => {
       // An outdated list lacks partitions that the member is about to read. They must not count as
       // given up.
       const isOutdated = assignmentNumber !== 0 && assignmentNumber < this.#assignmentNumber;
@@ -154,7 +154,7 @@ export class GroupMember {
   }
 
   /** Runs one heartbeat at a time, so that a newer assignment never overtakes an older one. */
-  #inTurn<T>(heartbeat: () => Promise<T>): Promise<T> {
+  #serially<T>(heartbeat: () => Promise<T>): Promise<T> {
     const result = this.#lastHeartbeat.then(() =>
       this.#slices.run(() => {
         if (this.#isClosed)
@@ -274,7 +274,7 @@ export class GroupMember {
     if (this.#isLookDue || this.#isClosed) return;
     this.#isLookDue = true;
     this.#timers.nextTurn(() => {
-      this.#inTurn(() => this.#look()).catch((error: unknown) => this.#fail(error));
+      this.#serially(() => this.#look()).catch((error: unknown) => this.#fail(error));
     });
   }
 

@@ -33,7 +33,7 @@ import type { TransactionMarker } from '../../records/control-batch.ts';
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
 import type { GroupConfig } from './group-config.ts';
-import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 import { OffsetExpiry } from './offset-expiry.ts';
 
 /** A commit of offsets by a member, or by a tool: then the claim is empty and the generation -1. */
@@ -65,7 +65,7 @@ const DELETIONS_AT_A_TIME = 100;
 export class GroupOffsets {
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;
-  readonly #parts: GroupShardParts;
+  readonly #deps: GroupShardDeps;
   readonly #classic: ClassicMembers;
   readonly #expiry: OffsetExpiry;
   #isEnded = false;
@@ -74,13 +74,13 @@ export class GroupOffsets {
     config: GroupConfig,
     runtime: GroupRuntime,
     classic: ClassicMembers,
-    parts: GroupShardParts,
+    deps: GroupShardDeps,
   ) {
     this.#config = config;
     this.#runtime = runtime;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#classic = classic;
-    this.#expiry = new OffsetExpiry(config, runtime, parts);
+    this.#expiry = new OffsetExpiry(config, runtime, deps);
   }
 
   end(): void {
@@ -112,13 +112,13 @@ export class GroupOffsets {
       );
       // The group must stay if the transaction is aborted.
       if (producer !== undefined && !isKnownGroup(this.#runtime.latest, groupId))
-        this.#runtime.append([simpleGroup(groupId, this.#parts.clock.wallMs())]);
+        this.#runtime.append([simpleGroup(groupId, this.#deps.clock.wallMs())]);
       return await this.#runtime.write((state) => {
-        const nowMs = this.#parts.clock.wallMs();
+        const nowMs = this.#deps.clock.wallMs();
         const { records, errors } = commitOffsets(
           groupId,
           offsets,
-          this.#parts.image(),
+          this.#deps.image(),
           this.#config.maxMetadataBytes,
           nowMs,
         );
@@ -134,7 +134,7 @@ export class GroupOffsets {
       const failed = coordinatorError(error);
       return offsets.map(() => failed);
     } finally {
-      this.#parts.meters.committed(this.#nowMs - beganMs);
+      this.#deps.meters.committed(this.#nowMs - beganMs);
       this.#classic.settle(groupId);
     }
   }
@@ -147,7 +147,7 @@ export class GroupOffsets {
   /** Whether a transaction may still change the offset of a partition. */
   isPending(groupId: string, partition: TopicPartition): boolean {
     const { latest, committed } = this.#runtime;
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     return [latest, committed].some((state) => isPending(state, groupId, image, partition));
   }
 
@@ -165,7 +165,7 @@ export class GroupOffsets {
     for (const each of this.list(groupId, asker)) found.set(partitionName(each.partition), each);
     for (const { pending } of [this.#runtime.latest, this.#runtime.committed])
       for (const each of [...(pending.get(groupId)?.values() ?? [])].flat()) {
-        const partition = currentPartition(this.#parts.image(), each.partition, each.committed);
+        const partition = currentPartition(this.#deps.image(), each.partition, each.committed);
         if (partition) found.set(partitionName(partition), { partition, isPending: true });
       }
     return [...found.values()];
@@ -187,7 +187,7 @@ export class GroupOffsets {
     const { memberId, generation, offsets } = request;
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined) {
-      const image = this.#parts.image();
+      const image = this.#deps.image();
       // Unknown partitions get an error of their own.
       const known = offsets.flatMap(({ partition: { topic: name, partition } }) => {
         const topic = topicByName(image, name);
@@ -209,14 +209,14 @@ export class GroupOffsets {
   list(groupId: string, asker?: OffsetsAsker): PartitionOffset[] {
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern && asker) checkFetch(modern, asker.memberId, asker.memberEpoch);
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     return [...offsetsOf(this.#runtime.committed, groupId).values()].flatMap(
       (each) => currentOffset(image, each) ?? [],
     );
   }
 
   committedOffset(groupId: string, partition: TopicPartition): PartitionOffset | undefined {
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     const stored = findOffset(this.#runtime.committed, groupId, image, partition);
     return stored && currentOffset(image, stored);
   }
@@ -273,7 +273,7 @@ export class GroupOffsets {
       // A member is about to join it.
       if (this.#classic.active(groupId)?.isEmpty) continue;
       this.#followRenames(groupId);
-      const { clock, image } = this.#parts;
+      const { clock, image } = this.#deps;
       const [retention, nowMs] = [retentionOf(groupId), clock.wallMs()];
       // The line comes first, as a deletion may count although its write fails.
       this.#expiry.report(groupId, retention);
@@ -286,7 +286,7 @@ export class GroupOffsets {
    * by its keys.
    */
   #followRenames(groupId: string): void {
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     for (const stored of offsetsOf(this.#runtime.latest, groupId).values()) {
       const current = currentOffset(image, stored);
       if (current === undefined || current === stored) continue;
@@ -298,7 +298,7 @@ export class GroupOffsets {
   /** See `claimKey`. Throws `ApiError`. */
   #claimKeys(groupId: string, partitions: readonly TopicPartition[]): void {
     for (const partition of partitions) {
-      const records = claimKey(this.#runtime.latest, groupId, this.#parts.image(), partition);
+      const records = claimKey(this.#runtime.latest, groupId, this.#deps.image(), partition);
       // All clients retry after this error.
       if (records === null) throw new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS);
       if (records.length > 0) this.#runtime.append(records);
@@ -317,6 +317,6 @@ export class GroupOffsets {
   }
 
   get #nowMs(): number {
-    return this.#parts.clock.monotonicMs();
+    return this.#deps.clock.monotonicMs();
   }
 }

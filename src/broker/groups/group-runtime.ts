@@ -20,7 +20,7 @@ export const groupShard: PartitionedShard<GroupState, GroupRecord> = {
 
 export type GroupRuntime = CoordinatorRuntime<GroupState, GroupRecord, KeyedBytes>;
 
-export interface GroupShardParts {
+export interface GroupShardDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly meters: GroupMeters;

@@ -1,12 +1,12 @@
 import { coordinatorError, rethrow } from '../../coordinator/shard-errors.ts';
 import {
   type DescribedGroup,
-  type JoinAnswer,
+  type JoinGroupResult,
   type JoinRequest,
   type MemberClaim,
   refusedJoin,
   refusedSync,
-  type SyncAnswer,
+  type SyncGroupResult,
   type SyncRequest,
   unknownGroup,
 } from '../../group/classic-messages.ts';
@@ -24,7 +24,7 @@ import type { TopicId } from '../../model/ids.ts';
 import { ClassicMembers } from './classic-members.ts';
 import type { GroupConfig } from './group-config.ts';
 import { GroupOffsets } from './group-offsets.ts';
-import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 import { type HeartbeatOrigin, ModernMembers } from './modern-members.ts';
 
 export interface ListedGroup {
@@ -41,19 +41,19 @@ export interface ListedGroup {
  */
 export class GroupShard {
   readonly #runtime: GroupRuntime;
-  readonly #parts: GroupShardParts;
+  readonly #deps: GroupShardDeps;
   readonly #classic: ClassicMembers;
   /** The members of groups that use KIP-848. */
   readonly modern: ModernMembers;
   readonly offsets: GroupOffsets;
   readonly share: ShareMembers = new ShareMembers();
 
-  constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
+  constructor(config: GroupConfig, runtime: GroupRuntime, deps: GroupShardDeps) {
     this.#runtime = runtime;
-    this.#parts = parts;
-    this.#classic = new ClassicMembers(config, runtime, parts);
-    this.modern = new ModernMembers(config, runtime, parts);
-    this.offsets = new GroupOffsets(config, runtime, this.#classic, parts);
+    this.#deps = deps;
+    this.#classic = new ClassicMembers(config, runtime, deps);
+    this.modern = new ModernMembers(config, runtime, deps);
+    this.offsets = new GroupOffsets(config, runtime, this.#classic, deps);
   }
 
   get committed(): GroupState {
@@ -72,8 +72,8 @@ export class GroupShard {
     this.modern.end();
   }
 
-  join(groupId: string, request: JoinRequest): Promise<JoinAnswer> {
-    const refused = (error: ProtocolError): JoinAnswer => refusedJoin(error, request.memberId);
+  join(groupId: string, request: JoinRequest): Promise<JoinGroupResult> {
+    const refused = (error: ProtocolError): JoinGroupResult => refusedJoin(error, request.memberId);
     if (request.memberId !== '' && !this.#classic.knows(groupId)) {
       return Promise.resolve(refused(Errors.UNKNOWN_MEMBER_ID));
     }
@@ -92,7 +92,7 @@ export class GroupShard {
     );
   }
 
-  sync(groupId: string, request: SyncRequest): Promise<SyncAnswer> {
+  sync(groupId: string, request: SyncRequest): Promise<SyncGroupResult> {
     const modern = this.#runtime.latest.modern.get(groupId);
     if (modern !== undefined)
       return orRefused(this.modern.syncClassic(modern, request), refusedSync);
@@ -139,13 +139,13 @@ export class GroupShard {
       const detail = `the classic members of group ${groupId} are rebalancing; try again`;
       return Promise.reject(new ApiError(Errors.COORDINATOR_LOAD_IN_PROGRESS, detail));
     }
-    const answer = this.modern.heartbeat(request, origin);
+    const response = this.modern.heartbeat(request, origin);
     if (this.#runtime.latest.modern.has(groupId)) this.#classic.forget(groupId);
-    return answer.catch(rethrow);
+    return response.catch(rethrow);
   }
 
   topicName(topicId: TopicId): string | undefined {
-    return liveTopic(this.#parts.image(), topicId)?.name;
+    return liveTopic(this.#deps.image(), topicId)?.name;
   }
 
   describe(groupId: string): DescribedGroup {
@@ -179,11 +179,11 @@ export class GroupShard {
   }
 
   get #nowMs(): number {
-    return this.#parts.clock.monotonicMs();
+    return this.#deps.clock.monotonicMs();
   }
 }
 
-const orRefused = <Answer>(
-  answer: Promise<Answer>,
-  refused: (error: ProtocolError) => Answer,
-): Promise<Answer> => answer.catch((error: unknown) => refused(coordinatorError(error)));
+const orRefused = <Response>(
+  response: Promise<Response>,
+  refused: (error: ProtocolError) => Response,
+): Promise<Response> => response.catch((error: unknown) => refused(coordinatorError(error)));

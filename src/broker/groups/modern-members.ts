@@ -2,10 +2,10 @@ import { type GroupTimes, groupTimes } from '../../controller/settings/alter-gro
 import type { WriteResult } from '../../coordinator/coordinator-runtime.ts';
 import type { Timer } from '../../env/ports.ts';
 import type {
-  JoinAnswer,
+  JoinGroupResult,
   JoinRequest,
   MemberClaim,
-  SyncAnswer,
+  SyncGroupResult,
   SyncRequest,
 } from '../../group/classic-messages.ts';
 import type { GroupRecord } from '../../group/group-records.ts';
@@ -31,7 +31,7 @@ import { topicByName } from '../../metadata/image.ts';
 import { ApiError, type ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
-import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 import { GroupTopicCache } from './group-topics.ts';
 import { PatternViewers } from './pattern-viewers.ts';
 
@@ -78,7 +78,7 @@ export interface MemberWatcher {
 export class ModernMembers {
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;
-  readonly #parts: GroupShardParts;
+  readonly #deps: GroupShardDeps;
   readonly #topics = new GroupTopicCache();
   readonly #viewers: PatternViewers;
   /** By group id, then by member id. */
@@ -89,11 +89,11 @@ export class ModernMembers {
   /** Large groups that have just got targets, and when they may get the next. */
   readonly #targetIntervals = new Map<string, Timer>();
 
-  constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
+  constructor(config: GroupConfig, runtime: GroupRuntime, deps: GroupShardDeps) {
     this.#config = config;
     this.#runtime = runtime;
-    this.#parts = parts;
-    this.#viewers = new PatternViewers(parts.access);
+    this.#deps = deps;
+    this.#viewers = new PatternViewers(deps.access);
     for (const [groupId, { members }] of runtime.latest.modern) {
       for (const memberId of members.keys()) {
         this.#heard(groupId, memberId);
@@ -148,23 +148,23 @@ export class ModernMembers {
         ? { principal: caller.principal, host: caller.host, expression }
         : undefined;
     const isNews = this.#viewers.set(groupId, memberId, viewer);
-    const answer = this.#serve(groupId, memberId, decide, origin);
-    if (!isNews) return answer;
+    const result = this.#serve(groupId, memberId, decide, origin);
+    if (!isNews) return result;
     // A request that was refused has not changed the subscription, and may not have made a member.
     if ((stored() || undefined) !== viewer?.expression)
       this.#viewers.set(groupId, memberId, stored() ? before : undefined);
     else if (viewer !== undefined) this.#resolveAgain(groupId);
-    return answer;
+    return result;
   }
 
   /** This and the next three serve classic requests to a group that is modern now. */
-  joinClassic(group: ModernGroup, request: JoinRequest): Promise<JoinAnswer> {
+  joinClassic(group: ModernGroup, request: JoinRequest): Promise<JoinGroupResult> {
     return this.#serve(group.groupId, request.memberId || request.newMemberId, (_, topics) =>
       joinMixed(group, request, topics, this.#settingsOf(group.groupId)),
     );
   }
 
-  syncClassic(group: ModernGroup, request: SyncRequest): Promise<SyncAnswer> {
+  syncClassic(group: ModernGroup, request: SyncRequest): Promise<SyncGroupResult> {
     return this.#serve(group.groupId, request.memberId, (_, topics) => ({
       records: [],
       response: syncMixed(group, request, topics),
@@ -205,18 +205,18 @@ export class ModernMembers {
   ): Promise<Response> {
     const { latest } = this.#runtime;
     let records: readonly GroupRecord[] | undefined;
-    const answer = this.#runtime.write((state) => {
+    const response = this.#runtime.write((state) => {
       const decided = decide(state, this.#topicsNow(groupId));
       ({ records } = decided);
       return decided;
     });
     // The write has taken place; only its commit is waited for. A refused request is no sign of
     // life.
-    if (records === undefined) return answer;
+    if (records === undefined) return response;
     if (this.#runtime.latest !== latest) this.#changed(groupId, records);
     if (!isLook) this.#heard(groupId, memberId);
     this.#expectRevocation(groupId, memberId);
-    return answer;
+    return response;
   }
 
   /** Registers the one connection of a member, and returns a function that removes it. */
@@ -250,7 +250,7 @@ export class ModernMembers {
 
   /** Whether a member has a partition, or has not yet said that it gave it up. */
   owns(groupId: string, memberId: string, { topic, partition }: TopicPartition): boolean {
-    const id = topicByName(this.#parts.image(), topic)?.topicId;
+    const id = topicByName(this.#deps.image(), topic)?.topicId;
     const owners = id && this.#runtime.latest.modern.get(groupId)?.owners.get(id);
     return owners?.get(partition) === memberId;
   }
@@ -289,7 +289,7 @@ export class ModernMembers {
   #beginTargetInterval(groupId: string): void {
     const size = this.#runtime.latest.modern.get(groupId)?.members.size ?? 0;
     if (size < LARGE_GROUP || this.#targetIntervals.has(groupId)) return;
-    const timer = this.#parts.timers.after(size * TARGET_INTERVAL_MS_PER_MEMBER, () => {
+    const timer = this.#deps.timers.after(size * TARGET_INTERVAL_MS_PER_MEMBER, () => {
       this.#targetIntervals.delete(groupId);
       this.#notify(groupId);
     });
@@ -299,16 +299,16 @@ export class ModernMembers {
   #measureRebalance(groupId: string): void {
     const group = this.#runtime.latest.modern.get(groupId);
     const state = group === undefined ? 'Empty' : stateOf(group);
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const sinceMs = this.#rebalancingSinceMs.get(groupId) ?? nowMs;
     this.#rebalancingSinceMs.delete(groupId);
-    if (state === 'Stable') this.#parts.meters.rebalanced(nowMs - sinceMs);
+    if (state === 'Stable') this.#deps.meters.rebalanced(nowMs - sinceMs);
     else if (state !== 'Empty') this.#rebalancingSinceMs.set(groupId, sinceMs);
   }
 
   #topicsNow(groupId: string): GroupTopics {
     return {
-      ...this.#topics.at(this.#parts.image(), this.#parts.clock.wallMs()),
+      ...this.#topics.at(this.#deps.image(), this.#deps.clock.wallMs()),
       visible: (...asked) =>
         this.#viewers.visible(groupId, this.#runtime.latest.modern.get(groupId), ...asked),
     };
@@ -317,7 +317,7 @@ export class ModernMembers {
   #timesOf(groupId: string): GroupTimes {
     const { modernHeartbeatMs: heartbeatMs, modernSessionTimeoutMs: sessionTimeoutMs } =
       this.#config;
-    return groupTimes(this.#parts.image(), groupId, { heartbeatMs, sessionTimeoutMs });
+    return groupTimes(this.#deps.image(), groupId, { heartbeatMs, sessionTimeoutMs });
   }
 
   #settingsOf(groupId: string): ModernSettings {
@@ -335,7 +335,7 @@ export class ModernMembers {
     const timeoutMs =
       (member.classic ?? member).sessionTimeoutMs ?? this.#timesOf(groupId).sessionTimeoutMs;
     session.silent?.cancel();
-    session.silent = this.#parts.timers.after(timeoutMs, () => {
+    session.silent = this.#deps.timers.after(timeoutMs, () => {
       const isOut = this.#change(groupId, (state, topics) =>
         fenceMember(state.modern.get(groupId), memberId, topics),
       );
@@ -354,7 +354,7 @@ export class ModernMembers {
     session.slow = undefined;
     if (deadline === null) return;
     const { memberEpoch, timeoutMs } = deadline;
-    const timer = this.#parts.timers.after(timeoutMs, () => {
+    const timer = this.#deps.timers.after(timeoutMs, () => {
       // If the log refuses the removal, the next heartbeat restarts this timer.
       session.slow = undefined;
       this.#change(groupId, (state, topics) =>
@@ -366,8 +366,8 @@ export class ModernMembers {
 
   #forget(groupId: string, memberId: string): void {
     // The others may see more than the member that has gone.
-    if (this.#viewers.set(groupId, memberId, undefined) && this.#parts.access.mode === 'enforce')
-      this.#parts.timers.nextTurn(() => this.#resolveAgain(groupId));
+    if (this.#viewers.set(groupId, memberId, undefined) && this.#deps.access.mode === 'enforce')
+      this.#deps.timers.nextTurn(() => this.#resolveAgain(groupId));
     const sessions = this.#sessions.get(groupId);
     const session = sessions?.get(memberId);
     session?.silent?.cancel();

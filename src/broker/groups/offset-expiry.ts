@@ -7,7 +7,7 @@ import {
 } from '../../group/offset-rules.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { GroupConfig } from './group-config.ts';
-import type { GroupRuntime, GroupShardParts } from './group-runtime.ts';
+import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 
 const DAY_MS = 86_400_000;
 const KAFKA_RETENTION_MS = 7 * DAY_MS;
@@ -20,16 +20,16 @@ const MAX_LOGGED_OFFSETS = 100;
 export class OffsetExpiry {
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;
-  readonly #parts: GroupShardParts;
+  readonly #deps: GroupShardDeps;
   readonly #usual: OffsetRetention;
   readonly #forAll: OffsetRetention;
   /** When the log announced the expiry of each group, by the monotonic clock. */
   #warnedMs = new Map<string, number>();
 
-  constructor(config: GroupConfig, runtime: GroupRuntime, parts: GroupShardParts) {
+  constructor(config: GroupConfig, runtime: GroupRuntime, deps: GroupShardDeps) {
     this.#config = config;
     this.#runtime = runtime;
-    this.#parts = parts;
+    this.#deps = deps;
     const retentionMs = config.retentionMinutes * 60_000 || KAFKA_RETENTION_MS;
     this.#usual = { retentionMs, isOnlyForKafka: config.retentionMinutes === 0 };
     this.#forAll = { retentionMs, isOnlyForKafka: false };
@@ -40,7 +40,7 @@ export class OffsetExpiry {
     groupIds: Iterable<string>,
     nextTurn: () => Promise<void>,
   ): Promise<(groupId: string) => OffsetRetention> {
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#deps;
     const warnedMs = new Map<string, number>();
     const warn = (groupId: string, setting: string): void => {
       warnedMs.set(groupId, this.#warnedMs.get(groupId) ?? clock.monotonicMs());
@@ -73,7 +73,7 @@ export class OffsetExpiry {
   }
 
   #expired(groupId: string, retention: OffsetRetention, inMs = 0): PartitionOffset[] {
-    const { clock, image } = this.#parts;
+    const { clock, image } = this.#deps;
     return expiredOffsets(this.#runtime.latest, groupId, image(), retention, clock.wallMs() + inMs);
   }
 
@@ -86,8 +86,8 @@ export class OffsetExpiry {
         .slice(0, MAX_LOGGED_OFFSETS)
         .map(({ partition, offset }) => [partitionName(partition), offset]),
     );
-    this.#parts.meters.expiredOffsets.add(expired.length);
-    this.#parts.logger.warn(
+    this.#deps.meters.expiredOffsets.add(expired.length);
+    this.#deps.logger.warn(
       { groupId, count: expired.length, offsets },
       'the offsets of an idle group have expired, so it begins as a new one; `varve group reset` sets them again',
     );

@@ -7,15 +7,15 @@ import type { Offset } from '../../model/ids.ts';
 import { withAppendId } from '../../records/append-id.ts';
 import { BatchBuilder } from '../../records/batch-builder.ts';
 import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
-import type { MemoryBudget } from '../memory-budget.ts';
-import type { PartitionMeters } from '../partition-meters.ts';
-import { ITEM_OVERHEAD_BYTES } from '../produce.ts';
-import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
+import type { MemoryBudget } from '../limits/memory-budget.ts';
+import type { PartitionMeters } from '../monitoring/partition-meters.ts';
+import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
+import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { byKey, type PlacedRecord, readAppend, versionsOf } from './stored-records.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 
-export interface AppendParts extends KeyParts {
+export interface AppendDeps extends KeyDeps {
   readonly memory: MemoryBudget;
   readonly partitionMeters: PartitionMeters;
 }
@@ -29,11 +29,11 @@ export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
  *
  * @throws ApiError
  */
-export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promise<AppendResult> {
+export async function appendToKeys(deps: AppendDeps, append: KeyAppend): Promise<AppendResult> {
   const { records, conditions } = append;
   checkAppend(append);
   const keys = [...records, ...conditions].map(({ key }) => key);
-  const keyed = new KeyedPartition(parts, append, keys, append.timeoutMs || DEFAULT_TIMEOUT_MS);
+  const keyed = new KeyedPartition(deps, append, keys, append.timeoutMs || DEFAULT_TIMEOUT_MS);
   if (keyed.isLookup) {
     const detail = `topic ${append.topic} has key.index=lookup, so its keys have no versions; create a topic with key.index=events or key.index=table`;
     throw new ApiError(Errors.INVALID_REQUEST, detail);
@@ -41,10 +41,10 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
   const id = append.id === '' ? undefined : idBytes(append.id);
   // A repeat may name its keys in another order, and the index has an id under the first key.
   const idKeys = id === undefined ? [] : distinctKeys(records);
-  const nowMs = parts.clock.wallMs();
+  const nowMs = deps.clock.wallMs();
   const batch = batchOf(records, id, nowMs);
   const bytes = 2 * batch.length + ITEM_OVERHEAD_BYTES;
-  if (!parts.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
+  if (!deps.memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
   try {
     // For each of `idKeys`, an entry of the id that is forgotten, or that of a write to other keys.
     const dismissed: Pointer[] = [];
@@ -61,7 +61,7 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
       while (found >= 0 && newest[conditions.length + found]! <= (dismissed[found] ?? -1)) found--;
       if (found >= 0) {
         // One look-up serves all keys, as thousands of them may have the id from other writes.
-        const slices = new TimeSlices(parts.clock, parts.timers);
+        const slices = new TimeSlices(deps.clock, deps.timers);
         for (; found >= 0; found--) {
           const pointer = newest[conditions.length + found]!;
           if (pointer <= (dismissed[found] ?? -1)) continue;
@@ -77,18 +77,13 @@ export async function appendToKeys(parts: AppendParts, append: KeyAppend): Promi
       }
       const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
       if (!isMet) return await conflicting(keyed, append, newest);
-      const { baseOffset, lastOffset, logAppendTimeMs } = store(
-        parts,
-        keyed,
-        batch,
-        records.length,
-      );
+      const { baseOffset, lastOffset, logAppendTimeMs } = store(deps, keyed, batch, records.length);
       await keyed.committed(lastOffset);
       const timestampMs = logAppendTimeMs < 0 ? nowMs : logAppendTimeMs;
       return resultOf(keyed, placedAt(baseOffset, records), false, timestampMs);
     }
   } finally {
-    parts.memory.give(bytes);
+    deps.memory.give(bytes);
   }
 }
 
@@ -118,7 +113,7 @@ function batchOf(
 }
 
 function store(
-  { partitionMeters }: AppendParts,
+  { partitionMeters }: AppendDeps,
   keyed: KeyedPartition,
   batch: Uint8Array,
   recordCount: number,

@@ -3,7 +3,7 @@ import { ApiError } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { LeaderRole } from '../../replication/leader-role.ts';
 import type { KeyRead } from '../../rpc/generated/varve/v1/key.ts';
-import { KeyedPartition, type KeyParts } from './keyed-partition.ts';
+import { type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 
 const MAX_WAIT_MS = 30_000;
 
@@ -19,19 +19,19 @@ export interface KeyWait {
 
 /** The readers that wait for single keys. An append wakes only those of its own keys. */
 export class KeyWaits {
-  readonly #parts: KeyParts;
+  readonly #deps: KeyDeps;
   /** All waits of a partition share one subscription, as each append visits every subscription. */
   readonly #byLeader = new WeakMap<LeaderRole, Set<() => void>>();
 
-  constructor(parts: KeyParts) {
-    this.#parts = parts;
+  constructor(deps: KeyDeps) {
+    this.#deps = deps;
   }
 
   begin(read: KeyRead): KeyWait {
     const waitMs = Math.min(read.maxWaitMs, MAX_WAIT_MS);
     const { promise: over, resolve: cancel } = Promise.withResolvers<true>();
     const end = (): void => cancel(true);
-    const timer = this.#parts.timers.after(waitMs, end);
+    const timer = this.#deps.timers.after(waitMs, end);
     const ended = this.#wait(read, waitMs, over, end)
       .catch((error: unknown) => {
         // The read that follows meets the same error, and reports it.
@@ -42,7 +42,7 @@ export class KeyWaits {
   }
 
   async #wait(read: KeyRead, waitMs: number, over: Promise<true>, end: () => void): Promise<void> {
-    const keyed = new KeyedPartition(this.#parts, read, [read.key], waitMs);
+    const keyed = new KeyedPartition(this.#deps, read, [read.key], waitMs);
     const waits = this.#waitsOf(keyed.partition.leader!).add(end);
     try {
       while (!(await this.#waitOnce(keyed, read, over))) {

@@ -17,7 +17,7 @@ const LOAD_MAX_WAIT_MS = 1_000;
 const LOAD_CHECK_MS = 5;
 const MAX_ID_BYTES = 256;
 
-export interface KeyParts {
+export interface KeyDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly replicas: Pick<ReplicaManager, 'find' | 'image'>;
@@ -65,13 +65,13 @@ export class KeyedPartition {
   /** The topic is an ordinary one: its keys have no versions, and may be in any partition. */
   readonly isLookup: boolean;
   readonly deadlineMs: number;
-  readonly #parts: KeyParts;
+  readonly #deps: KeyDeps;
 
   /** @param keys all keys that the request names */
-  constructor(parts: KeyParts, claim: KeyedClaim, keys: Iterable<Uint8Array>, timeoutMs: number) {
+  constructor(deps: KeyDeps, claim: KeyedClaim, keys: Iterable<Uint8Array>, timeoutMs: number) {
     const { topic, partition } = claim;
     const topicId = Buffer.from(claim.topicId, 'base64url');
-    const found = parts.replicas.find({ topic, partition, topicId, leaderEpoch: NO_LEADER_EPOCH });
+    const found = deps.replicas.find({ topic, partition, topicId, leaderEpoch: NO_LEADER_EPOCH });
     if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
     const { keyIndex = 'none' } = found.partition.log.config;
     if (keyIndex === 'none') {
@@ -80,7 +80,7 @@ export class KeyedPartition {
     }
     if (found.partition.log.config.isIncompleteCopy && !claim.mayBeIncomplete)
       throw errorOf(INCOMPLETE_COPY);
-    const partitionCount = topicByName(parts.replicas.image, topic)!.partitions.length;
+    const partitionCount = topicByName(deps.replicas.image, topic)!.partitions.length;
     for (const key of keyIndex === 'lookup' ? [] : keys) {
       const misplaced = checkPlace(key, partition, partitionCount);
       if (misplaced !== null) throw new ApiError(misplaced.error, misplaced.detail);
@@ -88,8 +88,8 @@ export class KeyedPartition {
     this.partition = found.partition;
     this.isLookup = keyIndex === 'lookup';
     this.isTable = keyIndex === 'table';
-    this.deadlineMs = parts.clock.monotonicMs() + timeoutMs;
-    this.#parts = parts;
+    this.deadlineMs = deps.clock.monotonicMs() + timeoutMs;
+    this.#deps = deps;
   }
 
   get name(): string {
@@ -108,7 +108,7 @@ export class KeyedPartition {
    * time.
    */
   async tables(): Promise<KeyTables> {
-    const { clock, timers } = this.#parts;
+    const { clock, timers } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (nowMs > this.deadlineMs) throw new ApiError(Errors.REQUEST_TIMED_OUT);
     for (;;) {
@@ -143,7 +143,7 @@ export class KeyedPartition {
     if (offsetOf(markers[0]!) <= at) return true;
     await this.committed(at);
     const [first] = (await readAppend(this.partition, at)).records;
-    const oldestMs = this.#parts.clock.wallMs() - this.partition.log.config.minCompactionLagMs;
+    const oldestMs = this.#deps.clock.wallMs() - this.partition.log.config.minCompactionLagMs;
     return first?.offset === at && first.timestampMs > oldestMs;
   }
 

@@ -1,4 +1,4 @@
-import type { Lanes } from '../../env/serial-lane.ts';
+import type { Semaphore } from '../../env/concurrency.ts';
 import {
   type Hash,
   offsetOf,
@@ -9,7 +9,7 @@ import type { KeyTables } from '../../log/derived/keys/key-tables.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { KeyRead, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
-import { idBytes, KeyedPartition, type KeyParts } from './keyed-partition.ts';
+import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { type RecordCache, sizeOf } from './record-cache.ts';
 import { readAppend, readRecords, versionsOf } from './stored-records.ts';
 
@@ -18,9 +18,9 @@ const TIMEOUT_MS = 30_000;
 /** Each copies its records to learn their size, and one write may wake thousands of them. */
 export const ANNOUNCING_READS = 32;
 
-export interface ReadParts extends KeyParts {
+export interface ReadDeps extends KeyDeps {
   readonly recordCache: RecordCache;
-  readonly announcingReads: Lanes;
+  readonly announcingReads: Semaphore;
 }
 
 export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
@@ -30,7 +30,7 @@ export type ReadResult = Omit<KeyRecords, 'correlationId' | 'error'>;
  *
  * @throws ApiError
  */
-export async function readKey(parts: ReadParts, read: KeyRead): Promise<ReadResult> {
+export async function readKey(deps: ReadDeps, read: KeyRead): Promise<ReadResult> {
   const { after = 0, before = 0, limit } = read;
   if (Math.min(after, before, limit) < 0) {
     throw new ApiError(
@@ -38,11 +38,11 @@ export async function readKey(parts: ReadParts, read: KeyRead): Promise<ReadResu
       `after ${after}, before ${before} and limit ${limit} must not be below 0`,
     );
   }
-  const keyed = new KeyedPartition(parts, read, [read.key], TIMEOUT_MS);
+  const keyed = new KeyedPartition(deps, read, [read.key], TIMEOUT_MS);
   if (!read.stale) await keyed.confirm();
   if (keyed.isLookup) return announced(await lookUp(keyed, read), read);
   for (;;) {
-    const result = await readOnce(keyed, await keyed.tables(), parts, read);
+    const result = await readOnce(keyed, await keyed.tables(), deps, read);
     if (result !== undefined) return announced(result, read);
   }
 }
@@ -84,7 +84,7 @@ async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult>
 async function readOnce(
   keyed: KeyedPartition,
   tables: KeyTables,
-  { recordCache, announcingReads }: ReadParts,
+  { recordCache, announcingReads }: ReadDeps,
   read: KeyRead,
 ): Promise<ReadResult | undefined> {
   const { partition, isTable } = keyed;

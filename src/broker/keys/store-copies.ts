@@ -18,7 +18,7 @@ import type {
 } from '../../rpc/generated/varve/v1/copy.ts';
 import type { BrokerServices } from '../broker-services.ts';
 import type { KeyedRecord } from '../erasures/erasures.ts';
-import { ITEM_OVERHEAD_BYTES } from '../produce.ts';
+import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
 import { KeyedPartition } from './keyed-partition.ts';
 import { findMisplacedKey } from './misplaced-keys.ts';
 

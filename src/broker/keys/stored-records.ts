@@ -9,7 +9,7 @@ import type { KeyRecord, KeyVersion } from '../../rpc/generated/varve/v1/key.ts'
 import { type CachedRecords, sizeOf } from './record-cache.ts';
 
 /** An answer ends with the record that reaches this size. */
-const ANSWER_BYTES = 1024 * 1024;
+const RESPONSE_BYTES = 1024 * 1024;
 /** Records that are at most this many offsets apart share a read of `JOINED_BYTES`. */
 const NEAR = 32;
 const JOINED_BYTES = 64 * 1024;
@@ -44,14 +44,14 @@ export async function readRecords(
   let span = 0;
   let missing: Offset | undefined;
   let count = 0;
-  for (let bytes = 0; count < offsets.length && bytes < ANSWER_BYTES; count++) {
+  for (let bytes = 0; count < offsets.length && bytes < RESPONSE_BYTES; count++) {
     const at = offsets[count]!;
     let record = find(at);
     if (record === undefined && !asked.has(at)) {
       // The first read tells how large batches are, and how many more records the answer is likely
       // to take.
       const fitting =
-        span === 0 || bytes === 0 ? 1 : Math.ceil(((ANSWER_BYTES - bytes) * count) / bytes);
+        span === 0 || bytes === 0 ? 1 : Math.ceil(((RESPONSE_BYTES - bytes) * count) / bytes);
       const next = offsets.slice(count, count + Math.min(fitting, READS_AT_A_TIME));
       const reads = readsFor(
         next.filter((each) => find(each) === undefined),

@@ -16,8 +16,8 @@ import type { QueuePartition as Description } from '../../rpc/generated/varve/v1
 import { Limiter, type Wanted } from './limiter.ts';
 import { type LeadEvents, PartitionLead } from './partition-lead.ts';
 import { PartitionRing } from './partition-ring.ts';
+import type { QueueDeps } from './queue-deps.ts';
 import type { QueuePartition } from './queue-partition.ts';
-import type { QueueParts } from './queue-parts.ts';
 import { type Backlog, CHECKS_PER_LOCK, type Worker, type WorkerHost } from './worker.ts';
 
 const JOBS_PER_TURN = 2_000;
@@ -34,7 +34,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   queue: QueueImage;
   /** Whether the gauges show an empty queue, and nothing has happened since. */
   isMeasured = false;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   readonly #leads = new Map<Partition, PartitionLead>();
   /** Those that are loaded, by name. */
   readonly #partitions = new Map<string, QueuePartition>();
@@ -53,9 +53,9 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #dueTimer: { readonly dueMs: number; readonly timer: Timer } | undefined;
   #checkTimer: Timer | undefined;
 
-  constructor(queue: QueueImage, parts: QueueParts) {
+  constructor(queue: QueueImage, deps: QueueDeps) {
     this.queue = queue;
-    this.#parts = { ...parts, logger: parts.logger.child({ queue: queue.name }) };
+    this.#deps = { ...deps, logger: deps.logger.child({ queue: queue.name }) };
   }
 
   /** @param led the partitions of the queue that this broker leads */
@@ -77,10 +77,10 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       if (!this.#leads.has(partition))
         this.#leads.set(
           partition,
-          new PartitionLead(partition, startOf(partition), this, this.#parts),
+          new PartitionLead(partition, startOf(partition), this, this.#deps),
         );
     }
-    const { image } = this.#parts.replicas;
+    const { image } = this.#deps.replicas;
     const counts = jobTopicsOf(queue).map(
       (name) => topicByName(image, name)?.partitions.length ?? 0,
     );
@@ -97,7 +97,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.follow(this.queue, new Set());
     this.#dueTimer?.timer.cancel();
     this.#checkTimer?.cancel();
-    this.#parts.meters.remove();
+    this.#deps.meters.remove();
   }
 
   get workers(): ReadonlySet<Worker> {
@@ -114,7 +114,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   has({ topic, partition }: TopicPartition): boolean {
-    const known = topicByName(this.#parts.replicas.image, topic);
+    const known = topicByName(this.#deps.replicas.image, topic);
     return jobTopicsOf(this.queue).includes(topic) && known?.partitions[partition] !== undefined;
   }
 
@@ -151,7 +151,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.isMeasured = true;
     const described = await this.describe();
     if (described.length < this.#leads.size || !described.every(isEmpty)) this.isMeasured = false;
-    const { meters, clock } = this.#parts;
+    const { meters, clock } = this.#deps;
     if (!this.#isEnded) meters.show(described, clock.wallMs(), controlsOf(this.queue).isPaused);
   }
 
@@ -184,7 +184,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     const hasWork = this.#workers.size > 0 || this.#limiter !== undefined || this.#isScanning;
     if (this.#isAwake || !hasWork) return;
     this.#isAwake = true;
-    this.#parts.timers.nextTurn(() => {
+    this.#deps.timers.nextTurn(() => {
       this.#isAwake = false;
       this.#dispatch();
     });
@@ -197,7 +197,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       this.#limiter = undefined;
       return;
     }
-    const stateTopic = topicByName(this.#parts.replicas.image, QUEUE_STATE_TOPIC);
+    const stateTopic = topicByName(this.#deps.replicas.image, QUEUE_STATE_TOPIC);
     this.#limiter ??= new Limiter(
       {
         queue: () => this.queue,
@@ -205,7 +205,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
         wanted: () => this.#wanted(),
         wake: () => this.wake(),
       },
-      this.#parts,
+      this.#deps,
     );
     if (this.#leads.size > 0 && (isChanged || stateTopic !== this.#stateTopic))
       this.#limiter.tellAgain();
@@ -237,11 +237,17 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   #dispatch(): void {
     if (this.#isEnded) return;
-    const nowMs = this.#parts.nowMs();
-    const count = this.#handOut(Math.min(JOBS_PER_TURN, this.#limiter?.room ?? Infinity), nowMs);
+    const nowMs = this.#deps.nowMs();
+    const count = this.#handOut(
+      Math.min(JOBS_PER_TURN, this.#limiter?.freeCapacity ?? Infinity),
+      nowMs,
+    );
     if (count === JOBS_PER_TURN) this.wake();
     this.#limiter?.began(count);
-    if (this.#limiter !== undefined && this.#workers.values().some(({ room }) => room > 0))
+    if (
+      this.#limiter !== undefined &&
+      this.#workers.values().some(({ freeCapacity }) => freeCapacity > 0)
+    )
       for (const ring of this.#openRings)
         for (const { reader } of ring.partitions) reader.passOver();
     const backlog = this.#backlog(nowMs);
@@ -268,7 +274,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       }
       return false;
     };
-    let round = [...this.#workers].filter(({ room }) => room > 0);
+    let round = [...this.#workers].filter(({ freeCapacity }) => freeCapacity > 0);
     while (round.length > 0 && count < limit) {
       const next: Worker[] = [];
       for (const worker of round) {
@@ -276,10 +282,10 @@ export class Dispatcher implements LeadEvents, WorkerHost {
         // A job that waits behind the others of its batch would waste its share of a limit.
         const batchSize = this.#limiter === undefined ? worker.batchSize : 1;
         const [before, end] = [count, Math.min(limit, count + batchSize)];
-        while (count < end && worker.room > 0 && giveOne(worker)) count++;
+        while (count < end && worker.freeCapacity > 0 && giveOne(worker)) count++;
         if (count === before) continue;
         served.add(worker);
-        if (worker.room > 0) next.push(worker);
+        if (worker.freeCapacity > 0) next.push(worker);
       }
       round = next;
     }
@@ -290,7 +296,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #backlog(nowMs: number): Backlog {
     // A worker of only one broker has no choice, so it need not hear of a backlog.
     const rings = this.#hasOtherLeaders ? this.#openRings : [];
-    const isAtLimit = this.#limiter?.room === 0;
+    const isAtLimit = this.#limiter?.freeCapacity === 0;
     const levelOf = (has: (partition: QueuePartition) => boolean): number =>
       1 + (rings.find(({ partitions }) => partitions.some(has))?.priority ?? -1);
     return {
@@ -298,13 +304,13 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       suspects: levelOf((partition) => partition.reader.suspectCount > 0),
       isAtLimit,
       // Under a limit, a worker's room does not mean that it gets the jobs.
-      isTaken: !isAtLimit && this.#workers.values().some(({ room }) => room > 0),
+      isTaken: !isAtLimit && this.#workers.values().some(({ freeCapacity }) => freeCapacity > 0),
     };
   }
 
   #wanted(): Wanted {
-    const nowMs = this.#parts.nowMs();
-    const takers = [...this.#workers].filter(({ room }) => room > 0);
+    const nowMs = this.#deps.nowMs();
+    const takers = [...this.#workers].filter(({ freeCapacity }) => freeCapacity > 0);
     let [jobs, priority] = [0, 0];
     for (const ring of takers.length === 0 ? [] : this.#openRings) {
       const before = jobs;
@@ -315,16 +321,16 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       }
       if (before === 0 && jobs > 0) priority = ring.priority;
     }
-    const room = takers.reduce((sum, worker) => sum + worker.room, 0);
-    return { count: Math.min(jobs, room), jobs, priority };
+    const freeCapacity = takers.reduce((sum, worker) => sum + worker.freeCapacity, 0);
+    return { count: Math.min(jobs, freeCapacity), jobs, priority };
   }
 
   #readAhead(nowMs: number): void {
     // Records that no waiting worker reads must not take the place of those that one waits for.
     const workers = [...this.#workers];
-    const waiting = workers.filter(({ room }) => room > 0);
+    const waiting = workers.filter(({ freeCapacity }) => freeCapacity > 0);
     const readers = waiting.length > 0 ? waiting : workers;
-    const monotonicMs = this.#parts.clock.monotonicMs();
+    const monotonicMs = this.#deps.clock.monotonicMs();
     let dueMs = Number.POSITIVE_INFINITY;
     for (const ring of this.#openRings)
       dueMs = Math.min(dueMs, ring.readAhead(readers, nowMs, monotonicMs));
@@ -341,7 +347,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #wakeAt(dueMs: number, nowMs: number): void {
     if (dueMs >= (this.#dueTimer?.dueMs ?? Number.POSITIVE_INFINITY)) return;
     this.#dueTimer?.timer.cancel();
-    const timer = this.#parts.timers.after(Math.min(dueMs - nowMs, LONGEST_SLEEP_MS), () => {
+    const timer = this.#deps.timers.after(Math.min(dueMs - nowMs, LONGEST_SLEEP_MS), () => {
       this.#dueTimer = undefined;
       this.wake();
     });
@@ -350,7 +356,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   #checkLater(): void {
     const { lockMs } = this.queue;
-    const { clock, timers } = this.#parts;
+    const { clock, timers } = this.#deps;
     const intervalMs = lockMs / CHECKS_PER_LOCK;
     // While no job runs, a check may come a little early. So idle queues share their wake-ups.
     const isIdle = this.#partitions.values().every(({ running }) => running === 0);

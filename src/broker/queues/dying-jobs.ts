@@ -10,7 +10,7 @@ import type { Partition } from '../../replication/partition.ts';
 import type { ErasureGate } from './erasure-gate.ts';
 import type { ReaderEvents } from './job-reader.ts';
 import type { JobRecords, Offer } from './job-records.ts';
-import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 
 const DEAD_LETTERS_AT_A_TIME = 1_000;
@@ -27,17 +27,17 @@ export class DyingJobs {
   readonly #partition: Partition;
   readonly #source: Source;
   readonly #owner: PartitionOwner;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   readonly #retrier: QueueRetrier;
   readonly #dying: Job[] = [];
   #isCopying = false;
 
-  constructor(partition: Partition, source: Source, owner: PartitionOwner, parts: QueueParts) {
+  constructor(partition: Partition, source: Source, owner: PartitionOwner, deps: QueueDeps) {
     this.#partition = partition;
     this.#source = source;
     this.#owner = owner;
-    this.#parts = parts;
-    this.#retrier = new QueueRetrier('its dead letters cannot be stored', parts, owner.signal);
+    this.#deps = deps;
+    this.#retrier = new QueueRetrier('its dead letters cannot be stored', deps, owner.signal);
   }
 
   get obstacle(): string {
@@ -89,7 +89,7 @@ export class DyingJobs {
 
   #originAt(offset: number): Origin {
     const { topicId: ownId, topicPartition, log } = this.#partition;
-    const topicId = originIdOf(this.#parts.replicas.image, ownId, topicPartition.partition, offset);
+    const topicId = originIdOf(this.#deps.replicas.image, ownId, topicPartition.partition, offset);
     const leaderEpoch = log.leaderEpochs.epochAt(offset as Offset);
     const hasEpoch = topicId === ownId && leaderEpoch >= 0;
     return { ...topicPartition, topicId, offset, leaderEpoch: hasEpoch ? leaderEpoch : undefined };
@@ -98,13 +98,13 @@ export class DyingJobs {
   async #appendDeadLetters(offers: readonly Offer[]): Promise<void> {
     const { name, deadLetters } = this.#owner.queue;
     const builder = new BatchBuilder({ compression: Compression.none });
-    const nowMs = this.#parts.clock.wallMs();
+    const nowMs = this.#deps.clock.wallMs();
     const { partition } = this.#partition.topicPartition;
     for (const offer of offers) {
       const { job, origin = this.#originAt(job.offset) } = offer;
       builder.append(deadLetterOf(name, offer, job, origin, nowMs));
     }
-    await this.#parts.appendDeadLetters(deadLetters, partition, builder.build());
-    this.#parts.meters.outcomes.dead.add(offers.length);
+    await this.#deps.appendDeadLetters(deadLetters, partition, builder.build());
+    this.#deps.meters.outcomes.dead.add(offers.length);
   }
 }

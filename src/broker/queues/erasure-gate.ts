@@ -6,7 +6,7 @@ import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Copy, KeyedRecord } from '../erasures/erasures.ts';
 import type { Offer } from './job-records.ts';
-import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import { originAt, type RecordWalk } from './record-walk.ts';
 
@@ -42,7 +42,7 @@ export class ErasureGate {
   readonly #partition: Partition;
   readonly #jobs: PartitionJobs;
   readonly #owner: PartitionOwner;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   readonly #retrier: QueueRetrier;
   readonly #running: Set<Job>;
   /** With the hashes of their keys. */
@@ -55,15 +55,15 @@ export class ErasureGate {
   #forgotten = 0;
   #isFreeing = false;
 
-  constructor(partition: Partition, jobs: PartitionJobs, owner: PartitionOwner, parts: QueueParts) {
+  constructor(partition: Partition, jobs: PartitionJobs, owner: PartitionOwner, deps: QueueDeps) {
     this.#partition = partition;
     this.#jobs = jobs;
     this.#running = new Set(jobs.locked.filter((job) => job.erasableKeyHash !== undefined));
     this.#owner = owner;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#retrier = new QueueRetrier(
       'its erase markers wait for the redriven jobs',
-      parts,
+      deps,
       owner.signal,
     );
   }
@@ -100,7 +100,7 @@ export class ErasureGate {
 
   /** Records that were read ahead must not outlive their erasure from the files. */
   hasExpired({ beganMs }: ErasureCheck): boolean {
-    return this.applies && Math.abs(this.#parts.clock.wallMs() - beganMs) > CHECK_VALID_MS;
+    return this.applies && Math.abs(this.#deps.clock.wallMs() - beganMs) > CHECK_VALID_MS;
   }
 
   /** Whether a worker may get the job now. If not, the job comes back with a later read. */
@@ -146,7 +146,7 @@ export class ErasureGate {
   }
 
   async #check(candidates: readonly Candidate[]): Promise<ErasureCheck> {
-    const { erasures, clock } = this.#parts;
+    const { erasures, clock } = this.#deps;
     const beganMs = clock.wallMs();
     const recalls = this.#recalls;
     if (candidates.length === 0) return { ...UNCHECKED, recalls, beganMs };
@@ -172,14 +172,14 @@ export class ErasureGate {
         await this.#retrier.failed(error);
       }
       if (this.#heldMarkers.size > 0)
-        await delay(POLL_MS, this.#parts.timers, signal).catch(() => {});
+        await delay(POLL_MS, this.#deps.timers, signal).catch(() => {});
     }
     this.#isFreeing = false;
   }
 
   async #free(markers: readonly (readonly [Job, number])[]): Promise<void> {
     const keyHashes = markers.map(([, keyHash]) => keyHash);
-    const elsewhere = await this.#parts.recallCopies(this.#owner.queue, keyHashes);
+    const elsewhere = await this.#deps.recallCopies(this.#owner.queue, keyHashes);
     const running = new Set([...elsewhere, ...this.recall(keyHashes)]);
     for (const [job, keyHash] of markers) {
       if (running.has(keyHash)) continue;

@@ -1,6 +1,6 @@
 import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import { isUnblocked } from '../../queue/waiting-jobs.ts';
-import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 
 /** A reader keeps jobs of each kind at hand. */
@@ -36,13 +36,13 @@ export class EvictedJobs {
   readonly #owner: PartitionOwner;
   readonly #retrier: QueueRetrier;
   #beingRead = 0;
-  #turns = 0;
+  #nextIndex = 0;
   #isBusy = false;
 
-  constructor(reader: Reader, owner: PartitionOwner, parts: QueueParts) {
+  constructor(reader: Reader, owner: PartitionOwner, deps: QueueDeps) {
     this.#reader = reader;
     this.#owner = owner;
-    this.#retrier = new QueueRetrier('old jobs cannot be read', parts, owner.signal);
+    this.#retrier = new QueueRetrier('old jobs cannot be read', deps, owner.signal);
   }
 
   get obstacle(): string {
@@ -83,9 +83,9 @@ export class EvictedJobs {
     // The job that has failed may have been dropped.
     if (!this.isWaiting) this.#retrier.succeeded();
     const ready = kinds.filter((kind) => this.#due[kind].length > 0);
-    const kind = ready[this.#turns % ready.length];
+    const kind = ready[this.#nextIndex % ready.length];
     if (kind === undefined) return;
-    this.#turns++;
+    this.#nextIndex++;
     // Alone after a failure, so that the jobs of other objects get past those of a lost one.
     const limit = this.obstacle === '' ? AT_A_TIME[kind] : 1;
     this.#owner.run(this.#read(this.#due[kind].splice(0, limit)));

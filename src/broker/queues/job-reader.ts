@@ -10,7 +10,7 @@ import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type ErasureCheck, type ErasureGate, UNCHECKED } from './erasure-gate.ts';
 import { AT_A_TIME, EvictedJobs, KINDS, type Kind, kindOf } from './evicted-jobs.ts';
 import { JobRecords, type Offer } from './job-records.ts';
-import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import type { RecordWalk } from './record-walk.ts';
 import type { SavedJobs } from './saved-jobs.ts';
@@ -64,7 +64,7 @@ export class JobReader {
   readonly #atHand: Record<Kind, CheckedOffer[]> = { suspects: [], retries: [], unblocked: [] };
   #filter: QueueFilter | undefined;
   #matcher: Matcher | undefined;
-  #isTurnOfNew = false;
+  #prefersNew = false;
   #passed = 0;
   #isReading = false;
   /** How many waiting jobs that read is for, without suspects. */
@@ -76,7 +76,7 @@ export class JobReader {
     gate: ErasureGate,
     owner: PartitionOwner,
     events: ReaderEvents,
-    parts: QueueParts,
+    deps: QueueDeps,
   ) {
     this.#partition = partition;
     this.#jobs = jobs;
@@ -85,11 +85,11 @@ export class JobReader {
     this.#records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
     this.#events = events;
-    this.#retrier = new QueueRetrier('its records cannot be read', parts, owner.signal);
+    this.#retrier = new QueueRetrier('its records cannot be read', deps, owner.signal);
     this.#evicted = new EvictedJobs(
       { load: (evicted) => this.#load(evicted), endsDropped: (job) => this.#endsDropped(job) },
       owner,
-      parts,
+      deps,
     );
   }
 
@@ -169,11 +169,11 @@ export class JobReader {
 
   take(maySuspect: boolean): Offer | undefined {
     // Jobs that are postponed again and again must not starve the new ones.
-    this.#isTurnOfNew = !this.#isTurnOfNew;
+    this.#prefersNew = !this.#prefersNew;
     const isRetryNext = (this.#atHand.retries.at(-1)?.offer.job.dueMs ?? 0) > 0;
     return (
       (maySuspect ? this.#takeFrom(this.#atHand.suspects) : undefined) ??
-      (this.#isTurnOfNew && isRetryNext ? this.#takeNew() : undefined) ??
+      (this.#prefersNew && isRetryNext ? this.#takeNew() : undefined) ??
       this.#takeFrom(this.#atHand.retries) ??
       this.#takeNew()
     );

@@ -3,7 +3,7 @@ import { Errors } from '../../model/errors.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import type { FindQueueStartsRequest } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
-import { isStorageFailure, listOffset } from '../offsets.ts';
+import { isStorageFailure, listOffset } from '../offsets/offsets.ts';
 
 /**
  * Where the records from a time on begin, in the partitions of a topic that this broker leads; at

@@ -1,7 +1,7 @@
 import type { Timer } from '../../env/ports.ts';
 import { controlsOf, type QueueImage } from '../../metadata/queues.ts';
 import { ALLOWANCE_MS, type QueueLimits } from '../../queue/allowances.ts';
-import type { QueueParts } from './queue-parts.ts';
+import type { QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 
 /** How many `jobs` wait, the `count` of them that workers would take now, and their top priority. */
@@ -23,7 +23,7 @@ export interface Limited {
 /** Holds one broker to its share of the rate and the concurrency of a queue. */
 export class Limiter {
   readonly #limited: Limited;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   readonly #ending = new AbortController();
   readonly #retrier: QueueRetrier;
   readonly #incarnation: number;
@@ -43,11 +43,11 @@ export class Limiter {
   #pause: Timer | undefined;
   #isAsking = false;
 
-  constructor(limited: Limited, parts: QueueParts) {
+  constructor(limited: Limited, deps: QueueDeps) {
     this.#limited = limited;
-    this.#parts = parts;
-    this.#incarnation = parts.random.uint32();
-    this.#retrier = new QueueRetrier('its limits cannot be checked', parts, this.#ending.signal);
+    this.#deps = deps;
+    this.#incarnation = deps.random.uint32();
+    this.#retrier = new QueueRetrier('its limits cannot be checked', deps, this.#ending.signal);
   }
 
   get obstacle(): string {
@@ -55,9 +55,9 @@ export class Limiter {
   }
 
   /** How many jobs may begin now. */
-  get room(): number {
+  get freeCapacity(): number {
     const { rateJobs, concurrency } = this.#limits;
-    if (this.#parts.clock.monotonicMs() > this.#expiresMs) return 0;
+    if (this.#deps.clock.monotonicMs() > this.#expiresMs) return 0;
     const free = concurrency > 0 ? this.#slots - this.#running : Number.POSITIVE_INFINITY;
     return Math.max(0, rateJobs > 0 ? Math.min(this.#tokens, free) : free);
   }
@@ -96,11 +96,12 @@ export class Limiter {
     const wanted = this.#limited.wanted();
     const { count } = wanted;
     const hasFreed = this.#held < (this.#toldSlots ?? Number.POSITIVE_INFINITY);
-    const isHungry = count > 0 && this.room === 0 && (this.#wasServed || this.#toldWanted === 0);
+    const isHungry =
+      count > 0 && this.freeCapacity === 0 && (this.#wasServed || this.#toldWanted === 0);
     const isInUse =
       count > 0 || this.#tokens + this.#refunds + this.#slots > 0 || this.#toldWanted > 0;
     if (hasFreed || isHungry || (isInUse && this.#pause === undefined))
-      this.#parts.background('ask for the limits of a queue', this.#ask(wanted));
+      this.#deps.background('ask for the limits of a queue', this.#ask(wanted));
   }
 
   end(): void {
@@ -121,7 +122,7 @@ export class Limiter {
   }
 
   async #ask({ count, jobs, priority }: Wanted): Promise<void> {
-    const { clock, timers, nodeId } = this.#parts;
+    const { clock, timers, nodeId } = this.#deps;
     const { queueId, name } = this.#limited.queue();
     const [begun, hasHandedOver] = [this.#begun, this.#hasHandedOver];
     // Workers have room for few quick jobs at a time, and a call for each few would slow them down.
@@ -146,7 +147,7 @@ export class Limiter {
     [this.#tokens, this.#begun, this.#toldWanted] = [0, 0, wanted];
     [this.#refunds, this.#hasHandedOver] = [0, false];
     try {
-      const coordinator = await this.#parts.coordinatorOf(queueId);
+      const coordinator = await this.#deps.coordinatorOf(queueId);
       const { tokens, slots, waitMs } = await coordinator.allowJobs({ queueId, name, ...demand });
       if (this.#ending.signal.aborted) return;
       this.#retrier.succeeded();

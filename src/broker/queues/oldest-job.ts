@@ -2,7 +2,7 @@ import { ApiError } from '../../model/errors.ts';
 import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { JobRecords } from './job-records.ts';
-import type { QueueParts } from './queue-parts.ts';
+import type { QueueDeps } from './queue-deps.ts';
 
 /** The age of the oldest unfinished job of a partition, and whether it holds retention up. */
 export class OldestJob {
@@ -10,15 +10,15 @@ export class OldestJob {
   readonly #partition: Partition;
   readonly #jobs: PartitionJobs;
   readonly #records: JobRecords;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   #oldest: { readonly offset: number; readonly timestampMs: number } | undefined;
 
-  constructor(queue: string, partition: Partition, jobs: PartitionJobs, parts: QueueParts) {
+  constructor(queue: string, partition: Partition, jobs: PartitionJobs, deps: QueueDeps) {
     this.#queue = queue;
     this.#partition = partition;
     this.#jobs = jobs;
     this.#records = new JobRecords(queue, partition);
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Undefined if there is none, or it cannot be read. */
@@ -43,12 +43,12 @@ export class OldestJob {
   exceedsRetention(oldestMs: number): boolean {
     const { config, logStartOffset, logEndOffset } = this.#partition.log;
     const { cleanupPolicy, retentionMs, retentionBytes } = config;
-    const isHeld = this.#parts.holdsRetention(this.#queue, this.#partition.topicPartition.topic);
+    const isHeld = this.#deps.holdsRetention(this.#queue, this.#partition.topicPartition.topic);
     if (!isHeld || !cleanupPolicy.includes('delete')) return false;
     // An estimate, which is good once retention has come close to the oldest job.
     const share = (logEndOffset - this.#jobs.startOffset) / (logEndOffset - logStartOffset);
     return (
-      (retentionMs >= 0 && this.#parts.clock.wallMs() - oldestMs > retentionMs) ||
+      (retentionMs >= 0 && this.#deps.clock.wallMs() - oldestMs > retentionMs) ||
       (retentionBytes >= 0 && share * this.#partition.totalBytes > retentionBytes)
     );
   }

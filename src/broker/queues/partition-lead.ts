@@ -4,8 +4,8 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { Partition, Subscription } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueuePartition } from './queue-partition.ts';
-import type { PartitionOwner, QueueParts } from './queue-parts.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import { SavedJobs } from './saved-jobs.ts';
 
@@ -29,7 +29,7 @@ export class PartitionLead {
   readonly start: QueueStart | undefined;
   readonly #partition: Partition;
   readonly #events: LeadEvents;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   readonly #ending = new AbortController();
   readonly #retrier: QueueRetrier;
   readonly #subscription: Subscription;
@@ -39,13 +39,13 @@ export class PartitionLead {
     partition: Partition,
     start: QueueStart | undefined,
     events: LeadEvents,
-    parts: QueueParts,
+    deps: QueueDeps,
   ) {
     this.start = start;
     this.#partition = partition;
     this.#events = events;
-    this.#parts = parts;
-    this.#retrier = new QueueRetrier('its state cannot be loaded', parts, this.#ending.signal);
+    this.#deps = deps;
+    this.#retrier = new QueueRetrier('its state cannot be loaded', deps, this.#ending.signal);
     this.#subscription = {
       // A queue needs no tombstones, so it holds up no compaction.
       nextOffset: Number.POSITIVE_INFINITY as Offset,
@@ -54,7 +54,7 @@ export class PartitionLead {
       ended: () => this.end(),
     };
     partition.subscribe(this.#subscription);
-    parts.background('lead a partition of a queue', this.#lead());
+    deps.background('lead a partition of a queue', this.#lead());
   }
 
   get isEnded(): boolean {
@@ -93,7 +93,7 @@ export class PartitionLead {
           this.#events.queue.queueId,
           this.#partition,
           this.start,
-          this.#parts,
+          this.#deps,
         );
         if (this.isEnded) return;
         this.#retrier.succeeded();
@@ -129,7 +129,7 @@ export class PartitionLead {
           close();
         }),
     };
-    const partition = new QueuePartition(this.#partition, saved, owner, this.#parts);
+    const partition = new QueuePartition(this.#partition, saved, owner, this.#deps);
     this.#open = { partition, close };
     events.opened(partition);
     return promise;
@@ -141,7 +141,7 @@ export class PartitionLead {
     const error = new Error(`a partition of queue ${this.#events.queue.name} has failed`, {
       cause,
     });
-    this.#parts.background('serve a partition of a queue', Promise.reject(error));
+    this.#deps.background('serve a partition of a queue', Promise.reject(error));
     return new ApiError(Errors.UNKNOWN_SERVER_ERROR);
   }
 }

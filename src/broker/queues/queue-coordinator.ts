@@ -1,6 +1,6 @@
 import type { CoordinatorRuntime } from '../../coordinator/coordinator-runtime.ts';
 import type { KeyedBytes } from '../../coordinator/partition-log.ts';
-import { ShardHost, type ShardHostParts } from '../../coordinator/shard-host.ts';
+import { ShardHost, type ShardHostDeps } from '../../coordinator/shard-host.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
@@ -37,7 +37,7 @@ const SEGMENT_BYTES = 16 * 1024 * 1024;
 const SWEEP_MS = 60_000;
 const SWEEP_RECORDS = 10_000;
 
-export interface QueueCoordinatorParts extends Omit<ShardHostParts, 'topic'> {
+export interface QueueCoordinatorDeps extends Omit<ShardHostDeps, 'topic'> {
   readonly groupConfig: GroupConfig;
   image(): MetadataImage;
 }
@@ -49,8 +49,8 @@ export interface QueueCoordinatorParts extends Omit<ShardHostParts, 'topic'> {
 export class QueueCoordinator {
   readonly #host: ShardHost<QueueStates, StateRecord, QueueShard>;
 
-  constructor(parts: QueueCoordinatorParts) {
-    const { offsetsPartitions, offsetsReplicationFactor, commitTimeoutMs } = parts.groupConfig;
+  constructor(deps: QueueCoordinatorDeps) {
+    const { offsetsPartitions, offsetsReplicationFactor, commitTimeoutMs } = deps.groupConfig;
     const topic = {
       name: QUEUE_STATE_TOPIC,
       keeps: 'the states of queues',
@@ -63,9 +63,9 @@ export class QueueCoordinator {
         topic,
         shard: stateShard,
         commitTimeoutMs,
-        open: (runtime, timers) => new QueueShard(runtime, timers, parts.clock, parts.image),
+        open: (runtime, timers) => new QueueShard(runtime, timers, deps.clock, deps.image),
       },
-      { ...parts, topic: () => topicByName(parts.image(), QUEUE_STATE_TOPIC) },
+      { ...deps, topic: () => topicByName(deps.image(), QUEUE_STATE_TOPIC) },
     );
   }
 

@@ -11,13 +11,13 @@ import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
-import { countHeldBack, countRecords } from '../count-records.ts';
+import { countHeldBack, countRecords } from '../offsets/count-records.ts';
 import { DyingJobs } from './dying-jobs.ts';
 import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
 import { JobRecords, type Offer } from './job-records.ts';
 import { OldestJob } from './oldest-job.ts';
-import type { PartitionOwner, QueueParts } from './queue-parts.ts';
+import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import { ReservedJobs } from './reserved-jobs.ts';
 import type { SavedJobs } from './saved-jobs.ts';
@@ -41,7 +41,7 @@ export class QueuePartition {
   readonly #partition: Partition;
   readonly #saved: SavedJobs;
   readonly #owner: PartitionOwner;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   readonly #retrier: QueueRetrier;
   readonly #dying: DyingJobs;
   readonly #oldest: OldestJob;
@@ -59,29 +59,29 @@ export class QueuePartition {
   /** For each change that is not stored yet, whom to tell when it is. */
   readonly #unsaved: ((() => void) | undefined)[] = [];
 
-  constructor(partition: Partition, saved: SavedJobs, owner: PartitionOwner, parts: QueueParts) {
+  constructor(partition: Partition, saved: SavedJobs, owner: PartitionOwner, deps: QueueDeps) {
     this.#partition = partition;
     this.#saved = saved;
     this.jobs = saved.jobs;
     this.records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
-    this.#parts = parts;
-    this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, parts.clock);
-    this.#retrier = new QueueRetrier('its state cannot be saved', parts, owner.signal);
-    this.#oldest = new OldestJob(owner.queue.name, partition, saved.jobs, parts);
+    this.#deps = deps;
+    this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, deps.clock);
+    this.#retrier = new QueueRetrier('its state cannot be saved', deps, owner.signal);
+    this.#oldest = new OldestJob(owner.queue.name, partition, saved.jobs, deps);
     const events = {
       changed: () => this.#changed(),
       deleted: this.#deleted.bind(this),
       erased: this.#erase.bind(this),
       dropped: this.drop.bind(this),
     };
-    this.gate = new ErasureGate(partition, saved.jobs, owner, parts);
-    this.reader = new JobReader(partition, saved, this.gate, owner, events, parts);
+    this.gate = new ErasureGate(partition, saved.jobs, owner, deps);
+    this.reader = new JobReader(partition, saved, this.gate, owner, events, deps);
     const { jobs, records, gate } = this;
     const source = { ...events, jobs, records, gate };
-    this.#dying = new DyingJobs(partition, source, owner, parts);
-    this.#lastLockId = (parts.random.uint32() >>> 16) * 2 ** 32 + parts.random.uint32();
-    this.#reserved = new ReservedJobs(parts.timers, owner.signal);
+    this.#dying = new DyingJobs(partition, source, owner, deps);
+    this.#lastLockId = (deps.random.uint32() >>> 16) * 2 ** 32 + deps.random.uint32();
+    this.#reserved = new ReservedJobs(deps.timers, owner.signal);
     for (const job of this.jobs.locked) this.#count(job, 1);
     this.reserve(this.jobs.locked.splice(0), (job) => this.#unhold(job));
     owner.signal.addEventListener('abort', () => this.#lockTimer?.cancel());
@@ -205,7 +205,7 @@ export class QueuePartition {
   /** @param onSaved is called when the outcome is stored */
   acknowledge(job: Job, { type, error, delayMs }: Acknowledgement, onSaved: () => void): void {
     const { attempts, firstBackoffMs: firstMs, maxBackoffMs: maxMs } = this.#owner.queue;
-    const { clock, random, meters } = this.#parts;
+    const { clock, random, meters } = this.#deps;
     this.#count(job, -1);
     if (type === AcknowledgeType.accept) {
       this.jobs.finish(job);
@@ -234,7 +234,7 @@ export class QueuePartition {
   lose(job: Job, error: string, together: number, onSaved?: () => void): void {
     this.#count(job, -1);
     this.jobs.lose(job, storableError(error), this.#owner.queue.attempts, together);
-    this.#parts.meters.outcomes.failed.add(1);
+    this.#deps.meters.outcomes.failed.add(1);
     this.#changed(onSaved);
   }
 
@@ -242,7 +242,7 @@ export class QueuePartition {
   drop(job: Job): void {
     this.gate.returned(job);
     this.jobs.finish(job);
-    this.#parts.meters.outcomes.dropped.add(1);
+    this.#deps.meters.outcomes.dropped.add(1);
     this.#changed();
   }
 
@@ -256,7 +256,7 @@ export class QueuePartition {
 
   /** An error may quote an event, and a job may wait for longer than an erasure may take. */
   get #stored(): Stored {
-    if (!hasJobDetails(this.#parts.replicas.image)) return 'no details';
+    if (!hasJobDetails(this.#deps.replicas.image)) return 'no details';
     return this.gate.applies ? 'details' : 'details and errors';
   }
 
@@ -282,7 +282,7 @@ export class QueuePartition {
   }
 
   #nowMs(): number {
-    const nowMs = this.#parts.nowMs();
+    const nowMs = this.#deps.nowMs();
     this.#watchClock(nowMs);
     return nowMs;
   }
@@ -308,7 +308,7 @@ export class QueuePartition {
       this.jobs.finish(job);
       this.#changed();
     }
-    this.#parts.meters.outcomes.erased.add(jobs.length + others);
+    this.#deps.meters.outcomes.erased.add(jobs.length + others);
   }
 
   /** @param others the number of deleted records that were no jobs yet */
@@ -326,7 +326,7 @@ export class QueuePartition {
       this.#changed();
     }
     if (count === 0) return;
-    const { meters, logger } = this.#parts;
+    const { meters, logger } = this.#deps;
     meters.outcomes.deleted.add(count);
     if (!this.#mayWarn()) return;
     logger.warn(
@@ -342,7 +342,7 @@ export class QueuePartition {
 
   #saveSoon(): void {
     if (this.#isEnded) return;
-    this.#lockTimer ??= this.#parts.timers.after(LOCK_DELAY_MS, () => this.#changed());
+    this.#lockTimer ??= this.#deps.timers.after(LOCK_DELAY_MS, () => this.#changed());
   }
 
   /** One save is under way at a time, and the next one takes all changes that came meanwhile. */

@@ -1,24 +1,24 @@
 import { ApiError } from '../../model/errors.ts';
 import { FAILURES_UNTIL_WARNING, Retrier } from '../retrier.ts';
-import type { QueueParts } from './queue-parts.ts';
+import type { QueueDeps } from './queue-deps.ts';
 
-type RetrierParts = Pick<QueueParts, 'timers' | 'random' | 'logger'>;
+type RetrierDeps = Pick<QueueDeps, 'timers' | 'random' | 'logger'>;
 
 /** Paces work that a queue repeats for ever, and remembers why it fails. */
 export class QueueRetrier {
   /** Empty if the last attempt has succeeded. */
   obstacle = '';
   readonly #what: string;
-  readonly #parts: RetrierParts;
+  readonly #deps: RetrierDeps;
   readonly #signal: AbortSignal;
   readonly #retrier: Retrier;
 
   /** @param what begins the text of the obstacle */
-  constructor(what: string, parts: RetrierParts, signal: AbortSignal) {
+  constructor(what: string, deps: RetrierDeps, signal: AbortSignal) {
     this.#what = what;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#signal = signal;
-    this.#retrier = new Retrier(parts);
+    this.#retrier = new Retrier(deps);
   }
 
   succeeded(): void {
@@ -31,7 +31,7 @@ export class QueueRetrier {
     if (!(error instanceof ApiError)) throw error;
     this.obstacle = `${this.#what}: ${error.message}`;
     if (this.#retrier.failures === FAILURES_UNTIL_WARNING)
-      this.#parts.logger.warn({ obstacle: this.obstacle }, 'a partition of a queue is held up');
+      this.#deps.logger.warn({ obstacle: this.obstacle }, 'a partition of a queue is held up');
     await this.#retrier.pause(this.#signal).catch(() => {});
   }
 }

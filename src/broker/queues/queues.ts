@@ -25,24 +25,24 @@ import type { QueuePartition as Description } from '../../rpc/generated/varve/v1
 import type { JobPartition } from '../../rpc/generated/varve/v1/job.ts';
 import { SteadyClock } from '../../schedule/steady-clock.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
-import type { Answers, Dependant } from '../dependants/dependant.ts';
+import type { Dependant, Responses } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
-import type { PeerChannels } from '../peer-channels.ts';
-import { Peers, queuePeerMethods } from '../peer-services.ts';
-import type { Produce } from '../produce.ts';
+import type { PeerChannels } from '../peers/peer-channels.ts';
+import { Peers, queuePeerMethods } from '../peers/peer-services.ts';
+import type { Produce } from '../produce/produce.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { findLedStarts } from './led-starts.ts';
 import { QueueCoordinator } from './queue-coordinator.ts';
+import type { QueueDeps } from './queue-deps.ts';
 import { declareQueueMeters, type QueueMeters } from './queue-meters.ts';
 import type { QueuePartition } from './queue-partition.ts';
-import type { QueueParts } from './queue-parts.ts';
 import type { Worker, WorkerHost, WorkerIdentity } from './worker.ts';
 import { WorkerSession, type WorkerSink } from './worker-session.ts';
 
 const BETWEEN_MEASUREMENTS_MS = 5_000;
 
-export interface QueuesParts
-  extends Pick<QueueParts, 'clock' | 'timers' | 'random' | 'logger' | 'background' | 'erasures'> {
+export interface QueuesDeps
+  extends Pick<QueueDeps, 'clock' | 'timers' | 'random' | 'logger' | 'background' | 'erasures'> {
   readonly nodeId: NodeId;
   readonly metrics: Metrics;
   readonly groupConfig: GroupConfig;
@@ -57,7 +57,7 @@ export interface QueuesParts
  * states of some queues.
  */
 export class Queues implements Dependant {
-  readonly answers: Answers = {
+  readonly responses: Responses = {
     created: 'A queue reads topics by name, and its state names topic ids. So it begins anew.',
     // `follow` ends its leads, and their stored state stays. So no marker will recall redriven
     // jobs.
@@ -78,8 +78,8 @@ export class Queues implements Dependant {
   readonly coordinator: QueueCoordinator;
   /** What this broker does for the partitions of queues, its own and those of others. */
   readonly service: QueueStateService;
-  readonly #parts: QueuesParts;
-  readonly #queueParts: Omit<QueueParts, 'meters'>;
+  readonly #deps: QueuesDeps;
+  readonly #queueDeps: Omit<QueueDeps, 'meters'>;
   readonly #metersOf: (queue: string) => QueueMeters;
   readonly #peers: Peers<QueueStateService>;
   readonly #dispatchers = new Map<string, Dispatcher>();
@@ -90,12 +90,12 @@ export class Queues implements Dependant {
   #isMeasuring = false;
   readonly #stopping = new AbortController();
 
-  constructor(parts: QueuesParts) {
-    const { replicas, controller, metrics } = parts;
-    this.#parts = parts;
-    this.#steady = new SteadyClock(parts.clock.wallMs(), parts.clock.monotonicMs());
+  constructor(deps: QueuesDeps) {
+    const { replicas, controller, metrics } = deps;
+    this.#deps = deps;
+    this.#steady = new SteadyClock(deps.clock.wallMs(), deps.clock.monotonicMs());
     this.coordinator = new QueueCoordinator({
-      ...parts,
+      ...deps,
       image: () => replicas.image,
       partition: (index) => replicas.partition(QUEUE_STATE_TOPIC, index),
       createTopic: async (topic) =>
@@ -113,10 +113,10 @@ export class Queues implements Dependant {
       recallJobs: (request) => this.#recallHere(request),
       findQueueStarts: async (request) => ({ starts: await findLedStarts(replicas, request) }),
     };
-    this.#peers = new Peers(queuePeerMethods, this.service, parts);
+    this.#peers = new Peers(queuePeerMethods, this.service, deps);
     this.#metersOf = declareQueueMeters(metrics);
-    this.#queueParts = {
-      ...parts,
+    this.#queueDeps = {
+      ...deps,
       coordinatorOf: async (queueId) => this.#peers.at(await this.coordinator.find(queueId)),
       nowMs: () => this.nowMs(),
       holdsRetention: (queue, topic) =>
@@ -128,7 +128,7 @@ export class Queues implements Dependant {
 
   follow(): void {
     if (this.#stopping.signal.aborted) return;
-    const { image } = this.#parts.replicas;
+    const { image } = this.#deps.replicas;
     this.coordinator.follow();
     for (const [name, dispatcher] of this.#dispatchers) {
       if (image.queues.get(name)?.queueId === dispatcher.queue.queueId) continue;
@@ -140,11 +140,11 @@ export class Queues implements Dependant {
       const { name } = queue;
       const dispatcher =
         this.#dispatchers.get(name) ??
-        new Dispatcher(queue, { ...this.#queueParts, meters: this.#metersOf(name) });
+        new Dispatcher(queue, { ...this.#queueDeps, meters: this.#metersOf(name) });
       this.#dispatchers.set(name, dispatcher);
       const ended = newlyEnded(dispatcher.queue, queue);
       if (ended.length > 0)
-        this.#parts.logger.warn(
+        this.#deps.logger.warn(
           { queue: name, topics: ended },
           'nobody may work on these jobs any more, so retention no longer waits for them',
         );
@@ -157,7 +157,7 @@ export class Queues implements Dependant {
       }
     }
     if (!this.#isMeasuring && this.#dispatchers.size > 0)
-      this.#parts.background('measure the queues', this.#measure());
+      this.#deps.background('measure the queues', this.#measure());
   }
 
   stop(): void {
@@ -188,11 +188,11 @@ export class Queues implements Dependant {
   ): Made {
     const dispatcher = this.#dispatcherOf(name);
     const identity = {
-      workerId: `broker-${this.#parts.nodeId}-stream-${++this.#workerCount}`,
+      workerId: `broker-${this.#deps.nodeId}-stream-${++this.#workerCount}`,
       clientId: clientId.slice(0, MAX_CLIENT_ID),
       principal,
       host,
-      sinceMs: this.#parts.clock.wallMs(),
+      sinceMs: this.#deps.clock.wallMs(),
     };
     const worker = make(identity, dispatcher);
     dispatcher.add(worker);
@@ -222,8 +222,8 @@ export class Queues implements Dependant {
 
   /** See `QueueParts.nowMs`. After a jump, one of the steady clock's two times is the old one. */
   nowMs(): number {
-    const wallMs = this.#parts.clock.wallMs();
-    const { earliestMs, latestMs } = this.#steady.now(wallMs, this.#parts.clock.monotonicMs());
+    const wallMs = this.#deps.clock.wallMs();
+    const { earliestMs, latestMs } = this.#steady.now(wallMs, this.#deps.clock.monotonicMs());
     return earliestMs === wallMs ? latestMs : earliestMs;
   }
 
@@ -237,7 +237,7 @@ export class Queues implements Dependant {
 
   /** The age of a job takes a read, which a scrape cannot wait for. */
   async #measure(): Promise<void> {
-    const { timers } = this.#parts;
+    const { timers } = this.#deps;
     const { signal } = this.#stopping;
     this.#isMeasuring = true;
     try {
@@ -263,7 +263,7 @@ export class Queues implements Dependant {
   }
 
   #ledOf(queue: QueueImage, image: MetadataImage): Set<Partition> {
-    const { nodeId, replicas } = this.#parts;
+    const { nodeId, replicas } = this.#deps;
     const led = new Set<Partition>();
     for (const topic of jobTopicsOf(queue)) {
       const known = topicByName(image, topic);
@@ -277,22 +277,22 @@ export class Queues implements Dependant {
   }
 
   async #recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]> {
-    const { image } = this.#parts.replicas;
+    const { image } = this.#deps.replicas;
     const running: number[] = [];
     for (const name of jobTopicsOf(queue)) {
       const topic = topicByName(image, name);
       if (topic === undefined || !hasDeadLetters(topic)) continue;
       for (const partition of topic.partitions.keys()) {
         const request = { queue: queue.name, topic: name, partition, keyHashes };
-        const answer = await this.#peers.atLeader(topic, partition).recallJobs(request);
-        running.push(...answer.runningKeyHashes);
+        const response = await this.#peers.atLeader(topic, partition).recallJobs(request);
+        running.push(...response.runningKeyHashes);
       }
     }
     return running;
   }
 
   async #recallHere(request: RecallJobsRequest): Promise<RecallJobsResponse> {
-    const partition = this.#parts.replicas.partition(request.topic, request.partition);
+    const partition = this.#deps.replicas.partition(request.topic, request.partition);
     if (partition === undefined || !(await partition.isConfirmedLeader()))
       throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, `the leader of ${request.topic} changes`);
     return {
@@ -301,7 +301,7 @@ export class Queues implements Dependant {
   }
 
   async #appendAnywhere(topic: string, spread: number, records: Uint8Array): Promise<void> {
-    const known = topicByName(this.#parts.replicas.image, topic);
+    const known = topicByName(this.#deps.replicas.image, topic);
     if (known === undefined) {
       const detail = `topic ${topic} does not exist; create the queue again, which creates it`;
       throw new ApiError(Errors.UNKNOWN_TOPIC_OR_PARTITION, detail);
@@ -313,6 +313,6 @@ export class Queues implements Dependant {
   async #appendHere({ topic, partition, records }: AppendDeadLettersRequest): Promise<void> {
     // The log keeps the bytes, and wants no `Buffer`.
     const item = { topic, partition, topicId: new Uint8Array(0), records: new Uint8Array(records) };
-    await this.#parts.produce.appendOwn(item);
+    await this.#deps.produce.appendOwn(item);
   }
 }

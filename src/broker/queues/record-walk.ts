@@ -86,9 +86,9 @@ export async function walkLog(log: Log, from: number): Promise<RecordWalk> {
 }
 
 /** None if the record has too many for a dead letter, which has only a few more than its job. */
-export const letterHeadersAt = (cursor: RecordCursor): RecordCursor['headers'] =>
+export const deadLetterHeadersAt = (cursor: RecordCursor): RecordCursor['headers'] =>
   cursor.headerCount > 2 * MAX_HEADERS ? [] : cursor.headers;
 
 /** Undefined if the record is no dead letter. */
 export const originAt = (cursor: RecordCursor): Origin | undefined =>
-  originOf(letterHeadersAt(cursor));
+  originOf(deadLetterHeadersAt(cursor));

@@ -7,7 +7,7 @@ import { historyOf, sharedEnd } from '../../queue/epoch-history.ts';
 import { type JobChanges, PartitionJobs, type Stored } from '../../queue/partition-jobs.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { QueueLeader } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
-import type { QueueParts } from './queue-parts.ts';
+import type { QueueDeps } from './queue-deps.ts';
 
 /** The jobs of a partition, as their only writer holds them. Its methods reject with `ApiError`. */
 export class SavedJobs {
@@ -17,21 +17,21 @@ export class SavedJobs {
   readonly #leader: QueueLeader;
   readonly #stateEpoch: number;
   readonly #log: Log;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   #serial = 0;
 
   private constructor(
     jobs: PartitionJobs,
     writer: { readonly leader: QueueLeader; readonly stateEpoch: number },
     log: Log,
-    parts: QueueParts,
+    deps: QueueDeps,
   ) {
     this.jobs = jobs;
     this.startOffset = jobs.startOffset;
     this.#leader = writer.leader;
     this.#stateEpoch = writer.stateEpoch;
     this.#log = log;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Whether no leader has loaded this state before. */
@@ -44,11 +44,11 @@ export class SavedJobs {
     queueId: number,
     partition: Partition,
     start: QueueStart | undefined,
-    parts: QueueParts,
+    deps: QueueDeps,
   ): Promise<SavedJobs> {
     const { topicId, topicPartition, leaderEpoch, log } = partition;
     const leader = { queueId, topicId, partition: topicPartition.partition, leaderEpoch };
-    const coordinator = await parts.coordinatorOf(queueId);
+    const coordinator = await deps.coordinatorOf(queueId);
     const first = Math.min(start?.offset ?? 0, log.logEndOffset);
     const { stateEpoch, progress } = await coordinator.loadQueueState({
       leader,
@@ -66,7 +66,7 @@ export class SavedJobs {
         if (!isThere || log.leaderEpochs.epochAt(drop.offset as Offset) !== drop.leaderEpoch)
           jobs.removeDrop(drop);
       }
-      return new SavedJobs(jobs, { leader, stateEpoch }, log, parts);
+      return new SavedJobs(jobs, { leader, stateEpoch }, log, deps);
     } catch (cause) {
       if (!(cause instanceof CorruptError)) throw cause;
       throw new ApiError(Errors.CORRUPT_MESSAGE, cause.message, { cause });
@@ -85,7 +85,7 @@ export class SavedJobs {
       progress: { nextOffset, epochs, chunks },
     };
     try {
-      await (await this.#parts.coordinatorOf(this.#leader.queueId)).saveQueueState(request);
+      await (await this.#deps.coordinatorOf(this.#leader.queueId)).saveQueueState(request);
     } catch (error) {
       this.jobs.restore(changes);
       throw error;

@@ -60,7 +60,7 @@ export class WorkerSession implements Worker {
   #reclaims: Reclaim[] = [];
   #newsBytes = 0;
   #sliceBytes = Number.POSITIVE_INFINITY;
-  #owesAnswer = false;
+  #owesResponse = false;
   #lastId = 0;
   /** The first request is news also without room, as the worker must hear of the backlog. */
   #capacity = -1;
@@ -85,7 +85,7 @@ export class WorkerSession implements Worker {
     this.#lockMs = host.queue.lockMs;
   }
 
-  get room(): number {
+  get freeCapacity(): number {
     const isOpen = this.#keepsUp && this.#newsBytes < this.#sliceBytes;
     return isOpen ? Math.max(0, this.#capacity - this.#held.size) : 0;
   }
@@ -116,7 +116,7 @@ export class WorkerSession implements Worker {
     this.batchSize = Math.max(1, request.batchSize ?? 1);
     this.#refusesSuspects = holdsSuspect;
     this.#silentMs = 0;
-    this.#owesAnswer ||= acknowledgements.length === 0;
+    this.#owesResponse ||= acknowledgements.length === 0;
     // A wake looks at all workers of the queue, which a mere heartbeat is not worth.
     if (isSame && acknowledgements.length === 0) this.flush();
     else this.#host.wake();
@@ -205,7 +205,7 @@ export class WorkerSession implements Worker {
   /** Sends what is new. */
   flush(backlog?: Backlog): void {
     if (this.isClosed) return;
-    if (this.#claims.length > 0) this.#answerClaims();
+    if (this.#claims.length > 0) this.#respondToClaims();
     const { lockMs } = this.#host.queue;
     const hasNewLock = this.#isVersion2 && lockMs !== this.#toldLockMs;
     const hasNewBacklog = this.#isVersion2 && backlog !== undefined && this.#follow(backlog);
@@ -219,12 +219,12 @@ export class WorkerSession implements Worker {
     };
     const count = news.jobs.length + news.confirmed.length + news.lost.length;
     // A worker that does not read gets no answers to its heartbeats, as they would pile up.
-    const mayWait = this.#owesAnswer || hasNewLock || hasNewBacklog;
+    const mayWait = this.#owesResponse || hasNewLock || hasNewBacklog;
     if (count + news.reclaims.length > 0 || (mayWait && this.#keepsUp)) {
       [this.#jobs, this.#confirmed, this.#lost, this.#reclaims] = [[], [], [], []];
       [this.#toldLockMs, this.#toldBacklog] = [lockMs, this.#backlog];
       this.#newsBytes = 0;
-      this.#owesAnswer = false;
+      this.#owesResponse = false;
       if (!this.#sink.send(news)) this.#keepsUp = false;
     }
     if (!this.#isLeaving || this.#unconfirmed.size > 0) return;
@@ -256,7 +256,7 @@ export class WorkerSession implements Worker {
     return this.#backlog < this.#toldBacklog && this.#capacity > this.#held.size;
   }
 
-  #answerClaims(): void {
+  #respondToClaims(): void {
     // The answers to a worker that does not read would pile up.
     if (!this.#keepsUp) return;
     this.#claims = this.#claims.flatMap((claims) => {

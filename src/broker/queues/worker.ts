@@ -45,7 +45,7 @@ export interface Worker {
   readonly identity: WorkerIdentity;
   readonly isClosed: boolean;
   /** How many more jobs it takes now. */
-  readonly room: number;
+  readonly freeCapacity: number;
   /** How many it gets in its turn. */
   readonly batchSize: number;
   readonly maySuspect: boolean;

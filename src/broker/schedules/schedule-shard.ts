@@ -1,5 +1,5 @@
+import type { SerialQueue } from '../../env/concurrency.ts';
 import type { Random, Timer } from '../../env/ports.ts';
-import type { SerialLane } from '../../env/serial-lane.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { REUSED_ID, sequenceOf } from '../../model/fingerprints.ts';
@@ -37,11 +37,11 @@ import {
 import { PURGED_MS, Window } from '../../schedule/window.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { ProducerIds } from '../producer-ids.ts';
+import type { ProducerIds } from '../produce/producer-ids.ts';
 import { FAILURES_UNTIL_WARNING, Retrier } from '../retrier.ts';
 import type { ScheduleMeters } from './schedule-meters.ts';
 import type { ShardLister } from './shard-lister.ts';
-import { ScheduleLog, type ShardLogParts } from './shard-log.ts';
+import { ScheduleLog, type ShardLogDeps } from './shard-log.ts';
 import type { Targets } from './targets.ts';
 
 /**
@@ -59,7 +59,7 @@ const COMMIT_TIMEOUT_MS = 4_000;
 
 const STORED: ScheduleResponse = { error: undefined, refusals: [] };
 
-export interface ShardParts extends ShardLogParts {
+export interface ShardDeps extends ShardLogDeps {
   readonly random: Random;
   readonly logger: Logger;
   readonly background: Background;
@@ -68,8 +68,8 @@ export interface ShardParts extends ShardLogParts {
   readonly targets: Targets;
   readonly lister: ShardLister;
   /** The shards of a broker share these. So one scan and one refill run at a time. */
-  readonly scans: SerialLane;
-  readonly refills: SerialLane;
+  readonly scans: SerialQueue;
+  readonly refills: SerialQueue;
   readonly slices: TimeSlices;
   /** The most weight that may wait. */
   readonly maxWeight: number;
@@ -83,7 +83,7 @@ export interface ShardParts extends ShardLogParts {
  */
 export class ScheduleShard {
   readonly #partition: Partition;
-  readonly #parts: ShardParts;
+  readonly #deps: ShardDeps;
   readonly #log: ScheduleLog;
   readonly #ending = new AbortController();
   readonly #beganMs: number;
@@ -101,11 +101,11 @@ export class ScheduleShard {
   #lastRoundMs = Number.NEGATIVE_INFINITY;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(partition: Partition, parts: ShardParts) {
+  constructor(partition: Partition, deps: ShardDeps) {
     this.#partition = partition;
-    this.#parts = parts;
-    this.#beganMs = parts.clock.monotonicMs();
-    this.#log = new ScheduleLog(partition, parts, this.#ending.signal);
+    this.#deps = deps;
+    this.#beganMs = deps.clock.monotonicMs();
+    this.#log = new ScheduleLog(partition, deps, this.#ending.signal);
     partition.subscribe({
       nextOffset: Number.POSITIVE_INFINITY as Offset,
       appended: () => {},
@@ -127,15 +127,15 @@ export class ScheduleShard {
   get overdueMs(): number {
     const window = this.#window;
     // Any record may be due that the scan has not found yet.
-    if (window === null) return this.isEnded ? 0 : this.#parts.clock.monotonicMs() - this.#beganMs;
+    if (window === null) return this.isEnded ? 0 : this.#deps.clock.monotonicMs() - this.#beganMs;
     const sent = [...window.outboxes].flatMap(([target, at]) =>
-      this.#arrived.has(target) || this.#parts.targets.isSuspended(target) ? [] : at,
+      this.#arrived.has(target) || this.#deps.targets.isSuspended(target) ? [] : at,
     );
     const times = [...window.heads(), ...sent].map(({ dueMs }) => dueMs);
     const firstMs = [...times, window.horizonMs, window.parkedMs]
       .filter((ms) => ms !== PURGED_MS)
       .reduce((a, b) => Math.min(a, b), Number.POSITIVE_INFINITY);
-    return this.#parts.now().earliestMs - firstMs;
+    return this.#deps.now().earliestMs - firstMs;
   }
 
   end(): void {
@@ -150,14 +150,14 @@ export class ScheduleShard {
   }
 
   async list(request: ListScheduledRequest): Promise<ListScheduledResponse> {
-    const page = await this.#parts.lister.list(this.#log, this.#filledWindow(), request);
+    const page = await this.#deps.lister.list(this.#log, this.#filledWindow(), request);
     await this.#log.committed(this.#log.endOffset, COMMIT_TIMEOUT_MS);
     return page;
   }
 
   /** Only repeating entries need the scan. For others it is enough that it reads on to the end of the log. */
   async store(request: ScheduleRequest): Promise<StoreScheduledResponse> {
-    const { random, targets } = this.#parts;
+    const { random, targets } = this.#deps;
     const { log } = this.#partition;
     const producer =
       request.producerId === undefined
@@ -175,11 +175,11 @@ export class ScheduleShard {
     let endedIds: string[] = [];
     if (!isRepeat) {
       const topic = targets.byName(request.topic);
-      const now = this.#parts.now();
+      const now = this.#deps.now();
       const records = admit(request, {
         topic,
         now,
-        ...this.#roomFor(topic),
+        ...this.#capacityFor(topic),
         spread: random.uint32(),
         repeats: request.entries.some(repeats) ? this.#filledWindow().repeats : undefined,
       });
@@ -212,15 +212,16 @@ export class ScheduleShard {
     return partitionName(this.#partition.topicPartition);
   }
 
-  #roomFor(topic: TargetTopic | undefined): Pick<Circumstances, 'room' | 'full'> {
-    const { maxWeight } = this.#parts;
+  #capacityFor(topic: TargetTopic | undefined): Pick<Circumstances, 'freeCapacity' | 'full'> {
+    const { maxWeight } = this.#deps;
     const detail = `${this.#name} may hold ${maxWeight} bytes, and topic ${topic?.name} has used its share; wait until some of its records are due, cancel some, or raise schedule.partition.max.bytes`;
-    const room = this.#window?.live.totals.roomFor(topic?.prefix ?? '', maxWeight) ?? maxWeight;
-    return { room, full: refuse('SCHEDULES_FULL', detail) };
+    const freeCapacity =
+      this.#window?.live.totals.capacityFor(topic?.prefix ?? '', maxWeight) ?? maxWeight;
+    return { freeCapacity, full: refuse('SCHEDULES_FULL', detail) };
   }
 
   #wakeIn(ms: number): void {
-    const { clock, timers, slices, background } = this.#parts;
+    const { clock, timers, slices, background } = this.#deps;
     const nowMs = clock.monotonicMs();
     const atMs = Math.max(nowMs + Math.min(Math.max(0, ms), IDLE_MS), this.#lastRoundMs + ROUND_MS);
     if (this.isEnded || (this.#wake !== null && this.#wake.atMs <= atMs)) return;
@@ -238,13 +239,13 @@ export class ScheduleShard {
     this.#wake = null;
     const window = this.#window;
     if (window === null) return;
-    const { targets } = this.#parts;
+    const { targets } = this.#deps;
     let nextMs = Number.POSITIVE_INFINITY;
     try {
-      const nowMs = this.#parts.now().earliestMs;
+      const nowMs = this.#deps.now().earliestMs;
       this.#runRound(window, nowMs);
       for (const [target, { offset }] of window.outboxes) {
-        if (this.#parts.targets.isSuspended(target)) continue;
+        if (this.#deps.targets.isSuspended(target)) continue;
         if (!this.#busy.has(target) && !this.#arrived.has(target))
           this.#workFor(target, () => this.#send(target, offset));
       }
@@ -265,7 +266,7 @@ export class ScheduleShard {
   }
 
   #runRound(window: Window, nowMs: number): void {
-    const { clock, targets } = this.#parts;
+    const { clock, targets } = this.#deps;
     const producer = this.#producer;
     const roundMs = ROUND_MS * Math.round(clock.monotonicMs() / ROUND_MS);
     if (producer === null) {
@@ -302,7 +303,7 @@ export class ScheduleShard {
   }
 
   #report({ dropped, postponed }: Round): void {
-    const { meters } = this.#parts;
+    const { meters } = this.#deps;
     meters.dropped.add(dropped);
     meters.postponed.add(postponed.length);
     if (postponed.length === 0) return;
@@ -316,7 +317,7 @@ export class ScheduleShard {
 
   /** The outbox is read anew for each attempt, so that targets that are down take no memory. */
   async #send(target: Target, offset: number): Promise<void> {
-    const { targets, meters, now } = this.#parts;
+    const { targets, meters, now } = this.#deps;
     await this.#log.committed(offset + 1, COMMIT_TIMEOUT_MS);
     let outbox: Outbox | undefined;
     await this.#log.valuesAt([offset], (value) => {
@@ -341,7 +342,7 @@ export class ScheduleShard {
 
   /** Rounds go on meanwhile. */
   #refill(window: Window): void {
-    const { refills, meters } = this.#parts;
+    const { refills, meters } = this.#deps;
     this.#isRefilling = true;
     this.#keepTrying(async () => {
       meters.refillBytes.add(await refills.run(() => this.#log.refill(window)));
@@ -350,7 +351,7 @@ export class ScheduleShard {
   }
 
   #scan(): void {
-    const { clock, random, scans, meters, logger, targets, budgetBytes, now } = this.#parts;
+    const { clock, random, scans, meters, logger, targets, budgetBytes, now } = this.#deps;
     const isRemoved = (target: Target): boolean => targets.isRemoved(target);
     const isSuspended = (target: Target): boolean => targets.isSuspended(target);
     const isHeld = (target: Target): boolean =>
@@ -384,12 +385,12 @@ export class ScheduleShard {
   #renewProducer(): void {
     this.#producer = null;
     this.#keepTrying(async () => {
-      this.#producer = { id: await this.#parts.producerIds.next(), serial: 0 };
+      this.#producer = { id: await this.#deps.producerIds.next(), serial: 0 };
     });
   }
 
   #workFor(target: Target, work: () => Promise<void>): void {
-    this.#busy.set(target, this.#parts.clock.monotonicMs());
+    this.#busy.set(target, this.#deps.clock.monotonicMs());
     this.#keepTrying(async () => {
       await work();
       this.#busy.delete(target);
@@ -398,9 +399,9 @@ export class ScheduleShard {
 
   /** Repeats work until it succeeds or the shard ends. Then it begins a round. */
   #keepTrying(work: () => Promise<void>): void {
-    const { background } = this.#parts;
+    const { background } = this.#deps;
     const repeat = async (): Promise<void> => {
-      for (const retrier = new Retrier(this.#parts); !this.isEnded; await retrier.pause()) {
+      for (const retrier = new Retrier(this.#deps); !this.isEnded; await retrier.pause()) {
         try {
           await work();
           return this.#wakeIn(0);
@@ -418,7 +419,7 @@ export class ScheduleShard {
 
   /** Once a minute at most. */
   #warn(fields: object, message: string): void {
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#deps;
     if (clock.monotonicMs() - this.#warnedMs < 60_000) return;
     this.#warnedMs = clock.monotonicMs();
     logger.warn({ partition: this.#name, ...fields }, message);

@@ -2,8 +2,8 @@ import { CorruptError } from '../../codec/reader.ts';
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { rethrow } from '../../coordinator/shard-errors.ts';
 import { ShardTopic } from '../../coordinator/shard-topic.ts';
+import { SerialQueue } from '../../env/concurrency.ts';
 import type { Timer } from '../../env/ports.ts';
-import { SerialLane } from '../../env/serial-lane.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import { canSchedule, SCHEDULED_TOPIC, topicByName } from '../../metadata/image.ts';
 import { checkFeature, requireFeature } from '../../metadata/require-feature.ts';
@@ -39,16 +39,16 @@ import { type Now, SteadyClock } from '../../schedule/steady-clock.ts';
 import { entryName, prefixOf } from '../../schedule/stored-records.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import type { BrokerConfig } from '../broker-config.ts';
-import type { Answers, Dependant } from '../dependants/dependant.ts';
+import type { Dependant, Responses } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
-import type { MemoryBudget } from '../memory-budget.ts';
-import type { PeerChannels } from '../peer-channels.ts';
-import { Peers, schedulePeerMethods } from '../peer-services.ts';
-import { ITEM_OVERHEAD_BYTES } from '../produce.ts';
+import type { MemoryBudget } from '../limits/memory-budget.ts';
+import type { PeerChannels } from '../peers/peer-channels.ts';
+import { Peers, schedulePeerMethods } from '../peers/peer-services.ts';
+import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
 import { scheduleMeters } from './schedule-meters.ts';
-import { ScheduleShard, type ShardParts } from './schedule-shard.ts';
+import { ScheduleShard, type ShardDeps } from './schedule-shard.ts';
 import { ShardLister } from './shard-lister.ts';
-import { Targets, type TargetsParts } from './targets.ts';
+import { Targets, type TargetsDeps } from './targets.ts';
 
 const MAX_SHARDS = 16;
 const CLOCK_CHECK_MS = 10_000;
@@ -72,9 +72,9 @@ const CONFIGS = {
 /** Hears of the ids that now repeat, each with its rule, and of those that have ceased to. */
 export type OnRepeats = (changes: { id: string; repeat: Repeat | null }[]) => void;
 
-export interface SchedulesParts
-  extends TargetsParts,
-    Pick<ShardParts, 'timers' | 'random' | 'logger' | 'background' | 'producerIds'> {
+export interface SchedulesDeps
+  extends TargetsDeps,
+    Pick<ShardDeps, 'timers' | 'random' | 'logger' | 'background' | 'producerIds'> {
   readonly nodeId: NodeId;
   readonly config: BrokerConfig;
   readonly groupConfig: GroupConfig;
@@ -90,7 +90,7 @@ export interface SchedulesParts
  * shards that it leads.
  */
 export class Schedules implements Dependant {
-  readonly answers: Answers = {
+  readonly responses: Responses = {
     created: 'Entries name the topic id, so a new topic gets none of an old one.',
     deleted: 'Its targets count as suspended, and their entries wait.',
     undeleted: 'The next round finds its targets free again.',
@@ -108,24 +108,24 @@ export class Schedules implements Dependant {
   };
   /** What this broker does for others. */
   readonly service: SchedulerService;
-  readonly #parts: SchedulesParts;
-  readonly #shardParts: ShardParts;
+  readonly #deps: SchedulesDeps;
+  readonly #shardDeps: ShardDeps;
   readonly #topic: ShardTopic;
   readonly #peers: Peers<SchedulerService>;
   readonly #shards = new Map<number, ScheduleShard>();
   #clockTimer: Timer | undefined;
   #isStopped = false;
 
-  constructor(parts: SchedulesParts) {
-    const { clock, timers, config, groupConfig, replicas, controller } = parts;
-    this.#parts = parts;
+  constructor(deps: SchedulesDeps) {
+    const { clock, timers, config, groupConfig, replicas, controller } = deps;
+    this.#deps = deps;
     this.service = {
       storeScheduled: async ({ shard, request }) => this.#storeHere(shard, decodeRequest(request)),
       listScheduled: async (request) => this.#led(request.shard).list(request).catch(rethrow),
       deliverScheduled: (request) => targets.appendHere(request).then(() => ({})),
     };
-    this.#peers = new Peers(schedulePeerMethods, this.service, parts);
-    const targets: Targets = new Targets(parts, this.#peers);
+    this.#peers = new Peers(schedulePeerMethods, this.service, deps);
+    const targets: Targets = new Targets(deps, this.#peers);
     this.#topic = new ShardTopic(
       {
         name: SCHEDULED_TOPIC,
@@ -152,14 +152,14 @@ export class Schedules implements Dependant {
       this.#clockTimer.unref();
     };
     watchClock();
-    this.#shardParts = {
-      ...parts,
+    this.#shardDeps = {
+      ...deps,
       targets,
-      lister: new ShardLister(parts),
-      scans: new SerialLane(),
-      refills: new SerialLane(),
+      lister: new ShardLister(deps),
+      scans: new SerialQueue(),
+      refills: new SerialQueue(),
       slices: new TimeSlices(clock, timers),
-      meters: scheduleMeters(parts.metrics, () => [...this.#shards.values()]),
+      meters: scheduleMeters(deps.metrics, () => [...this.#shards.values()]),
       maxWeight: config.schedulePartitionBytes,
       budgetBytes: () =>
         Math.min(
@@ -171,7 +171,7 @@ export class Schedules implements Dependant {
   }
 
   follow(): void {
-    const topic = topicByName(this.#parts.replicas.image, SCHEDULED_TOPIC);
+    const topic = topicByName(this.#deps.replicas.image, SCHEDULED_TOPIC);
     for (const index of topic?.partitions.keys() ?? []) this.#shardAt(index);
   }
 
@@ -183,7 +183,7 @@ export class Schedules implements Dependant {
 
   /** @throws ApiError */
   async schedule(request: ScheduleRequest, onRepeats: OnRepeats): Promise<ScheduleResponse> {
-    const { metadata, memory } = this.#parts;
+    const { metadata, memory } = this.#deps;
     requireFeature(
       metadata.image,
       SCHEDULES_LEVEL,
@@ -204,7 +204,7 @@ export class Schedules implements Dependant {
 
   /** @throws ApiError */
   async list(request: ListSchedulesRequest): Promise<ListSchedulesResponse> {
-    const { image } = this.#parts.metadata;
+    const { image } = this.#deps.metadata;
     requireFeature(image, REPEAT_LEVEL, 'a list of scheduled records needs', 'UNSUPPORTED_VERSION');
     let { repeating, shard, position } = startOf(request);
     const topic = topicByName(image, request.topic);
@@ -237,7 +237,7 @@ export class Schedules implements Dependant {
     // Released brokers may lead shards until then. The other entries go on when they are repeated.
     const needs = 'repeating records need';
     const early = checkFeature(
-      this.#parts.metadata.image,
+      this.#deps.metadata.image,
       REPEAT_LEVEL,
       needs,
       'UNSUPPORTED_VERSION',
@@ -248,9 +248,9 @@ export class Schedules implements Dependant {
       return { error: undefined, refusals };
     }
     // The first call creates the topic.
-    if (!topicByName(this.#parts.replicas.image, SCHEDULED_TOPIC))
+    if (!topicByName(this.#deps.replicas.image, SCHEDULED_TOPIC))
       await this.#topic.coordinatorOf('');
-    const { image } = this.#parts.metadata;
+    const { image } = this.#deps.metadata;
     const wantedId = Buffer.from(request.topicId).toString('base64url') as TopicId;
     // A repeat must reach the shards of its first attempt, also if the topic was deleted since.
     const topic = image.topics.get(wantedId) ?? topicByName(image, request.topic);
@@ -261,7 +261,7 @@ export class Schedules implements Dependant {
     const prefix = prefixOf(image, topic!);
     const nameAt = (index: number): string => entryName(prefix, entries[index]!.id);
     const byShard = Map.groupBy(entries.keys(), (index) => this.#topic.partitionOf(nameAt(index)));
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from(byShard, async ([shard, indexes]) => {
         const leader = await this.#topic.coordinatorOf(nameAt(indexes[0]!));
         const part = { ...request, topicId, entries: indexes.map((index) => entries[index]!) };
@@ -278,8 +278,8 @@ export class Schedules implements Dependant {
         };
       }),
     );
-    const error = answers.find((answer) => answer.error !== undefined)?.error;
-    return { error, refusals: answers.flatMap(({ refusals }) => refusals) };
+    const error = responses.find((response) => response.error !== undefined)?.error;
+    return { error, refusals: responses.flatMap(({ refusals }) => refusals) };
   }
 
   async #storeAt(
@@ -287,13 +287,13 @@ export class Schedules implements Dependant {
     shard: number,
     part: ScheduleRequest,
   ): Promise<StoreScheduledResponse> {
-    if (leader === this.#parts.nodeId) return await this.#storeHere(shard, part);
+    if (leader === this.#deps.nodeId) return await this.#storeHere(shard, part);
     const request = scheduleMethod.request.encode(part) as Uint8Array;
     return await this.#peers.at(leader).storeScheduled({ shard, request });
   }
 
   #storeHere(index: number, request: ScheduleRequest): Promise<StoreScheduledResponse> {
-    return this.#shardParts.slices.run(() => this.#led(index).store(request).catch(rethrow));
+    return this.#shardDeps.slices.run(() => this.#led(index).store(request).catch(rethrow));
   }
 
   #led(index: number): ScheduleShard {
@@ -304,13 +304,13 @@ export class Schedules implements Dependant {
 
   /** Undefined if this broker does not lead the partition. */
   #shardAt(index: number): ScheduleShard | undefined {
-    const { replicas } = this.#parts;
+    const { replicas } = this.#deps;
     const known = this.#shards.get(index);
     if (known?.isEnded === false) return known;
     this.#shards.delete(index);
     const partition = replicas.partition(SCHEDULED_TOPIC, index);
     if (this.#isStopped || !partition?.isLed || !canSchedule(replicas.image)) return undefined;
-    const shard = new ScheduleShard(partition, this.#shardParts);
+    const shard = new ScheduleShard(partition, this.#shardDeps);
     this.#shards.set(index, shard);
     return shard;
   }

@@ -1,5 +1,5 @@
 import { nextTurn } from '../../env/abortable.ts';
-import { SerialLane } from '../../env/serial-lane.ts';
+import { SerialQueue } from '../../env/concurrency.ts';
 import type { Offset, TopicId } from '../../model/ids.ts';
 import type {
   ListScheduledRequest,
@@ -7,6 +7,7 @@ import type {
 } from '../../rpc/generated/varve/internal/v1/scheduler.ts';
 import type { ListedSchedule } from '../../rpc/generated/varve/v1/schedule.ts';
 import { listedOf } from '../../schedule/listed.ts';
+import { type LogRange, mayHold, topicBits } from '../../schedule/log-ranges.ts';
 import {
   entryName,
   hasPrefix,
@@ -17,10 +18,9 @@ import {
   targetIn,
   textOf,
 } from '../../schedule/stored-records.ts';
-import { mayHold, type Stretch, topicBits } from '../../schedule/stretches.ts';
 import { weightOf } from '../../schedule/totals.ts';
 import type { Window } from '../../schedule/window.ts';
-import { READ_BYTES, type ScheduleLog, type ShardLogParts } from './shard-log.ts';
+import { READ_BYTES, type ScheduleLog, type ShardLogDeps } from './shard-log.ts';
 
 /** The work on one request. */
 interface Page extends ListScheduledRequest {
@@ -36,11 +36,11 @@ const keyOf = ({ prefix }: Page, id: string): Uint8Array => Buffer.from(entryNam
 
 /** Lists the entries of the shards that a broker leads, for one request at a time. */
 export class ShardLister {
-  readonly #parts: ShardLogParts;
-  readonly #lane = new SerialLane();
+  readonly #deps: ShardLogDeps;
+  readonly #queue = new SerialQueue();
 
-  constructor(parts: ShardLogParts) {
-    this.#parts = parts;
+  constructor(deps: ShardLogDeps) {
+    this.#deps = deps;
   }
 
   /** The answer may have what is not committed yet. */
@@ -49,7 +49,7 @@ export class ShardLister {
     window: Window,
     request: ListScheduledRequest,
   ): Promise<ListScheduledResponse> {
-    return this.#lane.run(async () => {
+    return this.#queue.run(async () => {
       const page: Page = { ...request, log, schedules: [], readBytes: 0 };
       const position = await (page.repeating
         ? this.#listRepeating(page, window)
@@ -86,7 +86,7 @@ export class ShardLister {
 
   /** In the order of the log. Returns where to go on. */
   async #listOthers(page: Page, window: Window): Promise<string | undefined> {
-    const { repeats, live, stretches } = window;
+    const { repeats, live, ranges } = window;
     const topicId = page.topicId as TopicId;
     const repeating = repeats
       .keysOf(topicId)
@@ -114,7 +114,7 @@ export class ShardLister {
       return undefined;
     }
     const bits = topicBits(shortTopicIdOf(topicId));
-    const find = () => stretches.find(from, READ_BYTES, (each: Stretch) => mayHold(each, bits));
+    const find = () => ranges.find(from, READ_BYTES, (each: LogRange) => mayHold(each, bits));
     for (let wanted = find(); wanted !== undefined; wanted = find()) {
       if (isFull(page)) return `${from}`;
       const next = await this.#read(page, wanted.from as Offset, wanted.bytes, take);
@@ -124,7 +124,7 @@ export class ShardLister {
   }
 
   async #read(page: Page, ...read: Parameters<ScheduleLog['read']>): Promise<Offset> {
-    await nextTurn(this.#parts.timers);
+    await nextTurn(this.#deps.timers);
     const { next, bytes } = await page.log.read(...read);
     page.readBytes += bytes;
     return next;

@@ -24,7 +24,7 @@ interface Progress {
 
 const ignore = (): void => {};
 
-export interface ShardLogParts {
+export interface ShardLogDeps {
   readonly clock: Clock;
   readonly timers: Timers;
 }
@@ -35,13 +35,13 @@ export interface ShardLogParts {
  */
 export class ScheduleLog {
   readonly #partition: Partition;
-  readonly #parts: ShardLogParts;
+  readonly #deps: ShardLogDeps;
   readonly #signal: AbortSignal;
 
   /** @param signal fires at the end of the leadership */
-  constructor(partition: Partition, parts: ShardLogParts, signal: AbortSignal) {
+  constructor(partition: Partition, deps: ShardLogDeps, signal: AbortSignal) {
     this.#partition = partition;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#signal = signal;
   }
 
@@ -60,19 +60,19 @@ export class ScheduleLog {
       compression: Compression.none,
       ...(producer && { producer }),
     });
-    const timestampMs = this.#parts.clock.wallMs();
+    const timestampMs = this.#deps.clock.wallMs();
     for (const { key, value } of records) builder.append({ key, value, timestampMs });
     const batch = builder.build();
     const outcome = this.#partition.append(batch, 'client');
     if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
     let offset: number = outcome.baseOffset;
-    window?.stretches.addBatch(offset, offset + records.length, batch.length);
+    window?.ranges.addBatch(offset, offset + records.length, batch.length);
     for (const { key, value } of records) window?.apply(key, value, offset++);
   }
 
   /** Resolves when all records before `end` are committed. */
   committed(end: number, timeoutMs: number): Promise<void> {
-    const deadlineMs = this.#parts.clock.monotonicMs() + timeoutMs;
+    const deadlineMs = this.#deps.clock.monotonicMs() + timeoutMs;
     return new Promise((resolve, reject) => {
       this.#signal.throwIfAborted();
       this.#partition.whenSafe('all', {
@@ -111,12 +111,12 @@ export class ScheduleLog {
     this.#partition.subscribe(hold);
     const apply: Visit = ({ key, value }, offset) => window.apply(key, value, offset);
     const take = ({ baseOffset, nextOffset, bytes }: BatchView): void => {
-      window.stretches.addBatch(baseOffset, nextOffset, bytes.length);
+      window.ranges.addBatch(baseOffset, nextOffset, bytes.length);
       visitRecords(bytes, apply);
     };
     try {
       for (let from = this.startOffset; from < this.endOffset; ) {
-        await nextTurn(this.#parts.timers);
+        await nextTurn(this.#deps.timers);
         from = (await this.#readBatches(from, READ_BYTES, take)).next;
       }
       onEnd();
@@ -131,7 +131,7 @@ export class ScheduleLog {
     const reads = window.refill(READ_BYTES);
     let bytes = 0;
     for (let wanted = reads.next(); !wanted.done; ) {
-      await nextTurn(this.#parts.timers);
+      await nextTurn(this.#deps.timers);
       const read = await this.read(wanted.value.from as Offset, wanted.value.bytes, offer);
       bytes += read.bytes;
       wanted = reads.next(read.next);

@@ -20,13 +20,13 @@ import type {
 import type { TargetTopic } from '../../schedule/admission.ts';
 import { type Outbox, placeOf, prefixOf, type Target } from '../../schedule/stored-records.ts';
 import type { CommitHold } from '../backup/commit-hold.ts';
-import type { Peers } from '../peer-services.ts';
-import type { Produce } from '../produce.ts';
+import type { Peers } from '../peers/peer-services.ts';
+import type { Produce } from '../produce/produce.ts';
 
 /** A forgotten one costs another question to the controller. */
 const MAX_DELETED = 10_000;
 
-export interface TargetsParts {
+export interface TargetsDeps {
   readonly clock: Clock;
   readonly controller: Pick<ControllerApi, 'currentPosition'>;
   readonly metadata: Pick<MetadataReplica, 'image' | 'reached'>;
@@ -37,41 +37,41 @@ export interface TargetsParts {
 
 /** The topics of scheduled records: what they take, and the way to their leaders. */
 export class Targets {
-  readonly #parts: TargetsParts;
+  readonly #deps: TargetsDeps;
   readonly #peers: Peers<SchedulerService>;
   readonly #deleted = new Set<TopicId>();
   #cache: { readonly image: MetadataImage; readonly topics: Map<TopicId, TargetTopic> } | undefined;
 
-  constructor(parts: TargetsParts, peers: Peers<SchedulerService>) {
-    this.#parts = parts;
+  constructor(deps: TargetsDeps, peers: Peers<SchedulerService>) {
+    this.#deps = deps;
     this.#peers = peers;
   }
 
   byName(name: string): TargetTopic | undefined {
-    const topic = topicByName(this.#parts.metadata.image, name);
+    const topic = topicByName(this.#deps.metadata.image, name);
     return topic && this.#describe(topic);
   }
 
   byId(topicId: TopicId): TargetTopic | 'deleted' | 'unknown' {
-    const topic = this.#parts.metadata.image.topics.get(topicId);
+    const topic = this.#deps.metadata.image.topics.get(topicId);
     if (topic !== undefined) return this.#describe(topic);
     return this.#deleted.has(topicId) ? 'deleted' : 'unknown';
   }
 
   lacksLeader(target: Target): boolean {
     const { topicId, partition } = placeOf(target);
-    return this.#parts.metadata.image.topics.get(topicId)?.partitions[partition]?.leader === null;
+    return this.#deps.metadata.image.topics.get(topicId)?.partitions[partition]?.leader === null;
   }
 
   /** Its entries stay as they are, so that a restore that is run again replaces them. */
   isRestoring(target: Target): boolean {
-    const { topics } = this.#parts.metadata.image;
+    const { topics } = this.#deps.metadata.image;
     return topics.get(placeOf(target).topicId)?.restore?.isRunning === true;
   }
 
   /** Whether its topic is deleted and may come back. Its records wait until that is decided. */
   isSuspended(target: Target): boolean {
-    const { image } = this.#parts.metadata;
+    const { image } = this.#deps.metadata;
     return (
       hasDeletedTopics(image) && image.topics.get(placeOf(target).topicId)?.deletion !== undefined
     );
@@ -79,12 +79,12 @@ export class Targets {
 
   /** Whether the metadata says that its topic is purged. It forgets that after a while. */
   isRemoved(target: Target): boolean {
-    return this.#parts.metadata.image.removedTopics.has(placeOf(target).topicId);
+    return this.#deps.metadata.image.removedTopics.has(placeOf(target).topicId);
   }
 
   /** Finds out whether an unknown topic is deleted, or only newer than this broker's metadata. */
   async learn(target: Target, signal: AbortSignal): Promise<void> {
-    const { controller, metadata } = this.#parts;
+    const { controller, metadata } = this.#deps;
     const { topicId } = placeOf(target);
     if (this.byId(topicId) !== 'unknown') return;
     await metadata.reached(await controller.currentPosition(signal), signal);
@@ -99,10 +99,10 @@ export class Targets {
     signal: AbortSignal,
   ): Promise<'delivered' | 'dropped' | 'suspended'> {
     // A backup that has not seen this outbox must not see its records in their topic either.
-    while (this.#parts.commitHold.over !== undefined) await this.#parts.commitHold.over;
+    while (this.#deps.commitHold.over !== undefined) await this.#deps.commitHold.over;
     await this.learn(target, signal);
     const { topicId, partition } = placeOf(target);
-    const topic = this.#parts.metadata.image.topics.get(topicId);
+    const topic = this.#deps.metadata.image.topics.get(topicId);
     if (topic === undefined) return 'dropped';
     if (topic.deletion !== undefined) return 'suspended';
     const place = { topic: topic.name, topicId: Buffer.from(topicId, 'base64url'), partition };
@@ -116,7 +116,7 @@ export class Targets {
    */
   async appendHere(request: DeliverScheduledRequest): Promise<void> {
     const { topic, topicId, partition, count } = request;
-    const nowMs = this.#parts.clock.wallMs();
+    const nowMs = this.#deps.clock.wallMs();
     const records = new Uint8Array(BATCH_HEADER_BYTES + request.records.length);
     records.set(request.records, BATCH_HEADER_BYTES);
     sealBatch(records, {
@@ -130,12 +130,12 @@ export class Targets {
       producer: { id: producerId(request.producerId), epoch: request.serial, baseSequence: 0 },
     });
     const item = { topic, topicId, partition, records };
-    await this.#parts.produce.appendOwn(item, { numbersById: true });
+    await this.#deps.produce.appendOwn(item, { numbersById: true });
   }
 
   #describe(topic: TopicImage): TargetTopic {
     const { name, topicId, partitions, configs } = topic;
-    const { metadata, topicDefaults } = this.#parts;
+    const { metadata, topicDefaults } = this.#deps;
     const { image } = metadata;
     if (this.#cache?.image !== image) this.#cache = { image, topics: new Map() };
     const { topics } = this.#cache;

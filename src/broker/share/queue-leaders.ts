@@ -17,12 +17,12 @@ interface QueuePeers {
 }
 
 /** The answers of those brokers that give one. */
-async function askAll<Answer>(
+async function askAll<Response>(
   leaders: Iterable<number>,
   peers: QueuePeers,
-  ask: (peer: QueueStateService) => Promise<Answer>,
-): Promise<Answer[]> {
-  const answers = Array.from(leaders, async (leader) => {
+  ask: (peer: QueueStateService) => Promise<Response>,
+): Promise<Response[]> {
+  const responses = Array.from(leaders, async (leader) => {
     try {
       return [await ask(peers.peerAt(leader as NodeId))];
     } catch (error) {
@@ -30,7 +30,7 @@ async function askAll<Answer>(
       return [];
     }
   });
-  return (await Promise.all(answers)).flat();
+  return (await Promise.all(responses)).flat();
 }
 
 /** Leaves out the partitions that no leader tells of. */
@@ -40,11 +40,11 @@ export async function describeAtLeaders(
   peers: QueuePeers,
 ): Promise<DescribeLedQueueResponse & { readonly isWhole: boolean }> {
   const { name, leaderIds } = describeQueue(image, queue);
-  const answers = await askAll(leaderIds, peers, (peer) => peer.describeLedQueue({ name }));
+  const responses = await askAll(leaderIds, peers, (peer) => peer.describeLedQueue({ name }));
   return {
-    partitions: answers.flatMap(({ partitions }) => partitions),
-    hasWorkers: answers.some(({ hasWorkers }) => hasWorkers),
-    isWhole: answers.length === leaderIds.length,
+    partitions: responses.flatMap(({ partitions }) => partitions),
+    hasWorkers: responses.some(({ hasWorkers }) => hasWorkers),
+    isWhole: responses.length === leaderIds.length,
   };
 }
 
@@ -60,10 +60,10 @@ export async function findStarts(
 ): Promise<QueueStart[] | undefined> {
   const { partitions } = topicByName(image, topic)!;
   const leaders = new Set(partitions.flatMap(({ leader }) => leader ?? []));
-  const answers = await askAll(leaders, peers, (peer) =>
+  const responses = await askAll(leaders, peers, (peer) =>
     peer.findQueueStarts({ topic, timestampMs }),
   );
-  const starts = answers.flatMap((answer) => answer.starts);
+  const starts = responses.flatMap((response) => response.starts);
   const told = new Set(starts.map(({ partition }) => partition));
   return partitions.every((_, partition) => told.has(partition)) ? starts : undefined;
 }

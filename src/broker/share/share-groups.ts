@@ -38,7 +38,7 @@ const EAGER_HEARTBEAT_MS = 250;
 /** How long a request waits for leaders that load the state of a queue, and how often it asks. */
 const LOAD = { maxWaitMs: 2_000, pauseMs: 20 };
 
-export interface ShareGroupsParts {
+export interface ShareGroupsDeps {
   readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -58,7 +58,7 @@ export interface Asker {
   chargeNewQueue(): void;
 }
 
-export interface ShareHeartbeatAnswer {
+export interface ShareHeartbeatResponse {
   readonly memberEpoch: number;
   readonly heartbeatIntervalMs: number;
   /** Null if the member knows it. */
@@ -85,15 +85,15 @@ export interface ShareOffset extends TopicPartition {
  * `ApiError`.
  */
 export class ShareGroups {
-  readonly #parts: ShareGroupsParts;
+  readonly #deps: ShareGroupsDeps;
   /** By group, the change of its topics that is under way. All its members want the same one. */
   readonly #adding = new Map<string, Promise<unknown>>();
 
-  constructor(parts: ShareGroupsParts) {
-    this.#parts = parts;
+  constructor(deps: ShareGroupsDeps) {
+    this.#deps = deps;
   }
 
-  async heartbeat(beat: ShareHeartbeat, asker: Asker): Promise<ShareHeartbeatAnswer> {
+  async heartbeat(beat: ShareHeartbeat, asker: Asker): Promise<ShareHeartbeatResponse> {
     const { groupId, memberId, memberEpoch } = beat;
     checkShareHeartbeat(beat);
     this.#checkName(groupId);
@@ -102,7 +102,7 @@ export class ShareGroups {
       share.leave(groupId, memberId);
       return { memberEpoch, heartbeatIntervalMs: 0, assignment: null };
     }
-    if (memberEpoch !== JOIN_EPOCH && !this.#parts.image().queues.has(groupId)) {
+    if (memberEpoch !== JOIN_EPOCH && !this.#deps.image().queues.has(groupId)) {
       share.leave(groupId, memberId);
       throw notFound(groupId);
     }
@@ -111,7 +111,7 @@ export class ShareGroups {
       if (!(error instanceof ApiError && error.error.retriable)) throw error;
     });
     const shard = await this.#shardOf(groupId);
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     const queue = image.queues.get(groupId);
     if (queue === undefined) throw unavailable(`share group ${groupId} cannot be created now`);
     const existing = topics.flatMap((topic) => topicByName(image, topic) ?? []);
@@ -123,7 +123,7 @@ export class ShareGroups {
         partitionCount: partitions.length,
       }));
     const sessionTimeoutMs = shareSetting(image, groupId, 'sessionTimeoutMs');
-    const terms = { assignment, sessionTimeoutMs, maxSize: this.#parts.groupConfig.maxSize };
+    const terms = { assignment, sessionTimeoutMs, maxSize: this.#deps.groupConfig.maxSize };
     const heartbeatIntervalMs = Math.min(
       shareSetting(image, groupId, 'heartbeatMs'),
       assignment.length < existing.length ? EAGER_HEARTBEAT_MS : Math.ceil(sessionTimeoutMs / 2),
@@ -141,7 +141,7 @@ export class ShareGroups {
 
   /** Those that this broker coordinates. */
   async list(): Promise<DescribedShareGroup[]> {
-    const { nodeId, image } = this.#parts;
+    const { nodeId, image } = this.#deps;
     const { queues } = image();
     const shards = topicByName(image(), GROUPS_TOPIC)?.partitions;
     if (shards === undefined) {
@@ -174,7 +174,7 @@ export class ShareGroups {
     groupId: string,
     isExpected: (offset: ShareOffset) => boolean,
   ): Promise<ShareOffset[]> {
-    const { image, timers } = this.#parts;
+    const { image, timers } = this.#deps;
     const isLed = ({ topic, partition }: TopicPartition): boolean =>
       typeof topicByName(image(), topic)?.partitions[partition]?.leader === 'number';
     for (const endMs = this.#nowMs + LOAD.maxWaitMs; ; await delay(LOAD.pauseMs, timers)) {
@@ -184,10 +184,10 @@ export class ShareGroups {
   }
 
   async #offsetsNow(groupId: string): Promise<ShareOffset[]> {
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     const queue = image.queues.get(groupId);
     if (queue === undefined) return [];
-    const { partitions } = await describeAtLeaders(image, queue, this.#parts.queues);
+    const { partitions } = await describeAtLeaders(image, queue, this.#deps.queues);
     const told = new Map(partitions.map((each) => [`${each.topic} ${each.partition}`, each]));
     return queue.topics.flatMap((topic) =>
       (topicByName(image, topic)?.partitions ?? []).map(({ leaderEpoch }, partition) => {
@@ -207,7 +207,7 @@ export class ShareGroups {
   ): Promise<(Refusal | undefined)[]> {
     this.#checkName(groupId);
     await this.#checkIdle(groupId);
-    const { controller, image } = this.#parts;
+    const { controller, image } = this.#deps;
     const refusals = starts.map(({ topic, partition, offset }) => {
       if (topicByName(image(), topic)?.partitions[partition] === undefined)
         return refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no partition ${topic}-${partition}`);
@@ -242,7 +242,7 @@ export class ShareGroups {
     const read = this.#queueOf(name).topics;
     const removedTopics = read.filter((topic) => topics.includes(topic));
     const change = { name, addedTopics: [], removedTopics, starts: [] };
-    if (removedTopics.length > 0) await this.#parts.controller.changeShareGroup(change, caller);
+    if (removedTopics.length > 0) await this.#deps.controller.changeShareGroup(change, caller);
     return topics.map((topic) =>
       read.includes(topic)
         ? undefined
@@ -253,16 +253,16 @@ export class ShareGroups {
   async delete(name: string, caller: Caller): Promise<void> {
     await this.#checkIdle(name);
     this.#queueOf(name);
-    await this.#parts.controller.deleteQueue({ name }, caller);
+    await this.#deps.controller.deleteQueue({ name }, caller);
   }
 
   get #nowMs(): number {
-    return this.#parts.clock.monotonicMs();
+    return this.#deps.clock.monotonicMs();
   }
 
   #checkName(groupId: string): void {
     // With UNSUPPORTED_VERSION Kafka's Java client would show a text of its own.
-    requireFeature(this.#parts.image(), KAFKA_SETTINGS_LEVEL, 'share groups need');
+    requireFeature(this.#deps.image(), KAFKA_SETTINGS_LEVEL, 'share groups need');
     checkQueueName(groupId);
   }
 
@@ -271,24 +271,24 @@ export class ShareGroups {
    * consumer group.
    */
   async #shardOf(groupId: string): Promise<GroupShard> {
-    const shard = await this.#parts.groups.shardOf(groupId);
+    const shard = await this.#deps.groups.shardOf(groupId);
     if (!shard.knows(groupId)) return shard;
     const detail = `group ${groupId} is a consumer group, not a share group; delete it or choose another name`;
     throw new ApiError(Errors.GROUP_ID_NOT_FOUND, detail);
   }
 
   #queueOf(groupId: string): QueueImage {
-    const queue = this.#parts.image().queues.get(groupId);
+    const queue = this.#deps.image().queues.get(groupId);
     if (queue === undefined) throw notFound(groupId);
     return queue;
   }
 
   /** Workers of our own client are no members, but they keep Kafka's tools away as members do. */
   async #checkIdle(groupId: string): Promise<void> {
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     const queue = image.queues.get(groupId);
     await this.#shardOf(groupId);
-    const told = queue && (await describeAtLeaders(image, queue, this.#parts.queues));
+    const told = queue && (await describeAtLeaders(image, queue, this.#deps.queues));
     const { share } = await this.#shardOf(groupId);
     if (share.groupOf(groupId, this.#nowMs) !== undefined || told?.hasWorkers) {
       const detail = `share group ${groupId} has members, or its queue has workers; stop them first`;
@@ -300,7 +300,7 @@ export class ShareGroups {
 
   /** Those of the topics that exist, and that the queue does not read. */
   #lacking(groupId: string, topics: readonly string[]): string[] {
-    const image = this.#parts.image();
+    const image = this.#deps.image();
     const read = [...(image.queues.get(groupId)?.topics ?? []), redriveTopicOf(groupId)];
     return topics.filter((topic) => !read.includes(topic) && topicByName(image, topic));
   }
@@ -311,7 +311,7 @@ export class ShareGroups {
    */
   async #addTopics(groupId: string, topics: readonly string[], asker: Asker): Promise<void> {
     const isDone = (): boolean =>
-      this.#parts.image().queues.has(groupId) && this.#lacking(groupId, topics).length === 0;
+      this.#deps.image().queues.has(groupId) && this.#lacking(groupId, topics).length === 0;
     if (!isDone()) await this.#adding.get(groupId);
     if (isDone()) return;
     const adding = this.#add(groupId, this.#lacking(groupId, topics), asker);
@@ -325,8 +325,8 @@ export class ShareGroups {
     topics: readonly string[],
     { caller, demand, chargeNewQueue }: Asker,
   ): Promise<void> {
-    const { clock, controller, queues } = this.#parts;
-    const image = this.#parts.image();
+    const { clock, controller, queues } = this.#deps;
+    const image = this.#deps.image();
     const isNew = !image.queues.has(name);
     // Whoever may work on the queue reads these topics through it.
     for (const topic of topics) demand(onTopic('Read', topic));

@@ -61,13 +61,13 @@ export interface AcquiredRecords {
 }
 
 /** Undefined fields mean that nothing went wrong, or that there are no records. */
-export interface SharePartitionAnswer extends SharePartition {
+export interface SharePartitionResponse extends SharePartition {
   fetchRefusal?: Refusal | PartitionRefusal;
   acknowledgeRefusal?: Refusal | PartitionRefusal | undefined;
   acquired?: AcquiredRecords;
 }
 
-export interface ShareAnswer {
+export interface ShareResponse {
   readonly lockMs: number;
-  readonly partitions: readonly SharePartitionAnswer[];
+  readonly partitions: readonly SharePartitionResponse[];
 }

@@ -15,7 +15,7 @@ const SHORTEST_WAIT_MS = 5;
 /** How long a fetch that has enough jobs waits for further ones that are being read. */
 const GATHER_MS = 50;
 
-export interface ShareSessionParts {
+export interface ShareSessionDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   /** Makes the queue hand out jobs, and call `flush`. */
@@ -43,18 +43,18 @@ export class ShareSession implements Worker {
   readonly identity: WorkerIdentity;
   readonly batchSize = 1;
   isClosed = false;
-  readonly #parts: ShareSessionParts;
+  readonly #deps: ShareSessionDeps;
   readonly #locks = new Map<Partition, RecordLocks>();
   #read: ReadonlySet<Partition> = new Set();
   #fetch: Fetch | undefined;
   #acquiredMs = 0;
 
-  constructor(identity: WorkerIdentity, parts: ShareSessionParts) {
+  constructor(identity: WorkerIdentity, deps: ShareSessionDeps) {
     this.identity = identity;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
-  get room(): number {
+  get freeCapacity(): number {
     const fetch = this.#fetch;
     if (fetch === undefined || fetch.bytes >= fetch.limits.maxBytes) return 0;
     return Math.max(0, fetch.limits.maxRecords - fetch.count);
@@ -72,7 +72,7 @@ export class ShareSession implements Worker {
     const locks = this.#locks.get(partition);
     if (locks === undefined) return notLocked(ranges[0]!.firstOffset);
     const stored = locks.acknowledge(ranges);
-    const timer = this.#parts.timers.after(SAVE_MAX_WAIT_MS, () =>
+    const timer = this.#deps.timers.after(SAVE_MAX_WAIT_MS, () =>
       locks.abandon(refuse('REQUEST_TIMED_OUT', 'the state of the queue cannot be saved in time')),
     );
     return await stored.finally(() => timer.cancel());
@@ -86,7 +86,7 @@ export class ShareSession implements Worker {
   ): Promise<ReadonlyMap<Partition, AcquiredRecords>> {
     this.cancelFetch();
     if (this.isClosed || signal.aborted) return Promise.resolve(new Map());
-    const { timers, wake } = this.#parts;
+    const { timers, wake } = this.#deps;
     const { promise, resolve } = Promise.withResolvers<ReadonlyMap<Partition, AcquiredRecords>>();
     const cancel = (): void => this.cancelFetch();
     const timer = timers.after(this.#waitMs(limits), () => {
@@ -122,7 +122,7 @@ export class ShareSession implements Worker {
     for (const [partition, offers] of fetch.offers)
       for (const { job } of offers) partition.release(job);
     fetch.end(new Map());
-    this.#parts.wake();
+    this.#deps.wake();
   }
 
   /** @param loss why the member is gone; without it the attempts of its jobs do not count */
@@ -131,8 +131,8 @@ export class ShareSession implements Worker {
     this.isClosed = true;
     this.cancelFetch();
     for (const locks of this.#locks.values()) locks.giveBack(loss);
-    this.#parts.wake();
-    this.#parts.onClosed();
+    this.#deps.wake();
+    this.#deps.onClosed();
   }
 
   heldJobs(): Iterable<Job> {
@@ -154,7 +154,8 @@ export class ShareSession implements Worker {
   flush({ isAtLimit }: Backlog): void {
     const fetch = this.#fetch;
     if (fetch === undefined) return;
-    if (fetch.isDue || this.room === 0 || (isAtLimit && fetch.count > 0)) this.#answer(fetch);
+    if (fetch.isDue || this.freeCapacity === 0 || (isAtLimit && fetch.count > 0))
+      this.#respond(fetch);
     else if (fetch.count > 0 && fetch.bytes >= fetch.limits.minBytes) void this.#gather(fetch);
   }
 
@@ -164,21 +165,21 @@ export class ShareSession implements Worker {
     await undefined;
     if (this.#fetch !== fetch) return;
     if (![...fetch.offers.keys()].some(({ isBuffering }) => isBuffering))
-      return this.#answer(fetch);
-    fetch.gathering ??= this.#parts.timers.after(GATHER_MS, () => {
+      return this.#respond(fetch);
+    fetch.gathering ??= this.#deps.timers.after(GATHER_MS, () => {
       fetch.isDue = true;
-      this.#parts.wake();
+      this.#deps.wake();
     });
   }
 
-  #answer(fetch: Fetch): void {
+  #respond(fetch: Fetch): void {
     const acquired = new Map<Partition, AcquiredRecords>();
     for (const [partition, offers] of fetch.offers) {
       const locks = this.#locks.get(partition.source) ?? new RecordLocks(partition);
       this.#locks.set(partition.source, locks);
       for (const { job } of offers) locks.add(job);
       acquired.set(partition.source, acquiredRecords(offers));
-      this.#acquiredMs = this.#parts.clock.monotonicMs();
+      this.#acquiredMs = this.#deps.clock.monotonicMs();
     }
     fetch.end(acquired);
   }
@@ -194,7 +195,7 @@ export class ShareSession implements Worker {
 
   check(lockMs: number): void {
     for (const locks of this.#locks.values()) locks.check(lockMs);
-    this.#parts.wake();
+    this.#deps.wake();
   }
 
   fail(): void {
@@ -207,7 +208,7 @@ export class ShareSession implements Worker {
    */
   #waitMs({ maxWaitMs }: FetchLimits): number {
     if ([...this.#locks.values()].every(({ size }) => size === 0)) return maxWaitMs;
-    const heldMs = this.#parts.clock.monotonicMs() - this.#acquiredMs;
+    const heldMs = this.#deps.clock.monotonicMs() - this.#acquiredMs;
     return Math.min(maxWaitMs, Math.max(SHORTEST_WAIT_MS, Math.ceil(heldMs)));
   }
 }

@@ -18,11 +18,11 @@ import {
   CLOSE_EPOCH,
   type FetchLimits,
   OPEN_EPOCH,
-  type ShareAnswer,
   ShareOutcome,
   type SharePartition,
-  type SharePartitionAnswer,
+  type SharePartitionResponse,
   type ShareRequest,
+  type ShareResponse,
 } from './share-messages.ts';
 import { ShareSession } from './share-session.ts';
 
@@ -34,7 +34,7 @@ const MAX_EPOCH = 2 ** 31 - 1;
 /** Clients repeat a refused fetch at once, so the broker takes this long to refuse. */
 const REFUSAL_MS = 100;
 
-export interface ShareSessionsParts {
+export interface ShareSessionsDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly replicas: Pick<ReplicaManager, 'image' | 'findById'>;
@@ -62,17 +62,17 @@ interface Entry {
 
 /** The share sessions of a broker, one for each member of a share group that fetches from it. */
 export class ShareSessions {
-  readonly #parts: ShareSessionsParts;
+  readonly #deps: ShareSessionsDeps;
   readonly #entries = new Map<string, Entry>();
   #partitionCount = 0;
 
-  constructor(parts: ShareSessionsParts) {
-    this.#parts = parts;
+  constructor(deps: ShareSessionsDeps) {
+    this.#deps = deps;
   }
 
   /** @throws ApiError if the whole request is refused */
-  async serve(request: ShareRequest, caller: ShareCaller): Promise<ShareAnswer> {
-    const { clock, timers, replicas } = this.#parts;
+  async serve(request: ShareRequest, caller: ShareCaller): Promise<ShareResponse> {
+    const { clock, timers, replicas } = this.#deps;
     const { groupId, epoch, fetch } = request;
     const beganMs = clock.monotonicMs();
     checkRequest(request);
@@ -85,12 +85,12 @@ export class ShareSessions {
     if (fetch !== undefined) this.#update(entry, request.partitions, fetch.forgotten);
     session.cancelFetch();
 
-    const answers = new Map<string, SharePartitionAnswer>();
+    const responses = new Map<string, SharePartitionResponse>();
     const stored = request.partitions.map(async (asked) => {
-      const answer = answerIn(answers, asked);
+      const response = responseIn(responses, asked);
       if (asked.ranges.length === 0) return;
       const refusal = await this.#acknowledge(session, asked, request, caller);
-      answer.acknowledgeRefusal ??= refusal;
+      response.acknowledgeRefusal ??= refusal;
     });
     if (epoch === CLOSE_EPOCH) session.close('the share consumer was closed');
     // Fetching afterwards keeps jobs from waiting for the save, and finds those that it has
@@ -100,9 +100,9 @@ export class ShareSessions {
     if (fetch !== undefined && fetch.maxRecords > 0 && isLatest) {
       const leftMs = Math.min(fetch.maxWaitMs, lockMs) - (clock.monotonicMs() - beganMs);
       const limits = { ...fetch, maxWaitMs: Math.max(0, Math.ceil(leftMs)) };
-      await this.#fetch(entry, groupId, limits, caller, answers);
+      await this.#fetch(entry, groupId, limits, caller, responses);
     }
-    return { lockMs, partitions: [...answers.values()] };
+    return { lockMs, partitions: [...responses.values()] };
   }
 
   get #isFull(): boolean {
@@ -124,7 +124,7 @@ export class ShareSessions {
   }
 
   #add(request: ShareRequest, caller: Caller): Entry {
-    const { clock, timers, replicas, queues } = this.#parts;
+    const { clock, timers, replicas, queues } = this.#deps;
     const { groupId } = request;
     if (!replicas.image.queues.has(groupId)) {
       const detail = `there is no share group ${JSON.stringify(groupId)}; join it first`;
@@ -196,7 +196,7 @@ export class ShareSessions {
     const found = checkRanges(ranges, isRenewal) ?? this.#find(asked, groupId, caller);
     if ('error' in found) return found;
     const renews = ranges.some((range) => range.acknowledgeTypes.includes(ShareOutcome.renew));
-    if (renews && !shareSetting(this.#parts.replicas.image, groupId, 'mayRenew'))
+    if (renews && !shareSetting(this.#deps.replicas.image, groupId, 'mayRenew'))
       return refuse('INVALID_RECORD_STATE', 'share.renew.acknowledge.enable of the group is false');
     return await session.acknowledge(found, ranges);
   }
@@ -206,12 +206,12 @@ export class ShareSessions {
     groupId: string,
     limits: FetchLimits,
     caller: ShareCaller,
-    answers: Map<string, SharePartitionAnswer>,
+    responses: Map<string, SharePartitionResponse>,
   ): Promise<void> {
     const led = new Map<Partition, SharePartition>();
     for (const each of partitions.values()) {
       const found = this.#find(each, groupId, caller);
-      if ('error' in found) answerIn(answers, each).fetchRefusal = found;
+      if ('error' in found) responseIn(responses, each).fetchRefusal = found;
       else led.set(found, each);
     }
     const maxWaitMs = Math.min(
@@ -223,7 +223,7 @@ export class ShareSessions {
       for (const [{ topicPartition }, each] of led) {
         const denial = caller.refusalOn(topicPartition.topic);
         if (denial === undefined) continue;
-        answerIn(answers, each).fetchRefusal = denial;
+        responseIn(responses, each).fetchRefusal = denial;
         session.cancelFetch();
       }
     });
@@ -235,11 +235,11 @@ export class ShareSessions {
       )
       .finally(unlisten);
     for (const [partition, records] of acquired)
-      answerIn(answers, led.get(partition)!).acquired = records;
+      responseIn(responses, led.get(partition)!).acquired = records;
   }
 
   #find(asked: SharePartition, groupId: string, caller: ShareCaller): Partition | Refusal {
-    const { replicas } = this.#parts;
+    const { replicas } = this.#deps;
     const { queues } = replicas.image;
     const topic = liveTopic(replicas.image, asked.topicId)?.name;
     if (topic === undefined)
@@ -283,16 +283,16 @@ function checkRequest({
     throw invalid('a request must name each partition once');
 }
 
-function answerIn(
-  answers: Map<string, SharePartitionAnswer>,
+function responseIn(
+  responses: Map<string, SharePartitionResponse>,
   asked: SharePartition,
-): SharePartitionAnswer {
-  const answer = answers.get(nameOf(asked)) ?? {
+): SharePartitionResponse {
+  const response = responses.get(nameOf(asked)) ?? {
     topicId: asked.topicId,
     partition: asked.partition,
   };
-  answers.set(nameOf(asked), answer);
-  return answer;
+  responses.set(nameOf(asked), response);
+  return response;
 }
 
 const keyOf = ({ groupId, memberId }: ShareRequest): string =>

@@ -12,7 +12,7 @@ import { Retrier } from '../retrier.ts';
 
 export const MARKERS_A_CALL = 1_000;
 
-export interface MarkerSenderParts {
+export interface MarkerSenderDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -41,7 +41,7 @@ interface Unwritten {
  * never gives up.
  */
 export class MarkerSender {
-  readonly #parts: MarkerSenderParts;
+  readonly #deps: MarkerSenderDeps;
   #queued: Unwritten[] = [];
   #failed: Unwritten[] = [];
   /**
@@ -54,8 +54,8 @@ export class MarkerSender {
   #isCatchingUp = false;
   #topics: MetadataImage['topics'] | undefined;
 
-  constructor(parts: MarkerSenderParts) {
-    this.#parts = parts;
+  constructor(deps: MarkerSenderDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -88,7 +88,7 @@ export class MarkerSender {
    * take seconds to fail. Failed markers may have a leader now, so their back-off starts again.
    */
   follow(): void {
-    const { topics } = this.#parts.image();
+    const { topics } = this.#deps.image();
     if (topics === this.#topics) return;
     this.#topics = topics;
     for (const [marker, leaderEpoch] of this.#sent) {
@@ -109,7 +109,7 @@ export class MarkerSender {
   }
 
   #queue(marker: Unwritten): void {
-    if (this.#queued.push(marker) === 1) this.#parts.timers.nextTurn(() => this.#flush());
+    if (this.#queued.push(marker) === 1) this.#deps.timers.nextTurn(() => this.#flush());
   }
 
   #retryLater(marker: Unwritten): void {
@@ -117,9 +117,9 @@ export class MarkerSender {
       marker.settle();
       return;
     }
-    const { clock, timers } = this.#parts;
+    const { clock, timers } = this.#deps;
     this.#failed.push(marker);
-    marker.retrier ??= new Retrier(this.#parts);
+    marker.retrier ??= new Retrier(this.#deps);
     const pauseMs = marker.retrier.next();
     const atMs = clock.monotonicMs() + pauseMs;
     if (this.#retry !== undefined && this.#retry.atMs <= atMs) return;
@@ -134,7 +134,7 @@ export class MarkerSender {
   }
 
   #flush(): void {
-    const { topics } = this.#parts.image();
+    const { topics } = this.#deps.image();
     const stateOf = ({ topicId, partition }: Unwritten) =>
       topics.get(topicId)?.partitions[partition];
     const byLeader = Map.groupBy(this.#queued.splice(0), (marker) => {
@@ -144,11 +144,11 @@ export class MarkerSender {
     for (const [leader, markers] of byLeader) {
       if (leader === null) for (const marker of markers) this.#retryLater(marker);
       else if (leader === 'unknown')
-        this.#parts.background('look for deleted topics', this.#dropDeleted(markers));
+        this.#deps.background('look for deleted topics', this.#dropDeleted(markers));
       else {
         for (const marker of markers) this.#sent.set(marker, stateOf(marker)!.leaderEpoch);
         for (let at = 0; at < markers.length; at += MARKERS_A_CALL)
-          this.#parts.background(
+          this.#deps.background(
             'write markers',
             this.#write(leader, markers.slice(at, at + MARKERS_A_CALL)),
           );
@@ -161,12 +161,12 @@ export class MarkerSender {
       const { topicId, partition, outcome } = each;
       return { topicId, partition, leaderEpoch: this.#sent.get(each)!, ...outcome };
     });
-    const answer = await this.#parts.at(leader).writeMarkers({ markers }).catch(unlessRefused);
+    const response = await this.#deps.at(leader).writeMarkers({ markers }).catch(unlessRefused);
     for (const [at, marker] of unwritten.entries()) {
       // Meanwhile it may have been sent to a newer leader.
       if (this.#sent.get(marker) !== markers[at]!.leaderEpoch) continue;
       this.#sent.delete(marker);
-      const written = answer?.markers[at];
+      const written = response?.markers[at];
       if (written !== undefined && written.error === undefined) marker.settle();
       else this.#retryLater(marker);
     }
@@ -180,13 +180,13 @@ export class MarkerSender {
     let isCurrent = false;
     if (!this.#isCatchingUp) {
       this.#isCatchingUp = true;
-      isCurrent = await this.#parts.catchUp(markers[0]!.signal).then(
+      isCurrent = await this.#deps.catchUp(markers[0]!.signal).then(
         () => true,
         () => false,
       );
       this.#isCatchingUp = false;
     }
-    const { topics, removedTopics } = this.#parts.image();
+    const { topics, removedTopics } = this.#deps.image();
     for (const marker of markers) {
       const isDeleted =
         removedTopics.has(marker.topicId) || (isCurrent && !topics.has(marker.topicId));

@@ -25,7 +25,7 @@ import type { GroupCoordinator } from '../groups/group-coordinator.ts';
  */
 const COMMIT_TIMEOUT_MS = 3_000;
 
-export interface MarkerWriterParts {
+export interface MarkerWriterDeps {
   readonly clock: Clock;
   readonly lookup: PartitionLookup;
   readonly groups: Pick<GroupCoordinator, 'shardAt'>;
@@ -57,10 +57,10 @@ type Append = (marker: TransactionMarker) => void;
  * safe, and throw `ApiError`.
  */
 export class MarkerWriter {
-  readonly #parts: MarkerWriterParts;
+  readonly #deps: MarkerWriterDeps;
 
-  constructor(parts: MarkerWriterParts) {
-    this.#parts = parts;
+  constructor(deps: MarkerWriterDeps) {
+    this.#deps = deps;
   }
 
   /** A marker may come twice, and the first copy may come last, inside the next transaction. */
@@ -73,7 +73,7 @@ export class MarkerWriter {
       leaderEpoch,
     } = marker;
     const producerId = marker.producerId as ProducerId;
-    const topic = this.#parts.image().topics.get(marker.topicId as TopicId)?.name;
+    const topic = this.#deps.image().topics.get(marker.topicId as TopicId)?.name;
     if (topic === undefined) throw new ApiError(Errors.UNKNOWN_TOPIC_ID);
     const topicId = Buffer.from(marker.topicId, 'base64url');
     const claim = { topic, partition: index, topicId, leaderEpoch, mayBeDeleted: true };
@@ -91,7 +91,7 @@ export class MarkerWriter {
         producerId,
         producerEpoch,
         coordinatorEpoch,
-        timestampMs: this.#parts.clock.wallMs(),
+        timestampMs: this.#deps.clock.wallMs(),
       });
       log.producer(producerId)!.ledMarker = { offset, decisionOffset };
       return offset;
@@ -116,7 +116,7 @@ export class MarkerWriter {
       }
       const offset = log.logEndOffset;
       const { coordinatorEpoch, ledMarker } = log.producer(producerId)!;
-      const timestampMs = this.#parts.clock.wallMs();
+      const timestampMs = this.#deps.clock.wallMs();
       append({ type: 'abort', producerId, producerEpoch, coordinatorEpoch, timestampMs });
       log.producer(producerId)!.ledMarker = ledMarker;
       return offset;
@@ -131,8 +131,8 @@ export class MarkerWriter {
     // The shard of the groups is the only writer of its partition. If it ends during this wait, it
     // refuses the append.
     const shard =
-      claim.topic === GROUPS_TOPIC ? await this.#parts.groups.shardAt(claim.partition) : undefined;
-    const found = this.#parts.lookup(claim);
+      claim.topic === GROUPS_TOPIC ? await this.#deps.groups.shardAt(claim.partition) : undefined;
+    const found = this.#deps.lookup(claim);
     if ('refusal' in found) throw new ApiError(found.refusal.error, found.refusal.detail);
     const { partition } = found;
     const written = decide(partition, (marker) => {
@@ -141,7 +141,7 @@ export class MarkerWriter {
       if (!outcome.ok) throw new ApiError(outcome.error, outcome.detail);
     });
     if (written === undefined) return;
-    const deadlineMs = this.#parts.clock.monotonicMs() + COMMIT_TIMEOUT_MS;
+    const deadlineMs = this.#deps.clock.monotonicMs() + COMMIT_TIMEOUT_MS;
     await new Promise<void>((resolve, reject) => {
       partition.whenSafe('all', {
         offset: offsetAfter(written, 1),

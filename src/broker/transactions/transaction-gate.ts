@@ -38,7 +38,7 @@ interface Write {
  * More void answers than this come from a coordinator that has been deposed. The client then tries
  * again.
  */
-const MAX_QUESTIONS = 3;
+const MAX_REQUESTS = 3;
 
 /**
  * Lets a transactional write into a partition only if a marker will follow it. Otherwise it would
@@ -52,7 +52,7 @@ export class TransactionGate {
   /** The questions that have not left yet. The partitions of one request share one. */
   readonly #gathered = new Map<
     string,
-    { readonly partitions: EnlistedPartition[]; readonly answer: Promise<EnlistResponse> }
+    { readonly partitions: EnlistedPartition[]; readonly response: Promise<EnlistResponse> }
   >();
 
   constructor(enlist: (request: EnlistRequest) => Promise<EnlistResponse>, background: Background) {
@@ -79,19 +79,19 @@ export class TransactionGate {
 
   async #serve(partition: Partition, line: Write[], onEmpty: () => void): Promise<void> {
     try {
-      for (let questions = 1; line.length > 0; ) {
+      for (let requests = 1; line.length > 0; ) {
         const { claim } = line[0]!;
         let refusal: Refusal | null = null;
         if (!isOpen(partition, claim)) {
           const { leader } = partition;
-          const answer = await this.#ask(partition, claim);
+          const response = await this.#ask(partition, claim);
           // Meanwhile the transaction may have ended here, or under another leader.
-          refusal = judge(partition, leader, claim, answer);
-          if (refusal === VOID && questions++ < MAX_QUESTIONS) continue;
+          refusal = judge(partition, leader, claim, response);
+          if (refusal === VOID && requests++ < MAX_REQUESTS) continue;
           // A deposed leader has missed markers, and must not end a good transaction for that.
           if (refusal === OLDER && !(await partition.isCurrent())) refusal = VOID;
         }
-        questions = 1;
+        requests = 1;
         // The writes behind a refused one must not overtake its repetition.
         do line.shift()!.proceed(refusal);
         while (refusal !== null && isSame(claim, line[0]?.claim));
@@ -108,19 +108,19 @@ export class TransactionGate {
   async #ask(partition: Partition, claim: TransactionClaim): Promise<EnlistResponse | Refusal> {
     const { transactionalId, producerId, producerEpoch, adds } = claim;
     const key = `${producerId} ${producerEpoch} ${adds} ${transactionalId}`;
-    let question = this.#gathered.get(key);
-    if (question === undefined) {
+    let request = this.#gathered.get(key);
+    if (request === undefined) {
       const partitions: EnlistedPartition[] = [];
-      const answer = Promise.resolve().then(() => {
+      const response = Promise.resolve().then(() => {
         this.#gathered.delete(key);
         return this.#enlist({ transactionalId, producerId, producerEpoch, adds, partitions });
       });
-      question = { partitions, answer };
-      this.#gathered.set(key, question);
+      request = { partitions, response };
+      this.#gathered.set(key, request);
     }
-    question.partitions.push({ ...partition.topicPartition, topicId: partition.topicId });
+    request.partitions.push({ ...partition.topicPartition, topicId: partition.topicId });
     try {
-      return await question.answer;
+      return await request.response;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       return { error: error.error, detail: error.message };
@@ -145,11 +145,11 @@ function judge(
   partition: Partition,
   askedAs: Partition['leader'],
   { producerId, producerEpoch }: ProducerEpoch,
-  answer: EnlistResponse | Refusal,
+  response: EnlistResponse | Refusal,
 ): Refusal | null {
-  if ('error' in answer) return answer;
+  if ('error' in response) return response;
   const { leader, log } = partition;
-  if (leader !== askedAs || compareLastMarker(log.producer(producerId), answer) >= 0) return VOID;
+  if (leader !== askedAs || compareLastMarker(log.producer(producerId), response) >= 0) return VOID;
   const open = log.openTransaction(producerId);
   return open === undefined || open.producerEpoch === producerEpoch ? null : OLDER;
 }

@@ -62,7 +62,7 @@ const SWEEP_MS = 60_000;
 const EXPIRED_AT_A_TIME = 500;
 const SWEPT_PER_TURN = 10_000;
 
-export interface TransactionShardParts {
+export interface TransactionShardDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -93,7 +93,7 @@ export class TransactionShard {
   readonly #runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>;
   /** By transactional id, while it is under way. */
   readonly #newestInits = new Map<string, Decide>();
-  readonly #parts: TransactionShardParts;
+  readonly #deps: TransactionShardDeps;
   readonly #ended = new AbortController();
   readonly #timeouts = new Map<string, Timer>();
   /** The requests that wait until the transaction of an id is complete. */
@@ -102,11 +102,11 @@ export class TransactionShard {
 
   constructor(
     runtime: CoordinatorRuntime<Transactions, TransactionRecord, KeyedBytes>,
-    parts: TransactionShardParts,
+    deps: TransactionShardDeps,
   ) {
     this.#runtime = runtime;
-    this.#parts = parts;
-    parts.meters.shards.add(this);
+    this.#deps = deps;
+    deps.meters.shards.add(this);
     for (const [id, transaction] of runtime.committed) this.#follow(id, undefined, transaction);
     runtime.onCommitted((before, after) =>
       after.forEachChange(before, (id, old, now) => this.#follow(id, old, now)),
@@ -128,7 +128,7 @@ export class TransactionShard {
   }
 
   end(): void {
-    this.#parts.meters.shards.delete(this);
+    this.#deps.meters.shards.delete(this);
     this.#ended.abort(new ApiError(Errors.NOT_COORDINATOR));
     for (const timer of this.#timeouts.values()) timer.cancel();
     for (const id of this.#waiting.keys()) this.#wake(id);
@@ -165,7 +165,7 @@ export class TransactionShard {
     const add: Decide = (known, moment) => enlist(known, claim, asked, moment);
     // The leader tells an old agreement by its position.
     const { offset } = await this.#write(id, add, { mayBeStale: true });
-    return { coordinatorEpoch: this.#parts.coordinatorEpoch, offset };
+    return { coordinatorEpoch: this.#deps.coordinatorEpoch, offset };
   }
 
   /** Answers when the decision is committed, with the epoch of the next transaction. */
@@ -200,14 +200,14 @@ export class TransactionShard {
     { creates = false, isLate = false, mayBeStale = false } = {},
   ): Promise<{ readonly next: Transaction; readonly offset: number }> {
     const latest = this.#runtime.latest.get(transactionalId);
-    const { uncleanEpoch, clock } = this.#parts;
+    const { uncleanEpoch, clock } = this.#deps;
     const needsId =
       latest === undefined
         ? creates
         : isExhausted(latest) || (creates && isOutdated(latest, uncleanEpoch));
     // Without this wait the state stays as it was seen. With it, any state has the id that it may
     // need.
-    const spareId = needsId ? await this.#parts.nextProducerId(latest?.producerId) : undefined;
+    const spareId = needsId ? await this.#deps.nextProducerId(latest?.producerId) : undefined;
     try {
       const written = await this.#runtime.write((state, offset) => {
         const known = state.get(transactionalId);
@@ -217,7 +217,7 @@ export class TransactionShard {
       });
       if (!written.isStored && !mayBeStale) await this.#confirm();
       if (written.isStored && isEnding(written.next)) {
-        const { committed, aborted, timedOut } = this.#parts.meters;
+        const { committed, aborted, timedOut } = this.#deps.meters;
         (written.next.status === 'PrepareCommit' ? committed : isLate ? timedOut : aborted).add(1);
       }
       return written;
@@ -232,7 +232,7 @@ export class TransactionShard {
    * transactions.
    */
   async #confirm(): Promise<void> {
-    if (!(await this.#parts.isCurrent()) || this.#ended.signal.aborted)
+    if (!(await this.#deps.isCurrent()) || this.#ended.signal.aborted)
       throw new ApiError(
         Errors.NOT_COORDINATOR,
         'the broker cannot confirm that it still coordinates the id',
@@ -249,13 +249,13 @@ export class TransactionShard {
     if (now === undefined) return;
     if (isEnding(now)) this.#run('end a transaction', () => this.#complete(id, now));
     if (now.status !== 'Ongoing') return;
-    const { clock, timers } = this.#parts;
+    const { clock, timers } = this.#deps;
     const timeOut = () => this.#run('abort a transaction', () => this.#timeOut(id, now));
     this.#timeouts.set(id, timers.after(timeLeftMs(now, clock.wallMs()), timeOut));
   }
 
   async #complete(transactionalId: string, ending: StoredTransaction): Promise<void> {
-    const { markers, coordinatorEpoch, uncleanEpoch, clock } = this.#parts;
+    const { markers, coordinatorEpoch, uncleanEpoch, clock } = this.#deps;
     const producerEpoch = markerEpochOf(ending, uncleanEpoch);
     this.endingCount++;
     await markers.send({ ...ending, producerEpoch }, coordinatorEpoch, this.#ended.signal);
@@ -273,14 +273,14 @@ export class TransactionShard {
     const isAborted = await this.#persevere(() => this.abort(transactionalId, late));
     const { timeoutMs } = late;
     if (isAborted)
-      this.#parts.logger.warn(
+      this.#deps.logger.warn(
         { transactionalId, timeoutMs },
         'a transaction has timed out, and is aborted',
       );
   }
 
   async #sweep(): Promise<never> {
-    const { timers, idExpirationMs } = this.#parts;
+    const { timers, idExpirationMs } = this.#deps;
     for (;;) {
       await delay(Math.min(SWEEP_MS, idExpirationMs), timers, this.#ended.signal);
       let expired: string[] = [];
@@ -299,8 +299,7 @@ export class TransactionShard {
   #isExpired(id: string): boolean {
     const known = this.#runtime.latest.get(id);
     return (
-      known !== undefined &&
-      isExpired(known, this.#parts.idExpirationMs, this.#parts.clock.wallMs())
+      known !== undefined && isExpired(known, this.#deps.idExpirationMs, this.#deps.clock.wallMs())
     );
   }
 
@@ -315,7 +314,7 @@ export class TransactionShard {
 
   /** Repeats a write that the log refuses for now, until the shard ends. */
   async #persevere<Result>(write: () => Promise<Result>): Promise<Result> {
-    for (const retrier = new Retrier(this.#parts); ; await retrier.pause(this.#ended.signal)) {
+    for (const retrier = new Retrier(this.#deps); ; await retrier.pause(this.#ended.signal)) {
       try {
         return await write();
       } catch (error) {
@@ -330,7 +329,7 @@ export class TransactionShard {
     const done = work().catch((error: unknown) => {
       if (!(error instanceof ApiError)) throw error;
     });
-    this.#parts.background(what, done);
+    this.#deps.background(what, done);
   }
 
   /** Resolves when the transaction of an id is no longer ending, or the wait times out. */
@@ -344,7 +343,7 @@ export class TransactionShard {
         if (waiting.size === 0) this.#waiting.delete(id);
         resolve();
       };
-      const timer = this.#parts.timers.after(ENDING_MAX_WAIT_MS, wake);
+      const timer = this.#deps.timers.after(ENDING_MAX_WAIT_MS, wake);
       this.#waiting.set(id, waiting.add(wake));
     });
   }

@@ -37,12 +37,12 @@ import {
 } from '../../transaction/transaction-state.ts';
 import type { CommitHold } from '../backup/commit-hold.ts';
 import type { BrokerConfig } from '../broker-config.ts';
-import type { Answers, Dependant } from '../dependants/dependant.ts';
+import type { Dependant, Responses } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
-import { type PeerParts, Peers, transactionPeerMethods } from '../peer-services.ts';
-import type { ProducerIds } from '../producer-ids.ts';
+import { type PeerDeps, Peers, transactionPeerMethods } from '../peers/peer-services.ts';
+import type { ProducerIds } from '../produce/producer-ids.ts';
 import { MarkerSender } from './marker-sender.ts';
 import { MarkerWriter } from './marker-writer.ts';
 import { type TransactionClaim, TransactionGate } from './transaction-gate.ts';
@@ -66,7 +66,7 @@ export interface TransactionFilter {
   readonly olderThanMs?: number | undefined;
 }
 
-export interface TransactionParts extends PeerParts {
+export interface TransactionDeps extends PeerDeps {
   readonly config: BrokerConfig;
   readonly groupConfig: GroupConfig;
   readonly clock: Clock;
@@ -90,7 +90,7 @@ export interface TransactionParts extends PeerParts {
  * leads. Its methods throw `ApiError`.
  */
 export class Transactions implements Dependant {
-  readonly answers: Answers = {
+  readonly responses: Responses = {
     created: 'A transaction names topic ids, so a new topic gets no marker of an old one.',
     deleted: 'A deleted topic still takes markers.',
     undeleted: 'Its transactions have ended meanwhile as in all other topics.',
@@ -107,17 +107,17 @@ export class Transactions implements Dependant {
   readonly gate: TransactionGate;
   /** For other brokers, and for this one. */
   readonly service: TransactionPeerService;
-  readonly #parts: TransactionParts;
+  readonly #deps: TransactionDeps;
   readonly #host: ShardHost<TransactionStates, TransactionRecord, TransactionShard>;
   readonly #peers: Peers<TransactionPeerService>;
   readonly #sender: MarkerSender;
   readonly #writer: MarkerWriter;
 
-  constructor(parts: TransactionParts) {
-    const { replicas, background } = parts;
+  constructor(deps: TransactionDeps) {
+    const { replicas, background } = deps;
     const image = () => replicas.image;
-    this.#parts = parts;
-    this.#writer = new MarkerWriter({ ...parts, image });
+    this.#deps = deps;
+    this.#writer = new MarkerWriter({ ...deps, image });
     this.service = {
       enlist: (request) => this.#enlistHere(request),
       writeMarkers: async ({ markers }) => ({
@@ -126,14 +126,14 @@ export class Transactions implements Dependant {
         ),
       }),
     };
-    this.#peers = new Peers(transactionPeerMethods, this.service, parts);
-    this.#sender = new MarkerSender({ ...parts, image, at: (nodeId) => this.#peers.at(nodeId) });
+    this.#peers = new Peers(transactionPeerMethods, this.service, deps);
+    this.#sender = new MarkerSender({ ...deps, image, at: (nodeId) => this.#peers.at(nodeId) });
     const meters = transactionMeters(
-      parts.metrics,
-      () => parts.config.transactionMaxTimeoutMs,
+      deps.metrics,
+      () => deps.config.transactionMaxTimeoutMs,
       () => this.listOpen()[0]?.ageMs ?? 0,
     );
-    this.#host = makeHost(parts, this.#sender, meters);
+    this.#host = makeHost(deps, this.#sender, meters);
     this.gate = new TransactionGate(
       async (request) =>
         await this.#peers.at(await this.find(request.transactionalId)).enlist(request),
@@ -183,7 +183,7 @@ export class Transactions implements Dependant {
     claim: ProducerEpoch | null,
     timeoutMs: number,
   ): Promise<ProducerEpoch> {
-    const maxMs = this.#parts.config.transactionMaxTimeoutMs;
+    const maxMs = this.#deps.config.transactionMaxTimeoutMs;
     if (!(timeoutMs >= 1 && timeoutMs <= maxMs)) {
       const detail = `a transaction time-out of ${timeoutMs} ms was asked for; it has to be from 1 to ${maxMs} (transaction.max.timeout.ms)`;
       throw new ApiError(Errors.INVALID_TRANSACTION_TIMEOUT, detail);
@@ -209,7 +209,7 @@ export class Transactions implements Dependant {
     const next = await shard.endTransaction(transactionalId, request);
     // A backup that holds the markers lacks this transaction, so it must lack what the answer
     // causes.
-    await this.#parts.commitHold.over;
+    await this.#deps.commitHold.over;
     return next;
   }
 
@@ -233,7 +233,7 @@ export class Transactions implements Dependant {
     { pattern, olderThanMs = -Infinity }: TransactionFilter = {},
   ): Promise<TransactionDescription[]> {
     const matches = pattern === undefined ? undefined : matcherOf(pattern);
-    const beforeMs = this.#parts.clock.wallMs() - olderThanMs;
+    const beforeMs = this.#deps.clock.wallMs() - olderThanMs;
     const found: TransactionDescription[] = [];
     let cost = 0;
     for (const { committed } of await this.#host.all()) {
@@ -254,9 +254,9 @@ export class Transactions implements Dependant {
    * first.
    */
   listOpen(): OpenTransaction[] {
-    const nowMs = this.#parts.clock.wallMs();
+    const nowMs = this.#deps.clock.wallMs();
     const found: OpenTransaction[] = [];
-    for (const { isLed, isDeleted, log, topicPartition } of this.#parts.replicas.partitions()) {
+    for (const { isLed, isDeleted, log, topicPartition } of this.#deps.replicas.partitions()) {
       if (!isLed || isDeleted || !log.hasTransactions) continue;
       for (const { producerId, producerEpoch, firstOffset, openedMs } of log.openTransactions) {
         const ageMs = Math.max(0, nowMs - openedMs);
@@ -280,7 +280,7 @@ export class Transactions implements Dependant {
     request: CommitRequest,
     claim: TransactionClaim,
   ): Promise<readonly ProtocolError[]> {
-    const { groups, replicas } = this.#parts;
+    const { groups, replicas } = this.#deps;
     const { offsets } = await groups.shardToCommit(groupId);
     const partition = replicas.partition(GROUPS_TOPIC, groups.partitionOf(groupId));
     if (partition === undefined) throw new ApiError(Errors.NOT_COORDINATOR);
@@ -316,7 +316,7 @@ export class Transactions implements Dependant {
       const detail = `a transactional id has from 1 to ${MAX_ID_LENGTH} characters, not ${length}`;
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
-    const { image, outOfService } = this.#parts.replicas;
+    const { image, outOfService } = this.#deps.replicas;
     if (outOfService !== null && !canTransact(image))
       throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE, outOfService.message);
     requireFeature(image, TRANSACTIONS_LEVEL, 'transactions need', 'UNSUPPORTED_VERSION');
@@ -325,14 +325,14 @@ export class Transactions implements Dependant {
 }
 
 function makeHost(
-  parts: TransactionParts,
+  deps: TransactionDeps,
   sender: MarkerSender,
   meters: TransactionMeters,
 ): ShardHost<TransactionStates, TransactionRecord, TransactionShard> {
-  const { config, groupConfig, replicas, controller, producerIds } = parts;
+  const { config, groupConfig, replicas, controller, producerIds } = deps;
   const partition = (index: number) => replicas.partition(TRANSACTIONS_TOPIC, index);
   const markers: Pick<MarkerSender, 'send'> = {
-    send: (...args) => parts.commitHold.run(() => sender.send(...args)),
+    send: (...args) => deps.commitHold.run(() => sender.send(...args)),
   };
   return new ShardHost(
     {
@@ -347,7 +347,7 @@ function makeHost(
       commitTimeoutMs: groupConfig.commitTimeoutMs,
       open: (runtime, timers, index) =>
         new TransactionShard(runtime, {
-          ...parts,
+          ...deps,
           timers,
           markers,
           meters,
@@ -360,7 +360,7 @@ function makeHost(
         }),
     },
     {
-      ...parts,
+      ...deps,
       partition,
       topic: () => topicByName(replicas.image, TRANSACTIONS_TOPIC),
       createTopic: async (topic) =>

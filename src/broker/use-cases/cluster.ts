@@ -16,10 +16,10 @@ import type {
   RefillReplicaRequest,
   RefillReplicaResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import { describeLogDirs, type LogDirDescription } from '../describe-logs.ts';
-import { describeReplicas, type ReplicasAnswer } from '../describe-replicas.ts';
-import { refillReplica } from '../refill-replica.ts';
-import { checkFeatureUpdates } from '../update-features.ts';
+import { checkFeatureUpdates } from '../configs/update-features.ts';
+import { describeLogDirs, type LogDirDescription } from '../replicas/describe-logs.ts';
+import { describeReplicas, type ReplicasResponse } from '../replicas/describe-replicas.ts';
+import { refillReplica } from '../replicas/refill-replica.ts';
 import { onCluster, onTopic } from './rights.ts';
 import type { UseCaseTable } from './use-case.ts';
 
@@ -52,7 +52,7 @@ export interface ClusterView {
 export interface ClusterUseCases {
   describeCluster(): ClusterView;
   describeLogDirs(): Promise<LogDirDescription[]>;
-  describeReplicas(topic: string, partition: number): ReplicasAnswer;
+  describeReplicas(topic: string, partition: number): ReplicasResponse;
   electLeaders(request: ElectionRequest): Promise<readonly ElectedLeader[]>;
   reassignPartitions(
     request: ReassignmentRequest,

@@ -16,10 +16,10 @@ import { ANONYMOUS } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { Change } from '../access/changes.ts';
-import { describeBrokerConfigs } from '../broker-configs.ts';
-import type { ConfigEntry } from '../config-entry.ts';
+import { describeBrokerConfigs } from '../configs/broker-configs.ts';
+import type { ConfigEntry } from '../configs/config-entry.ts';
+import { describeConfigs, withEffectiveMinimum } from '../configs/topic-configs.ts';
 import { describeGroupConfigs, type GroupConfigSource } from '../groups/describe-group-configs.ts';
-import { describeConfigs, withEffectiveMinimum } from '../topic-configs.ts';
 import {
   type Need,
   type Needs,

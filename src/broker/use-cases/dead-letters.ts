@@ -11,7 +11,7 @@ export type DeadLetterUseCases = Pick<
 >;
 
 /** Whoever may describe a queue may learn the name of its dead letters. */
-const onLettersOf = (queue: string, ...operations: Operation[]): Needs => [
+const onDeadLettersOf = (queue: string, ...operations: Operation[]): Needs => [
   onGroup('Describe', queue),
   ({ queues }) => {
     const topic = queues.get(queue)?.deadLetters;
@@ -22,16 +22,16 @@ const onLettersOf = (queue: string, ...operations: Operation[]): Needs => [
 /** Each needs what a client would need to do the same with the topics themselves. */
 export const deadLetterUseCases: UseCaseTable<DeadLetterUseCases> = {
   listDeadLetters: {
-    needs: ({ name }) => onLettersOf(name, 'Read'),
+    needs: ({ name }) => onDeadLettersOf(name, 'Read'),
     run: ({ deadLetters }, request) => deadLetters.calls.list(request),
   },
   countDeadLetters: {
-    needs: ({ name }) => onLettersOf(name, 'Describe'),
+    needs: ({ name }) => onDeadLettersOf(name, 'Describe'),
     run: ({ deadLetters }, { name }) => deadLetters.calls.count(name),
   },
   redriveDeadLetters: {
     needs: ({ name }) => [
-      ...onLettersOf(name, 'Read', 'Delete'),
+      ...onDeadLettersOf(name, 'Read', 'Delete'),
       onTopic('Write', redriveTopicOf(name)),
     ],
     changes: ({ name, ids }) => [{ queue: name, ids }],
@@ -39,7 +39,7 @@ export const deadLetterUseCases: UseCaseTable<DeadLetterUseCases> = {
       deadLetters.calls.settle(request, false, caller.signal),
   },
   discardDeadLetters: {
-    needs: ({ name }) => onLettersOf(name, 'Delete'),
+    needs: ({ name }) => onDeadLettersOf(name, 'Delete'),
     changes: ({ name, ids }) => [{ queue: name, ids }],
     run: async ({ deadLetters, caller }, request) => ({
       count: (await deadLetters.calls.settle(request, true, caller.signal)).count,

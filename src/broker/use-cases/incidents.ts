@@ -9,8 +9,8 @@ import type {
   ListBrokerProblemsResponse,
   ListClusterEventsResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import { describeLogDirs } from '../describe-logs.ts';
-import { ownProblems, ownWaits } from '../own-problems.ts';
+import { ownProblems, ownWaits } from '../monitoring/own-problems.ts';
+import { describeLogDirs } from '../replicas/describe-logs.ts';
 import { type Need, onCluster, onGroup, onTopic } from './rights.ts';
 import type { Context, UseCaseTable } from './use-case.ts';
 

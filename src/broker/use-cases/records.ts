@@ -8,14 +8,13 @@ import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.
 import type { Refusal } from '../../model/refusal.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import { describeProducers, type ProducersAnswer } from '../describe-producers.ts';
-import { FetchOnce, type FetchQuestion, type FetchTerms } from '../fetch-once.ts';
+import { FetchOnce, type FetchTerms, type PartitionFetchRequest } from '../fetch/fetch-once.ts';
 import {
   type FetchLimits,
   FetchSession,
   type FetchSink,
   type FetchStart,
-} from '../fetch-session.ts';
+} from '../fetch/fetch-session.ts';
 import {
   deleteRecords,
   type EpochEnd,
@@ -26,13 +25,14 @@ import {
   type OffsetSpec,
   offsetForLeaderEpoch,
   refusedOffset,
-} from '../offsets.ts';
+} from '../offsets/offsets.ts';
+import { describeProducers, type ProducersResponse } from '../produce/describe-producers.ts';
 import {
   failedProduce,
   type ProduceItem,
   type ProduceOptions,
   type ProduceResult,
-} from '../produce.ts';
+} from '../produce/produce.ts';
 import { Erasing } from './erasing.ts';
 import { onCluster, onGroup, onTopic, onTopicWithId, onTransactionalId } from './rights.ts';
 import {
@@ -55,7 +55,7 @@ export interface RecordUseCases {
   /** Appends batches; see `Produce.run`. */
   produce(items: readonly ProduceItem[], options: ProduceOptions): Promise<ProduceResult[]>;
   /** Reads partitions once, as Kafka's Fetch does. */
-  fetchOnce(questions: readonly FetchQuestion[], terms: FetchTerms): FetchOnce;
+  fetchOnce(requests: readonly PartitionFetchRequest[], terms: FetchTerms): FetchOnce;
   /** Opens a session that reads partitions into `sink`, as a gRPC stream does. */
   openFetch(limits: FetchLimits, sink: FetchSink): OpenFetch;
   beginFetch(session: OpenFetch, start: FetchStart): void;
@@ -72,7 +72,7 @@ export interface RecordUseCases {
     leaderEpoch: number,
   ): EpochEnd;
   deleteRecords(topic: string, partition: number, before: number): Promise<OffsetResult>;
-  describeProducers(topic: string, partition: number): ProducersAnswer;
+  describeProducers(topic: string, partition: number): ProducersResponse;
   /** A producer id that no producer had before. */
   allocateProducerId(): Promise<ProducerId>;
 }
@@ -109,7 +109,7 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   fetchOnce: {
     isSync: true,
     needs: EACH_ITEM,
-    run(context, questions, terms) {
+    run(context, requests, terms) {
       const { timers, clock, replicas, meters, refusals } = context;
       const fetch = new FetchOnce(
         timers,
@@ -120,14 +120,14 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
           if (refusal === undefined) return replicas.findById(claim);
           return { refusal: { ...refusal, leaderId: -1, leaderEpoch: NO_LEADER_EPOCH } };
         },
-        questions,
+        requests,
         terms,
       );
       fetch.answered.then(
-        (answers) => {
-          answers.forEach((answer, at) => {
-            if (answer.source !== undefined) meters.fetched(answer.source, answer.batches);
-            refusals.notePartition('Fetch', answer, questions[at]!);
+        (responses) => {
+          responses.forEach((response, at) => {
+            if (response.source !== undefined) meters.fetched(response.source, response.batches);
+            refusals.notePartition('Fetch', response, requests[at]!);
           });
         },
         // The listener waits for the same promise, and handles its errors.

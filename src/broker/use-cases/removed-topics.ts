@@ -20,10 +20,10 @@ export async function checkNoJobsIn(
   const leaders = removed.flatMap(({ partitions }) =>
     partitions.flatMap((each) => each.leader ?? []),
   );
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     Array.from(new Set(leaders), (id) => queues.peerAt(id).describeLedQueue({ name })),
   );
-  const told = answers.flatMap(({ partitions }) => partitions);
+  const told = responses.flatMap(({ partitions }) => partitions);
   const advice = 'to give them up, pass dropJobs (--drop-jobs)';
   for (const { name: topic, partitions } of removed) {
     const own = told.filter((each) => each.topic === topic && each.startOffset >= 0);

@@ -2,15 +2,15 @@ import type { ShareHeartbeat } from '../../group/share-members.ts';
 import { errorOf, type Refusal } from '../../model/refusal.ts';
 import type { QueueStart } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
-import type { Asker, ShareGroups, ShareHeartbeatAnswer } from '../share/share-groups.ts';
-import type { ShareAnswer, ShareRequest } from '../share/share-messages.ts';
+import type { Asker, ShareGroups, ShareHeartbeatResponse } from '../share/share-groups.ts';
+import type { ShareRequest, ShareResponse } from '../share/share-messages.ts';
 import { onCluster, onGroup, onTopic } from './rights.ts';
 import { allowedItems, type Context, demand, refusalOf, type UseCaseTable } from './use-case.ts';
 
 /** `ShareGroups` and `ShareSessions` document these. */
 export interface ShareUseCases {
-  heartbeatShare(beat: ShareHeartbeat): Promise<ShareHeartbeatAnswer>;
-  continueShareSession(request: ShareRequest): Promise<ShareAnswer>;
+  heartbeatShare(beat: ShareHeartbeat): Promise<ShareHeartbeatResponse>;
+  continueShareSession(request: ShareRequest): Promise<ShareResponse>;
   readonly describeShareGroup: ShareGroups['describe'];
   readonly listShareGroups: ShareGroups['list'];
   readonly listShareOffsets: ShareGroups['offsets'];
@@ -50,7 +50,7 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
       const group = onGroup('Read', request.groupId);
       // The request names its topics by id.
       const shownAs = 'the topic with this id';
-      const answer = await context.shareSessions.serve(request, {
+      const response = await context.shareSessions.serve(request, {
         ...context.caller,
         refusalOn: (topic) => refusalOf(context, [group, { ...onTopic('Read', topic), shownAs }]),
         onRightsChange: (listener) => context.access.onChange(listener),
@@ -58,7 +58,7 @@ export const shareUseCases: UseCaseTable<ShareUseCases> = {
       // Clients expect this refusal for the whole request, also if the right has ended during its
       // wait.
       demand(context, [group]);
-      return answer;
+      return response;
     },
   },
   describeShareGroup: {

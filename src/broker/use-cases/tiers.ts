@@ -3,6 +3,7 @@ import { requireFeature } from '../../metadata/require-feature.ts';
 import { hasRemoteRecords, isTiered, pointerOf } from '../../metadata/tiers.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { TIERS_LEVEL } from '../../model/features.ts';
+import { StoreError } from '../../object-store/store.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type {
   AdoptBucketRequest,
@@ -13,7 +14,6 @@ import type {
   VerifyTierRequest,
   VerifyTierResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import { StoreError } from '../../store/store.ts';
 import { NO_URL } from '../../tier/bucket.ts';
 import { onCluster, onTopic } from './rights.ts';
 import type { Context, UseCaseTable } from './use-case.ts';

@@ -4,13 +4,13 @@ import { checkTopicName } from '../../controller/topics/topic-name.ts';
 import { OPERATIONS_ON, WILDCARD } from '../../model/acl.ts';
 import { aclsOf } from '../../model/grants.ts';
 import { printable } from '../../model/printable.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addItem, someText } from '../arguments/option-values.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addItem, someText } from '../option-values.ts';
-import { revokeOptions } from '../warn-of-harm.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { revokeOptions } from '../warnings/warn-of-impact.ts';
 
 const RESOURCES = ['topic', 'group', 'transactionalId', 'cluster'] as const;
 const GRANT_FIELDS = [
@@ -133,16 +133,16 @@ export function addAcl(program: Command, context: CommandContext): void {
   addAdminOptions(explain).action(async (user, options) => {
     let isAllowed = false;
     await withAdmin(context, options, async (admin, call) => {
-      const answer = await admin.explainAccess(
+      const response = await admin.explainAccess(
         { user, ...pick(options, ['operation', 'host', ...RESOURCES]) } as AccessQuestion,
         call,
       );
-      const { allowed, reason, mode } = answer;
+      const { allowed, reason, mode } = response;
       isAllowed = allowed;
       const note =
         allowed || mode === 'enforce' ? '' : `\naccess.mode is ${mode}, so it is not refused yet`;
       return {
-        json: answer,
+        json: response,
         text: `${allowed ? 'allowed' : 'denied'}: ${printable(reason)}${note}\n`,
       };
     });

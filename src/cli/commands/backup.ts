@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { byteUnits, parseQuantity } from '../../config/units.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addKeyValue, duration, someText, wholeNumber } from '../arguments/option-values.ts';
+import { parseTime } from '../arguments/start-position.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
-import { addKeyValue, duration, someText, wholeNumber } from '../option-values.ts';
-import { parseTime } from '../start-position.ts';
 
 const PLACE_HELP = `
 A destination is a folder or s3://BUCKET/PREFIX. S3 takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,

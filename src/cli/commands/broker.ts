@@ -2,16 +2,16 @@ import type { Command } from 'commander';
 import { type ListedPartition, listPartitions } from '../../client/admin/partitions.ts';
 import { observer, STALE, stateOf } from '../../client/health/observed.ts';
 import { unfinishedUpgrade } from '../../model/features.ts';
-import { moveHarms, replacementHarms } from '../../operations/harm-survey.ts';
+import { moveImpacts, replacementImpacts } from '../../operations/assess-impact.ts';
 import { formatAddress } from '../../rpc/address.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { wholeNumber } from '../arguments/option-values.ts';
+import { untilMoved } from '../cluster/until-moved.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
-import { wholeNumber } from '../option-values.ts';
-import { successes, throwIfAnyFailed } from '../outcomes.ts';
-import { untilMoved } from '../until-moved.ts';
-import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
+import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
 
 const BROKER_HELP = `
 To take a broker out for good: drain it, stop its node, take the node out of the quorum (varve quorum
@@ -89,8 +89,8 @@ export function addBroker(program: Command, context: CommandContext): void {
       // Validated first: if one partition has nowhere to go, none is moved.
       const planned = await admin.reassignPartitions(drained, { signal, validateOnly: true });
       throwIfAnyFailed(planned, errors);
-      const harms = await moveHarms(askingOf(admin, context), planned);
-      const warned = await warnOfHarm(harms, options, context);
+      const impacts = await moveImpacts(askingOf(admin, context), planned);
+      const warned = await warnOfImpact(impacts, options, context);
       if (!dryRun) throwIfAnyFailed(await admin.reassignPartitions(drained, { signal }), errors);
       const isWaited = wait && !dryRun;
       const isHeld = ({ replicaIds }: ListedPartition): boolean => replicaIds.includes(nodeId);
@@ -134,8 +134,8 @@ export function addBroker(program: Command, context: CommandContext): void {
     .addHelpText('after', REPLACE_HELP);
   addAdminOptions(replace).action((nodeId, options) =>
     withAdmin(context, options, async (admin, call) => {
-      const harms = await replacementHarms(askingOf(admin, context), nodeId);
-      const warned = await warnOfHarm(harms, options, context);
+      const impacts = await replacementImpacts(askingOf(admin, context), nodeId);
+      const warned = await warnOfImpact(impacts, options, context);
       await admin.replaceBroker(nodeId, call);
       return {
         json: { nodeId, ...warned },

@@ -4,12 +4,12 @@ import { stateOf } from '../../client/health/observed.ts';
 import { changesText, headlineOf } from '../../model/event-text.ts';
 import { printable } from '../../model/printable.ts';
 import { formatAddress } from '../../rpc/address.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { withClient } from '../cluster/connection.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
-import { tellIfStale } from '../stale-notice.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { tellIfStale } from '../warnings/stale-notice.ts';
 import { addHealth } from './cluster/health.ts';
 import { addRebalance } from './cluster/rebalance.ts';
 

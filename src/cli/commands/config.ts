@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import { documentSettings } from '../../config/document-settings.ts';
-import { brokerSettingHarms } from '../../operations/harm-survey.ts';
-import { formatColumns } from '../columns.ts';
+import { brokerSettingImpacts } from '../../operations/assess-impact.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addKeyValue, type KeyValues, wholeNumber } from '../arguments/option-values.ts';
+import { withClient } from '../cluster/connection.ts';
+import { printResult, withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
-import { addKeyValue, type KeyValues, wholeNumber } from '../option-values.ts';
-import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
-import { printResult, withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
 
 export function addConfig(program: Command, context: CommandContext): void {
   const noun = addNoun(program, 'config', 'about the settings of a broker');
@@ -67,8 +67,8 @@ function addChange<Given>(
       const alter = (validateOnly: boolean) =>
         admin.alterBrokerConfigs({ nodeId, ...changes }, { signal, validateOnly });
       await alter(true);
-      const harms = await brokerSettingHarms(askingOf(admin, context), { nodeId, ...changes });
-      const warned = await warnOfHarm(harms, options, context);
+      const impacts = await brokerSettingImpacts(askingOf(admin, context), { nodeId, ...changes });
+      const warned = await warnOfImpact(impacts, options, context);
       if (!dryRun) await alter(false);
       const whose = nodeId === undefined ? 'all brokers' : `broker ${nodeId}`;
       return {

@@ -1,17 +1,17 @@
 import { type Command, Option } from 'commander';
 import type { Client } from '../../client/main.ts';
 import type { Timer } from '../../env/ports.ts';
-import { ChunkedOutput } from '../chunked-output.ts';
+import { addConnection, addLineFormat, type OptionsOf } from '../arguments/declare.ts';
+import { anyNumber, someText, startPosition, wholeNumber } from '../arguments/option-values.ts';
+import { clientPosition, START_POSITION_FORMS } from '../arguments/start-position.ts';
+import { withClient } from '../cluster/connection.ts';
+import { LEADERS_TIMEOUT_MS } from '../cluster/topic-offsets.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addConnection, addLineFormat, type OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { tellOffline } from '../offline-notice.ts';
-import { anyNumber, someText, startPosition, wholeNumber } from '../option-values.ts';
-import { addLine } from '../record-lines.ts';
-import { clientPosition, START_POSITION_FORMS } from '../start-position.ts';
-import { LEADERS_TIMEOUT_MS } from '../topic-offsets.ts';
-import { tellOpenTransactions } from '../transaction-notice.ts';
+import { ChunkedOutput } from '../output/chunked-output.ts';
+import { addLine } from '../output/record-lines.ts';
+import { tellOffline } from '../warnings/offline-notice.ts';
+import { tellOpenTransactions } from '../warnings/transaction-notice.ts';
 
 const QUIET_MS = 1_000;
 

@@ -1,12 +1,18 @@
 import { type Command, Option } from 'commander';
 import { recordFields } from '../../codec/record-text.ts';
-import { ChunkedOutput } from '../chunked-output.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { anyNumber } from '../arguments/option-values.ts';
+import {
+  addKeyed,
+  addWriting,
+  expectedOption,
+  withKeyedTopic,
+  writeKey,
+} from '../cluster/keyed-topics.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addKeyed, addWriting, expectedOption, withKeyedTopic, writeKey } from '../keyed-topics.ts';
-import { isBlank } from '../line-reader.ts';
-import { anyNumber } from '../option-values.ts';
+import { isBlank } from '../input/line-reader.ts';
+import { ChunkedOutput } from '../output/chunked-output.ts';
 import { inputEvents } from './events/input-events.ts';
 import { addMoves } from './events/move.ts';
 import { addKeyedCreate } from './topic/create.ts';

@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import { partitionName } from '../../model/ids.ts';
 import { printable } from '../../model/printable.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addPartitions } from '../arguments/option-values.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addPartitions } from '../option-values.ts';
-import { successes } from '../outcomes.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { successes } from '../output/outcomes.ts';
 import { addDescribe } from './group/describe.ts';
 import { addReset } from './group/reset.ts';
 

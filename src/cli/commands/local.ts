@@ -2,11 +2,11 @@ import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { VarveError } from '../../client/errors.ts';
 import { IDENTITY_FILE } from '../../log/format/file-names.ts';
+import type { OptionsOf } from '../arguments/declare.ts';
+import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
+import { DEFAULT_BROKERS, withClient } from '../cluster/connection.ts';
 import type { CommandContext, NodeProcess } from '../command-context.ts';
-import { DEFAULT_BROKERS, withClient } from '../connection.ts';
-import type { OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addItem, someText, wholeNumber } from '../option-values.ts';
 
 /**
  * The listeners of node 1 if the settings say nothing else; those of the next node have ports ten

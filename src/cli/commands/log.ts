@@ -1,11 +1,11 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { nodeId } from '../../model/ids.ts';
+import { addNoun } from '../arguments/declare.ts';
+import { wholeNumber } from '../arguments/option-values.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { wholeNumber } from '../option-values.ts';
-import { formatCount } from '../progress.ts';
+import { formatCount } from '../output/progress.ts';
 
 const ADOPT_HELP = `
 Stop the Kafka. Make the topic here with as many partitions and its retention (varve topic
@@ -51,7 +51,7 @@ export function addLog(program: Command, context: CommandContext): void {
     .action(async (path, options) => {
       const { env, output } = context;
       const { adoptLogs } = await import('../../server/storage/adopt-logs.ts');
-      const { commandLogger } = await import('../command-logger.ts');
+      const { commandLogger } = await import('../output/command-logger.ts');
       const logger = commandLogger(context, 'warn', options.json);
       const node = nodeId(options.nodeId ?? 1);
       const adopted = await adoptLogs({ dataDir: resolve(path), nodeId: node }, env, logger);

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { partitionName } from '../../model/ids.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions } from '../arguments/declare.ts';
+import { heldStableOffsets, LEADERS_TIMEOUT_MS, offsetsOf } from '../cluster/topic-offsets.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions } from '../declare.ts';
-import { heldStableOffsets, LEADERS_TIMEOUT_MS, offsetsOf } from '../topic-offsets.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
 
 export function addOffsets(program: Command, context: CommandContext): void {
   const command = program

@@ -2,22 +2,22 @@ import type { Command } from 'commander';
 import { isMoving } from '../../client/admin/partitions.ts';
 import { findWaits, leaderText } from '../../client/health/waits.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { moveImpacts } from '../../operations/assess-impact.ts';
 import { type CopyingReplica, measureCopies } from '../../operations/copy-progress.ts';
-import { UNCLEAN_ELECTION } from '../../operations/harm.ts';
-import { moveHarms } from '../../operations/harm-survey.ts';
+import { UNCLEAN_ELECTION } from '../../operations/impact.ts';
 import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { nodeList, wholeNumber } from '../arguments/option-values.ts';
+import { heldStableOffsets } from '../cluster/topic-offsets.ts';
+import { awaiting, untilMoved } from '../cluster/until-moved.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { nodeList, wholeNumber } from '../option-values.ts';
-import { successes, throwIfAnyFailed } from '../outcomes.ts';
-import { formatCount } from '../progress.ts';
-import { tellIfStale } from '../stale-notice.ts';
-import { heldStableOffsets } from '../topic-offsets.ts';
-import { awaiting, untilMoved } from '../until-moved.ts';
-import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
+import { formatCount } from '../output/progress.ts';
+import { tellIfStale } from '../warnings/stale-notice.ts';
+import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
 
 export function addPartition(program: Command, context: CommandContext): void {
   const noun = addNoun(program, 'partition', 'show and move the replicas of partitions');
@@ -80,16 +80,16 @@ export function addPartition(program: Command, context: CommandContext): void {
     await withAdmin(context, options, async (admin, { signal }) => {
       const moves = [{ topic, partition, replicaIds: nodeIds ?? [] }];
       const move = async (validateOnly: boolean) => {
-        const answer = await admin.reassignPartitions(
+        const response = await admin.reassignPartitions(
           { partitions: moves },
           { signal, validateOnly },
         );
-        throwIfAnyFailed(answer, errors);
-        return answer;
+        throwIfAnyFailed(response, errors);
+        return response;
       };
       const planned = await move(true);
-      const harms = await moveHarms(askingOf(admin, context), planned);
-      const warned = await warnOfHarm(harms, options, context);
+      const impacts = await moveImpacts(askingOf(admin, context), planned);
+      const warned = await warnOfImpact(impacts, options, context);
       const moved = dryRun ? planned : await move(false);
       const isWaited = wait && !dryRun;
       if (isWaited) {
@@ -129,7 +129,7 @@ export function addPartition(program: Command, context: CommandContext): void {
         }));
       const named = topic === undefined ? [] : [{ topic, partition: partition ?? 0 }];
       const asked = topic !== undefined && partition === undefined ? await ofTopic(topic) : named;
-      const warned = await warnOfHarm(unclean ? [UNCLEAN_ELECTION] : [], options, context);
+      const warned = await warnOfImpact(unclean ? [UNCLEAN_ELECTION] : [], options, context);
       const outcomes = await admin.electLeaders(asked, { signal, unclean });
       // Partitions that have the right leader already are no failure.
       const elected = outcomes.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED');

@@ -4,18 +4,18 @@ import type { Producer, ProducerRecord, RecordMetadata, Scheduled } from '../../
 import type { Timer } from '../../env/ports.ts';
 import type { ErrorName } from '../../model/errors.ts';
 import { counted } from '../../model/quantities.ts';
-import { AcknowledgementReport } from '../acknowledgement-report.ts';
-import { withoutMark } from '../byte-order-mark.ts';
+import { addConnection, type OptionsOf } from '../arguments/declare.ts';
+import { duration, durationOrZero, separator, wholeNumber } from '../arguments/option-values.ts';
+import { withClient } from '../cluster/connection.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addConnection, type OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode, exitCodeOf } from '../exit-code.ts';
-import { openInput, readChunks } from '../input.ts';
-import { parseJsonRecord } from '../json-record.ts';
-import { LineError, splitKey } from '../keyed-line.ts';
-import { isBlank, LineReader } from '../line-reader.ts';
-import { duration, durationOrZero, separator, wholeNumber } from '../option-values.ts';
-import { formatBytes, formatCount, formatRate, Progress } from '../progress.ts';
+import { withoutMark } from '../input/byte-order-mark.ts';
+import { openInput, readChunks } from '../input/input.ts';
+import { parseJsonRecord } from '../input/json-record.ts';
+import { LineError, splitKey } from '../input/keyed-line.ts';
+import { isBlank, LineReader } from '../input/line-reader.ts';
+import { AcknowledgementReport } from '../output/acknowledgement-report.ts';
+import { formatBytes, formatCount, formatRate, Progress } from '../output/progress.ts';
 
 /** The largest message that a broker takes, unless its settings say otherwise. */
 const MAX_LINE_BYTES = 16 * 1024 * 1024;

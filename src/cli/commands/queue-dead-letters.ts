@@ -2,14 +2,14 @@ import { type Command, Option } from 'commander';
 import type { DeadLetter } from '../../client/main.ts';
 import { printable } from '../../model/printable.ts';
 import { counted } from '../../model/quantities.ts';
-import { harmsOfDiscard } from '../../operations/queue-harm.ts';
-import { formatColumns } from '../columns.ts';
+import { impactsOfDiscard } from '../../operations/queue-impact.ts';
+import { addAdminOptions } from '../arguments/declare.ts';
+import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addItem, someText, wholeNumber } from '../option-values.ts';
-import { warnOfHarm } from '../warn-of-harm.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { warnOfImpact } from '../warnings/warn-of-impact.ts';
 import { excerptOf, explainUnknown, jsonOfJob, timeText } from './queue-text.ts';
 
 const HEAD = ['ID', 'DIED', 'TOPIC', 'PARTITION', 'OFFSET', 'ATTEMPTS', 'KEY', 'VALUE', 'ERROR'];
@@ -82,7 +82,7 @@ export function addDeadLetters(noun: Command, context: CommandContext): void {
     if (!all && !ids) throw new CommandError(ExitCode.usage, 'give --id or --all');
     await withAdmin(context, options, async (admin, call) => {
       const most = ids ? new Set(ids).size : (await admin.describeQueue(name, call)).dead;
-      const warned = await warnOfHarm(harmsOfDiscard(name, most), options, context);
+      const warned = await warnOfImpact(impactsOfDiscard(name, most), options, context);
       const count = await admin.discardDeadLetters(name, ids ? { ids } : { all: true }, call);
       warnOfMissing(ids, count);
       return {
@@ -93,14 +93,14 @@ export function addDeadLetters(noun: Command, context: CommandContext): void {
   });
 }
 
-const rowOf = (letter: DeadLetter) => [
-  letter.id,
-  timeText(letter.diedAtMs),
-  printable(letter.topic),
-  letter.partition,
-  letter.offset,
-  letter.attempts,
-  excerptOf(letter.key),
-  excerptOf(letter.value),
-  printable(letter.error),
+const rowOf = (deadLetter: DeadLetter) => [
+  deadLetter.id,
+  timeText(deadLetter.diedAtMs),
+  printable(deadLetter.topic),
+  deadLetter.partition,
+  deadLetter.offset,
+  deadLetter.attempts,
+  excerptOf(deadLetter.key),
+  excerptOf(deadLetter.value),
+  printable(deadLetter.error),
 ];

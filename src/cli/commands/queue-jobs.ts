@@ -2,15 +2,15 @@ import { type Command, Option } from 'commander';
 import type { QueueWorker, SteeredJobs, UnfinishedJob } from '../../client/main.ts';
 import { printable } from '../../model/printable.ts';
 import { counted } from '../../model/quantities.ts';
-import { harmsOfDrop } from '../../operations/queue-harm.ts';
-import { formatColumns } from '../columns.ts';
+import { impactsOfDrop } from '../../operations/queue-impact.ts';
+import { addAdminOptions } from '../arguments/declare.ts';
+import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
+import { withClient } from '../cluster/connection.ts';
+import { printResult, withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addAdminOptions } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addItem, someText, wholeNumber } from '../option-values.ts';
-import { warnOfHarm } from '../warn-of-harm.ts';
-import { printResult, withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { warnOfImpact } from '../warnings/warn-of-impact.ts';
 import { excerptOf, explainUnknown, jsonOfJob, timeText } from './queue-text.ts';
 
 const JOBS_HEAD = ['ID', 'STATE', 'FAILURES', 'DUE', 'WORKER', 'KEY', 'VALUE', 'LAST-ERROR'];
@@ -84,7 +84,7 @@ export function addJobs(noun: Command, context: CommandContext): void {
   addAdminOptions(drop).action((name, options) =>
     withClient(context, options, async (client) => {
       const ids = options.id;
-      const warned = await warnOfHarm(harmsOfDrop(name, ids), options, context);
+      const warned = await warnOfImpact(impactsOfDrop(name, ids), options, context);
       const done = await client.admin().dropJobs(name, { ids }, { signal: context.signal });
       const text = `dropped ${counted(done.count, 'job')} of ${name}\n`;
       await printResult(context, options, { json: { name, ...done, ...warned }, text });

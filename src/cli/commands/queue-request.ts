@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
+import { addConnection } from '../arguments/declare.ts';
+import { addKeyValue, duration, someText } from '../arguments/option-values.ts';
+import { withClient } from '../cluster/connection.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addConnection } from '../declare.ts';
-import { addKeyValue, duration, someText } from '../option-values.ts';
 
 const HELP = `
 It prints the result as the worker has written it, which is JSON by default, and nothing if there is none.

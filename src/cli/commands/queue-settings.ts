@@ -1,10 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { QueueChanges, QueueRate, QueueSettings } from '../../client/main.ts';
-import { harmsOfAlteringQueue } from '../../operations/queue-harm.ts';
-import { formatColumns } from '../columns.ts';
-import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions } from '../declare.ts';
-import { CommandError, ExitCode } from '../exit-code.ts';
+import { impactsOfAlteringQueue } from '../../operations/queue-impact.ts';
+import { addAdminOptions } from '../arguments/declare.ts';
 import {
   addHeaderValue,
   addItem,
@@ -14,10 +11,13 @@ import {
   someText,
   startPosition,
   wholeNumber,
-} from '../option-values.ts';
-import { clientPosition } from '../start-position.ts';
-import { warnOfHarm } from '../warn-of-harm.ts';
-import { withAdmin } from '../with-admin.ts';
+} from '../arguments/option-values.ts';
+import { clientPosition } from '../arguments/start-position.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
+import type { CommandContext } from '../command-context.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { formatColumns } from '../output/columns.ts';
+import { warnOfImpact } from '../warnings/warn-of-impact.ts';
 import {
   backoffText,
   durationText,
@@ -129,7 +129,7 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
     await withAdmin(context, options, async (admin, call) => {
       const after = await admin.alterQueue(name, changes, { ...call, validateOnly: true });
       const before = (await admin.listQueues(call)).find((each) => each.name === name) ?? after;
-      const warned = await warnOfHarm(harmsOfAlteringQueue(before, after), options, context);
+      const warned = await warnOfImpact(impactsOfAlteringQueue(before, after), options, context);
       const { json, text } = dryRun
         ? resultOf(after, 'would be changed')
         : resultOf(await admin.alterQueue(name, changes, call), 'is changed');

@@ -1,17 +1,17 @@
 import type { Command } from 'commander';
 import type { QueueDescription } from '../../client/main.ts';
 import { printable } from '../../model/printable.ts';
-import { queueDeletionHarms } from '../../operations/harm-survey.ts';
-import { formatColumns } from '../columns.ts';
+import { queueDeletionImpacts } from '../../operations/assess-impact.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addPartitions, startPosition } from '../arguments/option-values.ts';
+import { clientPosition, START_POSITION_FORMS } from '../arguments/start-position.ts';
+import { withClient } from '../cluster/connection.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
-import { addPartitions, startPosition } from '../option-values.ts';
-import { formatCount } from '../progress.ts';
-import { clientPosition, START_POSITION_FORMS } from '../start-position.ts';
-import { askingOf, warnOfHarm } from '../warn-of-harm.ts';
-import { showOrWatch } from '../watch.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { formatCount } from '../output/progress.ts';
+import { showOrWatch } from '../output/watch.ts';
+import { askingOf, warnOfImpact } from '../warnings/warn-of-impact.ts';
 import { addDeadLetters } from './queue-dead-letters.ts';
 import { addJobs } from './queue-jobs.ts';
 import { addRequest } from './queue-request.ts';
@@ -85,8 +85,8 @@ export function addQueue(program: Command, context: CommandContext): void {
     .option('--yes', 'do not wait after a warning');
   addAdminOptions(remove).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
-      const harms = await queueDeletionHarms(askingOf(admin, context), name);
-      const warned = await warnOfHarm(harms, options, context);
+      const impacts = await queueDeletionImpacts(askingOf(admin, context), name);
+      const warned = await warnOfImpact(impacts, options, context);
       await admin.deleteQueue(name, call);
       return { json: { name, ...warned }, text: `deleted ${name}\n` };
     }).catch(explainUnknown(name)),

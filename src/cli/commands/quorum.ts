@@ -3,12 +3,12 @@ import type { Command } from 'commander';
 import type { QuorumDescription } from '../../client/main.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { SurvivorReport } from '../../server/storage/quorum-recovery.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { wholeNumber } from '../arguments/option-values.ts';
+import { printResult, withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { wholeNumber } from '../option-values.ts';
-import { printResult, withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
 
 const QUORUM_HELP = `
 A node is sent the metadata as an observer from when it runs; add-voter lets it vote, which

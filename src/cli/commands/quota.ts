@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import { byteUnits, describeQuantity, parseQuantity } from '../../config/units.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { someText } from '../arguments/option-values.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { someText } from '../option-values.ts';
-import { withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
 
 const QUOTA_HELP = `
 A rate counts for each second and broker. * stands for each user, client id or address without a quota of its own.

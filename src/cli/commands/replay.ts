@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
 import type { Checkpoint } from '../../client/main.ts';
 import { fileCheckpoints } from '../../client/replay/checkpoint-stores.ts';
-import { ChunkedOutput } from '../chunked-output.ts';
+import { addConnection, addLineFormat } from '../arguments/declare.ts';
+import { someText, startPosition } from '../arguments/option-values.ts';
+import { clientPosition } from '../arguments/start-position.ts';
+import { withClient } from '../cluster/connection.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addConnection, addLineFormat } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { tellOffline } from '../offline-notice.ts';
-import { someText, startPosition } from '../option-values.ts';
-import { addLine } from '../record-lines.ts';
-import { clientPosition } from '../start-position.ts';
+import { ChunkedOutput } from '../output/chunked-output.ts';
+import { addLine } from '../output/record-lines.ts';
+import { tellOffline } from '../warnings/offline-notice.ts';
 
 const SAVE_INTERVAL_MS = 1_000;
 

@@ -4,13 +4,13 @@ import { textField } from '../../codec/record-text.ts';
 import { printable } from '../../model/printable.ts';
 import { utcText } from '../../model/quantities.ts';
 import { findSchedule, noSchedule, ruleText } from '../../operations/schedules.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addHeaderValue, duration, someText, wholeNumber } from '../arguments/option-values.ts';
+import { withClient } from '../cluster/connection.ts';
+import { printResult } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addHeaderValue, duration, someText, wholeNumber } from '../option-values.ts';
-import { printResult } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
 
 const HEAD = ['ID', 'DUE', 'REPEATS', 'PARTITION', 'KEY', 'BYTES', 'VALUE'];
 const SHOWN_CHARACTERS = 40;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { addNoun } from '../arguments/declare.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addNoun } from '../declare.ts';
 
 export function addSnapshot(program: Command, context: CommandContext): void {
   addNoun(program, 'snapshot', 'look into the metadata of a node that is stopped')

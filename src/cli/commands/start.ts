@@ -7,11 +7,11 @@ import type { FileSystem } from '../../env/ports.ts';
 import { topicLogDefaultSettings } from '../../log/topic-config.ts';
 import type { RunningServer } from '../../server/main.ts';
 import { SERVER_VERSION } from '../../server/version.ts';
+import type { OptionsOf } from '../arguments/declare.ts';
+import { addItem, someText, wholeNumber } from '../arguments/option-values.ts';
 import type { CommandContext } from '../command-context.ts';
-import type { OptionsOf } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { addItem, someText, wholeNumber } from '../option-values.ts';
-import { OutputClosedError } from '../output.ts';
+import { OutputClosedError } from '../output/output.ts';
 
 /** Far more than all settings take, and little to read. */
 const MAX_CONFIG_BYTES = 1024 * 1024;
@@ -46,7 +46,7 @@ type StartOptions = OptionsOf<typeof startCommand>;
 export function addStart(program: Command, context: CommandContext): void {
   startCommand(program).action(async (options) => {
     const { signal } = context;
-    const { commandLogger } = await import('../command-logger.ts');
+    const { commandLogger } = await import('../output/command-logger.ts');
     const logger = commandLogger(context, 'info', options.json);
     const { given, warnings } = await orBadConfig(readSettings(options, context));
     for (const warning of warnings) logger.warn({ warning }, 'a variable is ignored');

@@ -1,10 +1,7 @@
 import type { Command } from 'commander';
 import type { Version } from '../../client/main.ts';
 import { textField } from '../../codec/record-text.ts';
-import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addConnection, addNoun } from '../declare.ts';
-import { CommandError, ExitCode } from '../exit-code.ts';
-import { readChunks } from '../input.ts';
+import { addAdminOptions, addConnection, addNoun } from '../arguments/declare.ts';
 import {
   addKeyed,
   addWriting,
@@ -12,8 +9,11 @@ import {
   wholeInput,
   withKeyedTopic,
   writeKey,
-} from '../keyed-topics.ts';
-import { isBlank } from '../line-reader.ts';
+} from '../cluster/keyed-topics.ts';
+import type { CommandContext } from '../command-context.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+import { readChunks } from '../input/input.ts';
+import { isBlank } from '../input/line-reader.ts';
 import { addKeyedCreate } from './topic/create.ts';
 
 export function addTable(program: Command, context: CommandContext): void {

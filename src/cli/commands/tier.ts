@@ -3,15 +3,15 @@ import type { Admin, DamagedObject, TierStatus } from '../../client/main.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { printable } from '../../model/printable.ts';
 import { counted, sizeText, utcText } from '../../model/quantities.ts';
-import { ADOPTION } from '../../operations/tier-harm.ts';
-import { formatColumns } from '../columns.ts';
+import { ADOPTION } from '../../operations/tier-impact.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { withClient } from '../cluster/connection.ts';
+import { printResult, withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { successes, throwIfAnyFailed } from '../outcomes.ts';
-import { warnOfHarm } from '../warn-of-harm.ts';
-import { printResult, withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
+import { warnOfImpact } from '../warnings/warn-of-impact.ts';
 
 const HEAD = [
   'TOPIC',
@@ -99,7 +99,7 @@ export function addTier(program: Command, context: CommandContext): void {
     .option('--yes', 'do not wait after the warning');
   addAdminOptions(adopt).action((options) =>
     withAdmin(context, options, async (admin) => {
-      const warned = await warnOfHarm([ADOPTION], options, context);
+      const warned = await warnOfImpact([ADOPTION], options, context);
       const adopted = await admin.adoptBucket({ signal, force: options.force ?? false });
       const text = adopted
         ? 'this cluster owns the bucket now\n'

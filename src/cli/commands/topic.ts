@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
+import { addNoun } from '../arguments/declare.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addNoun } from '../declare.ts';
 import { addAlter } from './topic/alter.ts';
 import { addCreate } from './topic/create.ts';
 import { addDeletion } from './topic/delete.ts';

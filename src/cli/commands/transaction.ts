@@ -2,20 +2,20 @@ import type { Command } from 'commander';
 import {
   hangingIn,
   type StrayTransaction,
-  surveyTransactions,
-} from '../../client/admin/transaction-survey.ts';
+  scanTransactions,
+} from '../../client/admin/transaction-scan.ts';
 import type { Admin, CallOptions, TransactionListing } from '../../client/main.ts';
 import { partitionName } from '../../model/ids.ts';
 import { printable } from '../../model/printable.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { anyNumber, someText, wholeNumber } from '../arguments/option-values.ts';
+import { withClient } from '../cluster/connection.ts';
+import { printResult, withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { withClient } from '../connection.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { anyNumber, someText, wholeNumber } from '../option-values.ts';
-import { throwIfAnyFailed } from '../outcomes.ts';
-import { formatAge } from '../progress.ts';
-import { printResult, withAdmin } from '../with-admin.ts';
+import { formatColumns } from '../output/columns.ts';
+import { throwIfAnyFailed } from '../output/outcomes.ts';
+import { formatAge } from '../output/progress.ts';
 
 const HEAD = ['ID', 'STATE', 'AGE', 'TIME-OUT', 'PARTITIONS', 'PRODUCER', 'COORDINATOR'];
 const STRAY_HEAD = ['TOPIC', 'PARTITION', 'STATE', 'AGE', 'FIRST-OFFSET', 'PRODUCER'];
@@ -39,7 +39,7 @@ export function addTransaction(program: Command, context: CommandContext): void 
     withClient(context, options, async (client) => {
       const { errors: told, signal, env } = context;
       const admin = client.admin();
-      const survey = await surveyTransactions(admin, env.clock.wallMs(), { signal });
+      const survey = await scanTransactions(admin, env.clock.wallMs(), { signal });
       const { coordinated, stray, doubt, errors } = survey;
       const shown = new Set(coordinated.map(({ transactionalId }) => transactionalId));
       const all = options.all ? (await admin.listTransactions({ signal })).transactions : [];
@@ -109,7 +109,7 @@ export function addTransaction(program: Command, context: CommandContext): void 
       throw new CommandError(ExitCode.usage, detail);
     }
     await withAdmin(context, options, async (admin, call) => {
-      const survey = await surveyTransactions(admin, context.env.clock.wallMs(), call);
+      const survey = await scanTransactions(admin, context.env.clock.wallMs(), call);
       const hanging = hangingIn(survey, { topic, partition, producerId });
       await admin.abortHangingTransaction(hanging, call);
       return {

@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import { principalOf } from '../../model/acl.ts';
 import { printable } from '../../model/printable.ts';
-import { formatColumns } from '../columns.ts';
+import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
-import { addAdminOptions, addNoun } from '../declare.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { readChunks } from '../input.ts';
-import { revokeOptions } from '../warn-of-harm.ts';
-import { withAdmin } from '../with-admin.ts';
+import { readChunks } from '../input/input.ts';
+import { formatColumns } from '../output/columns.ts';
+import { revokeOptions } from '../warnings/warn-of-impact.ts';
 
 const MAX_INPUT_BYTES = 8 * 1024;
 

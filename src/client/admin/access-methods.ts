@@ -68,9 +68,9 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
     filters: readonly AclFilter[],
     options: CallOptions,
   ): Promise<Acl[]> {
-    const answer = await calls.call(adminMethods.deleteAcls, { filters }, options);
-    orThrow(answer);
-    return answer.results.flatMap(({ acls }) => acls as Acl[]);
+    const response = await calls.call(adminMethods.deleteAcls, { filters }, options);
+    orThrow(response);
+    return response.results.flatMap(({ acls }) => acls as Acl[]);
   }
 
   return {
@@ -170,9 +170,9 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
       return (await calls.call(adminMethods.listRetentionHolds, request, options)).holds;
     },
 
-    async explainAccess(question, options = {}) {
+    async explainAccess(query, options = {}) {
       calls.check('explainAccess', options);
-      onlyKnown('`explainAccess`', question, {
+      onlyKnown('`explainAccess`', query, {
         user: true,
         host: true,
         operation: true,
@@ -181,7 +181,7 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
         transactionalId: true,
         cluster: true,
       });
-      const { user, host = '', topic, group, transactionalId, cluster } = question;
+      const { user, host = '', topic, group, transactionalId, cluster } = query;
       const names: { [resource in Resource]: string | undefined } = {
         topic,
         group,
@@ -199,7 +199,7 @@ export function accessMethods(calls: AdminCalls, admin: Admin): AccessMethods {
         host,
         resource,
         name: text(`\`${resource}\``, name!),
-        operation: asArgument(() => operationOf(text('`operation`', question.operation))),
+        operation: asArgument(() => operationOf(text('`operation`', query.operation))),
       };
       return (await calls.call(adminMethods.explainAccess, request, options)) as AccessExplanation;
     },

@@ -60,14 +60,14 @@ export class AdminCalls {
   callLeaders<
     Item extends TopicPartition,
     Request,
-    Answer extends { readonly error?: ErrorMessage | undefined },
+    Response extends { readonly error?: ErrorMessage | undefined },
   >(
-    method: Method<Request, { readonly partitions: readonly Answer[] }>,
+    method: Method<Request, { readonly partitions: readonly Response[] }>,
     items: readonly Item[],
     requestOf: (items: readonly Item[]) => Request,
     { timeoutMs = this.timeoutMs, signal }: CallOptions,
-  ): Promise<Answer[]> {
-    const isFinal = ({ error }: Answer, { isLate }: Waited): boolean =>
+  ): Promise<Response[]> {
+    const isFinal = ({ error }: Response, { isLate }: Waited): boolean =>
       isLate || error === undefined || !moving.has(error.name);
     return this.leaders.call(method, items, requestOf, isFinal, { timeoutMs, signal });
   }
@@ -76,27 +76,29 @@ export class AdminCalls {
    * Repeats the items that a broker has put off, for a quota or for stale metadata, while there is
    * time.
    */
-  async withinQuota<Item, Answer extends { readonly error?: ErrorMessage | undefined }>(
+  async withinQuota<Item, Response extends { readonly error?: ErrorMessage | undefined }>(
     items: readonly Item[],
-    call: (items: Item[], limits: CallOptions) => Promise<{ readonly topics: readonly Answer[] }>,
+    call: (items: Item[], limits: CallOptions) => Promise<{ readonly topics: readonly Response[] }>,
     options: CallOptions,
-  ): Promise<Answer[]> {
+  ): Promise<Response[]> {
     const retry = new Retry(this.env, {
       ...options,
       timeoutMs: options.timeoutMs ?? this.timeoutMs,
     });
-    const answers = [...(await call([...items], options)).topics];
+    const responses = [...(await call([...items], options)).topics];
     for (;;) {
-      const left = [...answers.keys()].filter((at) => putOff.has(answers[at]!.error?.name ?? ''));
-      if (left.length === 0) return answers;
+      const left = [...responses.keys()].filter((at) =>
+        putOff.has(responses[at]!.error?.name ?? ''),
+      );
+      if (left.length === 0) return responses;
       const timeoutMs = retry.leftMs - retry.pauseMs;
-      if (timeoutMs < LAST_ATTEMPT_MS) return answers;
+      if (timeoutMs < LAST_ATTEMPT_MS) return responses;
       await retry.pause();
       const { topics } = await call(
         left.map((at) => items[at]!),
         { ...options, timeoutMs },
       );
-      for (const [i, at] of left.entries()) answers[at] = topics[i]!;
+      for (const [i, at] of left.entries()) responses[at] = topics[i]!;
     }
   }
 

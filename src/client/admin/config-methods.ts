@@ -9,16 +9,16 @@ export function configMethods(calls: AdminCalls): ConfigMethods {
     async describeConfigs(topics, options = {}) {
       calls.check('describeConfigs', options, 'keys');
       const request = { topics: topics.map(topicName), keys: options.keys ?? [] };
-      const answer = await calls.call(adminMethods.describeConfigs, request, options);
-      return answer.topics.map((topic) =>
+      const response = await calls.call(adminMethods.describeConfigs, request, options);
+      return response.topics.map((topic) =>
         topicOutcome({ ...topic, entries: topic.entries.map(configEntry) }),
       );
     },
 
     async describeBrokerConfigs(options = {}) {
       calls.check('describeBrokerConfigs', options);
-      const answer = await calls.call(adminMethods.describeBrokerConfigs, {}, options);
-      return { nodeId: answer.nodeId, entries: answer.entries.map(configEntry) };
+      const response = await calls.call(adminMethods.describeBrokerConfigs, {}, options);
+      return { nodeId: response.nodeId, entries: response.entries.map(configEntry) };
     },
 
     async alterBrokerConfigs(changes, options = {}) {
@@ -46,8 +46,8 @@ export function configMethods(calls: AdminCalls): ConfigMethods {
         topics: topics.map(({ name, set = {}, unset = [] }) => ({ name, set: asText(set), unset })),
         validateOnly: options.validateOnly ?? false,
       };
-      const answer = await calls.call(adminMethods.alterConfigs, request, options);
-      return answer.topics.map(topicOutcome);
+      const response = await calls.call(adminMethods.alterConfigs, request, options);
+      return response.topics.map(topicOutcome);
     },
   };
 }

@@ -12,8 +12,8 @@ export async function describesAll(
   options: CallOptions = {},
 ): Promise<boolean> {
   try {
-    const question = { operation: 'Describe', [resource]: '*' } as const;
-    const { allowed, mode } = await admin.explainAccess(question, options);
+    const request = { operation: 'Describe', [resource]: '*' } as const;
+    const { allowed, mode } = await admin.explainAccess(request, options);
     return allowed || mode !== 'enforce';
   } catch (error) {
     // An older broker knows no rights.

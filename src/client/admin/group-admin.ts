@@ -41,14 +41,14 @@ export class GroupAdmin {
   }
 
   async list(options: CallOptions): Promise<GroupList> {
-    const { answers, errors } = await this.#calls.askAll(groupMethods.listGroups, {}, options);
-    const listed = answers.flatMap(({ groups, nodeId }) =>
+    const { responses, errors } = await this.#calls.askAll(groupMethods.listGroups, {}, options);
+    const listed = responses.flatMap(({ groups, nodeId }) =>
       groups.map((group): GroupListing => ({ ...group, coordinatorId: nodeId })),
     );
     // A group that moves meanwhile may be listed twice.
     const byId = new Map(listed.map((each) => [each.groupId, each]));
     const groups = [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
-    if (!answers.some(({ lacksCoordinator }) => lacksCoordinator)) return { groups, errors };
+    if (!responses.some(({ lacksCoordinator }) => lacksCoordinator)) return { groups, errors };
     const detail = 'a partition of __consumer_offsets has no leader, so its groups are not listed';
     const missing = new VarveError('COORDINATOR_NOT_AVAILABLE', detail, { retriable: true });
     return { groups, errors: [...errors, missing] };
@@ -122,9 +122,9 @@ export class GroupAdmin {
     });
     for (const part of partsOf(due)) {
       const request = { groupId, offsets: part.map(({ commit }) => commit) };
-      const answer = await this.#ask(groupMethods.resetOffsets, request, options, allOffsets);
+      const response = await this.#ask(groupMethods.resetOffsets, request, options, allOffsets);
       for (const [i, { at }] of part.entries()) {
-        outcomes[at] = { ...outcomes[at]!, error: errorOf(answer.offsets[i]!) };
+        outcomes[at] = { ...outcomes[at]!, error: errorOf(response.offsets[i]!) };
       }
     }
     return outcomes;
@@ -144,9 +144,9 @@ export class GroupAdmin {
     const outcomes: Outcome<TopicPartition>[] = [];
     for (const partitions of partsOf(places)) {
       const request = { groupId, partitions };
-      const answer = await this.#ask(groupMethods.deleteOffsets, request, options, allPartitions);
+      const response = await this.#ask(groupMethods.deleteOffsets, request, options, allPartitions);
       outcomes.push(
-        ...partitions.map((each, at) => ({ ...each, error: errorOf(answer.partitions[at]!) })),
+        ...partitions.map((each, at) => ({ ...each, error: errorOf(response.partitions[at]!) })),
       );
     }
     return outcomes;

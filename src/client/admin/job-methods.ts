@@ -144,9 +144,9 @@ export function jobMethods(calls: AdminCalls, admin: Admin, queues: QueueAdmin):
         ),
       );
       // Each worker is at every broker, so one that is away only takes its jobs out of the count.
-      const answers = outcomes.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
-      if (answers.length === 0 && outcomes[0]?.status === 'rejected') throw outcomes[0].reason;
-      const streams = answers
+      const responses = outcomes.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
+      if (responses.length === 0 && outcomes[0]?.status === 'rejected') throw outcomes[0].reason;
+      const streams = responses
         .flatMap(({ workers }) => workers)
         .sort((a, b) => a.sinceMs - b.sinceMs);
       return Array.from(

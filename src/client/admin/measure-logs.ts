@@ -35,9 +35,9 @@ export async function measureLogs(
         const some = led
           .slice(at, at + PAGE_PARTITIONS)
           .map(({ topic, partition }) => ({ topic, partition }));
-        const answer = await orNothing(admin.describeReplicas(some, { ...BRIEFLY, ...options }));
-        if (answer === undefined) return;
-        for (const log of answer) if (log.error === undefined) logs.set(partitionName(log), log);
+        const response = await orNothing(admin.describeReplicas(some, { ...BRIEFLY, ...options }));
+        if (response === undefined) return;
+        for (const log of response) if (log.error === undefined) logs.set(partitionName(log), log);
       }
     }),
   );

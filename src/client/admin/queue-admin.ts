@@ -35,7 +35,7 @@ import { alterRequestOf, requestOf, settingsOf } from './queue-spec.ts';
 
 type QueueClient = { admin(): TopicQueries } & RedriveClient;
 
-interface QueueSurvey {
+interface QueueScan {
   readonly description: QueueDescription;
   /** The topics of the queue, and that of its redriven jobs. */
   readonly jobTopics: readonly Outcome<TopicDescription>[];
@@ -148,7 +148,7 @@ export class QueueAdmin {
     return (await this.#list([], options)).map(settingsOf);
   }
 
-  async survey(name: string, options: CallOptions): Promise<QueueSurvey> {
+  async survey(name: string, options: CallOptions): Promise<QueueScan> {
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       const survey = await this.#surveyOnce(name, options);
       if (survey.isWhole || retry.waitedMs > DESCRIBE_MAX_WAIT_MS) return survey;
@@ -200,7 +200,7 @@ export class QueueAdmin {
     });
   }
 
-  async #surveyOnce(name: string, options: CallOptions): Promise<QueueSurvey> {
+  async #surveyOnce(name: string, options: CallOptions): Promise<QueueScan> {
     const queue = await this.find(name, options);
     const admin = this.#client.admin();
     const topics = await admin.describeTopics(

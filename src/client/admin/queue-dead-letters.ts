@@ -20,7 +20,7 @@ import { LATE_MARKERS } from '../queue/redrive.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import { hasQueueControls, requireQueueControls } from './queue-level.ts';
 
-const MAX_LETTERS = 1_000;
+const MAX_DEAD_LETTERS = 1_000;
 const ALL = Number.MAX_SAFE_INTEGER;
 /** A broker answers sooner, also if it waits in vain for another. */
 const LIST_ATTEMPT_MS = 12_000;
@@ -40,7 +40,7 @@ export async function listDeadLetters(
   const { limit = 100, cursor } = options;
   const request = {
     name: text('the name of a queue', name),
-    limit: wholeNumber('limit', limit, { min: 1, max: MAX_LETTERS }),
+    limit: wholeNumber('limit', limit, { min: 1, max: MAX_DEAD_LETTERS }),
     cursor: cursor === undefined ? '' : text('cursor', cursor),
     onlyIds: false,
   };
@@ -50,8 +50,8 @@ export async function listDeadLetters(
   const { letters, cursor: next } = await readPage(calls, request, limits);
   return {
     letters: letters.map(
-      ({ timestampMs = null, key = null, value = null, headers, ...letter }) => ({
-        ...letter,
+      ({ timestampMs = null, key = null, value = null, headers, ...deadLetter }) => ({
+        ...deadLetter,
         timestampMs,
         key,
         value,
@@ -115,7 +115,7 @@ async function settleOldest(
 ): Promise<number> {
   let [count, left, cursor, hasWarned] = [0, limit, '', false];
   do {
-    const request = { name, limit: Math.min(left, MAX_LETTERS), cursor, onlyIds: true };
+    const request = { name, limit: Math.min(left, MAX_DEAD_LETTERS), cursor, onlyIds: true };
     const page = await readPage(calls, request, limits, hasWarned);
     const ids = page.letters.map(({ id }) => id);
     count += await settleChosen(calls, method, name, ids, limits);
@@ -136,9 +136,9 @@ async function settleChosen(
   let count = 0;
   // Without ids one call still checks the queue and the rights.
   for (const some of ids.length === 0 ? [[]] : partsOf(ids)) {
-    const answer = await calls.channels.callAny(method, { name, ids: some }, limits);
-    count += answer.count;
-    if (answer.eraseMarkers) calls.logger.warn({ queue: name }, LATE_MARKERS);
+    const response = await calls.channels.callAny(method, { name, ids: some }, limits);
+    count += response.count;
+    if (response.eraseMarkers) calls.logger.warn({ queue: name }, LATE_MARKERS);
   }
   return count;
 }

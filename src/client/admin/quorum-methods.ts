@@ -6,11 +6,11 @@ export function quorumMethods(calls: AdminCalls): QuorumMethods {
   return {
     async describeQuorum(options = {}) {
       calls.check('describeQuorum', options);
-      const answer = await calls.call(adminMethods.describeQuorum, {}, options);
-      const members = answer.members.map(
+      const response = await calls.call(adminMethods.describeQuorum, {}, options);
+      const members = response.members.map(
         ({ voter, ...member }): QuorumMember => ({ ...member, role: voter ? 'voter' : 'observer' }),
       );
-      return { ...answer, members };
+      return { ...response, members };
     },
 
     async addVoter(nodeId, options = {}) {

@@ -26,27 +26,28 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
       const readCommitted = options.isolation === 'read_committed';
       const { timeoutMs = calls.timeoutMs, signal, confirmed } = options;
       const markers = new MarkerWait();
-      const answers = await calls.leaders.callSome(
+      const responses = await calls.leaders.callSome(
         adminMethods.listOffsets,
         asked,
         (some) => ({ partitions: some, readCommitted, confirmed }),
-        (answer: OffsetAnswer, waited) =>
-          answer.error === undefined
-            ? markers.isOver(answer, waited)
-            : !moving.has(answer.error.name),
+        (response: OffsetAnswer, waited) =>
+          response.error === undefined
+            ? markers.isOver(response, waited)
+            : !moving.has(response.error.name),
         { timeoutMs, signal, asksAround: confirmed === true },
       );
-      const [first] = answers;
-      if (VarveError.is(first) && answers.every((answer) => VarveError.is(answer))) throw first;
-      return answers.map((answer, at) => {
+      const [first] = responses;
+      if (VarveError.is(first) && responses.every((response) => VarveError.is(response)))
+        throw first;
+      return responses.map((response, at) => {
         const { topic, partition } = asked[at]!;
-        if (!VarveError.is(answer)) {
-          const { highWatermark: _, ...found } = answer;
-          const offset = 'latest' in asked[at]! ? markers.offsetOf(answer) : answer.offset;
+        if (!VarveError.is(response)) {
+          const { highWatermark: _, ...found } = response;
+          const offset = 'latest' in asked[at]! ? markers.offsetOf(response) : response.offset;
           return outcome({ ...found, offset }, `${topic}-${partition}`);
         }
-        const error = new VarveError(answer.code, `${topic}-${partition}: ${answer.message}`, {
-          cause: answer,
+        const error = new VarveError(response.code, `${topic}-${partition}: ${response.message}`, {
+          cause: response,
           retriable: true,
         });
         return {
@@ -78,13 +79,13 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
         const limits = { ...options, isolation: 'read_committed', timeoutMs: waitMs } as const;
         await methods.listOffsets(ends, limits).catch(() => {});
       }
-      const answers = await calls.callLeaders(
+      const responses = await calls.callLeaders(
         adminMethods.deleteRecords,
         partitions,
         (some) => ({ partitions: some }),
         { ...options, timeoutMs: Math.ceil(retry.leftMs) },
       );
-      return answers.map((one) => outcome(one, `${one.topic}-${one.partition}`));
+      return responses.map((one) => outcome(one, `${one.topic}-${one.partition}`));
     },
   };
   return methods;

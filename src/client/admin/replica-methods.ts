@@ -24,26 +24,26 @@ export function replicaMethods(calls: AdminCalls, admin: Admin): ReplicaMethods 
         drainedIds: drainedIds.map(checkedNodeId),
         validateOnly,
       };
-      const answer = await calls.call(adminMethods.reassignPartitions, request, options);
-      return answer.partitions.map((one) => outcome(one, subjectOf(one)));
+      const response = await calls.call(adminMethods.reassignPartitions, request, options);
+      return response.partitions.map((one) => outcome(one, subjectOf(one)));
     },
 
     async describeReplicas(partitions, options = {}) {
       calls.check('describeReplicas', options);
-      const answers = await calls.callLeaders(
+      const responses = await calls.callLeaders(
         adminMethods.describeReplicas,
         partitions,
         (some) => ({ partitions: some }),
         options,
       );
-      return answers.map((one) => outcome(one, subjectOf(one)));
+      return responses.map((one) => outcome(one, subjectOf(one)));
     },
 
     async electLeaders(partitions = [], options = {}) {
       calls.check('electLeaders', options, 'unclean');
       const request = { partitions, unclean: options.unclean ?? false };
-      const answer = await calls.call(adminMethods.electLeaders, request, options);
-      return answer.partitions.map((one) => outcome(one, subjectOf(one)));
+      const response = await calls.call(adminMethods.electLeaders, request, options);
+      return response.partitions.map((one) => outcome(one, subjectOf(one)));
     },
 
     async planRebalance(options = {}) {

@@ -13,7 +13,7 @@ import { topicName, wholeNumber } from '../options.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import { BRIEFLY } from './briefly.ts';
 
-type Answer = DescribeTiersResponse & { readonly nodeId: number };
+type Response = DescribeTiersResponse & { readonly nodeId: number };
 
 export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
   return {
@@ -23,7 +23,7 @@ export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
       const { brokers } = await admin.describeCluster(options);
       calls.channels.learn(brokers);
       const failures: VarveError[] = [];
-      const ask = async ({ nodeId }: { readonly nodeId: number }): Promise<Answer> => {
+      const ask = async ({ nodeId }: { readonly nodeId: number }): Promise<Response> => {
         try {
           const limits = { ...BRIEFLY, ...options };
           return {
@@ -42,9 +42,9 @@ export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
           return { nodeId, hasUrl: false, url: '', problem, purgedTopics: 0, replicas: [] };
         }
       };
-      const answers = await Promise.all(brokers.map(ask));
-      if (failures.length > 0 && failures.length === answers.length) throw failures[0];
-      return statusOf(answers);
+      const responses = await Promise.all(brokers.map(ask));
+      if (failures.length > 0 && failures.length === responses.length) throw failures[0];
+      return statusOf(responses);
     },
 
     async verifyTier({ topic, partition }, { quick = false, ...options } = {}) {
@@ -74,14 +74,14 @@ export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
   };
 }
 
-function statusOf(answers: readonly Answer[]): TierStatus {
-  const replicas = answers.flatMap((answer) => answer.replicas);
+function statusOf(responses: readonly Response[]): TierStatus {
+  const replicas = responses.flatMap((response) => response.replicas);
   const chosen = Array.from(
     Map.groupBy(replicas, partitionName).values(),
     (all) => all.find(({ isLeader }) => isLeader) ?? all[0]!,
   );
   const troubles = [
-    ...answers.flatMap(({ nodeId, problem }) =>
+    ...responses.flatMap(({ nodeId, problem }) =>
       problem === '' ? [] : { who: `node ${nodeId}`, problem },
     ),
     ...replicas.flatMap((each) =>
@@ -92,12 +92,12 @@ function statusOf(answers: readonly Answer[]): TierStatus {
     ),
   ];
   return {
-    hasUrl: answers.some(({ hasUrl }) => hasUrl),
-    urls: [...new Set(answers.flatMap(({ url }) => url || []))],
+    hasUrl: responses.some(({ hasUrl }) => hasUrl),
+    urls: [...new Set(responses.flatMap(({ url }) => url || []))],
     partitions: chosen
       .map(({ isLeader: _, problems: __, ...partition }) => partition)
       .sort((a, b) => a.topic.localeCompare(b.topic, 'en') || a.partition - b.partition),
-    purgedTopics: Math.max(0, ...answers.map(({ purgedTopics }) => purgedTopics)),
+    purgedTopics: Math.max(0, ...responses.map(({ purgedTopics }) => purgedTopics)),
     problems: Array.from(
       Map.groupBy(troubles, ({ problem }) => problem),
       ([problem, alike]) => `${nameList([...new Set(alike.map(({ who }) => who))])}: ${problem}`,

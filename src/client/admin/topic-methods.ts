@@ -98,9 +98,9 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     return outcomes.map((outcome) => existing.get(outcome.name) ?? outcome);
   }
 
-  function warned<Answer extends Dependants>(answer: Answer): Answer {
-    if (answer.warning !== undefined) calls.logger.warn({}, answer.warning);
-    return answer;
+  function warned<Response extends Dependants>(response: Response): Response {
+    if (response.warning !== undefined) calls.logger.warn({}, response.warning);
+    return response;
   }
 
   return {
@@ -208,8 +208,8 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
     async describeTopics(names, options = {}) {
       calls.check('describeTopics', options, 'withHidden');
       const request = { names: names.map(topicName), withHidden: options.withHidden };
-      const answer = await calls.call(adminMethods.describeTopics, request, options);
-      return answer.topics.map(topicOutcome);
+      const response = await calls.call(adminMethods.describeTopics, request, options);
+      return response.topics.map(topicOutcome);
     },
 
     async describeTopic(name, options = {}) {

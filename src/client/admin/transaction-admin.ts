@@ -37,8 +37,8 @@ export class TransactionAdmin {
 
   async list(onlyOpen: boolean, options: CallOptions): Promise<TransactionList> {
     const method = transactionMethods.listTransactions;
-    const { answers, errors } = await this.#askAll(method, { onlyOpen }, options);
-    const all = answers.flatMap(({ transactions, nodeId: coordinatorId }) =>
+    const { responses, errors } = await this.#askAll(method, { onlyOpen }, options);
+    const all = responses.flatMap(({ transactions, nodeId: coordinatorId }) =>
       transactions.map(({ partitions: _, ...each }) => ({ ...each, coordinatorId })),
     );
     // An id that moves meanwhile may be listed twice.
@@ -50,8 +50,8 @@ export class TransactionAdmin {
   async describe(id: string, options: CallOptions): Promise<TransactionDescription> {
     const coordinator = transactionCoordinator(transactionalIdOf(id));
     const method = transactionMethods.describeTransaction;
-    const answer = await this.#calls.ask(coordinator, method, { transactionalId: id }, options);
-    return { ...answer.transaction!, coordinatorId: coordinator.nodeId! };
+    const response = await this.#calls.ask(coordinator, method, { transactionalId: id }, options);
+    return { ...response.transaction!, coordinatorId: coordinator.nodeId! };
   }
 
   async abort(id: string, options: CallOptions): Promise<boolean> {
@@ -62,8 +62,8 @@ export class TransactionAdmin {
 
   async listOpen(options: CallOptions): Promise<OpenTransactionList> {
     const method = transactionMethods.listOpenTransactions;
-    const { answers, errors } = await this.#askAll(method, {}, options);
-    const all = answers.flatMap(({ transactions, nodeId: leaderId }) =>
+    const { responses, errors } = await this.#askAll(method, {}, options);
+    const all = responses.flatMap(({ transactions, nodeId: leaderId }) =>
       transactions.map((each) => ({ ...each, leaderId })),
     );
     // A partition that moves meanwhile may be listed twice.
@@ -129,10 +129,10 @@ export class TransactionAdmin {
     method: Method<Request, Response>,
     request: Request,
     options: CallOptions,
-  ): Promise<{ answers: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
+  ): Promise<{ responses: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
     try {
-      const { answers, errors } = await this.#calls.askAll(method, request, options);
-      return { answers, errors: errors.map(withoutTransactions) };
+      const { responses, errors } = await this.#calls.askAll(method, request, options);
+      return { responses, errors: errors.map(withoutTransactions) };
     } catch (error) {
       throw withoutTransactions(error);
     }

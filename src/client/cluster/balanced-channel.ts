@@ -15,7 +15,7 @@ import {
 } from '../../rpc/transport.ts';
 import { DeferredStream } from './deferred-stream.ts';
 
-export interface BalancedParts {
+export interface BalancedDeps {
   readonly clock: Clock;
   connect(address: string): Channel;
   /** The brokers in service. */
@@ -43,16 +43,16 @@ const RECONNECT_MS = 250;
 export class BalancedChannel implements Channel {
   readonly #nodeId: number;
   readonly #addresses: readonly string[];
-  readonly #parts: BalancedParts;
+  readonly #deps: BalancedDeps;
   readonly #connections = new Set<Connection>();
   #current: Connection;
-  #turn = 0;
+  #nextIndex = 0;
   #reconnectsAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(nodeId: number, addresses: readonly string[], parts: BalancedParts) {
+  constructor(nodeId: number, addresses: readonly string[], deps: BalancedDeps) {
     this.#nodeId = nodeId;
     this.#addresses = addresses;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#current = this.#connect();
   }
 
@@ -65,7 +65,7 @@ export class BalancedChannel implements Channel {
   };
 
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + options.timeoutMs;
     return this.#use(async (connection) => {
       if (!connection.isChecked) await this.#check(connection, options);
@@ -105,7 +105,7 @@ export class BalancedChannel implements Channel {
     const nodeId = this.#nodeId;
     const limits = { ...options, nodeId };
     const found = await call(connection.channel, adminMethods.getCapabilities, {}, limits);
-    const inService = this.#parts.nodeIds();
+    const inService = this.#deps.nodeIds();
     const levels = found.metadataVersions?.brokers ?? [{ nodeId: found.nodeId, maxLevel: 0 }];
     const old = levels.find(
       (each) => each.maxLevel < FORWARDING_LEVEL && inService.includes(each.nodeId),
@@ -116,7 +116,7 @@ export class BalancedChannel implements Channel {
       old === undefined
         ? 'another node has answered than the wanted one; the proxy must pass on the header varve-node-id'
         : `node ${old.nodeId} is too old to share an address with other nodes; update all nodes, or connect to each at an address of its own`;
-    this.#parts.warn(message);
+    this.#deps.warn(message);
     throw new RpcError({ code: RpcCode.UNAVAILABLE, message, neverSent: true });
   }
 
@@ -135,7 +135,7 @@ export class BalancedChannel implements Channel {
   }
 
   #ended(connection: Connection, status: RpcStatus | undefined): void {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const hasFailed = status !== undefined && isOfTheWay(status);
     if (hasFailed && connection === this.#current && nowMs >= this.#reconnectsAtMs) {
       this.#reconnectsAtMs = nowMs + RECONNECT_MS;
@@ -147,7 +147,9 @@ export class BalancedChannel implements Channel {
   }
 
   #connect(): Connection {
-    const channel = this.#parts.connect(this.#addresses[this.#turn++ % this.#addresses.length]!);
+    const channel = this.#deps.connect(
+      this.#addresses[this.#nextIndex++ % this.#addresses.length]!,
+    );
     const connection: Connection = { channel, openCount: 0, isChecked: false };
     this.#connections.add(connection);
     return connection;

@@ -119,8 +119,8 @@ export class BrokerChannels {
       try {
         const limits = { ...options, timeoutMs: retry.leftMs };
         const nodeId = this.#nodeAt.get(address);
-        const answer = await this.#attempt(nodeId, channel, method, request, limits);
-        const clusterId = clusterIdOf(answer) || this.#clusterId;
+        const response = await this.#attempt(nodeId, channel, method, request, limits);
+        const clusterId = clusterIdOf(response) || this.#clusterId;
         if (this.#clusterId !== '' && clusterId !== this.#clusterId) {
           // The cluster was replaced or recovered if none of its nodes is left.
           strangers.add(address);
@@ -130,8 +130,8 @@ export class BrokerChannels {
             throw otherCluster(clusterId);
         }
         this.#clusterId = clusterId;
-        this.#hasAnswered(address);
-        return answer;
+        this.#hasResponded(address);
+        return response;
       } catch (error) {
         signal?.throwIfAborted();
         if (this.#closed) throw closedError('client');
@@ -188,7 +188,7 @@ export class BrokerChannels {
     const over = new AbortController();
     const signal = AbortSignal.any([over.signal, ...(options.signal ? [options.signal] : [])]);
     const errors: unknown[] = [];
-    const answer = Promise.withResolvers<Response>();
+    const result = Promise.withResolvers<Response>();
     const ask = async (at: number): Promise<void> => {
       const next = (): void => {
         if (at + 1 < bootstrap.length && !asked.has(at + 1)) void ask(at + 1);
@@ -198,17 +198,17 @@ export class BrokerChannels {
       try {
         const channel = this.#routes.at(bootstrap[at]!);
         const response = await callOnce(channel, method, request, { ...options, signal });
-        answer.resolve(response);
+        result.resolve(response);
         // The node may advertise another name than the program has given.
         const { nodeId } = response as { readonly nodeId?: number };
         if (nodeId !== undefined) this.#nodeAt.set(bootstrap[at]!, nodeId);
-        this.#hasAnswered(bootstrap[at]!);
+        this.#hasResponded(bootstrap[at]!);
       } catch (error) {
         errors[at] = error;
         if (!isRetriable(error)) {
-          answer.reject(errorOfCall(error, `${nameOf(method)} at ${bootstrap[at]}`));
+          result.reject(errorOfCall(error, `${nameOf(method)} at ${bootstrap[at]}`));
         } else if (Object.keys(errors).length === bootstrap.length) {
-          answer.reject(unreachable(bootstrap, errors));
+          result.reject(unreachable(bootstrap, errors));
         } else if (!signal.aborted) next();
       } finally {
         headStart.cancel();
@@ -217,7 +217,7 @@ export class BrokerChannels {
     const asked = new Set<number>();
     void ask(0);
     try {
-      return await orAbort(answer.promise, options.signal);
+      return await orAbort(result.promise, options.signal);
     } finally {
       over.abort();
     }
@@ -262,8 +262,8 @@ export class BrokerChannels {
     }
   }
 
-  #hasAnswered(address: string): void {
-    this.#routes.hasAnswered(address);
+  #hasResponded(address: string): void {
+    this.#routes.hasResponded(address);
     this.#answered = address;
     this.#failed = '';
   }
@@ -309,8 +309,8 @@ const unreachable = (addresses: readonly string[], errors: readonly unknown[]): 
   );
 };
 
-const clusterIdOf = (answer: unknown): string =>
-  (answer as { readonly clusterId?: string }).clusterId ?? '';
+const clusterIdOf = (response: unknown): string =>
+  (response as { readonly clusterId?: string }).clusterId ?? '';
 
 const otherCluster = (clusterId: string): RpcError =>
   new RpcError({

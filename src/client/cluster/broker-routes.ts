@@ -3,7 +3,7 @@ import { formatAddress } from '../../rpc/address.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import {
   type Channel,
-  MAX_ANSWER_BYTES,
+  MAX_RESPONSE_BYTES,
   type TlsOptions,
   type Transport,
 } from '../../rpc/transport.ts';
@@ -92,7 +92,7 @@ export class BrokerRoutes {
     }
   }
 
-  hasAnswered(name: string): void {
+  hasResponded(name: string): void {
     if (this.#bootstrap.indexOf(name) > 0)
       this.#bootstrap = [...new Set([name, ...this.#bootstrap])];
   }
@@ -159,7 +159,7 @@ export class BrokerRoutes {
   #connect(address: string): Channel {
     const { tls } = this.#settings;
     return this.#transport.connect(address, {
-      maxMessageBytes: MAX_ANSWER_BYTES,
+      maxMessageBytes: MAX_RESPONSE_BYTES,
       warn: (text) => this.#warn({ address }, text),
       ...(tls === undefined ? {} : { tls }),
     });

@@ -204,9 +204,9 @@ export class ClusterMetadata {
           signal,
         },
       );
-      const answer = await orAbort(asking, signal);
-      this.#channels.learn(answer.brokers);
-      for (const topic of answer.topics) this.#take(topic, askedMs);
+      const response = await orAbort(asking, signal);
+      this.#channels.learn(response.brokers);
+      for (const topic of response.topics) this.#take(topic, askedMs);
     } catch (error) {
       if (signal.aborted) {
         for (const name of names) this.#wanted.add(name);

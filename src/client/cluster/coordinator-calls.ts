@@ -115,7 +115,7 @@ export class CoordinatorCalls {
     method: Method<Request, Response>,
     request: Request,
     options: WaitLimits,
-  ): Promise<{ answers: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
+  ): Promise<{ responses: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
     const { timeoutMs = this.#timeoutMs, signal } = options;
     const brokers = await this.#learnBrokers({ timeoutMs, signal });
     const errors: VarveError[] = [];
@@ -125,17 +125,17 @@ export class CoordinatorCalls {
         return await this.#callNode(nodeId, method, request, limits);
       };
       try {
-        const answer = await this.#retry(attempt, ({ code }) => moving.has(code), options);
-        return [{ ...answer, nodeId }];
+        const response = await this.#retry(attempt, ({ code }) => moving.has(code), options);
+        return [{ ...response, nodeId }];
       } catch (error) {
         if (!VarveError.is(error)) throw error;
         errors.push(error);
         return [];
       }
     });
-    const answers = (await Promise.all(asked)).flat();
-    if (errors.length > 0 && answers.length === 0) throw errors[0]!;
-    return { answers, errors };
+    const responses = (await Promise.all(asked)).flat();
+    if (errors.length > 0 && responses.length === 0) throw errors[0]!;
+    return { responses, errors };
   }
 
   /** Makes sure that the address of a node is known. */

@@ -31,9 +31,9 @@ export class DirectChannel implements Channel {
 
   async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     try {
-      const answer = await this.#inner.unary(path, request, { ...options, nodeId: this.#nodeId });
+      const response = await this.#inner.unary(path, request, { ...options, nodeId: this.#nodeId });
       this.#onUnreachable = undefined;
-      return answer;
+      return response;
     } catch (error) {
       throw error instanceof RpcError ? new RpcError(this.#advised(error.status)) : error;
     }

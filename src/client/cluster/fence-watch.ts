@@ -35,7 +35,7 @@ export class FenceWatch {
   readonly #channels: Witnesses;
   readonly #watched: Watched;
   #stop: (() => void) | undefined;
-  #turn = 0;
+  #nextIndex = 0;
 
   constructor(everyMs: number, env: ClientEnv, channels: Witnesses, watched: Watched) {
     this.#everyMs = everyMs;
@@ -65,7 +65,7 @@ export class FenceWatch {
     }
     // Rotates, since the broker that is asked may hang, too. No broker reports its own fencing.
     const witnesses = this.#channels.nodeIds.filter((id) => silent.some((other) => other !== id));
-    const witness = witnesses[this.#turn++ % witnesses.length];
+    const witness = witnesses[this.#nextIndex++ % witnesses.length];
     if (witness === undefined) return;
     void fencedAt(this.#channels, witness).then((fenced) => {
       for (const nodeId of fenced) if (silent.includes(nodeId)) this.#watched.onFenced(nodeId);
@@ -74,16 +74,16 @@ export class FenceWatch {
 }
 
 /** By client and witness, the questions of this turn of the event loop. */
-const questions = new WeakMap<Witnesses, Map<number, Promise<number[]>>>();
+const requests = new WeakMap<Witnesses, Map<number, Promise<number[]>>>();
 
 /** All watches of a client that ask a broker in the same turn share one call. Never rejects. */
 function fencedAt(channels: Witnesses, witness: number): Promise<number[]> {
-  if (!questions.has(channels)) {
-    questions.set(channels, new Map());
-    void Promise.resolve().then(() => questions.delete(channels));
+  if (!requests.has(channels)) {
+    requests.set(channels, new Map());
+    void Promise.resolve().then(() => requests.delete(channels));
   }
-  const asked = questions.get(channels)!;
-  const answer =
+  const asked = requests.get(channels)!;
+  const response =
     asked.get(witness) ??
     channels
       .callNode(witness, adminMethods.describeCluster, {}, { timeoutMs: ASK_TIMEOUT_MS })
@@ -91,6 +91,6 @@ function fencedAt(channels: Witnesses, witness: number): Promise<number[]> {
         ({ fencedBrokers }) => fencedBrokers.map(({ nodeId }) => nodeId),
         () => [],
       );
-  asked.set(witness, answer);
-  return answer;
+  asked.set(witness, response);
+  return response;
 }

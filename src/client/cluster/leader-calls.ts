@@ -20,9 +20,9 @@ export interface Waited {
   readonly isLate: boolean;
 }
 
-type PartitionsMethod<Request, Answer> = Method<
+type PartitionsMethod<Request, Response> = Method<
   Request,
-  { readonly partitions: readonly Answer[] }
+  { readonly partitions: readonly Response[] }
 >;
 
 /** A broker refuses requests of more than some ten thousand fields. */
@@ -56,40 +56,41 @@ export class LeaderCalls {
    * Returns the answers in the order of `items`. An answer that `isFinal` rejects is retried at the
    * current leader. Fails like `callAny`, and with any error that `isFinal` throws.
    */
-  async call<Item extends TopicPartition, Request, Answer extends object>(
-    method: PartitionsMethod<Request, Answer>,
+  async call<Item extends TopicPartition, Request, Response extends object>(
+    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
     requestOf: (items: readonly Item[]) => Request,
-    isFinal: (answer: Answer, waited: Waited) => boolean,
+    isFinal: (response: Response, waited: Waited) => boolean,
     options: LeaderCallOptions,
-  ): Promise<Answer[]> {
-    return (await this.#call(method, items, requestOf, isFinal, options, false)) as Answer[];
+  ): Promise<Response[]> {
+    return (await this.#call(method, items, requestOf, isFinal, options, false)) as Response[];
   }
 
   /** Like `call`, but an item that its leader does not serve in time gets its last error. */
-  async callSome<Item extends TopicPartition, Request, Answer extends object>(
-    method: PartitionsMethod<Request, Answer>,
+  async callSome<Item extends TopicPartition, Request, Response extends object>(
+    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
     requestOf: (items: readonly Item[]) => Request,
-    isFinal: (answer: Answer, waited: Waited) => boolean,
+    isFinal: (response: Response, waited: Waited) => boolean,
     options: LeaderCallOptions,
-  ): Promise<(Answer | VarveError)[]> {
-    const answers = await this.#call(method, items, requestOf, isFinal, options, true);
+  ): Promise<(Response | VarveError)[]> {
+    const responses = await this.#call(method, items, requestOf, isFinal, options, true);
     // Any broker could have answered for such an item, so the whole cluster is out of reach.
     const unled = items.findIndex((item) => this.#leaderOf(item) === undefined);
-    if (unled >= 0 && answers.every((answer) => VarveError.is(answer))) throw answers[unled];
-    return answers;
+    if (unled >= 0 && responses.every((response) => VarveError.is(response)))
+      throw responses[unled];
+    return responses;
   }
 
-  async #call<Item extends TopicPartition, Request, Answer extends object>(
-    method: PartitionsMethod<Request, Answer>,
+  async #call<Item extends TopicPartition, Request, Response extends object>(
+    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
     requestOf: (items: readonly Item[]) => Request,
-    isFinal: (answer: Answer, waited: Waited) => boolean,
+    isFinal: (response: Response, waited: Waited) => boolean,
     { timeoutMs, signal, asksAround }: LeaderCallOptions,
     someAreEnough: boolean,
-  ): Promise<(Answer | VarveError)[]> {
-    const answers: (Answer | VarveError)[] = [];
+  ): Promise<(Response | VarveError)[]> {
+    const responses: (Response | VarveError)[] = [];
     let left = items.map((_, at) => at);
     for (const retry = new Retry(this.#env, { timeoutMs, signal }); ; await retry.pause()) {
       const options = { timeoutMs: retry.leftMs, signal };
@@ -99,18 +100,18 @@ export class LeaderCalls {
       const waited = { waitedMs, isLate: isOver && !someAreEnough };
       const again: number[] = [];
       for (const [i, at] of left.entries()) {
-        const answer = found[i]!;
-        if (VarveError.is(answer)) {
-          if (waited.isLate || !answer.retriable) throw answer;
+        const response = found[i]!;
+        if (VarveError.is(response)) {
+          if (waited.isLate || !response.retriable) throw response;
           // The last round may have had too little time to learn the reason.
-          answers[at] = (isOver && answers[at]) || answer;
+          responses[at] = (isOver && responses[at]) || response;
           again.push(at);
         } else {
-          answers[at] = answer;
-          if (!isFinal(answer, waited)) again.push(at);
+          responses[at] = response;
+          if (!isFinal(response, waited)) again.push(at);
         }
       }
-      if (again.length === 0 || isOver) return answers;
+      if (again.length === 0 || isOver) return responses;
       if (asksAround) this.#metadata.skipBrokers(retry.attempt);
       for (const at of again) void this.#metadata.refresh(items[at]!.topic);
       left = again;
@@ -120,22 +121,22 @@ export class LeaderCalls {
   /**
    * Asks all leaders at once; an item has its answer, or the failure of the call that it was in.
    */
-  async #round<Item extends TopicPartition, Request, Answer extends object>(
-    method: PartitionsMethod<Request, Answer>,
+  async #round<Item extends TopicPartition, Request, Response extends object>(
+    method: PartitionsMethod<Request, Response>,
     items: readonly Item[],
     requestOf: (items: readonly Item[]) => Request,
     options: LeaderCallOptions,
-  ): Promise<(Answer | VarveError)[]> {
-    const found: (Answer | VarveError)[] = [];
+  ): Promise<(Response | VarveError)[]> {
+    const found: (Response | VarveError)[] = [];
     const byLeader = Map.groupBy(items.keys(), (at) => this.#leaderOf(items[at]!));
     const parts = [...byLeader].flatMap(([leaderId, places]) =>
       partsOf(places).map((part) => [leaderId, part] as const),
     );
     const calls = parts.map(async ([leaderId, places]) => {
       const request = requestOf(places.map((at) => items[at]!));
-      const answer = await this.#one(method, leaderId, request, options);
+      const response = await this.#one(method, leaderId, request, options);
       for (const [i, at] of places.entries()) {
-        found[at] = VarveError.is(answer) ? answer : answer.partitions[i]!;
+        found[at] = VarveError.is(response) ? response : response.partitions[i]!;
       }
     });
     await Promise.all(calls);

@@ -43,9 +43,9 @@ export class TokenChannel implements Channel {
       }
       const token = this.#tokens.current!;
       try {
-        const answer = await this.#inner.unary(path, request, options);
+        const response = await this.#inner.unary(path, request, options);
         accepted(token);
-        return answer;
+        return response;
       } catch (error) {
         if (!(error instanceof RpcError) || !isExpiry(error.status)) throw error;
         // The broker has not carried out the call.

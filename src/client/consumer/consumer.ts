@@ -13,7 +13,7 @@ import { LEADERLESS_WARNING } from '../warnings.ts';
 import { AppendPuller, type AtomicWrite, type BeforeAppend } from './append-puller.ts';
 import { type ConsumerSettings, consumerSettings, startPosition } from './consumer-options.ts';
 import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.ts';
-import { Fetcher, type FetcherParts } from './fetcher.ts';
+import { Fetcher, type FetcherDeps } from './fetcher.ts';
 import type { LookupPosition } from './offset-lookup.ts';
 import type { Pacer } from './pacer.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
@@ -27,7 +27,7 @@ const RETRY_MS = 500;
 const NAMED_MAX = 10;
 
 /** The parts that a consumer shares with its client. */
-export interface ConsumerParts extends FetcherParts {
+export interface ConsumerDeps extends FetcherDeps {
   readonly pacer: Pacer;
   readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
@@ -48,7 +48,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
 {
   readonly #settings: ConsumerSettings;
   readonly #env: ClientEnv;
-  readonly #parts: ConsumerParts;
+  readonly #deps: ConsumerDeps;
   readonly #signal: AbortSignal | undefined;
   readonly #decoder: RecordDecoder<OutputOf<K>, OutputOf<V>>;
   readonly #readers: ReaderTable;
@@ -65,26 +65,26 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   #isStopped = false;
   #closed = false;
 
-  constructor(options: ConsumerOptions<K, V>, env: ClientEnv, parts: ConsumerParts) {
-    this.#settings = consumerSettings(options, parts);
+  constructor(options: ConsumerOptions<K, V>, env: ClientEnv, deps: ConsumerDeps) {
+    this.#settings = consumerSettings(options, deps);
     this.#env = env;
-    this.#parts = parts;
-    this.#readers = parts.readers ?? new ReaderTable();
+    this.#deps = deps;
+    this.#readers = deps.readers ?? new ReaderTable();
     this.#signal = options.signal;
     this.#decoder = new RecordDecoder(options, this.#settings.maxDecompressedBytes);
-    const { metadata } = parts;
+    const { metadata } = deps;
     const { subscription } = this.#settings;
     this.#stops = [
       metadata.onChange(() => this.#adoptNewPartitions()),
       metadata.keepFresh(() => subscription.keys()),
-      parts.onClosed,
+      deps.onClosed,
     ];
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
     const puller = new RecordPuller(this.#source(), this.#decoder);
-    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#parts.pacer);
+    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.pacer);
   }
 
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>> {
@@ -92,7 +92,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       [Symbol.asyncIterator]: () => {
         this.#begin();
         const puller = new BatchPuller(this.#source(), this.#decoder);
-        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#parts.pacer);
+        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.pacer);
       },
     };
   }
@@ -103,11 +103,11 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   ): AsyncIterator<AtomicWrite<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
     const hasAppends = (topic: string): boolean => {
-      const keyIndex = this.#parts.metadata.topic(topic)?.keyIndex;
+      const keyIndex = this.#deps.metadata.topic(topic)?.keyIndex;
       return keyIndex !== 'none' && keyIndex !== 'lookup';
     };
     const puller = new AppendPuller(this.#source(), this.#decoder, hasAppends, before);
-    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#parts.pacer);
+    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.pacer);
   }
 
   async seek(target: SeekTarget): Promise<void> {
@@ -115,7 +115,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     await this.#started();
     const reader = this.#reader(target);
     const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings;
-    const { offsets } = this.#parts;
+    const { offsets } = this.#deps;
     const found = await offsets.find([reader], position, { readCommitted, timeoutMs });
     if (this.#closed) throw closedError('consumer');
     this.#fetcher?.stop(reader);
@@ -193,7 +193,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
         this.#end();
         if (failure !== undefined) {
           this.#done.reject(failure.error);
-          this.#parts.onFailed?.(failure.error);
+          this.#deps.onFailed?.(failure.error);
         } else if (this.#isStopped) this.#done.resolve();
       },
     };
@@ -210,14 +210,14 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     // Meanwhile the loop may have been left, or the consumer closed.
     if (this.#closed || !this.#isIterating) return false;
     if (this.#fetcher === undefined) {
-      this.#fetcher = new Fetcher(this.#settings, this.#env, this.#parts, this.#readers);
+      this.#fetcher = new Fetcher(this.#settings, this.#env, this.#deps, this.#readers);
       if (this.#late.length > 0) void this.#placeLate(this.#fetcher);
     }
     if (this.#fetcher.isFinished) {
       this.#done.resolve();
       return false;
     }
-    const working = this.#parts.onWaiting?.();
+    const working = this.#deps.onWaiting?.();
     if (working !== undefined) {
       await working;
       if (this.#closed || !this.#isIterating) return false;
@@ -244,7 +244,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
 
   async #findPartitions(): Promise<void> {
     const { subscription, from, requestTimeoutMs: timeoutMs } = this.#settings;
-    const { metadata } = this.#parts;
+    const { metadata } = this.#deps;
     const startMs = this.#env.clock.wallMs();
     const signal = this.#signal;
     const names = [...subscription.keys()];
@@ -279,7 +279,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     timeoutMs: number,
   ): Promise<(ReadRange | undefined)[]> {
     const { untilEnd, readCommitted } = this.#settings;
-    const { offsets } = this.#parts;
+    const { offsets } = this.#deps;
     const options = { readCommitted, timeoutMs, signal: this.#signal };
     // The end is fetched first, so records written between the two calls lie beyond it.
     const ends = untilEnd
@@ -307,7 +307,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   async #expectLeaders(partitions: readonly TopicPartition[], timeoutMs: number): Promise<void> {
     const { readCommitted } = this.#settings;
     const options = { readCommitted, timeoutMs, signal: this.#signal };
-    await this.#parts.offsets.find(partitions, 'latest', options);
+    await this.#deps.offsets.find(partitions, 'latest', options);
   }
 
   /**
@@ -318,7 +318,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     const { clock, timers } = this.#env;
     const { untilEnd, requestTimeoutMs } = this.#settings;
     const partitions = this.#late.slice(0, NAMED_MAX).map(partitionName);
-    this.#parts.logger.warn({ partitions, count: this.#late.length }, LEADERLESS_WARNING);
+    this.#deps.logger.warn({ partitions, count: this.#late.length }, LEADERLESS_WARNING);
     const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
     while (this.#late.length > 0 && this.#fetcher === fetcher) {
       const late = this.#late;
@@ -342,7 +342,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   #adoptNewPartitions(): void {
     if (this.#readers.all.length === 0 || this.#settings.untilEnd || this.#closed) return;
     for (const [name, chosen] of this.#settings.subscription) {
-      const topic = this.#parts.metadata.topic(name);
+      const topic = this.#deps.metadata.topic(name);
       const first = this.#readers.get(name, 0);
       if (chosen !== undefined || topic?.topicId !== first?.topicId) continue;
       for (const partition of topic?.partitions.keys() ?? []) {

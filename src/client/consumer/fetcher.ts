@@ -24,7 +24,7 @@ import type { OffsetLookup } from './offset-lookup.ts';
 import type { PartitionReader, ReaderTable } from './partition-reader.ts';
 import { PrefetchBudget } from './prefetch-budget.ts';
 
-export interface FetcherParts {
+export interface FetcherDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly offsets: OffsetLookup;
@@ -48,7 +48,7 @@ export class Fetcher {
   readonly #settings: ConsumerSettings;
   readonly #env: ClientEnv;
   readonly #isNewWarning = firstTimes();
-  readonly #parts: FetcherParts;
+  readonly #deps: FetcherDeps;
   readonly #readers: ReaderTable;
   /** Records that have arrived and wait for the caller. */
   readonly buffer: FetchBuffer;
@@ -67,27 +67,22 @@ export class Fetcher {
   #closed = false;
 
   /** @param readers may grow; call `wake` after adding or moving one */
-  constructor(
-    settings: ConsumerSettings,
-    env: ClientEnv,
-    parts: FetcherParts,
-    readers: ReaderTable,
-  ) {
+  constructor(settings: ConsumerSettings, env: ClientEnv, deps: FetcherDeps, readers: ReaderTable) {
     this.#settings = settings;
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#readers = readers;
-    this.#leaders = new LeaderFinder(env, parts.metadata);
+    this.#leaders = new LeaderFinder(env, deps.metadata);
     this.#reconnects = new Reconnects(env.random);
     this.#budget = new PrefetchBudget(settings.prefetchBytes);
     this.buffer = new FetchBuffer(settings.checkCrcs, (reader) =>
       reader.link?.connection.stop(reader),
     );
-    this.#watch = new FenceWatch(SUSPECT_MS, env, parts.channels, {
+    this.#watch = new FenceWatch(SUSPECT_MS, env, deps.channels, {
       silent: () => this.#silentBrokers(),
       onFenced: (nodeId) => this.#fenced(nodeId),
     });
-    this.#unlisten = parts.metadata.onChange(() => this.wake());
+    this.#unlisten = deps.metadata.onChange(() => this.wake());
     this.wake();
   }
 
@@ -228,13 +223,13 @@ export class Fetcher {
         this.#beginAgain(reader);
         reader.leaveReplica();
       }
-      void this.#parts.metadata.refresh(reader.topic, nodeId);
+      void this.#deps.metadata.refresh(reader.topic, nodeId);
     }
   }
 
   /** The old leader does not report the change while it is cut off from the other nodes. */
   #hasNewLeader({ topic, partition, link }: PartitionReader): boolean {
-    const known = this.#parts.metadata.topic(topic)?.partitions[partition];
+    const known = this.#deps.metadata.topic(topic)?.partitions[partition];
     return link !== undefined && known !== undefined && known.leaderEpoch > link.leaderEpoch;
   }
 
@@ -251,7 +246,7 @@ export class Fetcher {
     const { topic, partition } = reader;
     if (nowMs < reader.retryAtMs) return reader.retryAtMs;
     // Checked before the leader lookup: a recreated topic may not have the partition.
-    const known = this.#parts.metadata.topic(topic);
+    const known = this.#deps.metadata.topic(topic);
     if (known !== undefined && known.topicId !== reader.topicId) {
       this.fail(reader, topicRecreated(topic));
       return Number.POSITIVE_INFINITY;
@@ -269,7 +264,7 @@ export class Fetcher {
     const { leaderId } = found;
     const connection = this.#connectionTo(leaderId, nowMs);
     if (connection !== undefined) return connection;
-    void this.#parts.metadata.refresh(topic);
+    void this.#deps.metadata.refresh(topic);
     return this.#reconnects.postpone(leaderId, nowMs);
   }
 
@@ -279,10 +274,10 @@ export class Fetcher {
     if (open !== undefined) return open;
     const reconnectMs = this.#reconnects.atMs(nodeId);
     if (nowMs < reconnectMs) return reconnectMs;
-    const channel = this.#parts.channels.channelOf(nodeId);
+    const channel = this.#deps.channels.channelOf(nodeId);
     if (channel === undefined) return undefined;
     const { readCommitted } = this.#settings;
-    const { announceAboveBytes = 0 } = this.#parts;
+    const { announceAboveBytes = 0 } = this.#deps;
     const connection = new FetchConnection(
       nodeId,
       { readCommitted, budget: this.#budget, announceAboveBytes },
@@ -309,7 +304,7 @@ export class Fetcher {
   #closeUnneeded(): void {
     const needed = new Set<number | undefined>();
     for (const { topic, partition, link, replicaId } of this.#readers.all) {
-      const leaderId = this.#parts.metadata.topic(topic)?.partitions[partition]?.leaderId;
+      const leaderId = this.#deps.metadata.topic(topic)?.partitions[partition]?.leaderId;
       needed.add(link?.connection.nodeId).add(replicaId ?? leaderId);
     }
     for (const [nodeId, connection] of this.#connections) {
@@ -321,7 +316,7 @@ export class Fetcher {
 
   #positionOf(reader: PartitionReader): FetchPosition {
     const { topic, partition, fetchOffset: offset, lastEpoch } = reader;
-    const known = this.#parts.metadata.topic(topic)!;
+    const known = this.#deps.metadata.topic(topic)!;
     const { leaderEpoch } = known.partitions[partition]!;
     const clientRack = reader.replicaFailures < REPLICA_FAILURES_MAX ? this.#settings.rack : '';
     const topicId = known.topicIdBytes;
@@ -367,7 +362,7 @@ export class Fetcher {
     { resumeOffset = -1, preferredReplicaId = -1 }: FetchedPartition,
   ): void {
     const { topic, partition } = reader;
-    this.#parts.logger.debug({ topic, partition, code: message.name }, 'partition refused');
+    this.#deps.logger.debug({ topic, partition, code: message.name }, 'partition refused');
     reader.link = undefined;
     if (preferredReplicaId >= 0) {
       reader.replicaId = preferredReplicaId;
@@ -390,10 +385,7 @@ export class Fetcher {
         reader.attempts >= 2 &&
         this.#isNewWarning(message.message)
       )
-        this.#parts.logger.warn(
-          { topic, partition },
-          `the reader keeps trying: ${message.message}`,
-        );
+        this.#deps.logger.warn({ topic, partition }, `the reader keeps trying: ${message.message}`);
       this.#retry(reader);
     } else {
       this.fail(reader, errorOfMessage(message, partitionName(reader)));
@@ -403,7 +395,7 @@ export class Fetcher {
   #retry(reader: PartitionReader): void {
     reader.retryAtMs = this.#env.clock.monotonicMs() + retryMs(reader.attempts, this.#env.random);
     reader.attempts++;
-    void this.#parts.metadata.refresh(reader.topic);
+    void this.#deps.metadata.refresh(reader.topic);
     this.wake();
   }
 
@@ -411,7 +403,7 @@ export class Fetcher {
   #resume(reader: PartitionReader, reason: string, offset: number): void {
     reader.isHalted = true;
     this.buffer.pushCallback(reader, () => {
-      this.#parts.logger.warn(
+      this.#deps.logger.warn(
         { partition: partitionName(reader), offset, reason },
         'the log has lost records that were read; reading on with those that have their offsets now',
       );
@@ -437,11 +429,11 @@ export class Fetcher {
     const partition = partitionName(reader);
     const { generation, position: from } = reader;
     const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings;
-    this.#parts.offsets.find([reader], to, { readCommitted, timeoutMs }).then(
+    this.#deps.offsets.find([reader], to, { readCommitted, timeoutMs }).then(
       ([offset]) => {
         // A seek may have decided otherwise meanwhile.
         if (this.#closed || reader.generation !== generation) return;
-        this.#parts.logger.warn(
+        this.#deps.logger.warn(
           { partition, from, to: offset },
           offset! > from
             ? 'records were deleted before they were read; reading on after them'
@@ -471,8 +463,8 @@ export class Fetcher {
     // Ignores a stream that the fetcher has closed itself.
     if (this.#closed || this.#connections.get(nodeId) !== connection) return;
     const nowMs = this.#env.clock.monotonicMs();
-    const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
-    this.#parts.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
+    const error = errorOfStatus(status, this.#deps.channels.streamName(nodeId));
+    this.#deps.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
     if (connection.hasSpoken) this.#reconnects.reached(nodeId);
     this.#connections.delete(nodeId);
     this.#reconnects.postpone(nodeId, nowMs);
@@ -483,7 +475,7 @@ export class Fetcher {
         reader.leaveReplica();
         continue;
       }
-      if (error.retriable) void this.#parts.metadata.refresh(reader.topic);
+      if (error.retriable) void this.#deps.metadata.refresh(reader.topic);
       else this.fail(reader, error);
     }
     this.wake();

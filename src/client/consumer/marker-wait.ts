@@ -14,18 +14,18 @@ export class MarkerWait {
   readonly #first = new Map<string, { readonly highWatermark: number; readonly atMs: number }>();
 
   /** False to ask again. */
-  isOver(answer: OffsetAnswer, { waitedMs, isLate }: Waited): boolean {
-    const { offset, highWatermark } = answer;
+  isOver(response: OffsetAnswer, { waitedMs, isLate }: Waited): boolean {
+    const { offset, highWatermark } = response;
     if (highWatermark === undefined || isLate) return true;
-    const name = partitionName(answer);
+    const name = partitionName(response);
     const first = this.#first.get(name) ?? { highWatermark, atMs: waitedMs };
     this.#first.set(name, first);
     return offset >= first.highWatermark || waitedMs - first.atMs >= MAX_WAIT_MS;
   }
 
   /** Records that came during the wait lie beyond the end. */
-  offsetOf(answer: OffsetAnswer): number {
-    const first = this.#first.get(partitionName(answer));
-    return Math.min(answer.offset, first?.highWatermark ?? answer.offset);
+  offsetOf(response: OffsetAnswer): number {
+    const first = this.#first.get(partitionName(response));
+    return Math.min(response.offset, first?.highWatermark ?? response.offset);
   }
 }

@@ -100,7 +100,7 @@ export class OffsetLookup {
   ): Promise<(number | undefined)[]> {
     const markers = new MarkerWait();
     const unknown = new UnknownWait();
-    const answers = await this.#leaders[someAreEnough ? 'callSome' : 'call'](
+    const responses = await this.#leaders[someAreEnough ? 'callSome' : 'call'](
       adminMethods.listOffsets,
       partitions,
       (some) => ({
@@ -113,12 +113,14 @@ export class OffsetLookup {
         })),
         readCommitted,
       }),
-      (answer: OffsetAnswer, waited: Waited) =>
-        this.#isAnswered(answer, waited, unknown) && markers.isOver(answer, waited),
+      (response: OffsetAnswer, waited: Waited) =>
+        this.#isAnswered(response, waited, unknown) && markers.isOver(response, waited),
       { timeoutMs, signal },
     );
-    return answers.map((answer) =>
-      VarveError.is(answer) || answer.error !== undefined ? undefined : markers.offsetOf(answer),
+    return responses.map((response) =>
+      VarveError.is(response) || response.error !== undefined
+        ? undefined
+        : markers.offsetOf(response),
     );
   }
 

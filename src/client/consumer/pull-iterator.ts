@@ -33,14 +33,14 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
 
   // Hot path: one promise an item.
   next(): Promise<IteratorResult<T, undefined>> {
-    if (this.#pending !== undefined) return this.#inTurn(this.#pending, undefined);
+    if (this.#pending !== undefined) return this.#serially(this.#pending, undefined);
     if (this.#isDone) return Promise.resolve(DONE);
     const turn = this.#pacer?.pause();
-    if (turn !== undefined) return this.#inTurn(turn, undefined);
+    if (turn !== undefined) return this.#serially(turn, undefined);
     try {
       const item = this.#puller.pull();
-      if (item === undefined) return this.#inTurn(undefined, undefined);
-      if (isPromise(item)) return this.#inTurn(undefined, item);
+      if (item === undefined) return this.#serially(undefined, undefined);
+      if (isPromise(item)) return this.#serially(undefined, item);
       // In this order the object has the shape of V8's own results, for which it skips the search
       // for `then`.
       return Promise.resolve({ value: item, done: false });
@@ -56,7 +56,7 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
     return DONE;
   }
 
-  #inTurn(
+  #serially(
     before: Promise<unknown> | undefined,
     first: Promise<T | undefined> | undefined,
   ): Promise<IteratorResult<T, undefined>> {

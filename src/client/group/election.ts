@@ -4,7 +4,7 @@ import type { Timer } from '../../env/ports.ts';
 import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
-import { GroupSession, type GroupSessionParts } from './group-session.ts';
+import { GroupSession, type GroupSessionDeps } from './group-session.ts';
 
 export interface ElectionSettings {
   readonly group: string;
@@ -15,7 +15,7 @@ export interface ElectionSettings {
   readonly requestTimeoutMs: number;
 }
 
-type Parts = GroupSessionParts & { readonly admin: Admin };
+type Deps = GroupSessionDeps & { readonly admin: Admin };
 
 const TOPIC_CHECK_MS = 10_000;
 /** After this long the coordinator is left to end the session by itself. */
@@ -40,7 +40,7 @@ const clientIdOf = ({ topic, version }: ElectionSettings): string =>
 export class Election {
   readonly #settings: ElectionSettings;
   readonly #env: ClientEnv;
-  readonly #parts: Parts;
+  readonly #deps: Deps;
   #session: GroupSession;
   #term: AbortController | undefined;
   #change = Promise.withResolvers<void>();
@@ -48,10 +48,10 @@ export class Election {
   #left: Promise<void> | undefined;
   #topicCheck: Timer | undefined;
 
-  constructor(settings: ElectionSettings, env: ClientEnv, parts: Parts) {
+  constructor(settings: ElectionSettings, env: ClientEnv, deps: Deps) {
     this.#settings = settings;
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#session = this.#join();
     this.#checkTopicLater(false);
   }
@@ -73,13 +73,13 @@ export class Election {
 
   /** Whether a member of the group subscribes to this topic. */
   async hasMemberFor(topic: string): Promise<boolean> {
-    const { members } = await this.#parts.admin.describeGroup(this.#settings.group);
+    const { members } = await this.#deps.admin.describeGroup(this.#settings.group);
     return members.some(({ clientId }) => clientId.split('@')[0] === clientIdFor(topic));
   }
 
   /** Whether the group has other members, and all have the topic and the version of this one. */
   async hasOnlyEquals(): Promise<boolean> {
-    const { members } = await this.#parts.admin.describeGroup(this.#settings.group);
+    const { members } = await this.#deps.admin.describeGroup(this.#settings.group);
     const own = clientIdOf(this.#settings);
     return members.length > 1 && members.every(({ clientId }) => clientId === own);
   }
@@ -101,7 +101,7 @@ export class Election {
   /** A group elects nobody while its topic is deleted, and does not say so. */
   #checkTopicLater(wasMissing: boolean): void {
     this.#topicCheck = this.#env.timers.after(TOPIC_CHECK_MS, async () => {
-      const { admin, logger } = this.#parts;
+      const { admin, logger } = this.#deps;
       const err =
         this.#term === undefined &&
         (await admin.describeTopic(this.#settings.topic).catch((error: unknown) => error));
@@ -124,7 +124,7 @@ export class Election {
       rack: '',
       rebalanceTimeoutMs: settings.sessionTimeoutMs,
     };
-    return new GroupSession(membership, this.#env, this.#parts, {
+    return new GroupSession(membership, this.#env, this.#deps, {
       onAssigned: (partitions) => this.#assigned(partitions),
       onExpelled: () => {
         this.#setElected(false);

@@ -46,7 +46,7 @@ export class GroupCommits {
    * has.
    */
   store(): Promise<void> {
-    this.#next ??= this.inTurn(() => {
+    this.#next ??= this.serially(() => {
       this.#next = undefined;
       return this.#store(this.#held(), this.#send).catch((error: unknown) => {
         if (!this.#learnLimit(error)) throw error;
@@ -58,7 +58,7 @@ export class GroupCommits {
 
   /** Gives the last offsets of these partitions to `leave`, also if none has changed. */
   storeLast(partitions: readonly HeldPartition[], leave: Send): Promise<void> {
-    return this.inTurn(async () => {
+    return this.serially(async () => {
       let hasLeft = false;
       await this.#store(partitions, (commits) => {
         hasLeft = true;
@@ -69,7 +69,7 @@ export class GroupCommits {
   }
 
   /** Runs after the commits that were asked for before. */
-  inTurn<T>(commit: () => Promise<T>): Promise<T> {
+  serially<T>(commit: () => Promise<T>): Promise<T> {
     const result = this.#last.then(commit);
     this.#last = result.catch(() => {});
     return result;

@@ -14,7 +14,7 @@ import { wholeNumber } from '../options.ts';
 import { GroupDriver, placeOf } from './group-driver.ts';
 import { GroupLoop } from './group-loop.ts';
 import { groupSettings } from './group-options.ts';
-import type { GroupParts } from './group-start.ts';
+import type { GroupDeps } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { RecordRunner } from './record-runner.ts';
 
@@ -22,17 +22,17 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   implements api.GroupConsumer<K, V>
 {
   readonly #env: ClientEnv;
-  readonly #parts: GroupParts;
+  readonly #deps: GroupDeps;
   readonly #decoder: RecordDecoder<OutputOf<K>, OutputOf<V>>;
   readonly #driver: GroupDriver;
   #hasCommittedAhead = false;
 
-  constructor(options: GroupConsumerOptions<K, V>, env: ClientEnv, parts: GroupParts) {
-    const settings = groupSettings(options, parts);
+  constructor(options: GroupConsumerOptions<K, V>, env: ClientEnv, deps: GroupDeps) {
+    const settings = groupSettings(options, deps);
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#decoder = new RecordDecoder(options, settings.fetching.maxDecompressedBytes);
-    this.#driver = new GroupDriver(settings, options, env, parts);
+    this.#driver = new GroupDriver(settings, options, env, deps);
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
@@ -60,9 +60,9 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
         'call `run(handler)` or `run(options, handler)`, with a function as the handler',
       );
     }
-    this.#parts.unknown.check<RunOptions>('`run`', options, { concurrency: true, order: true });
+    this.#deps.unknown.check<RunOptions>('`run`', options, { concurrency: true, order: true });
     const traced = this.#env.tracing?.handler(handler) ?? handler;
-    const runner = new RecordRunner(options, traced, this.#driver, this.#parts.pacer);
+    const runner = new RecordRunner(options, traced, this.#driver, this.#deps.pacer);
     await runner.run((source) => new RecordPuller(source, this.#decoder));
   }
 
@@ -164,7 +164,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#parts.unknown.check('`close`', options, { signal: true });
+    this.#deps.unknown.check('`close`', options, { signal: true });
     return this.#driver.close(options?.signal);
   }
 
@@ -177,7 +177,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   ): AsyncIterator<T, undefined> {
     const loop = new GroupLoop(this.#driver, pullerOf);
     return loop.marking(
-      new PullIterator(this.#env.tracing?.puller(loop) ?? loop, this.#parts.pacer),
+      new PullIterator(this.#env.tracing?.puller(loop) ?? loop, this.#deps.pacer),
     );
   }
 
@@ -185,7 +185,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   #warnOfCommitAhead({ topic, partition, offset }: RecordPlace): void {
     if (this.#hasCommittedAhead) return;
     this.#hasCommittedAhead = true;
-    this.#parts.logger.warn(
+    this.#deps.logger.warn(
       { topic, partition, offset },
       'a commit passes a record that this member has not handed out; give `commit` the last processed record, not the offset after it',
     );

@@ -6,14 +6,14 @@ import type { GroupConsumerOptions } from '../api/group.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
-import { Fetcher, type FetcherParts } from '../consumer/fetcher.ts';
+import { Fetcher, type FetcherDeps } from '../consumer/fetcher.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Committer, GroupCommits } from './group-commits.ts';
 import type { GroupSettings } from './group-options.ts';
 import { GroupSession, type MemberClaim } from './group-session.ts';
-import { type GroupParts, GroupStart } from './group-start.ts';
+import { type GroupDeps, GroupStart } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { LateCommits } from './late-commit.ts';
 import { MemberState, type Step } from './member-state.ts';
@@ -45,7 +45,7 @@ export class GroupDriver {
   readonly #settings: GroupSettings;
   readonly #options: Options;
   readonly #env: ClientEnv;
-  readonly #parts: GroupParts;
+  readonly #deps: GroupDeps;
   readonly #committer: Committer | undefined;
   readonly #done = quietResolvers<void>();
   readonly #closed = Promise.withResolvers<void>();
@@ -67,29 +67,29 @@ export class GroupDriver {
     settings: GroupSettings,
     options: Options,
     env: ClientEnv,
-    parts: GroupParts & FetcherParts,
+    deps: GroupDeps & FetcherDeps,
     committer?: Committer,
   ) {
     this.#committer = committer;
     this.#settings = settings;
     this.#options = options;
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
     const { isManual, fetching } = this.#settings;
     this.state = new MemberState({ isManual, dropFetched: (held) => this.fetcher.stop(held) });
     const { held } = this.state;
-    this.fetcher = new Fetcher(fetching, env, parts, held);
-    this.start = new GroupStart(this.#settings, options.topics, env, parts);
+    this.fetcher = new Fetcher(fetching, env, deps, held);
+    this.start = new GroupStart(this.#settings, options.topics, env, deps);
     this.commits = new GroupCommits(
       () => held.all,
       (commits) => this.#session!.commit(commits),
       committer,
     );
-    this.lateCommits = new LateCommits(settings.session.group, this.commits, parts);
+    this.lateCommits = new LateCommits(settings.session.group, this.commits, deps);
     this.#cleanups = [
-      parts.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),
+      deps.metadata.keepFresh(() => new Set(held.all.map(({ topic }) => topic))),
       () => this.fetcher.close(),
-      parts.onClosed,
+      deps.onClosed,
     ];
     this.#whenAborted(options.signal, (reason) => this.#view?.onAbort(reason, 'all'));
     this.#commitLater();
@@ -229,7 +229,7 @@ export class GroupDriver {
     if (this.#committer !== undefined && !this.state.isClosing) await this.#committer.prepare();
     if (this.state.isClosing) return;
     this.state.joined();
-    this.#session = new GroupSession(this.#settings.session, this.#env, this.#parts, {
+    this.#session = new GroupSession(this.#settings.session, this.#env, this.#deps, {
       onAssigned: (partitions) => {
         this.state.assigned(partitions);
         this.update();
@@ -311,7 +311,7 @@ export class GroupDriver {
       'the consumer is closed, and has stopped waiting for this record, which comes again';
     if (this.state.abandonAll()) {
       const { closeTimeoutMs, session } = this.#settings;
-      this.#parts.logger.warn(
+      this.#deps.logger.warn(
         { group: session.group, closeTimeoutMs },
         'close has stopped waiting for work on records; they come again',
       );
@@ -331,7 +331,7 @@ export class GroupDriver {
     (this.#session ?? this.#leaving)?.abort();
     this.#committer?.abort();
     this.lateCommits.abort(closedError('consumer'));
-    this.#parts.logger.warn(
+    this.#deps.logger.warn(
       { group: this.#settings.session.group },
       'close has stopped waiting for the last commit; records since the one before come again',
     );
@@ -419,7 +419,7 @@ export class GroupDriver {
   }
 
   #warn(err: unknown, message: string): void {
-    this.#parts.logger.warn({ err, group: this.#settings.session.group }, message);
+    this.#deps.logger.warn({ err, group: this.#settings.session.group }, message);
   }
 }
 

@@ -33,7 +33,7 @@ export interface GroupSessionSettings {
   readonly requestTimeoutMs: number;
 }
 
-export interface GroupSessionParts {
+export interface GroupSessionDeps {
   readonly channels: BrokerChannels;
   readonly logger: Logger;
 }
@@ -84,7 +84,7 @@ const expelling: readonly ProtocolError[] = [
 export class GroupSession implements TypedStreamEvents<JoinResponse> {
   readonly #settings: GroupSessionSettings;
   readonly #env: ClientEnv;
-  readonly #parts: GroupSessionParts;
+  readonly #deps: GroupSessionDeps;
   readonly #events: GroupSessionEvents;
   #stream: TypedStream<JoinRequest> | undefined;
   #memberId = '';
@@ -107,12 +107,12 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   constructor(
     settings: GroupSessionSettings,
     env: ClientEnv,
-    parts: GroupSessionParts,
+    deps: GroupSessionDeps,
     events: GroupSessionEvents,
   ) {
     this.#settings = settings;
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#events = events;
     this.#stopBeating = this.#beat();
     void this.#connect();
@@ -205,7 +205,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     if (this.#over.signal.aborted) return;
     const error = errorOfRpcStatus(status);
     const { group } = this.#settings;
-    this.#parts.logger.info(
+    this.#deps.logger.info(
       { group, code: error.name, reason: status.message },
       'member lost its stream',
     );
@@ -223,7 +223,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     if (this.#hasWarnedOfTwin) return;
     this.#hasWarnedOfTwin = true;
     const { group, instanceId } = this.#settings;
-    this.#parts.logger.warn(
+    this.#deps.logger.warn(
       { group, instanceId },
       'another member has this instanceId; this one reads nothing until the other is gone',
     );
@@ -260,7 +260,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
           await delay(retryMs(this.#attempts - 1, this.#env.random), this.#env.timers, signal);
         }
         this.#attempts++;
-        const { channels } = this.#parts;
+        const { channels } = this.#deps;
         const request = { groupId: group };
         const options = { timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, signal };
         const { nodeId } = await channels.callAny(groupMethods.findCoordinator, request, options);

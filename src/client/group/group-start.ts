@@ -6,12 +6,12 @@ import type { Admin } from '../api/admin.ts';
 import type { StartPosition } from '../api/consumer.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
-import type { ConsumerParts } from '../consumer/consumer.ts';
+import type { ConsumerDeps } from '../consumer/consumer.ts';
 import { VarveError } from '../errors.ts';
 import type { GroupSettings } from './group-options.ts';
 import { matcherOf, mayMatchMore, missedBy } from './topic-pattern.ts';
 
-export interface GroupParts extends ConsumerParts {
+export interface GroupDeps extends ConsumerDeps {
   readonly admin: Admin;
 }
 
@@ -24,7 +24,7 @@ export class GroupStart {
   readonly #settings: GroupSettings;
   readonly #topics: readonly string[] | RegExp;
   readonly #env: ClientEnv;
-  readonly #parts: GroupParts;
+  readonly #deps: GroupDeps;
   readonly #closed = new AbortController();
   #isPrepared = false;
   /**
@@ -38,12 +38,12 @@ export class GroupStart {
     settings: GroupSettings,
     topics: readonly string[] | RegExp,
     env: ClientEnv,
-    parts: GroupParts,
+    deps: GroupDeps,
   ) {
     this.#settings = settings;
     this.#topics = topics;
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
     if (types.isRegExp(topics) && mayMatchMore(topics)) void this.#checkPattern(topics);
   }
 
@@ -62,7 +62,7 @@ export class GroupStart {
 
   /** Where to begin in each partition, if the group has no offset for it. */
   async startsOf(partitions: readonly AssignedPartition[]): Promise<number[]> {
-    const { metadata } = this.#parts;
+    const { metadata } = this.#deps;
     const unknown = partitions.filter(({ topic, topicId, partition }) => {
       const known = metadata.topic(topic);
       return known?.topicId !== topicId || partition >= known.partitions.length;
@@ -83,7 +83,7 @@ export class GroupStart {
   ): Promise<number[]> {
     if (partitions.length === 0) return [];
     const { readCommitted, requestTimeoutMs: timeoutMs } = this.#settings.fetching;
-    return await this.#parts.offsets.find(partitions, at, { readCommitted, timeoutMs, signal });
+    return await this.#deps.offsets.find(partitions, at, { readCommitted, timeoutMs, signal });
   }
 
   /**
@@ -100,7 +100,7 @@ export class GroupStart {
       at: 'latest' as const,
       countFrom: Math.max(0, position),
     }));
-    const ends = await this.#parts.admin.listOffsets(queries, {
+    const ends = await this.#deps.admin.listOffsets(queries, {
       timeoutMs: this.#limits.timeoutMs,
     });
     return ends.map((end) => (end.error === undefined ? end.recordCount : undefined));
@@ -109,7 +109,7 @@ export class GroupStart {
   /** The end of a partition, also beyond an open transaction. */
   async endOfLog(partition: TopicPartition): Promise<number> {
     const options = { readCommitted: false, timeoutMs: this.#settings.fetching.requestTimeoutMs };
-    return (await this.#parts.offsets.find([partition], 'latest', options))[0]!;
+    return (await this.#deps.offsets.find([partition], 'latest', options))[0]!;
   }
 
   /** Ends the look-ups that are under way. */
@@ -128,7 +128,7 @@ export class GroupStart {
   }
 
   #load(names: readonly string[]): Promise<TopicMetadata[]> {
-    const { metadata } = this.#parts;
+    const { metadata } = this.#deps;
     return Promise.all([...new Set(names)].map((name) => metadata.load(name, this.#limits)));
   }
 
@@ -155,13 +155,13 @@ export class GroupStart {
       to: { offset: ends[at]! },
     }));
     // The reset fails if the group has members. This member then stores its own partitions' ends.
-    await this.#parts.admin
+    await this.#deps.admin
       .resetGroupOffsets(this.#settings.session.group, resets, this.#limits)
       .catch(unless('NON_EMPTY_GROUP'));
   }
 
   async #hasOffsets(): Promise<boolean> {
-    const described = await this.#parts.admin
+    const described = await this.#deps.admin
       .describeGroup(this.#settings.session.group, this.#limits)
       .catch(unless('GROUP_ID_NOT_FOUND'));
     return described?.partitions.some(({ offset }) => offset >= 0) ?? false;
@@ -173,7 +173,7 @@ export class GroupStart {
   }
 
   async #allNames(): Promise<string[]> {
-    const topics = await this.#parts.admin.listTopics(this.#limits);
+    const topics = await this.#deps.admin.listTopics(this.#limits);
     // The coordinator leaves out internal topics, too.
     return topics.map(({ name }) => name).filter((name) => !name.startsWith('__'));
   }
@@ -184,7 +184,7 @@ export class GroupStart {
     const missed = missedBy(pattern, await this.#allNames().catch(() => []));
     if (this.#closed.signal.aborted) return;
     if (missed.length > 0) {
-      this.#parts.logger.warn(
+      this.#deps.logger.warn(
         { expression: `${pattern}`, topics: missed.slice(0, NAMED_MAX) },
         'these topics are not read: an expression without ^ or $ has to match the whole name',
       );

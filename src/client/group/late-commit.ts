@@ -1,7 +1,7 @@
 import { VarveError } from '../errors.ts';
 import type { GroupCommits } from './group-commits.ts';
 import { toStored } from './group-offset.ts';
-import type { GroupParts } from './group-start.ts';
+import type { GroupDeps } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 
 /**
@@ -11,16 +11,16 @@ import type { HeldPartition } from './held-partition.ts';
 export class LateCommits {
   readonly #group: string;
   readonly #commits: GroupCommits;
-  readonly #parts: GroupParts;
+  readonly #deps: GroupDeps;
   /** Commits that have not begun yet. Callers share them until they do. */
   readonly #next = new Map<HeldPartition, Promise<boolean>>();
   readonly #aborted = new AbortController();
   #last: Promise<unknown> | undefined;
 
-  constructor(group: string, commits: GroupCommits, parts: GroupParts) {
+  constructor(group: string, commits: GroupCommits, deps: GroupDeps) {
     this.#group = group;
     this.#commits = commits;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Resolves when the commits that were asked for are over; undefined if there were none. */
@@ -32,7 +32,7 @@ export class LateCommits {
   store(held: HeldPartition): Promise<boolean> {
     const shared = this.#next.get(held);
     if (shared !== undefined) return shared;
-    const stored = this.#commits.inTurn(() => {
+    const stored = this.#commits.serially(() => {
       this.#next.delete(held);
       return this.#store(held).catch((error: unknown) => {
         // A member has joined since the group was described.
@@ -50,7 +50,7 @@ export class LateCommits {
     if (this.#next.has(held)) return;
     const { topic, partition } = held;
     const warn = (err?: unknown): void =>
-      this.#parts.logger.warn(
+      this.#deps.logger.warn(
         { err, group: this.#group, topic, partition },
         'a record was finished after the member had given its partition back, and may come again',
       );
@@ -65,7 +65,7 @@ export class LateCommits {
     const { topic, partition } = held;
     const { offset } = toStored(held.progress(), 0);
     if (offset === held.stored?.offset) return true;
-    const { admin } = this.#parts;
+    const { admin } = this.#deps;
     const options = { signal: this.#aborted.signal };
     const [{ topicId }, { members, partitions }] = await Promise.all([
       admin.describeTopic(topic, options),

@@ -8,7 +8,7 @@ import type { Puller } from '../consumer/pull-iterator.ts';
 import { oneOf, wholeNumber } from '../options.ts';
 import type { GroupDriver, View } from './group-driver.ts';
 import type { HeldPartition, Work } from './held-partition.ts';
-import { Lanes } from './lanes.ts';
+import { KeyedQueue } from './keyed-queue.ts';
 
 /** Checks the options and fills in what is not given. */
 export const runSettings = ({
@@ -27,16 +27,16 @@ class Job<R extends AnyRecord> implements Work, AsyncScope {
   readonly record: R;
   readonly held: HeldPartition;
   readonly offsets: readonly number[];
-  readonly lane: string | undefined;
+  readonly orderKey: string | undefined;
   readonly #round: number;
   isOver = false;
   #controller: AbortController | undefined;
 
-  constructor(record: R, held: HeldPartition, lane: string | undefined) {
+  constructor(record: R, held: HeldPartition, orderKey: string | undefined) {
     this.record = record;
     this.held = held;
     this.offsets = [record.offset];
-    this.lane = lane;
+    this.orderKey = orderKey;
     this.#round = held.round;
   }
 
@@ -82,7 +82,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
   readonly #handler: Handler<R>;
   readonly #driver: GroupDriver;
   readonly #pacer: Pacer;
-  readonly #lanes = new Lanes<Job<R>>();
+  readonly #queue = new KeyedQueue<Job<R>>();
   readonly #running = new Set<Job<R>>();
   /** Ends the wait of `run`. */
   #wake: (() => void) | undefined;
@@ -124,7 +124,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
   onChange(): void {
     const { recalls } = this.#driver.state;
     // Recalled records would keep those of other partitions out of the queue.
-    if (recalls !== this.#recalls) this.#lanes.removeWaiting(({ isRecalled }) => isRecalled);
+    if (recalls !== this.#recalls) this.#queue.removeWaiting(({ isRecalled }) => isRecalled);
     this.#recalls = recalls;
     if (this.#isOver) this.#over.resolve();
     this.#wake?.();
@@ -146,9 +146,11 @@ export class RecordRunner<R extends AnyRecord> implements View {
 
   async #read(records: Puller<R>): Promise<void> {
     const { state } = this.#driver;
-    const hasRoom = (): boolean => this.#lanes.size < this.#concurrency * QUEUE_FACTOR;
+    const hasCapacity = (): boolean => this.#queue.size < this.#concurrency * QUEUE_FACTOR;
     while (!this.#isOver) {
-      const wait = hasRoom() ? this.#pacer.pause() : this.#until(() => hasRoom() || this.#isOver);
+      const wait = hasCapacity()
+        ? this.#pacer.pause()
+        : this.#until(() => hasCapacity() || this.#isOver);
       if (wait !== undefined) {
         await wait;
         continue;
@@ -161,7 +163,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
       } catch (error) {
         // A program that seeks past the place of the error must have had all records before it.
         const { recalls } = state;
-        await this.#until(() => this.#lanes.size === 0 || this.#isOver);
+        await this.#until(() => this.#queue.size === 0 || this.#isOver);
         if (this.#isOver) return;
         if (state.recalls === recalls) throw error;
         // Some records were recalled. The error comes again after them.
@@ -188,11 +190,11 @@ export class RecordRunner<R extends AnyRecord> implements View {
     const held = this.#driver.state.held.get(record.topic, record.partition);
     // While a schema has checked the record, the member may have taken it back.
     if (held?.isWaiting(record.offset) !== true) return;
-    this.#lanes.add(new Job(record, held, this.#laneOf(record)));
+    this.#queue.add(new Job(record, held, this.#orderKeyOf(record)));
     this.#startJobs();
   }
 
-  #laneOf(record: R): string | undefined {
+  #orderKeyOf(record: R): string | undefined {
     if (this.#order === 'partition') return partitionName(record);
     const { key } = record;
     if (this.#order === 'none' || key === null) return undefined;
@@ -202,7 +204,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
   }
 
   #startJobs(): void {
-    while (this.#lanes.hasReady && this.#running.size < this.#concurrency && !this.#isPausing) {
+    while (this.#queue.hasReady && this.#running.size < this.#concurrency && !this.#isPausing) {
       if (this.#isOver) return;
       const turn = this.#pacer.pause();
       if (turn !== undefined) {
@@ -210,7 +212,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
         void turn.then(() => this.#goOn());
         return;
       }
-      const job = this.#lanes.take()!;
+      const job = this.#queue.take()!;
       if (!job.isRecalled && this.#driver.state.beginWork(job)) void this.#work(job);
       else this.#done(job);
     }
@@ -223,7 +225,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
   }
 
   #done(job: Job<R>): void {
-    this.#lanes.done(job);
+    this.#queue.done(job);
     this.#wake?.();
   }
 

@@ -5,11 +5,7 @@ import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts'
 import { BRIEFLY } from '../admin/briefly.ts';
 import { describesAll } from '../admin/describes-all.ts';
 import { topicPages } from '../admin/topic-pages.ts';
-import {
-  type OldestTransaction,
-  oldestOf,
-  surveyTransactions,
-} from '../admin/transaction-survey.ts';
+import { type OldestTransaction, oldestOf, scanTransactions } from '../admin/transaction-scan.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ClusterSurvey } from '../api/admin-cluster.ts';
 import type { QueueDescription } from '../api/admin-queues.ts';
@@ -90,7 +86,7 @@ export async function gatherFacts(
   const [deleted = [], queues = [], transactions] = await Promise.all([
     admin.listDeletedTopics({ ...BRIEFLY, ...options }).catch(miss('deleted topics')),
     isServing ? troubledQueues(admin, options).catch(miss('queues')) : undefined,
-    isServing ? surveyTransactions(admin, nowMs, options).catch(miss('transactions')) : undefined,
+    isServing ? scanTransactions(admin, nowMs, options).catch(miss('transactions')) : undefined,
   ]);
   transactions?.errors.forEach(miss('transactions'));
   return {

@@ -11,7 +11,7 @@ import {
 } from '../../model/problems.ts';
 import { spanText } from '../../model/quantities.ts';
 import { historyAdvice } from '../admin/replaced-histories.ts';
-import type { OldestTransaction } from '../admin/transaction-survey.ts';
+import type { OldestTransaction } from '../admin/transaction-scan.ts';
 import type { AilingPartition, HealthFacts } from './facts.ts';
 import { STALE, silenceText, silentIdsOf } from './observed.ts';
 

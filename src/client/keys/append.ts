@@ -65,7 +65,7 @@ export class Append {
 
   // Hot path: called for each append.
   constructor(topic: KeyedTopic, changes: readonly Change[], options: WriteOptions) {
-    const { tracing } = topic.client.parts.env;
+    const { tracing } = topic.client.deps.env;
     const given = options.headers === undefined ? [] : headersOf(options.headers);
     const shared = (tracing?.withContext(given) ?? given).map(copyOf);
     const sharedBytes = shared.reduce(plusSize, 0);
@@ -109,7 +109,7 @@ export class Append {
       client.run('write', `an append to ${name}`, options, (deadline) =>
         new Append(topic, changes, options).send(deadline),
       );
-    return client.parts.env.tracing?.send([{ topic: name }], work) ?? work();
+    return client.deps.env.tracing?.send([{ topic: name }], work) ?? work();
   }
 
   /** Waits for the earlier appends of its keys, so that a repeat cannot change their order. */
@@ -118,9 +118,9 @@ export class Append {
     const names = this.#changes.map(({ key }) => key.name);
     let call: { readonly isInDoubt: boolean } | undefined;
     let partition = 0;
-    let answer: KeyAppended;
+    let response: KeyAppended;
     try {
-      answer = await topic.client.appendTurns.run(names, deadline, async () => {
+      response = await topic.client.appendMutex.run(names, deadline, async () => {
         const { topicId, partitionCount } = topic.opened ?? (await topic.open(deadline));
         partition = this.#partitionOf(partitionCount);
         const item = {
@@ -145,18 +145,18 @@ export class Append {
     } catch (error) {
       throw this.#failure(error, call?.isInDoubt ?? false);
     }
-    if (answer.error !== undefined) throw this.#conflict(answer);
-    const duplicate = answer.duplicate && this.#hasGivenId;
+    if (response.error !== undefined) throw this.#conflict(response);
+    const duplicate = response.duplicate && this.#hasGivenId;
     return {
       written: {
         topic: topic.name,
         partition,
-        offset: answer.endOffset - 1,
+        offset: response.endOffset - 1,
         id: this.#id,
         duplicate,
       },
-      versions: this.#byName(answer.versions),
-      timestampMs: answer.timestampMs,
+      versions: this.#byName(response.versions),
+      timestampMs: response.timestampMs,
     };
   }
 
@@ -184,8 +184,8 @@ export class Append {
     return new Map(versions.map(({ key, version }) => [codec.nameOf(key), version ?? 'none']));
   }
 
-  #conflict(answer: KeyAppended): VarveError {
-    const actual = this.#byName(answer.conflicts);
+  #conflict(response: KeyAppended): VarveError {
+    const actual = this.#byName(response.conflicts);
     const failed = this.#changes.filter(({ key }) => actual.has(key.name));
     const conflicts = failed.map(({ key, expected }) => ({
       key: key.given,

@@ -71,7 +71,7 @@ export class Entity<State, KeyInput, EventInput, Event>
     const encoded = codec.key(key);
     return await client.task(() =>
       client.run('write', `a command on ${name}`, options, (deadline) =>
-        client.commandTurns.run([encoded.name], deadline, () =>
+        client.commandMutex.run([encoded.name], deadline, () =>
           this.#handle(encoded, decide, options, deadline),
         ),
       ),
@@ -109,7 +109,7 @@ export class Entity<State, KeyInput, EventInput, Event>
       // A busy key nearly always has an append under way, so a retry at a random moment would
       // starve. This pause ends with that append and brings its events: one round trip before its
       // writer has loaded again.
-      const { random } = this.#topic.client.parts.env;
+      const { random } = this.#topic.client.deps.env;
       const maxWaitMs = Math.ceil(backoffMs(AFTER_CONFLICT, conflicts - 1, random));
       loaded = await states.catchUp(
         key,
@@ -156,7 +156,7 @@ export class Entity<State, KeyInput, EventInput, Event>
     // first. The state may keep its events, so the program gets others.
     const stored = await deadline.race(this.#asRead(encoded.values));
     const next = loaded.version === 'none' ? 0 : loaded.version + 1;
-    const estimate = () => append.storedAt(next, client.parts.env.clock.wallMs());
+    const estimate = () => append.storedAt(next, client.deps.env.clock.wallMs());
     let tried = reducer.copies
       ? reducer.try(key, known, await deadline.race(this.#asRead(encoded.values)), estimate)
       : undefined;

@@ -201,7 +201,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const { codec, client, name: topic } = this.#topic;
     const key = (await codec.decodeKey(bytes)) as OutputOf<K>;
     for (const record of records) {
-      const pause = client.parts.pacer.pause();
+      const pause = client.deps.pacer.pause();
       if (pause !== undefined) await pause;
       signal?.throwIfAborted();
       const decoded = codec.valueOf(record, partition);

@@ -1,5 +1,5 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
-import { forEachLimited } from '../../env/serial-lane.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { FindOptions } from '../api/keys.ts';
 import type { ConsumerRecord } from '../api/records.ts';

@@ -12,7 +12,7 @@ import type { ProducerLimits } from '../producer/producer-options.ts';
 import { Slots } from '../slots.ts';
 import { readBackWarnings } from '../warnings.ts';
 import { KeyRouter } from './key-router.ts';
-import { Turns } from './turns.ts';
+import { KeyedMutex } from './keyed-mutex.ts';
 
 /**
  * A table keeps the id of a write for 10 minutes. The client must have stopped repeating the write
@@ -23,7 +23,7 @@ const MAX_TIMEOUT_MS = 300_000;
 /** How long `close` waits for snapshots. They only save time. */
 const LAST_SAVES_MS = 5_000;
 
-export interface KeyParts {
+export interface KeyDeps {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
@@ -36,11 +36,11 @@ export interface KeyParts {
  * What all event stores and tables of a client share: the streams, the order of calls, and the end.
  */
 export class KeyClient {
-  readonly parts: KeyParts;
+  readonly deps: KeyDeps;
   readonly router: KeyRouter;
   readonly warnOnce: (text: string, topic: string) => void;
-  readonly appendTurns: Turns = new Turns();
-  readonly commandTurns: Turns = new Turns();
+  readonly appendMutex: KeyedMutex = new KeyedMutex();
+  readonly commandMutex: KeyedMutex = new KeyedMutex();
   /** The `apply` whose states are the snapshots of a topic, name and schema. */
   readonly snapshotUsers: Map<string, unknown> = new Map();
   readonly #running = { read: new Slots<Deadline>(), write: new Slots<Deadline>() };
@@ -54,15 +54,10 @@ export class KeyClient {
   #idPrefix: string | undefined;
   #idCount = 0;
 
-  constructor(parts: KeyParts) {
-    this.parts = parts;
-    this.warnOnce = readBackWarnings(parts.logger);
-    this.router = new KeyRouter(
-      parts.env,
-      parts.channels,
-      parts.metadata,
-      parts.limits.maxBatchBytes,
-    );
+  constructor(deps: KeyDeps) {
+    this.deps = deps;
+    this.warnOnce = readBackWarnings(deps.logger);
+    this.router = new KeyRouter(deps.env, deps.channels, deps.metadata, deps.limits.maxBatchBytes);
   }
 
   get isClosed(): boolean {
@@ -71,7 +66,7 @@ export class KeyClient {
 
   /** An id that no other write has. Random bytes for each write would take a tenth of its time. */
   newId(): string {
-    this.#idPrefix ??= Buffer.from(this.parts.env.random.bytes(12)).toString('base64url');
+    this.#idPrefix ??= Buffer.from(this.deps.env.random.bytes(12)).toString('base64url');
     return this.#idPrefix + (this.#idCount++).toString(36);
   }
 
@@ -83,7 +78,7 @@ export class KeyClient {
     work: (deadline: Deadline) => Promise<T>,
   ): Promise<T> {
     if (this.#isClosed) throw closedError('client');
-    const { env, limits } = this.parts;
+    const { env, limits } = this.deps;
     const { signal, timeoutMs = Math.min(limits.requestTimeoutMs, MAX_TIMEOUT_MS) } = options;
     if (milliseconds('timeoutMs', timeoutMs, 1) > MAX_TIMEOUT_MS)
       throw argumentError(`timeoutMs must be at most ${MAX_TIMEOUT_MS}, not ${timeoutMs}`);
@@ -132,7 +127,7 @@ export class KeyClient {
     const giveUp = (): void => {
       for (const save of this.#saves.values()) save.abort(closedError('client'));
     };
-    const timer = this.parts.env.timers.after(LAST_SAVES_MS, giveUp);
+    const timer = this.deps.env.timers.after(LAST_SAVES_MS, giveUp);
     await ended(this.#saves.keys());
     timer.cancel();
     giveUp();

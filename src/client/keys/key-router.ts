@@ -9,9 +9,9 @@ import { errorOfMessage, VarveError } from '../errors.ts';
 import { mayHaveStored } from '../producer/produce-reactions.ts';
 import { Retry } from '../retry.ts';
 import {
-  type KeyAnswer,
   type KeyCall,
   type KeyItem,
+  type KeyResult,
   KeyStream,
   POLLS,
   READS,
@@ -53,11 +53,11 @@ export class KeyRouter {
   }
 
   /** Returns an answer without an error, or one with VERSION_CONFLICT. */
-  async call<Item extends KeyItem, Answer extends KeyAnswer>(
-    kind: StreamKind<Item, Answer>,
+  async call<Item extends KeyItem, Response extends KeyResult>(
+    kind: StreamKind<Item, Response>,
     call: KeyCall<Item>,
     deadline: Deadline,
-  ): Promise<Answer> {
+  ): Promise<Response> {
     const { item } = call;
     for (let retry: Retry | undefined; ; ) {
       deadline.check();
@@ -66,7 +66,7 @@ export class KeyRouter {
         stream instanceof KeyStream ? await attemptOn(stream, call, deadline) : stream;
       if (!(outcome instanceof VarveError)) {
         deadline.lastError = undefined;
-        return outcome as Answer;
+        return outcome as Response;
       }
       retry ??= new Retry(this.#env);
       if (retry.staysUnknown(isGone(outcome)) || !(outcome.retriable || isGone(outcome)))
@@ -104,7 +104,7 @@ export class KeyRouter {
     if (known.topicId !== item.topicId) return recreated(item.topic);
     const nodeId = known.partitions[item.partition]?.leaderId ?? -1;
     const open = this.#streams.find(
-      (one) => one.kind === kind && one.nodeId === nodeId && one.hasRoom,
+      (one) => one.kind === kind && one.nodeId === nodeId && one.hasCapacity,
     );
     if (open !== undefined) return open;
     const channel = this.#channels.channelOf(nodeId);
@@ -168,7 +168,7 @@ async function attemptOn(
   stream: KeyStream,
   call: KeyCall,
   deadline: Deadline,
-): Promise<KeyAnswer | VarveError> {
+): Promise<KeyResult | VarveError> {
   const attempt = stream.send(call);
   const watch = deadline.watch(() => stream.withdraw(attempt));
   const outcome = await attempt.outcome;

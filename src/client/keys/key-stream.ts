@@ -27,13 +27,16 @@ export interface KeyItem {
   readonly partition: number;
 }
 
-export interface KeyAnswer {
+export interface KeyResult {
   readonly correlationId: number;
   readonly error?: ErrorMessage | undefined;
 }
 
 /** A kind of stream of the key service. */
-export interface StreamKind<Item extends KeyItem = KeyItem, Answer extends KeyAnswer = KeyAnswer> {
+export interface StreamKind<
+  Item extends KeyItem = KeyItem,
+  Response extends KeyResult = KeyResult,
+> {
   readonly method: Method<unknown, unknown>;
   /** How long the broker may hold back an answer on purpose. */
   readonly waitMs: number;
@@ -49,7 +52,7 @@ export interface StreamKind<Item extends KeyItem = KeyItem, Answer extends KeyAn
   requestOf(items: readonly Item[]): unknown;
   /** The request that asks the broker to leave out these items, if it can. */
   withdrawalOf?(items: readonly KeyItem[]): unknown;
-  answersOf(response: unknown): readonly Answer[];
+  responsesOf(response: unknown): readonly Response[];
 }
 
 export const APPENDS: StreamKind<KeyAppend, KeyAppended> = {
@@ -58,7 +61,7 @@ export const APPENDS: StreamKind<KeyAppend, KeyAppended> = {
   maxBytes: Number.POSITIVE_INFINITY,
   maxSent: 4_096,
   requestOf: (appends) => ({ appends }),
-  answersOf: ({ appends }: { appends: KeyAppended[] }) => appends,
+  responsesOf: ({ appends }: { appends: KeyAppended[] }) => appends,
 };
 
 export const READS: StreamKind<KeyRead, KeyRecords> = {
@@ -68,7 +71,7 @@ export const READS: StreamKind<KeyRead, KeyRecords> = {
   maxSent: Number.POSITIVE_INFINITY,
   requestOf: (reads) => ({ reads, withdrawn: [] }),
   withdrawalOf: (withdrawn) => ({ reads: [], withdrawn }),
-  answersOf: ({ reads }: { reads: KeyRecords[] }) => reads,
+  responsesOf: ({ reads }: { reads: KeyRecords[] }) => reads,
 };
 
 /**
@@ -103,9 +106,9 @@ export class Attempt {
   readonly call: KeyCall;
   readonly sinceMs: number;
   /** An error if the stream has ended, and undefined if the call has. */
-  readonly outcome: Promise<KeyAnswer | VarveError | undefined>;
+  readonly outcome: Promise<KeyResult | VarveError | undefined>;
   isSent = false;
-  #resolve: ((outcome: KeyAnswer | VarveError | undefined) => void) | undefined;
+  #resolve: ((outcome: KeyResult | VarveError | undefined) => void) | undefined;
 
   constructor(call: KeyCall, sinceMs: number) {
     this.call = call;
@@ -120,7 +123,7 @@ export class Attempt {
   }
 
   /** Only the first outcome counts. An item that has not left yet never will. */
-  settle(outcome: KeyAnswer | VarveError | undefined): void {
+  settle(outcome: KeyResult | VarveError | undefined): void {
     this.#resolve?.(outcome);
     this.#resolve = undefined;
   }
@@ -175,7 +178,7 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     return this.#isClosed;
   }
 
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return !this.#isClosed && this.#bytes < this.kind.maxBytes;
   }
 
@@ -228,10 +231,10 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   onMessage(response: unknown): void {
     // A broker greets a throttled stream each second. That must not keep an unused one open.
     if (this.awaits(() => true)) this.silence.reset();
-    for (const answer of this.kind.answersOf(response)) {
-      const attempt = this.#sent.remove(answer.correlationId);
+    for (const result of this.kind.responsesOf(response)) {
+      const attempt = this.#sent.remove(result.correlationId);
       if (attempt !== undefined) this.#forget(attempt);
-      attempt?.settle(answer);
+      attempt?.settle(result);
     }
     if (this.#unsent.size > 0) this.#flushSoon();
   }

@@ -75,7 +75,7 @@ export class KeyedTopic {
   }
 
   async open(deadline: Deadline): Promise<OpenTopic> {
-    for (const retry = new Retry(this.client.parts.env); this.#opened === undefined; ) {
+    for (const retry = new Retry(this.client.deps.env); this.#opened === undefined; ) {
       deadline.check();
       this.#opening ??= this.#describe().finally(() => {
         this.#opening = undefined;
@@ -117,8 +117,8 @@ export class KeyedTopic {
       announceAboveBytes,
     };
     const call = { item, bytes: this.checkSize(ITEM_BYTES + key.bytes.length), isInDoubt: false };
-    const answer = await this.client.router.call(maxWaitMs > 0 ? POLLS : READS, call, deadline);
-    return { ...answer, partition };
+    const response = await this.client.router.call(maxWaitMs > 0 ? POLLS : READS, call, deadline);
+    return { ...response, partition };
   }
 
   /** The events of the append that began with this key and gave it this version, unless erased. */
@@ -158,7 +158,7 @@ export class KeyedTopic {
         if (this.client.isClosed) break;
         if (!isTransient(err)) throw err;
         if (!this.#isInterrupted)
-          this.client.parts.logger.warn({ err }, 'a subscription is interrupted, and keeps trying');
+          this.client.deps.logger.warn({ err }, 'a subscription is interrupted, and keeps trying');
         this.#isInterrupted = true;
       }
     }
@@ -167,7 +167,7 @@ export class KeyedTopic {
 
   /** A larger item would end the stream that other calls share. */
   checkSize(bytes: number): number {
-    const { maxBatchBytes } = this.client.parts.limits;
+    const { maxBatchBytes } = this.client.deps.limits;
     if (bytes <= maxBatchBytes) return bytes;
     throw new VarveError(
       'MESSAGE_TOO_LARGE',
@@ -176,7 +176,7 @@ export class KeyedTopic {
   }
 
   async #describe(): Promise<OpenTopic> {
-    const { metadata, limits } = this.client.parts;
+    const { metadata, limits } = this.client.deps;
     const loading = metadata.load(this.name, { timeoutMs: limits.requestTimeoutMs });
     const { topicId, keyIndex, partitions } = await loading.catch((error) => {
       throw this.#explained(error);

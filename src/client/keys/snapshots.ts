@@ -153,7 +153,7 @@ export class Snapshots {
     const { code } = Object(err);
     if (client.isClosed || this.#warned.has(code)) return;
     this.#warned.add(code);
-    client.parts.logger.warn({ err, topic: name }, message);
+    client.deps.logger.warn({ err, topic: name }, message);
   }
 }
 
@@ -217,7 +217,7 @@ export async function eraseSnapshot(
  * it.
  */
 async function isTable({ name, client }: KeyedTopic, options: CallOptions): Promise<boolean> {
-  const { channels, metadata, limits } = client.parts;
+  const { channels, metadata, limits } = client.deps;
   const { timeoutMs = limits.requestTimeoutMs, signal } = options;
   const { topics } = await channels.callAny(
     adminMethods.createTopics,

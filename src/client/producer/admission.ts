@@ -22,7 +22,7 @@ export interface AdmissionSettings {
   readonly partitioner?: Partitioner | undefined;
 }
 
-export interface AdmissionParts {
+export interface AdmissionDeps {
   readonly metadata: ClusterMetadata;
   readonly accumulator: RecordAccumulator;
   readonly sender: Sender;
@@ -78,7 +78,7 @@ export class Admission {
   constructor(
     settings: AdmissionSettings,
     env: { readonly clock: Clock; readonly timers: Timers },
-    { metadata, accumulator, sender }: AdmissionParts,
+    { metadata, accumulator, sender }: AdmissionDeps,
   ) {
     this.#settings = settings;
     this.#env = env;

@@ -20,7 +20,7 @@ import { RecordAccumulator } from './record-accumulator.ts';
 import { Sender } from './sender.ts';
 
 /** The parts that a producer shares with its client. */
-export interface ProducerParts {
+export interface ProducerDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly logger: Logger;
@@ -63,17 +63,17 @@ export class Outbox {
     options: Pick<ProducerOptions<Serialization, Serialization>, 'key' | 'value' | 'partitioner'>,
     settings: ProducerSettings,
     env: ClientEnv,
-    parts: Omit<ProducerParts, 'onClosed'>,
+    deps: Omit<ProducerDeps, 'onClosed'>,
   ) {
     const { partitioner } = options;
-    const { channels, metadata, logger } = parts;
+    const { channels, metadata, logger } = deps;
     this.#clock = new TurnClock(env);
     this.#tracing = env.tracing;
-    this.#unknown = parts.unknown;
+    this.#unknown = deps.unknown;
     const readBack = { isStrict: false, warn: readBackWarnings(logger) };
     this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key', readBack);
     this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value', readBack);
-    this.#maxRecordBytes = Math.min(parts.limits.maxBatchBytes, settings.bufferBytes);
+    this.#maxRecordBytes = Math.min(deps.limits.maxBatchBytes, settings.bufferBytes);
     const accumulator = new RecordAccumulator(settings, env);
     const sender = new Sender(settings, env, { channels, metadata, accumulator, logger });
     this.#accumulator = accumulator;

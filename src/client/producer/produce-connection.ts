@@ -29,7 +29,7 @@ export interface ProduceEntry {
 
 export interface ProduceConnectionEvents {
   /** One answer an entry, in order. */
-  onAnswer(entries: readonly ProduceEntry[], answers: readonly ProducedPartition[]): void;
+  onResponse(entries: readonly ProduceEntry[], responses: readonly ProducedPartition[]): void;
   /** More can be sent than before. */
   onWritable(): void;
   /** Called once and last, with the entries that will get no response. */
@@ -127,9 +127,9 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#endWhenIdle();
-    const cut = this.#timers.after(CLOSE_MAX_WAIT_MS, () => void this.abort());
+    const destroy = this.#timers.after(CLOSE_MAX_WAIT_MS, () => void this.abort());
     await this.#closed.promise;
-    cut.cancel();
+    destroy.cancel();
   }
 
   /** Ends the stream now. */
@@ -152,7 +152,7 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
       this.silence.reset();
     this.#isWelcomed = true;
     if (response.creditBytes > 0) this.#credit.grant(response.creditBytes);
-    if (response.correlationId !== 0) this.#answered(response);
+    if (response.correlationId !== 0) this.#handleResponse(response);
     this.#events.onWritable();
     this.#endWhenIdle();
   }
@@ -176,16 +176,16 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
     this.#events.onLost(unanswered, status);
   }
 
-  #answered(response: ProduceResponse): void {
+  #handleResponse(response: ProduceResponse): void {
     const { correlationId, partitions } = response;
     const entries = this.#inFlight.get(correlationId);
-    if (entries === undefined || !isAnswerTo(entries, partitions)) {
+    if (entries === undefined || !isResponseTo(entries, partitions)) {
       const message = `the broker's answer ${correlationId} fits no request`;
       this.#stream.fail({ code: RpcCode.INTERNAL, message });
       return;
     }
     this.#inFlight.delete(correlationId);
-    this.#events.onAnswer(entries, partitions);
+    this.#events.onResponse(entries, partitions);
   }
 
   #endWhenIdle(): void {
@@ -215,13 +215,13 @@ export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   }
 }
 
-function isAnswerTo(
+function isResponseTo(
   entries: readonly ProduceEntry[],
-  answers: readonly ProducedPartition[],
+  responses: readonly ProducedPartition[],
 ): boolean {
   return (
-    answers.length === entries.length &&
-    answers.every(
+    responses.length === entries.length &&
+    responses.every(
       ({ topic, partition }, at) =>
         topic === entries[at]!.queue.topic && partition === entries[at]!.queue.partition,
     )

@@ -57,12 +57,12 @@ export class ProducerIds {
     if (this.#isAsking || this.#current !== undefined || isEarly) return;
     this.#isAsking = true;
     const { allocateProducerId } = adminMethods;
-    const answer = this.#channels.callAny(
+    const response = this.#channels.callAny(
       allocateProducerId,
       {},
       { timeoutMs: this.#timeoutMs, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS },
     );
-    answer.then(
+    response.then(
       ({ producerId: id, producerEpoch: epoch }) => {
         this.#current = { id: producerId(id), epoch };
         this.#error = undefined;

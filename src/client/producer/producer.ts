@@ -14,7 +14,7 @@ import type { ClientEnv, Tracing } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown, topicName, type UnknownOptions } from '../options.ts';
-import { Outbox, type ProducerParts } from './outbox.ts';
+import { Outbox, type ProducerDeps } from './outbox.ts';
 import { producerSettings } from './producer-options.ts';
 import { ScheduleSender } from './schedule-sender.ts';
 import { cancellationOf, entryOf } from './scheduled-record.ts';
@@ -29,14 +29,14 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
   readonly #stops: readonly (() => void)[];
   readonly #closing = new Closing();
 
-  constructor(options: ProducerOptions<K, V>, env: ClientEnv, parts: ProducerParts) {
-    const settings = producerSettings(options, parts.limits);
+  constructor(options: ProducerOptions<K, V>, env: ClientEnv, deps: ProducerDeps) {
+    const settings = producerSettings(options, deps.limits);
     const { partitioner } = options;
     this.#tracing = env.tracing;
-    this.#unknown = parts.unknown;
-    this.#outbox = new Outbox(options, settings, env, parts);
-    this.#schedules = new ScheduleSender({ ...settings, partitioner }, env, parts);
-    this.#stops = [parts.metadata.keepFresh(() => this.#schedules.topics()), parts.onClosed];
+    this.#unknown = deps.unknown;
+    this.#outbox = new Outbox(options, settings, env, deps);
+    this.#schedules = new ScheduleSender({ ...settings, partitioner }, env, deps);
+    this.#stops = [deps.metadata.keepFresh(() => this.#schedules.topics()), deps.onClosed];
   }
 
   send(

@@ -35,7 +35,7 @@ export interface ScheduleSenderSettings {
   readonly partitioner?: Partitioner | undefined;
 }
 
-export interface ScheduleSenderParts {
+export interface ScheduleSenderDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
 }
@@ -62,17 +62,17 @@ interface Line {
 export class ScheduleSender {
   readonly #settings: ScheduleSenderSettings;
   readonly #env: ClientEnv;
-  readonly #parts: ScheduleSenderParts;
+  readonly #deps: ScheduleSenderDeps;
   readonly #lines = new Map<string, Line>();
   readonly #closing = new AbortController();
   #waitingCount = 0;
   #idPrefix: string | undefined;
   #ids = 0;
 
-  constructor(settings: ScheduleSenderSettings, env: ClientEnv, parts: ScheduleSenderParts) {
+  constructor(settings: ScheduleSenderSettings, env: ClientEnv, deps: ScheduleSenderDeps) {
     this.#settings = settings;
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   newId(): string {
@@ -199,7 +199,7 @@ export class ScheduleSender {
         const entries = calls.map(({ entry }) => entry);
         const request = { topic, topicId: known.topicIdBytes, producerId, serial, entries };
         isSent = true;
-        const { error, refusals } = await this.#parts.channels.callAny(scheduleMethod, request, {
+        const { error, refusals } = await this.#deps.channels.callAny(scheduleMethod, request, {
           ...options,
           onUnsure,
         });
@@ -239,7 +239,7 @@ export class ScheduleSender {
     mayBeStale: boolean,
     options: { readonly timeoutMs: number; readonly signal: AbortSignal },
   ): Promise<TopicMetadata> {
-    const { channels, metadata } = this.#parts;
+    const { channels, metadata } = this.#deps;
     const partition = calls.reduce((most, { entry }) => Math.max(most, entry.partition ?? 0), 0);
     let known = metadata.topic(line.topic);
     if (known === undefined || mayBeStale || partition >= known.partitions.length)

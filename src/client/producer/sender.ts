@@ -42,7 +42,7 @@ const overQuota = (): VarveError =>
     { retriable: true },
   );
 
-export interface SenderParts {
+export interface SenderDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly accumulator: RecordAccumulator;
@@ -56,7 +56,7 @@ export interface SenderParts {
 export class Sender {
   readonly #settings: SenderSettings;
   readonly #env: ClientEnv;
-  readonly #parts: SenderParts;
+  readonly #deps: SenderDeps;
   readonly #leaders: LeaderFinder;
   /** `undefined` for a producer that is not idempotent, and for a transactional one. */
   readonly #ids: ProducerIds | undefined;
@@ -74,21 +74,21 @@ export class Sender {
   #restsUntilMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
-  constructor(settings: SenderSettings, env: ClientEnv, parts: SenderParts) {
+  constructor(settings: SenderSettings, env: ClientEnv, deps: SenderDeps) {
     this.#settings = settings;
     this.#env = env;
-    this.#parts = parts;
-    this.#leaders = new LeaderFinder(env, parts.metadata);
+    this.#deps = deps;
+    this.#leaders = new LeaderFinder(env, deps.metadata);
     this.#ids =
       settings.isIdempotent && settings.transactionalId === undefined
-        ? new ProducerIds(settings.requestTimeoutMs, env, parts.channels, () => this.wake())
+        ? new ProducerIds(settings.requestTimeoutMs, env, deps.channels, () => this.wake())
         : undefined;
     this.#reconnects = new Reconnects(env.random);
-    this.#watch = new FenceWatch(WATCH_MS, env, parts.channels, {
+    this.#watch = new FenceWatch(WATCH_MS, env, deps.channels, {
       silent: () => this.#silentLeaders(),
       onFenced: (nodeId) => this.#fenced(nodeId),
     });
-    this.#unlisten = parts.metadata.onChange(() => this.wake());
+    this.#unlisten = deps.metadata.onChange(() => this.wake());
   }
 
   /** Schedules a scan of the queues for the end of this turn of the event loop. */
@@ -103,7 +103,7 @@ export class Sender {
 
   /** A record was appended to a batch. Hot path: most records change nothing for the sender. */
   appended(batch: ProducerBatch): void {
-    if (this.#parts.accumulator.hasNewFullBatch) this.wake();
+    if (this.#deps.accumulator.hasNewFullBatch) this.wake();
     else if (batch.recordCount === 1) this.#begun(batch.place);
   }
 
@@ -118,7 +118,7 @@ export class Sender {
     this.#unlisten();
     this.#watch.close();
     this.#timer?.cancel();
-    for (const queue of this.#parts.accumulator.active) queue.failAll(error);
+    for (const queue of this.#deps.accumulator.active) queue.failAll(error);
     await Promise.all(
       [...this.#connections.values()].map((connection) =>
         connection.isIdle && connection.isWelcomed ? connection.close() : connection.abort(),
@@ -131,7 +131,7 @@ export class Sender {
    * queues for each of a thousand partitions would find nothing to send.
    */
   #begun({ topic, partition, createdMs }: ProducerBatchPlace): void {
-    const { accumulator } = this.#parts;
+    const { accumulator } = this.#deps;
     const connection = this.#connections.get(this.#leaderOf({ topic, partition }));
     const dueMs = connection?.isBusy
       ? accumulator.topic(topic)!.queues[partition]!.expiresAtMs
@@ -141,9 +141,9 @@ export class Sender {
   }
 
   #pump(): void {
-    this.#parts.accumulator.hasNewFullBatch = false;
+    this.#deps.accumulator.hasNewFullBatch = false;
     const nowMs = this.#env.clock.monotonicMs();
-    const { active } = this.#parts.accumulator;
+    const { active } = this.#deps.accumulator;
     const ready = new Map<number, PartitionQueue[]>();
     let wakeMs = Number.POSITIVE_INFINITY;
     // Iterating a Set also visits queues that are added meanwhile, each once.
@@ -179,7 +179,7 @@ export class Sender {
   }
 
   #silentLeaders(): number[] | undefined {
-    if (this.#parts.accumulator.active.size === 0) return undefined;
+    if (this.#deps.accumulator.active.size === 0) return undefined;
     return [...this.#connections]
       .filter(([, { silence }]) => silence.exceeds(SUSPECT_MS))
       .map(([nodeId]) => nodeId);
@@ -198,7 +198,7 @@ export class Sender {
 
   /** -1 if it is not known. */
   #leaderOf({ topic, partition }: TopicPartition): number {
-    return this.#parts.metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
+    return this.#deps.metadata.topic(topic)?.partitions[partition]?.leaderId ?? -1;
   }
 
   /** A partition cannot send. Its records get the error, now or when they time out. */
@@ -228,14 +228,14 @@ export class Sender {
     const open = this.#connections.get(nodeId);
     if (open !== undefined) return open;
     if (nowMs < this.#reconnects.atMs(nodeId)) return undefined;
-    const channel = this.#parts.channels.channelOf(nodeId);
+    const channel = this.#deps.channels.channelOf(nodeId);
     if (channel === undefined) {
       this.#reconnects.postpone(nodeId, nowMs);
       void this.#refreshTopicsOf(nodeId);
       return undefined;
     }
     const connection = new ProduceConnection(this.#settings, this.#env, channel, {
-      onAnswer: (entries, answers) => this.#answered(nodeId, entries, answers),
+      onResponse: (entries, responses) => this.#handleResponse(nodeId, entries, responses),
       onWritable: () => {
         if (connection.isWelcomed) this.#reconnects.reached(nodeId);
         this.wake();
@@ -250,7 +250,7 @@ export class Sender {
    * Sends the ready batches of these queues, several per message, while the stream accepts more.
    */
   #fill(connection: ProduceConnection, queues: readonly PartitionQueue[], nowMs: number): void {
-    const { accumulator, metadata } = this.#parts;
+    const { accumulator, metadata } = this.#deps;
     for (;;) {
       const { isIdle: leaderIsIdle, isBusy: leaderIsBusy } = connection;
       const urgency = { isFlushing: accumulator.isFlushing, leaderIsIdle, leaderIsBusy };
@@ -273,17 +273,17 @@ export class Sender {
     }
   }
 
-  #answered(
+  #handleResponse(
     nodeId: number,
     entries: readonly ProduceEntry[],
-    answers: readonly ProducedPartition[],
+    responses: readonly ProducedPartition[],
   ): void {
     const nowMs = this.#env.clock.monotonicMs();
     for (let i = 0; i < entries.length; i++) {
       const { queue, batch } = entries[i]!;
-      const answer = answers[i]!;
-      if (answer.error === undefined) queue.stored(batch, answer, nowMs);
-      else this.#refused(nodeId, queue, batch, answer, nowMs);
+      const response = responses[i]!;
+      if (response.error === undefined) queue.stored(batch, response, nowMs);
+      else this.#refused(nodeId, queue, batch, response, nowMs);
     }
   }
 
@@ -291,23 +291,23 @@ export class Sender {
     nodeId: number,
     queue: PartitionQueue,
     batch: ProducerBatch,
-    answer: ProducedPartition,
+    response: ProducedPartition,
     nowMs: number,
   ): void {
-    const message = answer.error!;
+    const message = response.error!;
     const reaction = reactionTo(message, batch);
     if (reaction === 'stored') {
-      queue.stored(batch, answer, nowMs);
+      queue.stored(batch, response, nowMs);
       return;
     }
     const { topic, partition } = queue;
     const error = errorOfMessage(message, `${topic}-${partition}`);
-    this.#parts.logger.debug({ topic, partition, code: error.code }, 'batch refused');
-    const { leaderId, leaderEpoch } = answer;
+    this.#deps.logger.debug({ topic, partition, code: error.code }, 'batch refused');
+    const { leaderId, leaderEpoch } = response;
     const knowsLeader =
       reaction === 'refresh' &&
-      this.#parts.metadata.learnLeader(topic, partition, { leaderId, leaderEpoch });
-    if (reaction === 'refresh' && !knowsLeader) void this.#parts.metadata.refresh(topic, nodeId);
+      this.#deps.metadata.learnLeader(topic, partition, { leaderId, leaderEpoch });
+    if (reaction === 'refresh' && !knowsLeader) void this.#deps.metadata.refresh(topic, nodeId);
     const atOnce = knowsLeader || reaction === 'split' || reaction === 'fail';
     const waitMs = atOnce ? 0 : retryMs(queue.attempts, this.#env.random);
     const mayBeStored = mayHaveStored(message);
@@ -316,20 +316,20 @@ export class Sender {
 
   #lost(nodeId: number, unanswered: readonly ProduceEntry[], status: RpcStatus): void {
     const nowMs = this.#env.clock.monotonicMs();
-    const error = errorOfStatus(status, this.#parts.channels.streamName(nodeId));
+    const error = errorOfStatus(status, this.#deps.channels.streamName(nodeId));
     this.#connections.delete(nodeId);
     // The backoff applies to the node. A partition that gets another leader continues at once.
     this.#reconnects.postpone(nodeId, nowMs);
     if (this.#closed) return;
-    this.#parts.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
+    this.#deps.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
     for (const { queue, batch } of unanswered) {
-      void this.#parts.metadata.refresh(queue.topic, nodeId);
+      void this.#deps.metadata.refresh(queue.topic, nodeId);
       const reaction = error.retriable ? 'refresh' : 'fail';
       queue.refused(batch, { error, reaction, mayBeStored: true, retryAtMs: nowMs });
     }
     // With no request in flight, a final error means that the broker refuses the stream itself.
     const isFinal = !error.retriable && unanswered.length === 0;
-    for (const queue of this.#parts.accumulator.active) {
+    for (const queue of this.#deps.accumulator.active) {
       if (this.#leaderOf(queue) === nodeId) this.#blame(queue, error, isFinal);
     }
     if (unanswered.length === 0) void this.#refreshTopicsOf(nodeId);
@@ -338,7 +338,7 @@ export class Sender {
 
   /** The node may be gone, and its partitions led by others. */
   async #refreshTopicsOf(nodeId: number): Promise<void> {
-    const { accumulator, metadata } = this.#parts;
+    const { accumulator, metadata } = this.#deps;
     const led = [...accumulator.active].filter((queue) => this.#leaderOf(queue) === nodeId);
     await Promise.all(led.map(({ topic }) => metadata.refresh(topic, nodeId)));
   }

@@ -26,7 +26,7 @@ export interface Holder {
   /** False for a broker of a released version. */
   readonly isVersion2: boolean;
   /** One of its jobs begins. */
-  began(turn: number): void;
+  began(sequence: number): void;
   acknowledge(deliveryId: number, outcome: Outcome): void;
   /** Another broker has granted the job. */
   giveUp(delivery: Delivery): void;

@@ -9,7 +9,7 @@ import type { Delivery } from './delivery.ts';
 import { directoryOf } from './queue-directory.ts';
 import { type StreamOwner, WorkStream } from './work-stream.ts';
 
-export interface WorkerParts {
+export interface WorkerDeps {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly logger: Logger;
@@ -25,20 +25,20 @@ export interface LeaderEvents extends Pick<StreamOwner, 'onJobs' | 'onLost' | 'o
 export class LeaderStreams {
   readonly streams: Set<WorkStream> = new Set();
   readonly claims: Claims;
-  readonly #parts: WorkerParts;
+  readonly #deps: WorkerDeps;
   readonly #events: LeaderEvents;
   readonly #workerId: string;
   readonly #unwatch: () => void;
   #queue: Queue | undefined;
 
-  constructor(name: string, parts: WorkerParts, events: LeaderEvents) {
-    this.#parts = parts;
+  constructor(name: string, deps: WorkerDeps, events: LeaderEvents) {
+    this.#deps = deps;
     this.#events = events;
-    this.#workerId = Buffer.from(parts.env.random.bytes(6)).toString('hex');
-    this.claims = new Claims(parts.env.clock, events);
-    this.#unwatch = directoryOf(parts.channels, parts.env).watch(name, {
+    this.#workerId = Buffer.from(deps.env.random.bytes(6)).toString('hex');
+    this.claims = new Claims(deps.env.clock, events);
+    this.#unwatch = directoryOf(deps.channels, deps.env).watch(name, {
       onDescribed: (queue) => this.#follow(queue),
-      onOutage: (err) => parts.logger.warn({ err }, 'a worker reaches no broker, and keeps trying'),
+      onOutage: (err) => deps.logger.warn({ err }, 'a worker reaches no broker, and keeps trying'),
       onFailed: (error) => this.#fail(error),
     });
   }
@@ -62,14 +62,14 @@ export class LeaderStreams {
 
   #open(nodeId: number): void {
     for (const stream of this.streams) if (stream.nodeId === nodeId) return;
-    const { channels } = this.#parts;
+    const { channels } = this.#deps;
     const channel = channels.channelOf(nodeId);
     if (channel === undefined) return;
     const owner: StreamOwner = {
       ...this.#events,
       workerId: this.#workerId,
       claims: this.claims,
-      random: this.#parts.env.random,
+      random: this.#deps.env.random,
       queue: () => this.#queue!,
       onOrphans: (deliveries, why) => this.#onOrphans(deliveries, why),
       onClosed: (stream, error) => this.#onClosed(stream, error),
@@ -80,12 +80,12 @@ export class LeaderStreams {
 
   #onOrphans(deliveries: readonly Delivery[], why: string): void {
     this.claims.adopt(deliveries, this.#queue!, why);
-    directoryOf(this.#parts.channels, this.#parts.env).hurry();
+    directoryOf(this.#deps.channels, this.#deps.env).hurry();
   }
 
   #onClosed(stream: WorkStream, error: VarveError): void {
     this.streams.delete(stream);
-    directoryOf(this.#parts.channels, this.#parts.env).hurry();
+    directoryOf(this.#deps.channels, this.#deps.env).hurry();
     // The next question tells whether the queue is really gone.
     if (!error.retriable && error.code !== 'UNKNOWN_QUEUE') this.#fail(error);
     this.#events.onChange();

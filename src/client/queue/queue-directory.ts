@@ -116,13 +116,13 @@ export class QueueDirectory {
     const limits = { timeoutMs: OUTAGE_MS, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped, signal };
     try {
       const request = { names, knownPosition };
-      const answer = await this.#channels.callAny(adminMethods.listQueues, request, limits);
+      const response = await this.#channels.callAny(adminMethods.listQueues, request, limits);
       signal.throwIfAborted();
-      const { position } = answer;
+      const { position } = response;
       this.#isOut = false;
-      this.#channels.learn(answer.brokers);
+      this.#channels.learn(response.brokers);
       const isSame = position > 0 && position === knownPosition;
-      const byName = new Map(answer.queues.map((queue) => [queue.name, { queue, position }]));
+      const byName = new Map(response.queues.map((queue) => [queue.name, { queue, position }]));
       for (const name of names)
         this.#tell(name, isSame ? this.#entries.get(name)?.known : byName.get(name));
     } catch (error) {

@@ -8,16 +8,16 @@ import { argumentError, closedError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, text, type UnknownOptions, wholeNumber } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
-import { type Reply, Responder, type ResponderParts } from '../request/responder.ts';
+import { type Reply, Responder, type ResponderDeps } from '../request/responder.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import type { Delivery } from './delivery.ts';
 import { failureWarnings } from './failure-warnings.ts';
 import { Job } from './job.ts';
-import type { WorkerParts } from './leader-streams.ts';
+import type { WorkerDeps } from './leader-streams.ts';
 import { suspectsOf } from './suspects.ts';
 import { Worker, type WorkLimits } from './worker.ts';
 
-interface QueueParts extends WorkerParts, Pick<ResponderParts, 'replies'> {
+interface QueueDeps extends WorkerDeps, Pick<ResponderDeps, 'replies'> {
   readonly unknown: UnknownOptions;
   onClosed(): void;
 }
@@ -35,7 +35,7 @@ export class Queue<
   readonly #decodeValue: Decoder;
   readonly #responder: Responder;
   readonly #closeTimeoutMs: number;
-  readonly #parts: QueueParts;
+  readonly #deps: QueueDeps;
   readonly #warn: ReturnType<typeof failureWarnings>;
   readonly #workers = new Set<Worker>();
   readonly #done = quietResolvers<void>();
@@ -43,16 +43,16 @@ export class Queue<
   #isClosed = false;
 
   /** `Client.queue` makes queues. */
-  constructor(name: string, options: QueueOptions<K, V, R>, parts: QueueParts) {
+  constructor(name: string, options: QueueOptions<K, V, R>, deps: QueueDeps) {
     onlyKnown('a queue', options, { key: true, value: true, result: true, closeTimeoutMs: true });
     const { key = 'bytes', value = 'bytes', result = 'json', closeTimeoutMs = 10_000 } = options;
     this.#name = text('the name of a queue', name);
     this.#decodeKey = decoderOf(key, 'key');
     this.#decodeValue = decoderOf(value, 'value');
-    this.#responder = new Responder(name, result, parts);
+    this.#responder = new Responder(name, result, deps);
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
-    this.#parts = parts;
-    this.#warn = failureWarnings(parts.logger, parts.env.clock);
+    this.#deps = deps;
+    this.#warn = failureWarnings(deps.logger, deps.env.clock);
   }
 
   run(handler: Handler<Job<OutputOf<K>, OutputOf<V>>>): Promise<void>;
@@ -81,7 +81,7 @@ export class Queue<
         void this.#tell(error, delivery, job as Job<unknown, unknown>, onError),
     });
     const plain = given as Handler<Job<unknown, unknown>>;
-    const handler = (this.#parts.env.tracing?.handler(plain) ?? plain) as typeof plain;
+    const handler = (this.#deps.env.tracing?.handler(plain) ?? plain) as typeof plain;
     for (let delivery = await worker.next(); delivery; delivery = await worker.next())
       void this.#work(worker, delivery, handler, onError);
     await left(worker);
@@ -120,7 +120,7 @@ export class Queue<
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#parts.unknown.check('`close`', options, { signal: true });
+    this.#deps.unknown.check('`close`', options, { signal: true });
     const signal = options?.signal;
     const workers = [...this.#workers];
     const giveUp = (): void => {
@@ -133,7 +133,7 @@ export class Queue<
     signal?.addEventListener('abort', giveUp);
     await Promise.all(workers.map(({ closed }) => closed));
     signal?.removeEventListener('abort', giveUp);
-    this.#parts.onClosed();
+    this.#deps.onClosed();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -142,9 +142,9 @@ export class Queue<
 
   #open(limits: Omit<WorkLimits, 'suspects'>): Worker {
     if (this.#isClosed) throw closedError('queue');
-    const { env } = this.#parts;
+    const { env } = this.#deps;
     const suspects = suspectsOf(env.uncaughtErrors ?? env);
-    const worker = new Worker(this.#name, { ...limits, suspects }, this.#parts);
+    const worker = new Worker(this.#name, { ...limits, suspects }, this.#deps);
     this.#workers.add(worker);
     void worker.closed.then(() => {
       this.#workers.delete(worker);

@@ -16,9 +16,9 @@ import { RequestHeader } from '../request/request-headers.ts';
 export const LATE_MARKERS =
   'the redrive returns erase markers, which may follow later events of their keys; a worker must delete only what came from offsets below that of the marker';
 
-type Letter = ConsumerRecord<Uint8Array, Uint8Array>;
+type DeadLetter = ConsumerRecord<Uint8Array, Uint8Array>;
 
-const placeOf = ({ partition, offset }: Letter): string => `${partition}/${offset}`;
+const placeOf = ({ partition, offset }: DeadLetter): string => `${partition}/${offset}`;
 
 /** The parts of a client that a redrive uses. */
 export interface RedriveClient {
@@ -58,18 +58,18 @@ export async function redrive(
   let count = 0;
   let hasWarned = false;
 
-  async function copy(letter: Letter): Promise<void> {
-    if (copied.has(placeOf(letter))) return;
-    const { key, value } = letter;
+  async function copy(deadLetter: DeadLetter): Promise<void> {
+    if (copied.has(placeOf(deadLetter))) return;
+    const { key, value } = deadLetter;
     // A released broker does not tell that a job is redriven, so workers would skip a late request.
-    const headers = letter.headers.filter(({ key }) => key !== RequestHeader.deadline);
+    const headers = deadLetter.headers.filter(({ key }) => key !== RequestHeader.deadline);
     if (!hasWarned && value === null && headers.some(({ key }) => key === ERASE_HEADER)) {
       hasWarned = true;
       logger.warn({ queue: name }, LATE_MARKERS);
     }
     const fence = { key: FENCE_HEADER, value: Buffer.from(redriveFence) };
     await producer.send({ topic: redriveTopic, key, value, headers: [...headers, fence] });
-    copied.add(placeOf(letter));
+    copied.add(placeOf(deadLetter));
   }
 
   /** False if a purge may have removed erased events from the letters that were read so far. */
@@ -94,7 +94,7 @@ export async function redrive(
       const moved = { topic, partition, beforeOffset: chosen.at(-1)!.offset + 1 };
       const { error } = (await client.admin().deleteRecords([moved], call))[0]!;
       if (error !== undefined) throw error;
-      for (const letter of chosen) copied.delete(placeOf(letter));
+      for (const deadLetter of chosen) copied.delete(placeOf(deadLetter));
       count += chosen.length;
       if (count === limit) break;
     }

@@ -8,7 +8,7 @@ export class Suspects {
   #held: Delivery[] = [];
 
   /** Whether a suspect may run now that allows so many at a time. */
-  hasRoom(maxSuspects: number): boolean {
+  hasCapacity(maxSuspects: number): boolean {
     this.#held = this.#held.filter(({ isHeld }) => isHeld);
     const { length } = this.#held;
     return length < maxSuspects && this.#held.every((each) => length < maxSuspectsOf(each));
@@ -16,7 +16,7 @@ export class Suspects {
 
   /** False if it must go back to its broker. */
   admit(delivery: Delivery): boolean {
-    return this.hasRoom(maxSuspectsOf(delivery)) && this.#held.push(delivery) > 0;
+    return this.hasCapacity(maxSuspectsOf(delivery)) && this.#held.push(delivery) > 0;
   }
 }
 

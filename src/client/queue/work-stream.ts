@@ -16,7 +16,7 @@ import { Silence } from '../cluster/silence.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
 import type { Claims } from './claims.ts';
 import { Delivery, type Holder, type Outcome } from './delivery.ts';
-import type { Source } from './turns.ts';
+import type { Source } from './share-capacity.ts';
 
 /** So many fit into a request also with the longest errors. */
 const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
@@ -27,7 +27,7 @@ const SLOW_MS = 500;
  * After about so long it gets its turn again, or a nearer broker could take every token of a rate.
  * Chance picks the moment, as a fixed one could always fall between two tokens.
  */
-const NEW_TURN_MS = 3_000;
+const RETRY_SLOW_BROKER_MS = 3_000;
 const RELEASE: Outcome = {
   type: AcknowledgeType.release,
   error: '',
@@ -57,8 +57,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   /** The jobs for which the worker owes an outcome. */
   held = 0;
   backlog = 0;
-  lastTurn = 0;
-  hasMissedTurn = false;
+  lastServed = 0;
+  wasTooLate = false;
   readonly #name: string;
   readonly #owner: StreamOwner;
   readonly #stream: TypedStream<WorkRequest>;
@@ -113,8 +113,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   }
 
   /** Sends the outcomes and claims, and tells the broker how many more jobs the worker would take. */
-  flush(room: number, batchSize: number, holdsSuspect: boolean): void {
-    const capacity = Math.min(this.held + room, MAX_CAPACITY);
+  flush(freeCapacity: number, batchSize: number, holdsSuspect: boolean): void {
+    const capacity = Math.min(this.held + freeCapacity, MAX_CAPACITY);
     const isNew = capacity !== this.#capacity || holdsSuspect !== this.#holdsSuspect;
     const hasNewClaims = this.#claimsVersion !== this.#owner.claims.version;
     this.#batchSize = batchSize;
@@ -126,8 +126,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   tick(ms: number, nowMs: number): void {
     const lockMs = this.#lockMs;
     if (this.#awaitsBacklog) this.#unservedMs += ms;
-    const mayGetTurn = this.isSlow && this.#silence === undefined;
-    if (mayGetTurn && this.#owner.random.uint32() % NEW_TURN_MS < ms) this.#unservedMs = 0;
+    const mayRetry = this.isSlow && this.#silence === undefined;
+    if (mayRetry && this.#owner.random.uint32() % RETRY_SLOW_BROKER_MS < ms) this.#unservedMs = 0;
     this.#silence?.tick(ms, nowMs, lockMs);
     if (this.#silence?.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
     if (nowMs < this.#heartbeatMs + lockMs / HEARTBEATS_PER_LOCK) return;
@@ -153,14 +153,14 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     this.#stream.fail(status);
   }
 
-  began(turn: number): void {
-    this.lastTurn = turn;
-    this.hasMissedTurn = false;
+  began(sequence: number): void {
+    this.lastServed = sequence;
+    this.wasTooLate = false;
     this.#unservedMs = 0;
   }
 
   acknowledge(deliveryId: number, outcome: Outcome): void {
-    if (outcome.type === AcknowledgeType.release) this.hasMissedTurn = true;
+    if (outcome.type === AcknowledgeType.release) this.wasTooLate = true;
     this.held--;
     this.#queue(deliveryId, outcome);
   }
@@ -177,7 +177,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     if (lockMs > 0) this.#toldLockMs = lockMs;
     if (lockMs > 0 || backlog !== this.backlog) owner.onChange();
     // A broker whose jobs always come too late must not keep its turn for ever.
-    if ((jobs.length > 0 && !this.hasMissedTurn) || backlog === 0) this.#unservedMs = 0;
+    if ((jobs.length > 0 && !this.wasTooLate) || backlog === 0) this.#unservedMs = 0;
     this.backlog = backlog;
     const { attempts } = owner.queue();
     const arrived =

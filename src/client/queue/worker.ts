@@ -4,10 +4,10 @@ import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import { closedError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { type Delivery, errorText } from './delivery.ts';
-import { LeaderStreams, type WorkerParts } from './leader-streams.ts';
+import { LeaderStreams, type WorkerDeps } from './leader-streams.ts';
 import { Prefetch } from './prefetch.ts';
+import { shareCapacity } from './share-capacity.ts';
 import { maxSuspectsOf, type Suspects } from './suspects.ts';
-import { shareRoom } from './turns.ts';
 
 const TICK_MS = 100;
 /** A program that works on for longer after an uncaught error does not close because of it. */
@@ -36,7 +36,7 @@ export class Worker {
   #concurrency: number;
   readonly #timeoutMs: number;
   readonly #asksOneBroker: boolean | undefined;
-  readonly #parts: WorkerParts;
+  readonly #deps: WorkerDeps;
   readonly #leaders: LeaderStreams;
   readonly #prefetch: Prefetch;
   readonly #arrived = new Fifo<Delivery>();
@@ -49,7 +49,7 @@ export class Worker {
   /** What the last suspect has allowed, until the process has room for another like it. */
   #maxSuspects: number | undefined;
   readonly #unwatch: (() => void) | undefined;
-  #turns = 0;
+  #startedJobs = 0;
   #tick: Timer;
   #tickMs = TICK_MS;
   #ticks = 0;
@@ -58,19 +58,19 @@ export class Worker {
   #state: 'working' | 'finishing' | 'leaving' | 'closed' = 'working';
   #limit: Timer | undefined;
 
-  constructor(queue: string, limits: WorkLimits, parts: WorkerParts) {
+  constructor(queue: string, limits: WorkLimits, deps: WorkerDeps) {
     const { concurrency, timeoutMs, suspects } = limits;
     this.#suspects = suspects;
     this.#onError = limits.onError;
-    this.#unwatch = parts.env.uncaughtErrors?.watch((error) => this.#blame(error));
+    this.#unwatch = deps.env.uncaughtErrors?.watch((error) => this.#blame(error));
     this.closed = this.#closed.promise;
     this.#concurrency = concurrency;
     this.#timeoutMs = timeoutMs;
     this.#asksOneBroker = limits.asksOneBroker;
-    this.#parts = parts;
-    this.#prefetch = new Prefetch(parts.env.clock);
-    this.#tick = parts.env.timers.after(TICK_MS, () => this.#onTick());
-    this.#leaders = new LeaderStreams(queue, parts, {
+    this.#deps = deps;
+    this.#prefetch = new Prefetch(deps.env.clock);
+    this.#tick = deps.env.timers.after(TICK_MS, () => this.#onTick());
+    this.#leaders = new LeaderStreams(queue, deps, {
       onJobs: (deliveries) => this.#onJobs(deliveries),
       onLost: (deliveries, why) => this.#onLost(deliveries, why),
       onChange: () => this.#flushSoon(),
@@ -87,7 +87,7 @@ export class Worker {
    */
   async next(): Promise<Delivery | undefined> {
     while (this.#state === 'working') {
-      const wait = this.#mayBegin ? this.#parts.pacer.pause() : this.changed();
+      const wait = this.#mayBegin ? this.#deps.pacer.pause() : this.changed();
       const delivery = wait === undefined ? this.begin() : await wait;
       if (delivery !== undefined) return delivery;
     }
@@ -100,9 +100,9 @@ export class Worker {
       const delivery = this.#arrived.shift()!;
       if (!delivery.isHeld) continue;
       // A job that goes back uses up no turn.
-      delivery.holder?.began(++this.#turns);
+      delivery.holder?.began(++this.#startedJobs);
       delivery.hasBegun = true;
-      delivery.beganMs = this.#parts.env.clock.monotonicMs();
+      delivery.beganMs = this.#deps.env.clock.monotonicMs();
       this.#running.add(delivery);
       this.#prefetch.began();
       return delivery;
@@ -149,14 +149,14 @@ export class Worker {
     for (const scope of currentScopes() as Delivery[]) this.#abort(scope);
     this.stop();
     if (this.#state === 'finishing')
-      this.#limit ??= this.#parts.env.timers.after(timeoutMs, () => this.#abortRunning());
+      this.#limit ??= this.#deps.env.timers.after(timeoutMs, () => this.#abortRunning());
   }
 
   /** Begins no more jobs, and leaves when those that run have ended. */
   stop(): void {
     if (this.#state !== 'working') return;
     this.#state = 'finishing';
-    const sinceMs = this.#parts.env.clock.monotonicMs() - CRASH_MS;
+    const sinceMs = this.#deps.env.clock.monotonicMs() - CRASH_MS;
     for (const each of this.#running)
       if (each.crash && each.crash.atMs < sinceMs) each.crash = undefined;
     this.#releaseArrived(Number.POSITIVE_INFINITY);
@@ -172,7 +172,7 @@ export class Worker {
     if (this.#state === 'closed') return;
     // The last message leaves in this turn.
     this.#limit?.cancel();
-    this.#limit = this.#parts.env.timers.after(TICK_MS, () => this.#abandonStreams());
+    this.#limit = this.#deps.env.timers.after(TICK_MS, () => this.#abandonStreams());
   }
 
   /** Resolves when a job may begin, or the worker stops. Only the last caller is woken. */
@@ -203,7 +203,7 @@ export class Worker {
   #blame(error: unknown): void {
     if (this.#state !== 'working') return;
     const scopes = currentScopes().filter(({ isOver }) => !isOver);
-    const crash = { error, atMs: this.#parts.env.clock.monotonicMs() };
+    const crash = { error, atMs: this.#deps.env.clock.monotonicMs() };
     for (const delivery of this.#running)
       if (scopes.length === 0 || scopes.includes(delivery)) delivery.crash = crash;
   }
@@ -213,7 +213,7 @@ export class Worker {
     const count = begun.filter(({ type }) => type !== AcknowledgeType.release).length;
     for (const delivery of deliveries) delivery.lost(why);
     if (count > 0)
-      this.#parts.logger.warn({ count, why }, 'a worker has lost jobs, which may run again');
+      this.#deps.logger.warn({ count, why }, 'a worker has lost jobs, which may run again');
     this.#flushSoon();
   }
 
@@ -236,7 +236,7 @@ export class Worker {
     }
     this.#ticks++;
     this.#flush();
-    for (const stream of streams) stream.tick(passedMs, this.#parts.env.clock.monotonicMs());
+    for (const stream of streams) stream.tick(passedMs, this.#deps.env.clock.monotonicMs());
   }
 
   /** A worker without jobs only sends heartbeats. */
@@ -250,7 +250,7 @@ export class Worker {
   #tickIn(ms: number): void {
     this.#tick.cancel();
     this.#tickMs = ms;
-    this.#tick = this.#parts.env.timers.after(ms, () => this.#onTick());
+    this.#tick = this.#deps.env.timers.after(ms, () => this.#onTick());
   }
 
   get #jobCount(): number {
@@ -258,7 +258,7 @@ export class Worker {
   }
 
   #endOverdue(): void {
-    const overdueMs = this.#parts.env.clock.monotonicMs() - this.#timeoutMs;
+    const overdueMs = this.#deps.env.clock.monotonicMs() - this.#timeoutMs;
     for (const delivery of this.#running) {
       if (delivery.beganMs > overdueMs) return;
       const message = `${delivery.name} was not finished within ${this.#timeoutMs} ms`;
@@ -298,7 +298,7 @@ export class Worker {
   }
 
   #flushSoon(): void {
-    if (!this.#isFlushDue) this.#parts.env.timers.nextTurn(() => this.#flush());
+    if (!this.#isFlushDue) this.#deps.env.timers.nextTurn(() => this.#flush());
     this.#isFlushDue = true;
   }
 
@@ -307,17 +307,17 @@ export class Worker {
     if (this.#state === 'closed') return;
     const streams = [...this.#leaders.streams];
     const free = this.#concurrency + this.#prefetch.jobs - this.#jobCount;
-    const room = this.#state === 'working' ? Math.max(0, free) : 0;
-    const rooms = shareRoom(streams, room, this.#asksOneBroker);
-    if (this.#maxSuspects !== undefined && this.#suspects.hasRoom(this.#maxSuspects))
+    const freeCapacity = this.#state === 'working' ? Math.max(0, free) : 0;
+    const capacities = shareCapacity(streams, freeCapacity, this.#asksOneBroker);
+    if (this.#maxSuspects !== undefined && this.#suspects.hasCapacity(this.#maxSuspects))
       this.#maxSuspects = undefined;
     for (const [at, stream] of streams.entries())
-      stream.flush(rooms[at]!, this.#prefetch.batchSize, this.#maxSuspects !== undefined);
+      stream.flush(capacities[at]!, this.#prefetch.batchSize, this.#maxSuspects !== undefined);
     if (this.#tickMs > TICK_MS && this.#tickMs > this.#restMs) this.#tickIn(TICK_MS);
     if (this.#state === 'finishing' && this.#running.size === 0) {
       this.#state = 'leaving';
       this.#limit?.cancel();
-      this.#limit = this.#parts.env.timers.after(CONFIRM_TIMEOUT_MS, () => this.#abandonStreams());
+      this.#limit = this.#deps.env.timers.after(CONFIRM_TIMEOUT_MS, () => this.#abandonStreams());
     }
     // Until its outcomes are stored, it may have to take them to a new leader.
     if (this.#state !== 'leaving' || this.#leaders.claims.hasOutcomes) return;

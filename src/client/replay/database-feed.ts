@@ -15,7 +15,7 @@ export type OpenReplay = (
 ) => AnyReplay;
 
 /** What a database projection gives to its writer. */
-export interface WriterParts {
+export interface WriterDeps {
   readonly open: OpenReplay;
   readonly waits: RecordWaits;
   readonly onCaughtUp: () => void;
@@ -55,10 +55,10 @@ export class DatabaseFeed {
   async run(signal: AbortSignal): Promise<void> {
     const close = (): void => void this.replay.close();
     signal.addEventListener('abort', close);
-    const makeRoom = (count: number): Promise<void> | undefined =>
+    const ensureCapacity = (count: number): Promise<void> | undefined =>
       this.#records.length + count > MAX_RECORDS ? this.#flush() : undefined;
     try {
-      for await (const write of this.replay.atomicWrites(makeRoom)) {
+      for await (const write of this.replay.atomicWrites(ensureCapacity)) {
         if ('records' in write) for (const record of write.records) this.#records.push(record);
         else this.#records.push(write);
         if (this.#records.length >= MAX_RECORDS) await this.#flush();

@@ -5,10 +5,10 @@ import type * as api from '../api/projection.ts';
 import type { RecordPlace } from '../api/records.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown } from '../options.ts';
-import type { DatabaseWriter, WriterParts } from './database-feed.ts';
+import type { DatabaseWriter, WriterDeps } from './database-feed.ts';
 import { ElectedWriter, type NamedOptions } from './elected-writer.ts';
 import { Milestones } from './milestones.ts';
-import { checkVersion, type ProjectionParts, replayNames } from './projection.ts';
+import { checkVersion, type ProjectionDeps, replayNames } from './projection.ts';
 import { RecordWaits } from './record-waits.ts';
 import { type SoleOptions, SoleWriter } from './sole-writer.ts';
 
@@ -34,7 +34,7 @@ function checkOptions(options: AnyDatabaseOptions): void {
 /** What the program sees of a database projection. Its writer does the work. */
 export class DatabaseProjection implements api.DatabaseProjection {
   readonly #signal: AbortSignal | undefined;
-  readonly #parts: ProjectionParts;
+  readonly #deps: ProjectionDeps;
   readonly #waits: RecordWaits;
   readonly #writer: DatabaseWriter;
   readonly #milestones = new Milestones();
@@ -43,23 +43,23 @@ export class DatabaseProjection implements api.DatabaseProjection {
   readonly #scope = { isOver: false };
 
   /** `Client.databaseProjection` makes them. */
-  constructor(options: AnyDatabaseOptions, parts: ProjectionParts) {
+  constructor(options: AnyDatabaseOptions, deps: ProjectionDeps) {
     checkOptions(options);
     this.#signal = options.signal;
-    this.#parts = parts;
-    this.#waits = new RecordWaits(parts.topics, parts.timers, parts.requestTimeoutMs);
+    this.#deps = deps;
+    this.#waits = new RecordWaits(deps.topics, deps.timers, deps.requestTimeoutMs);
     const { load, write, clear, version, name, store, sessionTimeoutMs, ...replaying } =
       options as Partial<SoleOptions & Omit<NamedOptions, keyof SoleOptions>> & { name?: string };
-    const writerParts: WriterParts = {
+    const writerDeps: WriterDeps = {
       open: (from, onWaiting) =>
-        parts.replay({ ...replaying, from }, () => runInScope(this.#scope, onWaiting)),
+        deps.replay({ ...replaying, from }, () => runInScope(this.#scope, onWaiting)),
       waits: this.#waits,
       onCaughtUp: () => this.#milestones.goLive(),
       stopped: this.#stop.signal,
     };
     this.#writer = isNamed(options)
-      ? new ElectedWriter(options, { ...parts, ...writerParts })
-      : new SoleWriter(options, writerParts, parts.logger);
+      ? new ElectedWriter(options, { ...deps, ...writerDeps })
+      : new SoleWriter(options, writerDeps, deps.logger);
     const running = runInScope(this.#scope, () => this.#writer.run());
     running.then(this.#milestones.done.resolve, (error: unknown) => this.#failed(error));
   }
@@ -89,7 +89,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#parts.unknown.check('`close`', options, { signal: true });
+    this.#deps.unknown.check('`close`', options, { signal: true });
     const isWithin = currentScopes().includes(this.#scope);
     this.#stop.abort();
     // After the signal, `done` does not wait for `write` either.
@@ -100,7 +100,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
     await this.#writer.release?.();
     this.#milestones.caughtUp.reject(closedError('projection'));
     this.#waits.end(closedError('projection'));
-    this.#parts.onClosed();
+    this.#deps.onClosed();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -114,6 +114,6 @@ export class DatabaseProjection implements api.DatabaseProjection {
     this.#waits.end(err);
     const signal = this.#signal;
     if (!isHeard && !(signal?.aborted && err === signal.reason))
-      this.#parts.logger.warn({ err }, 'the projection has failed');
+      this.#deps.logger.warn({ err }, 'the projection has failed');
   }
 }

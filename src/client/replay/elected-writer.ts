@@ -10,10 +10,10 @@ import {
   type AnyReplay,
   DatabaseFeed,
   type DatabaseWriter,
-  type WriterParts,
+  type WriterDeps,
 } from './database-feed.ts';
 import { Fenced, FencedStore, type Stored, Unreachable } from './fenced-store.ts';
-import { type ProjectionParts, withVersion } from './projection.ts';
+import { type ProjectionDeps, withVersion } from './projection.ts';
 import { MissedTombstones } from './replay.ts';
 import { StoredProgress } from './stored-progress.ts';
 
@@ -29,7 +29,7 @@ const WARN_AGAIN_MS = 60_000;
  */
 export class ElectedWriter implements DatabaseWriter {
   readonly #options: NamedOptions;
-  readonly #parts: WriterParts & ProjectionParts;
+  readonly #deps: WriterDeps & ProjectionDeps;
   readonly #sessionTimeoutMs: number;
   readonly #store: FencedStore<unknown>;
   readonly #progress: StoredProgress;
@@ -54,7 +54,7 @@ export class ElectedWriter implements DatabaseWriter {
    */
   #lastWriteMs = 0;
 
-  constructor(options: NamedOptions, parts: WriterParts & ProjectionParts) {
+  constructor(options: NamedOptions, deps: WriterDeps & ProjectionDeps) {
     const { name, store, version, sessionTimeoutMs = 5_000, signal } = options;
     if (text('name', name) === '')
       throw argumentError('option `name` is empty; give the name that all instances share');
@@ -64,14 +64,14 @@ export class ElectedWriter implements DatabaseWriter {
     const bounds = { min: 1, max: 2 ** 31 - 1 };
     this.#sessionTimeoutMs = wholeNumber('sessionTimeoutMs', sessionTimeoutMs, bounds);
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#store = new FencedStore(store, name, sessionTimeoutMs);
-    this.#ended = AbortSignal.any([parts.stopped, this.#end.signal, signal ?? []].flat());
+    this.#ended = AbortSignal.any([deps.stopped, this.#end.signal, signal ?? []].flat());
     this.#progress = new StoredProgress(
       this.#store,
       { version, sessionTimeoutMs },
       this.#ended,
-      parts,
+      deps,
     );
   }
 
@@ -90,7 +90,7 @@ export class ElectedWriter implements DatabaseWriter {
         election = this.#join();
       }
     } catch (error) {
-      if (!this.#parts.stopped.aborted || error !== this.#ended.reason) throw error;
+      if (!this.#deps.stopped.aborted || error !== this.#ended.reason) throw error;
     } finally {
       await this.release();
     }
@@ -107,7 +107,7 @@ export class ElectedWriter implements DatabaseWriter {
 
   /** A wrong option, topic or database fails a standby now, and not when it has to take over. */
   async #start(): Promise<Election> {
-    const { open, logger } = this.#parts;
+    const { open, logger } = this.#deps;
     await using replay = open('earliest', () => undefined);
     const places = await orAbort(replay.lastPlaces(), this.#ended);
     let stored: Stored | undefined;
@@ -126,9 +126,9 @@ export class ElectedWriter implements DatabaseWriter {
   }
 
   #join(): Election {
-    const { topics, requestTimeoutMs } = this.#parts;
+    const { topics, requestTimeoutMs } = this.#deps;
     this.#ended.throwIfAborted();
-    this.#election = this.#parts.election({
+    this.#election = this.#deps.election({
       // A consumer group of the same name must not lose partitions to the projection.
       group: `${this.#options.name}.projection`,
       topic: topics[0]!,
@@ -142,7 +142,7 @@ export class ElectedWriter implements DatabaseWriter {
   /** Works until the term ends, or until a failure after which it may try again. */
   async #serve(election: Election, elected: AbortSignal): Promise<void> {
     const term = AbortSignal.any([elected, this.#ended]);
-    const { logger, timers } = this.#parts;
+    const { logger, timers } = this.#deps;
     this.#wasOverdue = false;
     this.#mayRepeat = false;
     try {
@@ -170,11 +170,11 @@ export class ElectedWriter implements DatabaseWriter {
 
   /** @throws what the store has failed with, if it has never worked */
   async #noteOutage(err: Unreachable, term: AbortSignal): Promise<void> {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     if (!this.#store.hasEverBegun) throw err.cause;
     if (this.#outage === undefined || nowMs - this.#outage.warnedMs > WARN_AGAIN_MS) {
       this.#outage = { sinceMs: this.#outage?.sinceMs ?? nowMs, warnedMs: nowMs };
-      this.#parts.logger.warn({ err }, 'the projection waits for its database');
+      this.#deps.logger.warn({ err }, 'the projection waits for its database');
     }
     if (nowMs - this.#outage.sinceMs < this.#sessionTimeoutMs) return;
     this.#outage.sinceMs = nowMs;
@@ -201,7 +201,7 @@ export class ElectedWriter implements DatabaseWriter {
     { checkpoint }: Stored,
     term: AbortSignal,
   ): Promise<boolean> {
-    const { topics, logger, timers } = this.#parts;
+    const { topics, logger, timers } = this.#deps;
     if (checkpoint === undefined || checkpoint.version === this.#options.version) return false;
     const { topic } = checkpoint;
     const hasRival = (): Promise<boolean> => orAbort(election.hasMemberFor(topic), term);
@@ -239,10 +239,10 @@ export class ElectedWriter implements DatabaseWriter {
     while (!term.aborted) {
       const from = mustClear ? undefined : stored.checkpoint;
       try {
-        await new DatabaseFeed(this.#parts.open, from, write).run(term);
+        await new DatabaseFeed(this.#deps.open, from, write).run(term);
       } catch (err) {
         if (!(err instanceof MissedTombstones)) throw err;
-        this.#parts.logger.warn({ err }, 'the projection rebuilds its state');
+        this.#deps.logger.warn({ err }, 'the projection rebuilds its state');
         mustClear = true;
       }
     }
@@ -258,7 +258,7 @@ export class ElectedWriter implements DatabaseWriter {
       if (mustClear) await this.#options.clear(tx);
       if (records.length > 0) await this.#options.write(records as never, tx);
     };
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
     try {
       return await this.#timed(() => this.#store.commit(from, to, work));
@@ -269,7 +269,7 @@ export class ElectedWriter implements DatabaseWriter {
 
   /** A call that takes long may hang on its connection. */
   async #watchCall(answered: AbortSignal): Promise<void> {
-    const { timers, logger } = this.#parts;
+    const { timers, logger } = this.#deps;
     logger.warn(
       {},
       'a transaction takes long; it is slow, waits for a lock, or has lost its database',
@@ -281,7 +281,7 @@ export class ElectedWriter implements DatabaseWriter {
   }
 
   async #timed<T>(transaction: () => Promise<T>): Promise<T> {
-    const { clock, timers } = this.#parts;
+    const { clock, timers } = this.#deps;
     const startMs = clock.monotonicMs();
     let watch: AbortController | undefined;
     const timer = timers.after(2 * Math.max(this.#sessionTimeoutMs, this.#lastWriteMs), () => {

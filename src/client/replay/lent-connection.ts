@@ -15,7 +15,7 @@ export async function lend<Connection extends PostgresConnection>(
   let isOver = false;
   let running = 0;
   let refusal: Error | undefined;
-  const onAnswer = (): void => void running--;
+  const onResponse = (): void => void running--;
 
   const query: PostgresConnection['query'] = (...args) => {
     if (isOver)
@@ -27,13 +27,13 @@ export async function lend<Connection extends PostgresConnection>(
       );
       return Promise.reject(refusal);
     }
-    const answer = connection.query(...args);
+    const response = connection.query(...args);
     // A cursor or a stream is no promise.
-    if (isPromise(answer)) {
+    if (isPromise(response)) {
       running++;
-      answer.then(onAnswer, onAnswer);
+      response.then(onResponse, onResponse);
     }
-    return answer;
+    return response;
   };
 
   const get = (target: Connection, key: PropertyKey): unknown =>

@@ -33,7 +33,7 @@ export interface AppendOption<State> {
 type AnyOptions<State> = ProjectionOptions<State, Serialization, Serialization>;
 type AnyReplay = Replay<unknown, unknown>;
 
-export interface ProjectionParts {
+export interface ProjectionDeps {
   readonly topics: readonly string[];
   readonly replay: (
     options: ReplayOptions<Serialization, Serialization>,
@@ -78,7 +78,7 @@ const CLOSE_WARNING = 'the last save has failed, or the store could not be close
 
 export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State> & AppendOption<State>;
-  readonly #parts: ProjectionParts;
+  readonly #deps: ProjectionDeps;
   readonly #intervalMs: number;
   readonly #milestones = new Milestones();
   readonly #waits: RecordWaits;
@@ -106,7 +106,7 @@ export class Projection<State> implements api.Projection<State> {
   #timer: Timer | undefined;
 
   /** `Client.projection` makes projections. */
-  constructor(options: AnyOptions<State>, parts: ProjectionParts) {
+  constructor(options: AnyOptions<State>, deps: ProjectionDeps) {
     // Programs may have passed these for long, and get a warning at most.
     const tolerated = { topics: undefined, from: undefined, until: undefined };
     onlyKnown<AnyOptions<State>>('a projection', { ...options, ...tolerated }, names);
@@ -118,11 +118,11 @@ export class Projection<State> implements api.Projection<State> {
     if (typeof apply !== 'function') throw argumentError('option `apply` must be a function');
     this.#intervalMs = milliseconds('saveIntervalMs', saveIntervalMs, 1);
     checkVersion(options);
-    this.#waits = new RecordWaits(parts.topics, parts.timers, parts.requestTimeoutMs);
+    this.#waits = new RecordWaits(deps.topics, deps.timers, deps.requestTimeoutMs);
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#state = initial;
-    this.#whole = new WholeState(parts.clock, parts.logger);
+    this.#whole = new WholeState(deps.clock, deps.logger);
     this.#running = runInScope(this.#scope, () => this.#run());
     this.#running.then(
       () => {
@@ -157,7 +157,7 @@ export class Projection<State> implements api.Projection<State> {
    * The replay may have handed out a record that the loop has not got yet. In a new turn it has.
    */
   #settleSoon(): void {
-    this.#parts.timers.nextTurn(() => this.#settle());
+    this.#deps.timers.nextTurn(() => this.#settle());
   }
 
   #settle(): undefined {
@@ -169,9 +169,9 @@ export class Projection<State> implements api.Projection<State> {
 
   async save(): Promise<void> {
     if (!this.#isApplying || !currentScopes().includes(this.#scope)) return await this.#saveSoon();
-    const timer = this.#parts.timers.after(DEADLOCK_MS, () => {
+    const timer = this.#deps.timers.after(DEADLOCK_MS, () => {
       if (this.#due !== undefined)
-        this.#parts.logger.warn(
+        this.#deps.logger.warn(
           {},
           '`save` waits for the `apply` that has called it; do not await `save` there',
         );
@@ -181,7 +181,7 @@ export class Projection<State> implements api.Projection<State> {
 
   async #saveSoon(): Promise<void> {
     // The replay may have handed out a record that the loop has not got yet. In a new turn it has.
-    if (!this.#isApplying) await nextTurn(this.#parts.timers);
+    if (!this.#isApplying) await nextTurn(this.#deps.timers);
     if (this.#failure !== undefined) throw this.#failure.error;
     if (!this.#isApplying) return await this.#save();
     this.#due ??= Promise.withResolvers();
@@ -190,11 +190,11 @@ export class Projection<State> implements api.Projection<State> {
 
   stop(): void {
     this.#isStopped = true;
-    this.close().catch((err: unknown) => this.#parts.logger.warn({ err }, CLOSE_WARNING));
+    this.close().catch((err: unknown) => this.#deps.logger.warn({ err }, CLOSE_WARNING));
   }
 
   close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#parts.unknown.check('`close`', options, { signal: true });
+    this.#deps.unknown.check('`close`', options, { signal: true });
     const isWithin = currentScopes().includes(this.#scope);
     // A callback other than `apply` may await this call, so `close` must not wait for it.
     const given = isWithin && !this.#isApplying ? AbortSignal.abort() : options?.signal;
@@ -228,7 +228,7 @@ export class Projection<State> implements api.Projection<State> {
       // The store's `close` may await `done`.
       this.#milestones.done.resolve();
       await store?.close?.();
-      this.#parts.onClosed();
+      this.#deps.onClosed();
     }
   }
 
@@ -237,9 +237,9 @@ export class Projection<State> implements api.Projection<State> {
    * ends in the background.
    */
   async #closeFromApply(closing: Promise<void>): Promise<void> {
-    await nextTurn(this.#parts.timers);
+    await nextTurn(this.#deps.timers);
     if (!this.#isApplying) return await closing;
-    closing.catch((err: unknown) => this.#parts.logger.warn({ err }, CLOSE_WARNING));
+    closing.catch((err: unknown) => this.#deps.logger.warn({ err }, CLOSE_WARNING));
   }
 
   async #run(): Promise<void> {
@@ -257,7 +257,7 @@ export class Projection<State> implements api.Projection<State> {
         if (this.#closing.hasBegun && Object(err).code === 'CLOSED') return;
         const start = err instanceof MissedTombstones ? fresh() : undefined;
         if (start === undefined) throw err;
-        this.#parts.logger.warn({ err }, 'the projection rebuilds its state');
+        this.#deps.logger.warn({ err }, 'the projection rebuilds its state');
         await this.#saving?.catch(() => {});
         if (this.#milestones.isCaughtUp) this.#former ??= { state: this.#state };
         this.#state = start.state;
@@ -268,7 +268,7 @@ export class Projection<State> implements api.Projection<State> {
 
   async #follow(from: Checkpoint | 'earliest'): Promise<void> {
     const { initial, apply, store: _, saveIntervalMs: __, version, ...replaying } = this.#options;
-    const records = this.#parts.replay({ ...replaying, from }, () => this.#settle());
+    const records = this.#deps.replay({ ...replaying, from }, () => this.#settle());
     this.#replay = records;
     // The loop gets the same failure.
     records.caughtUp
@@ -349,7 +349,7 @@ export class Projection<State> implements api.Projection<State> {
     const { signal } = this.#options;
     if (signal?.aborted && err === signal.reason) return;
     this.#failure = { error: err };
-    if (!this.#milestones.isAwaited) this.#parts.logger.warn({ err }, 'the projection has failed');
+    if (!this.#milestones.isAwaited) this.#deps.logger.warn({ err }, 'the projection has failed');
   }
 
   async #saveDue(due: PromiseWithResolvers<void>): Promise<void> {
@@ -369,14 +369,14 @@ export class Projection<State> implements api.Projection<State> {
   async #saveTo(store: Pick<CheckpointStore<State>, 'save'>): Promise<void> {
     const checkpoint = withVersion(this.#replay!.checkpoint(), this.#options);
     await store.save({ checkpoint, state: this.#state }, (err) =>
-      this.#parts.logger.warn({ err }, 'a part of the state is saved as plain JSON'),
+      this.#deps.logger.warn({ err }, 'a part of the state is saved as plain JSON'),
     );
     this.#hasChanged = false;
   }
 
   /** @param told why the previous save failed, to warn only once of the same reason */
   #saveLater(told?: string): void {
-    this.#timer = this.#parts.timers.after(this.#intervalMs, async () => {
+    this.#timer = this.#deps.timers.after(this.#intervalMs, async () => {
       let reason: string | undefined;
       try {
         await this.#saveSoon();
@@ -384,7 +384,7 @@ export class Projection<State> implements api.Projection<State> {
         reason = `${err}`;
         const isNews = reason !== told && this.#failure === undefined;
         if (isNews)
-          this.#parts.logger.warn(
+          this.#deps.logger.warn(
             { err },
             'the state could not be saved; the projection goes on and tries again',
           );

@@ -12,7 +12,7 @@ import type * as api from '../api/replay.ts';
 import type { Checkpoint, ReplayOptions } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { AtomicWrite, BeforeAppend } from '../consumer/append-puller.ts';
-import type { Consumer, ConsumerParts } from '../consumer/consumer.ts';
+import type { Consumer, ConsumerDeps } from '../consumer/consumer.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { oneOf, topicName } from '../options.ts';
@@ -59,14 +59,14 @@ type Reading<K, V> = AsyncIterable<ConsumerRecord<K, V>> &
     atomicWrites(before?: BeforeAppend): AsyncIterator<AtomicWrite<K, V>, undefined>;
   };
 
-export interface ReplayParts<K, V> {
+export interface ReplayDeps<K, V> {
   readonly admin: Admin;
   readonly logger: Logger;
   readonly timers: Timers;
   /** Makes the consumer below the replay. */
   readonly consume: (
     options: ConsumerOptions<Serialization, Serialization>,
-    hooks: Required<Pick<ConsumerParts, 'readers' | 'onWaiting' | 'onFailed' | 'onClosed'>>,
+    hooks: Required<Pick<ConsumerDeps, 'readers' | 'onWaiting' | 'onFailed' | 'onClosed'>>,
   ) => Reading<K, V>;
   /** Missed tombstones end the loop with `MissedTombstones`, whatever `onIncomplete` says. */
   readonly needsTombstones: boolean;
@@ -95,7 +95,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   readonly #topics: readonly string[];
   readonly #from: StartPosition | Checkpoint;
   readonly #mustBeWhole: boolean;
-  readonly #parts: ReplayParts<K, V>;
+  readonly #deps: ReplayDeps<K, V>;
   readonly #callOptions: CallOptions;
   readonly #isolation: 'read_uncommitted' | 'read_committed';
   readonly #consumer: Reading<K, V>;
@@ -121,7 +121,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   constructor(
     topics: string | readonly string[],
     options: ReplayOptions<Serialization, Serialization>,
-    parts: ReplayParts<K, V>,
+    deps: ReplayDeps<K, V>,
   ) {
     const { from = 'earliest', onIncomplete = 'warn', ...others } = options;
     this.#topics = topicsOf(topics);
@@ -132,17 +132,17 @@ export class Replay<K, V> implements api.Replay<K, V> {
         "`onOutOfRange` would pass records that `onIncomplete: 'fail'` needs; leave one out",
       );
     }
-    this.#parts = parts;
+    this.#deps = deps;
     this.#callOptions = options.signal === undefined ? {} : { signal: options.signal };
     this.#isolation = options.isolation ?? 'read_committed';
     const signal = AbortSignal.any([this.#interruption.signal, options.signal ?? []].flat());
-    this.#consumer = parts.consume(
+    this.#consumer = deps.consume(
       { ...others, signal, topics: this.#topics, from: isCheckpoint(from) ? 'earliest' : from },
       {
         readers: this.#readers,
         onWaiting: () => {
           this.#checkCaughtUp();
-          return parts.onWaiting?.();
+          return deps.onWaiting?.();
         },
         onFailed: (error) => this.#failed(error),
         onClosed: () => this.#closed(),
@@ -191,7 +191,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
     while (await this.checkTombstones()) {
       if (this.#wasAnswered || this.#isClosed) return this.#wasAnswered;
       await new Promise<void>((resolve) =>
-        this.#parts.timers.after(TOMBSTONE_RETRY_MS, resolve).unref(),
+        this.#deps.timers.after(TOMBSTONE_RETRY_MS, resolve).unref(),
       );
     }
     return false;
@@ -210,7 +210,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   async lastPlaces(): Promise<LastPlace[]> {
     const places: LastPlace[] = [];
     for (const topic of this.#topics) {
-      const { topicId, partitions } = await this.#parts.admin.describeTopic(
+      const { topicId, partitions } = await this.#deps.admin.describeTopic(
         topic,
         this.#callOptions,
       );
@@ -304,7 +304,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
   }
 
   async #beginTopic(topic: string, from: Checkpoint | undefined): Promise<Track> {
-    const described = await this.#parts.admin.describeTopic(topic, this.#callOptions);
+    const described = await this.#deps.admin.describeTopic(topic, this.#callOptions);
     const { topicId, partitions } = described;
     if (from !== undefined && from.topicId !== topicId) checkOrigin(from, described.restore);
     const indexes = partitions.map(({ partition }) => partition);
@@ -340,7 +340,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
    * resolve too early.
    */
   async #findEnds(topic: string, indexes: readonly number[]): Promise<number[]> {
-    const { admin, logger } = this.#parts;
+    const { admin, logger } = this.#deps;
     const told = await this.#ask(topic, 'latest', indexes);
     const asked = indexes.map((partition) => ({
       topic,
@@ -375,25 +375,25 @@ export class Replay<K, V> implements api.Replay<K, V> {
     indexes: readonly number[],
   ): Promise<PartitionOffset[]> {
     const asked = indexes.map((partition) => ({ topic, partition, at }));
-    const answers = await this.#parts.admin.listOffsets(asked, {
+    const responses = await this.#deps.admin.listOffsets(asked, {
       ...this.#callOptions,
       isolation: this.#isolation,
     });
-    const failed = answers.find(({ error }) => error !== undefined);
+    const failed = responses.find(({ error }) => error !== undefined);
     if (failed !== undefined) throw failed.error;
-    return answers;
+    return responses;
   }
 
   #incomplete(err: VarveError): void {
-    if (this.#mustBeWhole || (err instanceof MissedTombstones && this.#parts.needsTombstones))
+    if (this.#mustBeWhole || (err instanceof MissedTombstones && this.#deps.needsTombstones))
       throw err;
-    this.#parts.logger.warn({ err }, 'the replay is not whole');
+    this.#deps.logger.warn({ err }, 'the replay is not whole');
   }
 
   /** A replay that is slow or cut off may miss tombstones while it runs. */
   #checkLater(): void {
     if (this.#isClosed) return;
-    this.#checkTimer = this.#parts.timers.after(TOMBSTONE_CHECK_MS, async () => {
+    this.#checkTimer = this.#deps.timers.after(TOMBSTONE_CHECK_MS, async () => {
       if (await this.checkTombstones()) this.#checkLater();
     });
     this.#checkTimer.unref();
@@ -405,13 +405,13 @@ export class Replay<K, V> implements api.Replay<K, V> {
       const all = [...this.#positions(track).keys()];
       const doubted = all.filter((at) => this.#watchOf(track, at).beginCheck());
       // The next check makes up for one that fails.
-      const answers =
+      const responses =
         doubted.length === 0
           ? []
           : await this.#ask(track.topic, 'earliest', doubted).catch(() => []);
-      wasAnswered &&= answers.length === doubted.length;
+      wasAnswered &&= responses.length === doubted.length;
       try {
-        for (const answer of answers) this.#judge(track, answer);
+        for (const response of responses) this.#judge(track, response);
       } catch (error) {
         this.#interruption.abort(error);
       }
@@ -423,11 +423,11 @@ export class Replay<K, V> implements api.Replay<K, V> {
   /**
    * After a failure the watch stays in doubt, so a replay from a later checkpoint finds the same.
    */
-  #judge(track: Track, answer: PartitionOffset): void {
-    const watch = this.#watchOf(track, answer.partition);
-    if (answer.tombstonesFrom > watch.seenTo)
-      this.#incomplete(new MissedTombstones(partitionName(answer)));
-    watch.endCheck(answer.tombstonesFrom);
+  #judge(track: Track, response: PartitionOffset): void {
+    const watch = this.#watchOf(track, response.partition);
+    if (response.tombstonesFrom > watch.seenTo)
+      this.#incomplete(new MissedTombstones(partitionName(response)));
+    watch.endCheck(response.tombstonesFrom);
   }
 
   #watchOf({ topic, watches, seenAtStart }: Track, partition: number): TombstoneWatch {

@@ -8,7 +8,7 @@ import {
   type AnyReplay,
   DatabaseFeed,
   type DatabaseWriter,
-  type WriterParts,
+  type WriterDeps,
 } from './database-feed.ts';
 import { withVersion } from './projection.ts';
 import { MissedTombstones, offsetIn } from './replay.ts';
@@ -19,22 +19,22 @@ export type SoleOptions = DatabaseProjectionOptions<Serialization, Serialization
 export class SoleWriter implements DatabaseWriter {
   readonly isActive = true;
   readonly #options: SoleOptions;
-  readonly #parts: WriterParts;
+  readonly #deps: WriterDeps;
   readonly #logger: Logger;
   #replay: AnyReplay | undefined;
   /** How far the database is. */
   #written: Checkpoint | undefined;
   #isCaughtUp = false;
 
-  constructor(options: SoleOptions, parts: WriterParts, logger: Logger) {
+  constructor(options: SoleOptions, deps: WriterDeps, logger: Logger) {
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#logger = logger;
   }
 
   async run(): Promise<void> {
     const { load, clear, version } = this.#options;
-    const { open, stopped } = this.#parts;
+    const { open, stopped } = this.#deps;
     let from = (await load()) ?? undefined;
     if (from !== undefined && !Array.isArray(from.offsets))
       throw argumentError('`load` must return the checkpoint that `write` got, or undefined');
@@ -59,7 +59,7 @@ export class SoleWriter implements DatabaseWriter {
 
   settle(): void {
     if (this.#replay !== undefined)
-      this.#parts.waits.settle(this.#replay, (place) => offsetIn(this.#written, place));
+      this.#deps.waits.settle(this.#replay, (place) => offsetIn(this.#written, place));
   }
 
   async #write(records: readonly AnyRecord[], replay: AnyReplay): Promise<void> {
@@ -70,6 +70,6 @@ export class SoleWriter implements DatabaseWriter {
     this.settle();
     if (!isLive || this.#isCaughtUp || !(await replay.checkTombstones())) return;
     this.#isCaughtUp = true;
-    this.#parts.onCaughtUp();
+    this.#deps.onCaughtUp();
   }
 }

@@ -1,8 +1,8 @@
 import { delay } from '../../env/abortable.ts';
 import type { Checkpoint } from '../api/replay.ts';
-import type { WriterParts } from './database-feed.ts';
+import type { WriterDeps } from './database-feed.ts';
 import type { FencedStore } from './fenced-store.ts';
-import type { ProjectionParts } from './projection.ts';
+import type { ProjectionDeps } from './projection.ts';
 import { checkpointsOf, type LastPlace, offsetIn } from './replay.ts';
 
 const FIRST_POLL_MS = 5;
@@ -12,8 +12,8 @@ const PATIENCE = 3;
 /** A named projection stores a checkpoint only after this check. */
 const CONFIRMED = { confirmTombstones: async () => true };
 
-type Parts = Pick<WriterParts, 'waits' | 'onCaughtUp'> &
-  Pick<ProjectionParts, 'topics' | 'clock' | 'timers' | 'logger'>;
+type Deps = Pick<WriterDeps, 'waits' | 'onCaughtUp'> &
+  Pick<ProjectionDeps, 'topics' | 'clock' | 'timers' | 'logger'>;
 
 interface Settings {
   readonly version: Checkpoint['version'];
@@ -28,7 +28,7 @@ export class StoredProgress {
   readonly #store: Pick<FencedStore<unknown>, 'load'>;
   readonly #settings: Settings;
   readonly #ended: AbortSignal;
-  readonly #parts: Parts;
+  readonly #deps: Deps;
   /** What `caughtUp` still waits for; undefined before the start. */
   #places: readonly LastPlace[] | undefined;
   /** Set while this instance writes. */
@@ -43,12 +43,12 @@ export class StoredProgress {
     store: Pick<FencedStore<unknown>, 'load'>,
     settings: Settings,
     ended: AbortSignal,
-    parts: Parts,
+    deps: Deps,
   ) {
     this.#store = store;
     this.#settings = settings;
     this.#ended = ended;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** @param places where the partitions end at the start */
@@ -77,7 +77,7 @@ export class StoredProgress {
 
   get #mustPoll(): boolean {
     if (this.#places === undefined || this.#own !== undefined || this.#ended.aborted) return false;
-    return this.#places.length > 0 || !this.#parts.waits.isEmpty;
+    return this.#places.length > 0 || !this.#deps.waits.isEmpty;
   }
 
   async #keepPolling(): Promise<void> {
@@ -91,7 +91,7 @@ export class StoredProgress {
       }
       const waitMs = this.#pollMs;
       this.#pollMs = Math.min(MAX_POLL_MS, 2 * waitMs);
-      await delay(waitMs, this.#parts.timers, this.#ended).catch(() => {});
+      await delay(waitMs, this.#deps.timers, this.#ended).catch(() => {});
     }
     this.#isPolling = false;
     this.#lackingSinceMs = undefined;
@@ -113,13 +113,13 @@ export class StoredProgress {
   /** The active instance may have another database, or other topics. Then no wait would end. */
   #warnOfLack(checkpoint: Checkpoint | undefined): void {
     const stored = checkpoint === undefined ? [] : checkpointsOf(checkpoint);
-    const lacking = this.#parts.topics.find((name) => !stored.some(({ topic }) => topic === name));
+    const lacking = this.#deps.topics.find((name) => !stored.some(({ topic }) => topic === name));
     if (lacking === undefined) {
       this.#lackingSinceMs = undefined;
       this.#lastWarning = undefined;
       return;
     }
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     this.#lackingSinceMs ??= nowMs;
     if (nowMs - this.#lackingSinceMs < PATIENCE * this.#settings.sessionTimeoutMs) return;
     this.#warn(
@@ -135,16 +135,16 @@ export class StoredProgress {
     const ids = new Map(checkpointsOf(checkpoint).map(({ topic, topicId }) => [topic, topicId]));
     // The offsets of an earlier topic of the same name say nothing.
     if (places.some(({ topic, topicId }) => ids.has(topic) && ids.get(topic) !== topicId)) return;
-    this.#parts.waits.settle(CONFIRMED, (place) => offsetIn(checkpoint, place));
+    this.#deps.waits.settle(CONFIRMED, (place) => offsetIn(checkpoint, place));
     const isIn = (place: LastPlace): boolean =>
       ids.has(place.topic) && (offsetIn(checkpoint, place) ?? 0) > place.offset;
     if (places.length === 0 || !places.every(isIn)) return;
     this.#places = [];
-    this.#parts.onCaughtUp();
+    this.#deps.onCaughtUp();
   }
 
   #warn(text: string, err?: unknown): void {
-    if (text !== this.#lastWarning && !this.#ended.aborted) this.#parts.logger.warn({ err }, text);
+    if (text !== this.#lastWarning && !this.#ended.aborted) this.#deps.logger.warn({ err }, text);
     this.#lastWarning = text;
   }
 }

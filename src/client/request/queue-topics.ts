@@ -6,7 +6,7 @@ import { topicName } from '../options.ts';
 import { unknownQueue } from '../queue/queue-directory.ts';
 import { Retry } from '../retry.ts';
 
-interface Parts {
+interface Deps {
   readonly channels: BrokerChannels;
   readonly requestTimeoutMs: number;
 }
@@ -15,15 +15,15 @@ interface Parts {
 export class QueueTopics {
   readonly #queue: string;
   readonly #env: ClientEnv;
-  readonly #parts: Parts;
+  readonly #deps: Deps;
   /** The error if the caller may not describe the queue. Then any topic that it names will do. */
   #known: readonly string[] | VarveError = [];
   #asking: Promise<void> | undefined;
 
-  constructor(queue: string, env: ClientEnv, parts: Parts) {
+  constructor(queue: string, env: ClientEnv, deps: Deps) {
     this.#queue = queue;
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** The topic for a job that names this one, or none. */
@@ -52,7 +52,7 @@ export class QueueTopics {
   }
 
   async #ask(): Promise<void> {
-    const { channels, requestTimeoutMs: timeoutMs } = this.#parts;
+    const { channels, requestTimeoutMs: timeoutMs } = this.#deps;
     const asked = { names: [this.#queue], knownPosition: 0 };
     try {
       // A broker may hear of a new queue later than its creator does.

@@ -2,13 +2,13 @@ import type { Admin } from '../api/admin.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { isUnknownTopic, type TopicMetadata } from '../cluster/cluster-metadata.ts';
-import { Consumer, type ConsumerParts } from '../consumer/consumer.ts';
+import { Consumer, type ConsumerDeps } from '../consumer/consumer.ts';
 import { VarveError } from '../errors.ts';
 
 /** Callers read replies as they come, so the topic keeps them only for a look afterwards. */
 const CONFIGS = { 'retention.ms': 3_600_000, 'segment.ms': 600_000 };
 
-export interface ReplyReaderParts extends ConsumerParts {
+export interface ReplyReaderDeps extends ConsumerDeps {
   readonly admin: Pick<Admin, 'createTopic'>;
 }
 
@@ -25,16 +25,16 @@ export class ReplyReader {
   readonly ready: Promise<number>;
   readonly #topic: string;
   readonly #env: ClientEnv;
-  readonly #parts: ReplyReaderParts;
+  readonly #deps: ReplyReaderDeps;
   readonly #closing = new AbortController();
 
-  constructor(topic: string, env: ClientEnv, parts: ReplyReaderParts, events: ReplyEvents) {
+  constructor(topic: string, env: ClientEnv, deps: ReplyReaderDeps, events: ReplyEvents) {
     const { promise, resolve } = Promise.withResolvers<number>();
     this.ready = promise;
     this.#topic = topic;
     // The replies of other callers belong in no trace of this program.
     this.#env = { clock: env.clock, timers: env.timers, random: env.random };
-    this.#parts = parts;
+    this.#deps = deps;
     this.#read(resolve, events).catch((error: unknown) => {
       if (!this.#closing.signal.aborted) events.onFailed(error);
     });
@@ -45,7 +45,7 @@ export class ReplyReader {
   }
 
   async #read(onReady: (partition: number) => void, events: ReplyEvents): Promise<void> {
-    const { offsets, requestTimeoutMs: timeoutMs } = this.#parts;
+    const { offsets, requestTimeoutMs: timeoutMs } = this.#deps;
     const { signal } = this.#closing;
     const place = { topic: this.#topic, partition: this.#choose(await this.#findTopic()) };
     const lookup = { readCommitted: true, timeoutMs, signal };
@@ -59,7 +59,7 @@ export class ReplyReader {
         signal,
       },
       this.#env,
-      { ...this.#parts, onClosed() {} },
+      { ...this.#deps, onClosed() {} },
     );
     try {
       onReady(place.partition);
@@ -72,7 +72,7 @@ export class ReplyReader {
 
   /** It looks first, as a caller needs no right to create a topic that exists. */
   async #findTopic(): Promise<TopicMetadata> {
-    const { admin, metadata, requestTimeoutMs: timeoutMs } = this.#parts;
+    const { admin, metadata, requestTimeoutMs: timeoutMs } = this.#deps;
     const { signal } = this.#closing;
     const name = this.#topic;
     await metadata.refresh(name);

@@ -16,7 +16,7 @@ import { Producer } from '../producer/producer.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import { QueueTopics } from './queue-topics.ts';
-import { ReplyReader, type ReplyReaderParts } from './reply-reader.ts';
+import { ReplyReader, type ReplyReaderDeps } from './reply-reader.ts';
 import { ReplyHeader, RequestHeader, replyTopicOf, withoutRequest } from './request-headers.ts';
 
 /** After one or two times this long without a request, it stops reading the replies of others. */
@@ -29,7 +29,7 @@ interface Pending {
   onReply(reply: AnyReply): void;
 }
 
-export interface RequesterParts extends ReplyReaderParts {
+export interface RequesterDeps extends ReplyReaderDeps {
   readonly limits: ProducerLimits;
 }
 
@@ -41,7 +41,7 @@ export class Requester<
 {
   readonly #queue: string;
   readonly #env: ClientEnv;
-  readonly #parts: RequesterParts;
+  readonly #deps: RequesterDeps;
   readonly #decode: Decoder;
   readonly #closeTimeoutMs: number;
   readonly #topics: QueueTopics;
@@ -61,7 +61,7 @@ export class Requester<
     queue: string,
     options: RequesterOptions<K, V, R>,
     env: ClientEnv,
-    parts: RequesterParts,
+    deps: RequesterDeps,
   ) {
     onlyKnown('a requester', options, {
       key: true,
@@ -73,11 +73,11 @@ export class Requester<
     this.#queue = text('the name of a queue', queue);
     if (queue === '') throw argumentError('the name of a queue must not be empty');
     this.#env = env;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#decode = decoderOf(result, 'result');
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
-    this.#topics = new QueueTopics(queue, env, parts);
-    this.#producer = new Producer(writing, env, { ...parts, onClosed() {} });
+    this.#topics = new QueueTopics(queue, env, deps);
+    this.#producer = new Producer(writing, env, { ...deps, onClosed() {} });
     this.#idPrefix = Buffer.from(env.random.bytes(16)).toString('base64url');
     this.#stopWatching = every(env.timers, IDLE_MS, () => {
       if (!this.#wasUsed && this.#pending.size === 0) this.#stopReading();
@@ -93,7 +93,7 @@ export class Requester<
     if (typeof job !== 'object' || job === null || !('value' in job))
       throw argumentError('`request` needs a job, such as `{ value }`');
     onlyKnown('`request`', options, { timeoutMs: true, signal: true, expires: true });
-    const { timeoutMs = this.#parts.requestTimeoutMs, signal, expires = true } = options;
+    const { timeoutMs = this.#deps.requestTimeoutMs, signal, expires = true } = options;
     milliseconds('timeoutMs', timeoutMs, 1);
     if (typeof expires !== 'boolean') throw argumentError('option `expires` must be true or false');
     signal?.throwIfAborted();
@@ -115,7 +115,7 @@ export class Requester<
   }
 
   close(options?: CloseOptions): Promise<void> {
-    this.#parts.unknown.check('`close`', options, { signal: true });
+    this.#deps.unknown.check('`close`', options, { signal: true });
     return this.#closing.run(options?.signal, (signal) => this.#close(signal));
   }
 
@@ -156,7 +156,7 @@ export class Requester<
   }
 
   #reading(): ReplyReader {
-    this.#reader ??= new ReplyReader(replyTopicOf(this.#queue), this.#env, this.#parts, {
+    this.#reader ??= new ReplyReader(replyTopicOf(this.#queue), this.#env, this.#deps, {
       onReply: (reply) => this.#pending.get(reply.key ?? '')?.onReply(reply),
       onFailed: (error) => this.#endAll(error),
     });
@@ -206,6 +206,6 @@ export class Requester<
     this.#stopWatching();
     // Nobody waits for the jobs that it still has.
     await this.#producer.close({ signal: AbortSignal.abort() });
-    this.#parts.onClosed();
+    this.#deps.onClosed();
   }
 }

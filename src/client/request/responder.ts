@@ -20,7 +20,7 @@ import {
 
 const BETWEEN_WARNINGS_MS = 60_000;
 
-export interface ResponderParts {
+export interface ResponderDeps {
   readonly env: { readonly clock: Clock };
   readonly logger: Logger;
   /** All queues of a client share it. */
@@ -32,15 +32,15 @@ export class Responder {
   readonly #queue: string;
   readonly #topic: string;
   readonly #encode: Encoder;
-  readonly #parts: ResponderParts;
+  readonly #deps: ResponderDeps;
   readonly #mayWarn: (message: string) => boolean;
 
-  constructor(queue: string, result: Serialization, parts: ResponderParts) {
+  constructor(queue: string, result: Serialization, deps: ResponderDeps) {
     this.#queue = queue;
     this.#topic = replyTopicOf(queue);
-    this.#parts = parts;
-    this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, parts.env.clock);
-    const readBack = { isStrict: false, warn: readBackWarnings(parts.logger) };
+    this.#deps = deps;
+    this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, deps.env.clock);
+    const readBack = { isStrict: false, warn: readBackWarnings(deps.logger) };
     this.#encode = encoderOf(result, 'result', readBack);
   }
 
@@ -63,7 +63,7 @@ export class Responder {
   }
 
   isExpired({ deadlineMs }: Request): boolean {
-    return this.#parts.env.clock.wallMs() > deadlineMs;
+    return this.#deps.env.clock.wallMs() > deadlineMs;
   }
 
   async sendResult(request: Request, result: unknown): Promise<void> {
@@ -81,12 +81,12 @@ export class Responder {
   }
 
   warn(fields: { readonly [name: string]: unknown }, message: string): void {
-    if (this.#mayWarn(message)) this.#parts.logger.warn(fields, message);
+    if (this.#mayWarn(message)) this.#deps.logger.warn(fields, message);
   }
 
   /** The caller still waits if this clock is ahead of its own, and must learn why nothing runs. */
   #skip(delivery: Delivery, request: Request): void {
-    const lateMs = this.#parts.env.clock.wallMs() - request.deadlineMs;
+    const lateMs = this.#deps.env.clock.wallMs() - request.deadlineMs;
     delivery.acknowledge(AcknowledgeType.accept, '', undefined, 'skipped');
     this.warn({ lateMs }, 'a worker skips requests whose deadline has passed');
     this.#send(request, null, { [ReplyHeader.expired]: `${lateMs}` }).catch(() => {});
@@ -97,7 +97,7 @@ export class Responder {
     value: Uint8Array | null,
     headers: Readonly<Record<string, string>>,
   ): Promise<void> {
-    await this.#parts.replies().send({ topic: this.#topic, partition, key, value, headers });
+    await this.#deps.replies().send({ topic: this.#topic, partition, key, value, headers });
   }
 }
 

@@ -10,7 +10,7 @@ import { finishedTo, type PipelineResults, type Share } from './pipeline-results
 import type { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
 
-export interface PipelineCommitterParts {
+export interface PipelineCommitterDeps {
   readonly group: string;
   readonly transactor: Transactor;
   readonly results: PipelineResults;
@@ -47,15 +47,15 @@ export const isDue = (held: HeldPartition): boolean =>
  * the results stay for the next transaction.
  */
 export class PipelineCommitter implements Committer {
-  readonly #parts: PipelineCommitterParts;
+  readonly #deps: PipelineCommitterDeps;
   #isPrepared = false;
   #isOver = false;
   /** The most bytes of results in one transaction. */
   #maxBytes = Number.POSITIVE_INFINITY;
   #unstored: { readonly error: unknown } | undefined;
 
-  constructor(parts: PipelineCommitterParts) {
-    this.#parts = parts;
+  constructor(deps: PipelineCommitterDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -67,13 +67,13 @@ export class PipelineCommitter implements Committer {
 
   async prepare(): Promise<void> {
     // The group holds partitions back until the transaction of a crashed predecessor is aborted.
-    if (!this.#isPrepared) await this.#parts.transactor.prepare().catch(this.#parts.explainRefusal);
+    if (!this.#isPrepared) await this.#deps.transactor.prepare().catch(this.#deps.explainRefusal);
     this.#isPrepared = true;
   }
 
   isDue(partitions: readonly HeldPartition[]): boolean {
     // Results of lost partitions go with the next commit.
-    return this.#unstored !== undefined || this.#parts.results.bytes > 0 || partitions.some(isDue);
+    return this.#unstored !== undefined || this.#deps.results.bytes > 0 || partitions.some(isDue);
   }
 
   async store(partitions: readonly HeldPartition[]): Promise<void> {
@@ -83,13 +83,13 @@ export class PipelineCommitter implements Committer {
     } catch (error) {
       if (!this.#isOver) this.#failed(error);
     }
-    this.#parts.results.removeLost();
-    this.#parts.onDone();
+    this.#deps.results.removeLost();
+    this.#deps.onDone();
   }
 
   abort(): void {
     this.#isOver = true;
-    void this.#parts.transactor.close();
+    void this.#deps.transactor.close();
   }
 
   /**
@@ -98,7 +98,7 @@ export class PipelineCommitter implements Committer {
    * ones smaller.
    */
   async #commitAll(partitions: readonly HeldPartition[]): Promise<void> {
-    const { transactor, clock, logger, group } = this.#parts;
+    const { transactor, clock, logger, group } = this.#deps;
     let ends: ReadonlyMap<HeldPartition, number> | undefined;
     for (let isCut = true; isCut && !this.#isOver; ) {
       const writes = await transactor.begin();
@@ -106,7 +106,7 @@ export class PipelineCommitter implements Committer {
       // Offsets, results and member are taken in one turn. Handlers go on meanwhile, and the
       // session may end. A partition that the member gets after that waits for the next commit.
       ends ??= new Map(partitions.filter(isDue).map((held) => [held, finishedTo(held)]));
-      const { shares, bytes, count } = this.#parts.results.take(ends, this.#maxBytes);
+      const { shares, bytes, count } = this.#deps.results.take(ends, this.#maxBytes);
       isCut = bytes >= this.#maxBytes;
       try {
         if (!(await this.#commit(shares, writes))) return;
@@ -121,14 +121,14 @@ export class PipelineCommitter implements Committer {
           'a transaction of the pipeline has timed out; the next ones are smaller',
         );
       }
-      this.#parts.onDone();
+      this.#deps.onDone();
     }
   }
 
   /** Returns false if there is nothing that this member could commit. */
   async #commit(shares: readonly Share[], writes: Writes): Promise<boolean> {
-    const { transactor, results, group } = this.#parts;
-    const { claim } = this.#parts.member();
+    const { transactor, results, group } = this.#deps;
+    const { claim } = this.#deps.member();
     if (claim === undefined || shares.length === 0) return false;
     const offsets = shares.map(({ held: { topic, topicId, partition, leaderEpoch }, offset }) => ({
       topic,
@@ -151,7 +151,7 @@ export class PipelineCommitter implements Committer {
   }
 
   async #send(shares: readonly Share[], writes: Writes): Promise<void> {
-    const { transactor, pacer } = this.#parts;
+    const { transactor, pacer } = this.#deps;
     for (const { held, results } of shares) {
       for (const { offset, records } of results) {
         const input = { topic: held.topic, partition: held.partition, offset };
@@ -168,13 +168,13 @@ export class PipelineCommitter implements Committer {
   }
 
   #failed(error: unknown): void {
-    const { logger, group } = this.#parts;
+    const { logger, group } = this.#deps;
     const known = VarveError.is(error) ? error : undefined;
     const isFenced = Object(known?.cause).code === 'PRODUCER_FENCED';
     if (!rebalancing.has(Object(known?.cause).code)) this.#unstored = { error };
     if (known?.code === 'OUTCOME_UNKNOWN' && !isFenced) {
       // Only the group can tell where to go on. It does so when the transaction has ended.
-      this.#parts.member().rejoin(known.message);
+      this.#deps.member().rejoin(known.message);
     } else if (known?.retriable && known.code !== 'UNKNOWN_TOPIC_OR_PARTITION') {
       logger.warn(
         { err: error, group },
@@ -182,7 +182,7 @@ export class PipelineCommitter implements Committer {
       );
     } else {
       this.#isOver = true;
-      this.#parts.onFailed(isFenced ? known!.cause : error);
+      this.#deps.onFailed(isFenced ? known!.cause : error);
     }
   }
 }

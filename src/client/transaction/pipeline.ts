@@ -7,7 +7,7 @@ import { RecordDecoder } from '../consumer/record-decoder.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { GroupDriver } from '../group/group-driver.ts';
 import { groupSettings } from '../group/group-options.ts';
-import type { GroupParts } from '../group/group-start.ts';
+import type { GroupDeps } from '../group/group-start.ts';
 import { RecordRunner, runSettings } from '../group/record-runner.ts';
 import type { AnyOutgoing, EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
@@ -28,7 +28,7 @@ export class RunningPipeline {
   readonly handle: Pipeline;
   readonly #handler: AnyHandler;
   readonly #env: ClientEnv;
-  readonly #parts: GroupParts;
+  readonly #deps: GroupDeps;
   readonly #transactor: Transactor;
   readonly #results = new PipelineResults();
   readonly #committer: PipelineCommitter;
@@ -42,29 +42,29 @@ export class RunningPipeline {
     options: AnyPipelineOptions,
     handler: AnyHandler,
     env: ClientEnv,
-    parts: GroupParts & { readonly limits: ProducerLimits },
+    deps: GroupDeps & { readonly limits: ProducerLimits },
   ) {
-    const { member, run, producer } = splitOptions(options, parts, env.random);
+    const { member, run, producer } = splitOptions(options, deps, env.random);
     if (typeof handler !== 'function')
       throw argumentError(
         'call `pipeline(options, (record, out) => …)`, with a function as the handler',
       );
     // All options are checked before anything begins.
-    const [settings, order] = [groupSettings(member, parts), runSettings(run)];
+    const [settings, order] = [groupSettings(member, deps), runSettings(run)];
     const decoder = new RecordDecoder<unknown, unknown>(
       member,
       settings.fetching.maxDecompressedBytes,
     );
     this.#handler = handler;
     this.#env = env;
-    this.#parts = parts;
-    this.#transactor = new Transactor(producer, env, parts);
+    this.#deps = deps;
+    this.#transactor = new Transactor(producer, env, deps);
     this.#committer = new PipelineCommitter({
       group: member.group,
       transactor: this.#transactor,
       results: this.#results,
-      pacer: parts.pacer,
-      logger: parts.logger,
+      pacer: deps.pacer,
+      logger: deps.logger,
       clock: env.clock,
       explainRefusal: (error) => {
         throw options.transactionalId === undefined
@@ -82,7 +82,7 @@ export class RunningPipeline {
       settings,
       member,
       env,
-      { ...parts, onClosed: () => {} },
+      { ...deps, onClosed: () => {} },
       this.#committer,
     );
     const handle = (record: AnyRecord, context: HandlerContext) => this.#handle(record, context);
@@ -90,7 +90,7 @@ export class RunningPipeline {
       order,
       env.tracing?.handler(handle) ?? handle,
       this.#driver,
-      parts.pacer,
+      deps.pacer,
     );
     const running = runner.run((source) => this.#limited(new RecordPuller(source, decoder)));
     const done = this.#end(running);
@@ -103,12 +103,12 @@ export class RunningPipeline {
   }
 
   async close(options?: { readonly signal?: AbortSignal }): Promise<void> {
-    this.#parts.unknown.check('`close`', options, { signal: true });
+    this.#deps.unknown.check('`close`', options, { signal: true });
     try {
       await this.#driver.close(options?.signal);
     } finally {
       await this.#transactor.close();
-      this.#parts.onClosed();
+      this.#deps.onClosed();
     }
   }
 

@@ -11,7 +11,7 @@ import { Closing } from '../closing.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { partitionIndex, text, topicName, wholeNumber } from '../options.ts';
-import type { ProducerParts } from '../producer/outbox.ts';
+import type { ProducerDeps } from '../producer/outbox.ts';
 import { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
 
@@ -42,7 +42,7 @@ export class TransactionalProducer<
 > implements api.TransactionalProducer<K, V>
 {
   readonly #env: ClientEnv;
-  readonly #parts: ProducerParts;
+  readonly #deps: ProducerDeps;
   readonly #transactor: Transactor;
   /** Aborts when `close` no longer waits for the program. */
   readonly #abandoned = new AbortController();
@@ -52,10 +52,10 @@ export class TransactionalProducer<
   /** Starts the time-out of the function that is running. */
   #beginTimeout: () => void = () => {};
 
-  constructor(options: TransactionalProducerOptions<K, V>, env: ClientEnv, parts: ProducerParts) {
+  constructor(options: TransactionalProducerOptions<K, V>, env: ClientEnv, deps: ProducerDeps) {
     this.#env = env;
-    this.#parts = parts;
-    this.#transactor = new Transactor(options, env, parts);
+    this.#deps = deps;
+    this.#transactor = new Transactor(options, env, deps);
   }
 
   async transaction<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
@@ -70,7 +70,7 @@ export class TransactionalProducer<
     const over = Promise.withResolvers<void>();
     this.#last = before.then(() => over.promise);
     try {
-      await this.#awaitTurn(before);
+      await this.#awaitPrevious(before);
       return await this.#run(work);
     } finally {
       over.resolve();
@@ -90,7 +90,7 @@ export class TransactionalProducer<
   }
 
   close(options?: SendOptions): Promise<void> {
-    this.#parts.unknown.check('`close`', options, { signal: true });
+    this.#deps.unknown.check('`close`', options, { signal: true });
     if (isInTransactionOf(this)) this.#abandoned.abort(closedError('producer'));
     this.#beginTimeout();
     return this.#closing.run(options?.signal, (signal) => this.#close(signal));
@@ -101,7 +101,7 @@ export class TransactionalProducer<
   }
 
   /** The limit also ends the wait of a transaction that the running one awaits. */
-  async #awaitTurn(before: Promise<unknown>): Promise<void> {
+  async #awaitPrevious(before: Promise<unknown>): Promise<void> {
     const subject = 'the wait for the earlier transactions of this producer (deliveryTimeoutMs)';
     const { deliveryTimeoutMs } = this.#transactor.settings;
     const deadline = new Deadline(
@@ -161,7 +161,7 @@ export class TransactionalProducer<
       return writes.add(write);
     };
     const signalOf = (call: string, options: SendOptions | undefined): AbortSignal | undefined => {
-      if (typeof options === 'object') this.#parts.unknown.check(call, options, { signal: true });
+      if (typeof options === 'object') this.#deps.unknown.check(call, options, { signal: true });
       return options?.signal;
     };
     let lastOffsets = Promise.resolve();
@@ -201,7 +201,7 @@ export class TransactionalProducer<
       'the transaction is over; its function must await all work that uses `tx`',
     );
     if (failure === undefined)
-      this.#parts.logger.warn({ err }, 'a write came too late for its transaction');
+      this.#deps.logger.warn({ err }, 'a write came too late for its transaction');
     const refusal = Promise.reject(failure === undefined ? err : failure.error);
     refusal.catch(() => {});
     return refusal;
@@ -211,7 +211,7 @@ export class TransactionalProducer<
     // Only an abort rejects this.
     await orAbort(this.#last, signal).catch(() => {});
     this.#abandoned.abort(closedError('producer'));
-    this.#parts.onClosed();
+    this.#deps.onClosed();
     await this.#transactor.close();
   }
 }

@@ -15,7 +15,7 @@ import { partsOf } from '../cluster/leader-calls.ts';
 import { argumentError, closedError, errorOfMessage, VarveError } from '../errors.ts';
 import type { MemberClaim } from '../group/group-session.ts';
 import { onlyKnown, transactionalIdOf, wholeNumber } from '../options.ts';
-import { Outbox, type ProducerParts } from '../producer/outbox.ts';
+import { Outbox, type ProducerDeps } from '../producer/outbox.ts';
 import {
   type ProducerSettings,
   producerOptionNames,
@@ -70,7 +70,7 @@ export class Transactor {
   constructor(
     options: TransactionalProducerOptions<Serialization, Serialization>,
     env: ClientEnv,
-    parts: Omit<ProducerParts, 'onClosed'>,
+    deps: Omit<ProducerDeps, 'onClosed'>,
   ) {
     const names = { ...producerOptionNames, transactionalId: true, transactionTimeoutMs: true };
     onlyKnown('a producer', options, names);
@@ -82,11 +82,11 @@ export class Transactor {
     });
     if ((plain.acks ?? 'all') !== 'all' || !(plain.idempotent ?? true))
       throw argumentError("transactions need `acks: 'all'` and `idempotent: true`; leave both out");
-    this.settings = { ...producerSettings(plain, parts.limits), transactionalId };
+    this.settings = { ...producerSettings(plain, deps.limits), transactionalId };
     this.#env = env;
-    this.#calls = new CoordinatorCalls(this.settings.deliveryTimeoutMs, env, parts.channels);
+    this.#calls = new CoordinatorCalls(this.settings.deliveryTimeoutMs, env, deps.channels);
     this.#coordinator = transactionCoordinator(this.id);
-    this.outbox = new Outbox(plain, this.settings, env, parts);
+    this.outbox = new Outbox(plain, this.settings, env, deps);
   }
 
   /**
@@ -136,8 +136,8 @@ export class Transactor {
         { ...request, offsets },
         {
           signal,
-          check(answer) {
-            const { error, topic, partition } = answer.offsets.find((each) => each.error) ?? {};
+          check(response) {
+            const { error, topic, partition } = response.offsets.find((each) => each.error) ?? {};
             if (error === undefined) return;
             const refusal = errorOfMessage(error, `the offset of ${topic}-${partition}`);
             // Waiting would not make the topic appear.

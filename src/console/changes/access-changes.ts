@@ -190,6 +190,6 @@ async function endedHolds(
   endedBy: Required<RetentionHoldOptions>['endedBy'],
 ): Promise<Pick<Preview, 'warnings' | 'typed'>> {
   const holds = (await orNothing(admin.listRetentionHolds({ endedBy }))) ?? [];
-  const harms = holds.map((hold) => ({ text: endOfHoldText(hold), deletes: true }));
-  return holds.length === 0 ? {} : warningsOf(harms, holds[0]!.queue);
+  const impacts = holds.map((hold) => ({ text: endOfHoldText(hold), deletes: true }));
+  return holds.length === 0 ? {} : warningsOf(impacts, holds[0]!.queue);
 }

@@ -1,6 +1,6 @@
 import type { ObjectEntries } from 'valibot';
 import type { Outcome } from '../../client/api/calls.ts';
-import type { Harm } from '../../operations/harm.ts';
+import type { Impact } from '../../operations/impact.ts';
 import type { Preview } from '../api.ts';
 import { type Fields, parse } from '../inputs.ts';
 import type { Session } from '../login/session.ts';
@@ -40,9 +40,9 @@ export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly T[] {
 
 /** The warnings of a preview. If records will be deleted, the operator must type `word`. */
 export const warningsOf = (
-  harms: readonly Harm[],
+  impacts: readonly Impact[],
   word: string,
 ): Pick<Preview, 'warnings' | 'typed'> => ({
-  warnings: harms.map(({ text }) => `Warning: ${text}.`),
-  ...(harms.some(({ deletes }) => deletes) && { typed: word }),
+  warnings: impacts.map(({ text }) => `Warning: ${text}.`),
+  ...(impacts.some(({ deletes }) => deletes) && { typed: word }),
 });

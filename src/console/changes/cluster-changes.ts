@@ -3,7 +3,11 @@ import type { Admin } from '../../client/api/admin.ts';
 import type { ReassignmentRequest } from '../../client/api/admin-replicas.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
-import { brokerSettingHarms, moveHarms, replacementHarms } from '../../operations/harm-survey.ts';
+import {
+  brokerSettingImpacts,
+  moveImpacts,
+  replacementImpacts,
+} from '../../operations/assess-impact.ts';
 import type { ClusterChange } from '../api.ts';
 import { list, nodeId, partition, text, topic } from '../inputs.ts';
 import type { Session } from '../login/session.ts';
@@ -60,7 +64,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
         value === undefined ? `Removes the override of ${what}.` : `Sets ${what} to ${value}.`;
       return {
         summary,
-        ...warningsOf(await brokerSettingHarms(asking, wanted), 'all topics'),
+        ...warningsOf(await brokerSettingImpacts(asking, wanted), 'all topics'),
         apply: () => admin.alterBrokerConfigs(wanted).then(() => `Changed ${what}.`),
       };
     },
@@ -81,7 +85,7 @@ export const clusterChanges: Readonly<Record<ClusterChange, Change>> = {
 
   replaceBroker: change({ nodeId }, async ({ nodeId }, { admin, asking }) => ({
     summary: `Gives up the data directory of broker ${nodeId}, so that it can start with an empty one.`,
-    ...warningsOf(await replacementHarms(asking, nodeId), `broker ${nodeId}`),
+    ...warningsOf(await replacementImpacts(asking, nodeId), `broker ${nodeId}`),
     typed: `broker ${nodeId}`,
     apply: () => admin.replaceBroker(nodeId).then(() => `Node ${nodeId} can start empty now.`),
   })),
@@ -120,7 +124,7 @@ export async function planMoves(
   const moves = succeeded(await admin.reassignPartitions(request, DRY_RUN));
   return {
     summary,
-    ...warningsOf(await moveHarms(asking, moves), 'move'),
+    ...warningsOf(await moveImpacts(asking, moves), 'move'),
     table: [
       ['Partition', 'Planned replicas'],
       ...moves.map((move) => [partitionName(move), move.replicaIds.join(', ')]),

@@ -1,7 +1,7 @@
 import type { Admin } from '../../client/api/admin.ts';
 import type { SteeredJobs, UnfinishedJob } from '../../client/api/admin-jobs.ts';
 import { counted } from '../../model/quantities.ts';
-import { harmsOfDrop } from '../../operations/queue-harm.ts';
+import { impactsOfDrop } from '../../operations/queue-impact.ts';
 import type { Cells, JobChange } from '../api.ts';
 import { jobId, queue } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
@@ -42,7 +42,7 @@ export const jobChanges: Readonly<Record<JobChange, Change>> = {
     await admin.describeQueue(queue);
     return {
       summary: `Finishes job ${id} of ${queue} without running it.`,
-      ...warningsOf(harmsOfDrop(queue, [id]), 'drop'),
+      ...warningsOf(impactsOfDrop(queue, [id]), 'drop'),
       table: tableOf(await idleJob(admin, queue, id)),
       async apply() {
         refuseSkipped(await admin.dropJobs(queue, { ids: [id] }));

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import type { JobFilter, QueueChanges, QueueSettings } from '../../client/api/admin-queues.ts';
-import { harmsOfAlteringQueue } from '../../operations/queue-harm.ts';
+import { impactsOfAlteringQueue } from '../../operations/queue-impact.ts';
 import type { QueueChange } from '../api.ts';
 import { list, oneOf, queue, type Schema, topic, whole } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
@@ -61,7 +61,7 @@ export const queueChanges: Readonly<Record<QueueChange, Change>> = {
     );
     return {
       summary: `Changes ${names.join(', ') || 'nothing'} of ${queue}. ${lifeText(changes)}`,
-      ...warningsOf(harmsOfAlteringQueue(before, after), queue),
+      ...warningsOf(impactsOfAlteringQueue(before, after), queue),
       table: [['Setting', 'Now', 'After'], ...names.map((name) => [name, now[name], then[name]])],
       apply: () => admin.alterQueue(queue, changes).then(() => `Changed ${queue}.`),
     };

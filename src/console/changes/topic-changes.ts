@@ -4,14 +4,14 @@ import type { Admin } from '../../client/api/admin.ts';
 import type { DeletedTopicListing, Dependants } from '../../client/api/admin-topics.ts';
 import { partitionName } from '../../model/ids.ts';
 import { counted, sizeText } from '../../model/quantities.ts';
-import { harmsOfUndeleting } from '../../operations/harm.ts';
 import {
-  deletionHarms,
+  deletionImpacts,
   isNeverKept,
   protectedOf,
-  topicSettingHarms,
+  topicSettingImpacts,
   whyNoneIsKept,
-} from '../../operations/harm-survey.ts';
+} from '../../operations/assess-impact.ts';
+import { impactsOfUndeleting } from '../../operations/impact.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
 import { isDenial, Refusal } from '../refusal.ts';
@@ -88,7 +88,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
         : ` (${missing > 0 ? 'at least ' : ''}${counted(records, 'message')}, ${sizeText(bytes!)})`;
     return {
       summary: `Deletes ${topic} and all messages in its ${counted(partitions.length, 'partition')}${held}. Its name is free at once. ${undo}`,
-      ...warningsOf(await deletionHarms(asking, [topic], false), topic),
+      ...warningsOf(await deletionImpacts(asking, [topic], false), topic),
       typed: topic,
       async apply() {
         if ((await admin.describeTopic(topic)).topicId !== topicId) {
@@ -108,7 +108,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       const as = newName === topic ? '' : ` as ${newName}`;
       return {
         summary: `Brings ${topic} back${as}, with the messages in its ${counted(partitionCount, 'partition')} and the offsets of its groups.`,
-        ...warningsOf(harmsOfUndeleting(deleted, asking.nowMs), topic),
+        ...warningsOf(impactsOfUndeleting(deleted, asking.nowMs), topic),
         async apply() {
           const undeleted = await admin.undeleteTopic(topic, { topicId, newName });
           return doneText(`Undeleted ${topic}${as}`, undeleted);
@@ -164,7 +164,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       const before = configs!.entries.find((entry) => entry.name === name)?.value ?? '';
       return {
         summary: `Changes ${name} of ${topic}.`,
-        ...warningsOf(await topicSettingHarms(asking, topic, wanted[0]!), topic),
+        ...warningsOf(await topicSettingImpacts(asking, topic, wanted[0]!), topic),
         table: [
           ['Now', 'After'],
           [before, value ?? 'the default'],

@@ -1,4 +1,4 @@
-import { hangingIn } from '../../client/admin/transaction-survey.ts';
+import { hangingIn } from '../../client/admin/transaction-scan.ts';
 import { partitionName } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
 import type { TransactionChange } from '../api.ts';
@@ -28,7 +28,7 @@ export const transactionChanges: Readonly<Record<TransactionChange, Change>> = {
       const { admin } = session;
       // The survey would leave out a topic that the user may not describe, and not say why.
       await admin.describeTopic(wanted.topic);
-      const find = async () => hangingIn(await session.surveyTransactions(admin), wanted);
+      const find = async () => hangingIn(await session.scanTransactions(admin), wanted);
       const { firstOffset } = await find();
       const subject = `the records of producer ${wanted.producerId} in ${partitionName(wanted)} from offset ${firstOffset} on`;
       return {

@@ -7,7 +7,7 @@ import type { Login, Origin } from '../../login/login.ts';
 import { type Logins, NO_LOGIN } from '../../login/logins.ts';
 import type { ConsoleConfig } from '../console-config.ts';
 import { toEvict } from '../eviction.ts';
-import type { Route } from '../http-answer.ts';
+import type { Route } from '../http-response.ts';
 import { Refusal } from '../refusal.ts';
 
 const LOGINS_MAX = 1_000;
@@ -44,7 +44,7 @@ interface Ticket {
 
 type Config = Pick<ConsoleConfig, 'loginIdleMs' | 'loginLifetimeMs'>;
 
-export interface GateParts {
+export interface GateDeps {
   readonly env: Pick<ClientEnv, 'clock' | 'random'>;
   /** @throws Refusal while the node does not serve */
   access(): AccessView;
@@ -61,19 +61,19 @@ const hashOf = (text: string): string => createHash('sha256').update(text).diges
 /** Knows which cookie stands for which login, and admits or refuses each call. */
 export class Gate {
   readonly #config: Config;
-  readonly #parts: GateParts;
+  readonly #deps: GateDeps;
   /**
    * By the hash of the cookie, so that neither memory nor timing tells one. The last used is last.
    */
   readonly #tickets = new Map<string, Ticket>();
 
-  constructor(config: Config, parts: GateParts) {
+  constructor(config: Config, deps: GateDeps) {
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   needsLogin(visit: Visit): boolean {
-    return visit.needsLogin || this.#parts.access().mode === 'enforce';
+    return visit.needsLogin || this.#deps.access().mode === 'enforce';
   }
 
   /**
@@ -90,14 +90,14 @@ export class Gate {
     checkRoute(visit);
     const id = hashOf(cookie);
     const ticket = this.#tickets.get(id);
-    const ended = ticket && this.#parts.access().logins.whyEnded(ticket.login);
+    const ended = ticket && this.#deps.access().logins.whyEnded(ticket.login);
     // A node that is cut off cannot tell whether the login holds.
-    if (ended !== undefined && ended === this.#parts.access().logins.whyEnded(NO_LOGIN))
+    if (ended !== undefined && ended === this.#deps.access().logins.whyEnded(NO_LOGIN))
       throw new Refusal(503, ended.message);
     this.#tickets.delete(id);
     if (ticket === undefined || ended !== undefined || this.#isOver(ticket))
       throw new Refusal(401, 'your login has ended; log in again');
-    ticket.usedMs = this.#parts.env.clock.monotonicMs();
+    ticket.usedMs = this.#deps.env.clock.monotonicMs();
     this.#tickets.set(id, ticket);
     return { id, login: ticket.login, host };
   }
@@ -107,7 +107,7 @@ export class Gate {
    */
   enter(visit: Visit, login: Login): string {
     checkRoute(visit);
-    const { clock, random } = this.#parts.env;
+    const { clock, random } = this.#deps.env;
     for (const [id, ticket] of this.#tickets) if (this.#isOver(ticket)) this.#tickets.delete(id);
     const cookie = randomId(random) + randomId(random);
     const nowMs = clock.monotonicMs();
@@ -149,12 +149,12 @@ export class Gate {
 
   /** Browsers keep cookies by host name and not by port, so each node has a name of its own. */
   #nameOf({ isEncrypted }: Visit, kind: string): string {
-    const node = hashOf(this.#parts.access().nodeName).slice(0, 10);
+    const node = hashOf(this.#deps.access().nodeName).slice(0, 10);
     return `${isEncrypted ? '__Host-' : ''}varve-${kind}-${node}`;
   }
 
   #isOver({ beganMs, usedMs }: Ticket): boolean {
-    const nowMs = this.#parts.env.clock.monotonicMs();
+    const nowMs = this.#deps.env.clock.monotonicMs();
     const { loginIdleMs, loginLifetimeMs } = this.#config;
     return nowMs - usedMs >= loginIdleMs || nowMs - beganMs >= loginLifetimeMs;
   }

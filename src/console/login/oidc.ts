@@ -16,7 +16,7 @@ const TIMEOUT_SECONDS = 10;
 
 type Config = Pick<ConsoleConfig, 'oidcIssuer' | 'oidcClientId' | 'oidcScopes'>;
 
-export interface OidcParts {
+export interface OidcDeps {
   readonly env: Pick<ClientEnv, 'clock' | 'random'>;
   readonly logger: Logger;
   /** Empty for a public client. */
@@ -29,20 +29,20 @@ export interface OidcParts {
  */
 export class Oidc {
   readonly #config: Config;
-  readonly #parts: OidcParts;
+  readonly #deps: OidcDeps;
   readonly #key: Uint8Array;
   #provider: Promise<Configuration> | undefined;
   #providerUntilMs = 0;
 
-  constructor(config: Config, parts: OidcParts) {
+  constructor(config: Config, deps: OidcDeps) {
     this.#config = config;
-    this.#parts = parts;
-    this.#key = parts.env.random.bytes(32);
+    this.#deps = deps;
+    this.#key = deps.env.random.bytes(32);
   }
 
   /** Returns where the browser must go, and the value of the cookie that it must bring back. */
   async begin(redirectUrl: string): Promise<{ url: string; flow: string }> {
-    const { clock, random } = this.#parts.env;
+    const { clock, random } = this.#deps.env;
     const flow = `${clock.wallMs() + FLOW_MS}_${randomId(random)}`;
     const [library, provider] = await Promise.all([import('openid-client'), this.#discovered()]);
     const url = library.buildAuthorizationUrl(provider, {
@@ -66,7 +66,7 @@ export class Oidc {
     const url = new URL(redirectUrl);
     url.search = query;
     const expectedState = this.#derive('state', flow);
-    const isInTime = this.#parts.env.clock.wallMs() < Number.parseInt(flow, 10);
+    const isInTime = this.#deps.env.clock.wallMs() < Number.parseInt(flow, 10);
     if (!isInTime || url.searchParams.get('state') !== expectedState)
       throw new LoginError('this browser has not begun that login, or too long ago; try again');
     if (url.searchParams.has('error')) throw new LoginError('the provider has refused the login');
@@ -91,7 +91,7 @@ export class Oidc {
   }
 
   #discovered(): Promise<Configuration> {
-    const { env } = this.#parts;
+    const { env } = this.#deps;
     if (this.#provider !== undefined && env.clock.monotonicMs() < this.#providerUntilMs)
       return this.#provider;
     this.#providerUntilMs = env.clock.monotonicMs() + DISCOVERY_MS;
@@ -105,16 +105,13 @@ export class Oidc {
   /** The reason may name internal addresses, so only the log gets it. */
   #away(error: unknown): Refusal {
     const reason = reasonOf(error);
-    this.#parts.logger.warn({ reason }, 'the console cannot use the OpenID provider');
+    this.#deps.logger.warn({ reason }, 'the console cannot use the OpenID provider');
     return new Refusal(503, 'the node cannot use the OpenID provider; its log says why');
   }
 
   async #discover(): Promise<Configuration> {
     const { oidcIssuer, oidcClientId } = this.#config;
-    const [library, secret] = await Promise.all([
-      import('openid-client'),
-      this.#parts.oidcSecret(),
-    ]);
+    const [library, secret] = await Promise.all([import('openid-client'), this.#deps.oidcSecret()]);
     const issuer = new URL(oidcIssuer);
     const proof = secret === '' ? library.None() : secretBasic(secret);
     const provider = await library.discovery(issuer, oidcClientId, undefined, proof, {

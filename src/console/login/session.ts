@@ -1,8 +1,5 @@
 import { orNothing } from '../../client/admin/briefly.ts';
-import {
-  surveyTransactions,
-  type TransactionSurvey,
-} from '../../client/admin/transaction-survey.ts';
+import { scanTransactions, type TransactionScan } from '../../client/admin/transaction-scan.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { ClusterSurvey } from '../../client/api/admin-cluster.ts';
 import type { CallOptions } from '../../client/api/calls.ts';
@@ -10,7 +7,7 @@ import type { Client } from '../../client/api/client.ts';
 import type { ClientEnv } from '../../client/client-env.ts';
 import { delay } from '../../env/abortable.ts';
 import { RecentMap } from '../../model/recent-map.ts';
-import type { Asking } from '../../operations/harm-survey.ts';
+import type { Asking } from '../../operations/assess-impact.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { Confirmations } from '../changes/confirmations.ts';
 import { Monitor } from '../views/monitor.ts';
@@ -85,19 +82,19 @@ export class Session {
    * Whether the visitor has asked this before. Only the first time is their own act; then the page
    * polls.
    */
-  isRepeat(...question: readonly (string | number)[]): boolean {
-    const key = question.join(' ');
+  isRepeat(...request: readonly (string | number)[]): boolean {
+    const key = request.join(' ');
     const isKnown = this.#known.asked.get(key) ?? false;
     this.#known.asked.set(key, true);
     return isKnown;
   }
 
-  clientFor(...question: readonly string[]): Client {
-    return this.isRepeat(...question) ? this.#pollingClient : this.client;
+  clientFor(...request: readonly string[]): Client {
+    return this.isRepeat(...request) ? this.#pollingClient : this.client;
   }
 
-  adminFor(...question: readonly string[]): Admin {
-    return this.isRepeat(...question) ? this.polling : this.admin;
+  adminFor(...request: readonly string[]): Admin {
+    return this.isRepeat(...request) ? this.polling : this.admin;
   }
 
   /** The calls of one page share a survey that is under way. */
@@ -115,8 +112,8 @@ export class Session {
     return { admin: this.polling, nowMs: this.#env.clock.wallMs() };
   }
 
-  surveyTransactions(admin: Admin, options: CallOptions = {}): Promise<TransactionSurvey> {
-    return surveyTransactions(admin, this.#env.clock.wallMs(), options);
+  scanTransactions(admin: Admin, options: CallOptions = {}): Promise<TransactionScan> {
+    return scanTransactions(admin, this.#env.clock.wallMs(), options);
   }
 
   async close(): Promise<void> {

@@ -16,7 +16,7 @@ export interface ConsoleCaller {
   readonly isPolling: boolean;
 }
 
-export interface SessionParts {
+export interface SessionDeps {
   readonly env: ClientEnv;
   readonly logger: Logger;
   /** @throws Refusal while the node does not serve */
@@ -38,13 +38,13 @@ interface Entry {
  */
 export class Sessions {
   readonly #max: number;
-  readonly #parts: SessionParts;
+  readonly #deps: SessionDeps;
   /** The last used is last. */
   readonly #entries = new Map<string, Entry>();
 
-  constructor(max: number, parts: SessionParts) {
+  constructor(max: number, deps: SessionDeps) {
     this.#max = max;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   async of(visitor: Visitor): Promise<Session> {
@@ -53,12 +53,12 @@ export class Sessions {
     this.#entries.delete(key);
     this.#entries.set(key, entry);
     entry.idle?.cancel();
-    entry.idle = this.#parts.env.timers.after(IDLE_MS, () => void this.#close(key));
+    entry.idle = this.#deps.env.timers.after(IDLE_MS, () => void this.#close(key));
     if (this.#entries.size > this.#max)
       void this.#close(toEvict(this.#entries, ({ visitor }) => visitor.login.principal));
     try {
       const session = await entry.session;
-      session.follow(this.#parts.access().versionOfRights(visitor.login.principal));
+      session.follow(this.#deps.access().versionOfRights(visitor.login.principal));
       return session;
     } catch (error) {
       if (this.#entries.get(key) === entry) void this.#close(key);
@@ -76,14 +76,14 @@ export class Sessions {
   }
 
   #open(key: string, visitor: Visitor): Entry {
-    const { logins, versionOfRights } = this.#parts.access();
+    const { logins, versionOfRights } = this.#deps.access();
     const unwatch = logins.watch(visitor.login, () => void this.#close(key), true);
     const session = this.#connect(visitor, versionOfRights(visitor.login.principal));
     return { visitor, session, unwatch };
   }
 
   async #connect({ login: { principal }, host }: Visitor, rights: string): Promise<Session> {
-    const { env, logger, connect } = this.#parts;
+    const { env, logger, connect } = this.#deps;
     const client = await connect({ principal, host, isPolling: false });
     try {
       const polling = await connect({ principal, host, isPolling: true });

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import type { AccessMode, Quota, UserDescription } from '../../client/api/admin-access.ts';
 import { type Acl, aclText, resourceText } from '../../model/acl.ts';
-import type { AclQuery, Question, Some } from '../api.ts';
+import type { AclQuery, Request, Some } from '../api.ts';
 import {
   addQuota,
   createUser,
@@ -13,11 +13,11 @@ import {
   setPassword,
 } from './access-forms.tsx';
 import { ActionButton, ActionMenu, menuColumn } from './actions.tsx';
+import { Badge, Notice, Title, valuesOf } from './components.tsx';
 import { type Loaded, Show, useCall } from './data.tsx';
 import { count, size, UNKNOWN } from './format.ts';
 import { Choice, direct, Field } from './forms.tsx';
 import { Mode } from './login.tsx';
-import { Badge, Notice, Title, valuesOf } from './parts.tsx';
 import { go, href, type Params } from './route.ts';
 import { type Column, numbers, Table, wide } from './table.tsx';
 
@@ -235,14 +235,14 @@ function Explain({ params }: { params: Params }): VNode {
       {operation === undefined ? (
         <p class="empty">Ask whether a user has a right, and which ACL decides.</p>
       ) : (
-        <Answer {...({ user, host, operation, resource, name } as Question)} />
+        <Response {...({ user, host, operation, resource, name } as Request)} />
       )}
     </section>
   );
 }
 
-const Answer = (question: Question): VNode => (
-  <Show loaded={useCall('explain', question)}>
+const Response = (request: Request): VNode => (
+  <Show loaded={useCall('explain', request)}>
     {({ allowed, reason }) => (
       <Notice tone={allowed ? 'good' : 'bad'}>
         <b>{allowed ? 'Allowed' : 'Denied'}:</b> {reason}

@@ -1,10 +1,10 @@
 import { type Context, createContext, type VNode } from 'preact';
 import { useContext, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Cells, Output, Preview } from '../api.ts';
+import { Dialog, Notice, valuesOf, Warnings } from './components.tsx';
 import { call, refreshViews } from './data.tsx';
 import { count } from './format.ts';
 import type { Action } from './forms.tsx';
-import { Dialog, Notice, valuesOf, Warnings } from './parts.tsx';
 import type { Params } from './route.ts';
 import { type Column, Table } from './table.tsx';
 

@@ -2,8 +2,8 @@ import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import uPlot from 'uplot';
 import type { Series } from '../api.ts';
+import { Card } from './components.tsx';
 import { compact, time, zone } from './format.ts';
-import { Card } from './parts.tsx';
 
 const HEIGHT = 170;
 /** A canvas does not follow the theme, so these colours work on light and on dark. */

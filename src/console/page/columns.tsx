@@ -1,8 +1,8 @@
 import type { PartitionState, Usage } from '../api.ts';
 import { menuColumn } from './actions.tsx';
+import { Badge, Health, TopicLink } from './components.tsx';
 import { atLeast, count, rate, size } from './format.ts';
 import { partitionActions } from './forms.tsx';
-import { Badge, Health, TopicLink } from './parts.tsx';
 import { type Column, numbers, wide } from './table.tsx';
 
 /** Columns that several pages have. */

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Api, Input, Output } from '../api.ts';
-import { Notice } from './parts.tsx';
+import { Notice } from './components.tsx';
 
 const REFRESH_MS = 3_000;
 const CHANGE_EVENT = 'varve-change';
@@ -32,9 +32,9 @@ export async function call<Name extends keyof Api>(
   }).catch(() => {
     throw new Error('The node does not answer.');
   });
-  const answer = await response.json().catch(() => undefined);
-  if (response.ok && answer !== undefined) return answer;
-  const message = answer?.error ?? `The answer cannot be read (HTTP ${response.status}).`;
+  const result = await response.json().catch(() => undefined);
+  if (response.ok && result !== undefined) return result;
+  const message = result?.error ?? `The answer cannot be read (HTTP ${response.status}).`;
   throw response.status === 401 || response.status === 403
     ? new Denial(message)
     : new Error(message);

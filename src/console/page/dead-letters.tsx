@@ -1,14 +1,14 @@
 import type { VNode } from 'preact';
 import { useContext, useState } from 'preact/hooks';
-import type { LetterRow, QueueView } from '../api.ts';
+import type { DeadLetterRow, QueueView } from '../api.ts';
 import { ActionButton, BeginAction, menuColumn } from './actions.tsx';
+import { Card, Stats } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
 import { call, Show, useCall } from './data.tsx';
 import { count, timeInSeconds, UNKNOWN } from './format.ts';
 import { type Action, direct, Field, numberOf } from './forms.tsx';
 import { ErrorCard, recordColumns } from './jobs.tsx';
 import { RecordDialog } from './message.tsx';
-import { Card, Stats } from './parts.tsx';
 import { href } from './route.ts';
 import { type Column, wide } from './table.tsx';
 
@@ -26,19 +26,19 @@ const forChosen = (queue: string, ids: readonly (string | null)[], what = ''): A
   direct(`Discard${what}`, 'discardChosen', { queue, ids }),
 ];
 
-const jobOf = ({ topic, partition, offset }: LetterRow): string =>
+const jobOf = ({ topic, partition, offset }: DeadLetterRow): string =>
   partition < 0 ? UNKNOWN : `${topic}/${partition}/${offset}`;
 
 export function DeadLetters({ name, dead, deadLetters, needsUpgrade }: QueueView): VNode {
   const at = useCursors();
   const loaded = useCall('deadLetters', { queue: name, cursor: at.cursor });
-  const [opened, setOpened] = useState<LetterRow>();
+  const [opened, setOpened] = useState<DeadLetterRow>();
   const [ticked, setTicked] = useState<ReadonlySet<string | null>>(new Set());
   const canChoose = useContext(BeginAction) !== undefined && !needsUpgrade;
   // Only letters in sight count as chosen, so no action reaches one that the operator cannot see.
   const shown = loaded.data?.rows.map(({ id }) => id) ?? [];
   const chosen = shown.filter((id) => ticked.has(id));
-  const tick: Column<LetterRow> = {
+  const tick: Column<DeadLetterRow> = {
     name: 'Chosen',
     kind: 'tick',
     head: (
@@ -60,11 +60,11 @@ export function DeadLetters({ name, dead, deadLetters, needsUpgrade }: QueueView
       />
     ),
   };
-  const menu = menuColumn<LetterRow>(
+  const menu = menuColumn<DeadLetterRow>(
     (row) => `dead letter ${jobOf(row)}`,
     (row) => forChosen(name, [row.id]),
   );
-  const columns = letterColumns(setOpened);
+  const columns = deadLetterColumns(setOpened);
   const forAll = [
     redriveAll(name),
     ...(needsUpgrade ? [] : [direct('Discard all', 'discardAll', { queue: name })]),
@@ -107,7 +107,7 @@ export function DeadLetters({ name, dead, deadLetters, needsUpgrade }: QueueView
   );
 }
 
-const letterColumns = (open: (letter: LetterRow) => void): Column<LetterRow>[] => [
+const deadLetterColumns = (open: (deadLetter: DeadLetterRow) => void): Column<DeadLetterRow>[] => [
   { name: 'Job', kind: 'name id', cell: (row) => <Origin {...row} /> },
   ...recordColumns(open),
   wide({ name: 'Attempts', kind: 'number', cell: (row) => count(row.attempts) }),
@@ -116,8 +116,8 @@ const letterColumns = (open: (letter: LetterRow) => void): Column<LetterRow>[] =
 ];
 
 /** Leads to the job's record in its topic. */
-function Origin(letter: LetterRow): VNode | string {
-  const { topic: name, partition, offset } = letter;
+function Origin(deadLetter: DeadLetterRow): VNode | string {
+  const { topic: name, partition, offset } = deadLetter;
   const params = { name, partition: `${partition}`, start: 'offset', offset: `${offset}` };
-  return partition < 0 ? UNKNOWN : <a href={href('topic', params)}>{jobOf(letter)}</a>;
+  return partition < 0 ? UNKNOWN : <a href={href('topic', params)}>{jobOf(deadLetter)}</a>;
 }

@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
 import { changesText, headlineOf } from '../../model/event-text.ts';
 import type { ClusterEvent } from '../../rpc/generated/varve/v1/admin.ts';
+import { Card } from './components.tsx';
 import { Show, useCall } from './data.tsx';
 import { capital, timeInSeconds } from './format.ts';
-import { Card } from './parts.tsx';
 import { type Column, Table } from './table.tsx';
 
 const columns: readonly Column<ClusterEvent>[] = [

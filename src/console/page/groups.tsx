@@ -3,10 +3,19 @@ import type { GroupMember, GroupPartition } from '../../client/api/admin-groups.
 import type { GroupRow, GroupView } from '../api.ts';
 import { ActionButton, ActionMenu } from './actions.tsx';
 import { Chart } from './chart.tsx';
+import {
+  Badge,
+  Card,
+  Missing,
+  OffsetLink,
+  Stats,
+  Title,
+  TopicLink,
+  Warnings,
+} from './components.tsx';
 import { Show, useCall } from './data.tsx';
 import { atLeast, count, someOf, timeInSeconds, UNKNOWN } from './format.ts';
 import { groupActions, resetOffsets } from './forms.tsx';
-import { Badge, Card, Missing, OffsetLink, Stats, Title, TopicLink, Warnings } from './parts.tsx';
 import { href } from './route.ts';
 import { type Column, FilteredTable, numbers, Table, wide } from './table.tsx';
 

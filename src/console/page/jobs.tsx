@@ -3,12 +3,12 @@ import { useState } from 'preact/hooks';
 import type { JobState, QueueWorker } from '../../client/api/admin-jobs.ts';
 import type { JobRow, Payload, QueueView, Some } from '../api.ts';
 import { ActionButton, menuColumn } from './actions.tsx';
+import { Badge, Card, Stats } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
 import { call, type Loaded, Show, useCall } from './data.tsx';
 import { age, capital, count, timeInSeconds, UNKNOWN } from './format.ts';
 import { direct } from './forms.tsx';
 import { Excerpt, RecordDialog } from './message.tsx';
-import { Badge, Card, Stats } from './parts.tsx';
 import { type Column, numbers, Table, wide } from './table.tsx';
 
 const NONE: Readonly<Record<JobState, string>> = {

@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { Dialog } from './components.tsx';
 import { useCall } from './data.tsx';
-import { Dialog } from './parts.tsx';
 import { href } from './route.ts';
 
 export const SECTIONS: readonly string[] = [

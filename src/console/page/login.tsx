@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { InsideView, VisitorView } from '../api.ts';
+import { Badge, Notice, valuesOf } from './components.tsx';
 import { call, refreshViews } from './data.tsx';
-import { Badge, Notice, valuesOf } from './parts.tsx';
 
 /** The place in the console, while the browser is at the OpenID provider. */
 const PLACE_KEY = 'varve-place';

@@ -1,10 +1,10 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import type { Message, Payload } from '../api.ts';
+import { Card, Dialog, Stats } from './components.tsx';
 import { call, type Loaded, Show } from './data.tsx';
 import { CopyButton, save } from './export.tsx';
 import { count, size, time } from './format.ts';
-import { Card, Dialog, Stats } from './parts.tsx';
 import { bytesOf, hexDump, hexOf, jsonTokens, textOf } from './payload.ts';
 import { Table } from './table.tsx';
 

@@ -1,12 +1,12 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Message, MessagePage, MessageQuery, Offsets, TopicView } from '../api.ts';
+import { valuesOf, Warnings } from './components.tsx';
 import { call, type Loaded, onChange, repeat, Show } from './data.tsx';
 import { ExportButton } from './export.tsx';
 import { count, size, time } from './format.ts';
 import { Choice, Field, numberOf, PositionField, positionOf } from './forms.tsx';
 import { Excerpt, MessageDialog } from './message.tsx';
-import { valuesOf, Warnings } from './parts.tsx';
 import { href, type Params } from './route.ts';
 import { type Column, Table } from './table.tsx';
 

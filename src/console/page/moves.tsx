@@ -4,9 +4,9 @@ import type { Progress } from '../../operations/copy-progress.ts';
 import type { MovesView, PartitionState } from '../api.ts';
 import { ActionButton } from './actions.tsx';
 import { partitionColumns, partitionMenu, topicColumn } from './columns.tsx';
+import { Card } from './components.tsx';
 import { atLeast, count } from './format.ts';
 import { type Action, direct, Field } from './forms.tsx';
-import { Card } from './parts.tsx';
 import { type Column, Table } from './table.tsx';
 
 export const rebalance: Action = {

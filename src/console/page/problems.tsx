@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import type { ClusterHealth } from '../../client/api/admin-health.ts';
 import { counted } from '../../model/quantities.ts';
+import { Badge, Notice } from './components.tsx';
 import { capital } from './format.ts';
-import { Badge, Notice } from './parts.tsx';
 import { href } from './route.ts';
 
 /** Each queue can have problems of its own, and they must not bury the page. */

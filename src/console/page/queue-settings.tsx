@@ -3,9 +3,9 @@ import { parseQuantity, timeUnits } from '../../config/units.ts';
 import type { QueueView } from '../api.ts';
 import { type QueueSettingName, settingTexts } from '../views/queue-settings.ts';
 import { menuColumn } from './actions.tsx';
+import { Badge, Card } from './components.tsx';
 import { duration } from './format.ts';
 import { type Action, Choice, direct, Field, numberOf } from './forms.tsx';
-import { Badge, Card } from './parts.tsx';
 import type { Params } from './route.ts';
 import { Table } from './table.tsx';
 

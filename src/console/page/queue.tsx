@@ -5,12 +5,21 @@ import type { QueueView } from '../api.ts';
 import { deadOf, isHeldUp } from '../views/obstacles.ts';
 import { settingTexts } from '../views/queue-settings.ts';
 import { ActionButton } from './actions.tsx';
+import {
+  Card,
+  Notice,
+  OffsetLink,
+  Stats,
+  Tabs,
+  Title,
+  TopicLink,
+  Warnings,
+} from './components.tsx';
 import { refreshViews, Show, useCall } from './data.tsx';
 import { DeadLetters } from './dead-letters.tsx';
 import { age, atLeast, count, someOf, UNKNOWN } from './format.ts';
 import { direct } from './forms.tsx';
 import { Jobs, Workers } from './jobs.tsx';
-import { Card, Notice, OffsetLink, Stats, Tabs, Title, TopicLink, Warnings } from './parts.tsx';
 import { QueueSettings } from './queue-settings.tsx';
 import { jobCount, QueueBadges } from './queues.tsx';
 import type { Params } from './route.ts';

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import type { QueueRow } from '../api.ts';
+import { Badge, Title } from './components.tsx';
 import { Show, useCall } from './data.tsx';
 import { atLeast, count, someOf } from './format.ts';
-import { Badge, Title } from './parts.tsx';
 import { href } from './route.ts';
 import { type Column, FilteredTable, numbers, wide } from './table.tsx';
 

@@ -2,12 +2,12 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ScheduleRow } from '../api.ts';
 import { menuColumn } from './actions.tsx';
+import { Card } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
 import { Show, useCall } from './data.tsx';
 import { size, timeInSeconds } from './format.ts';
 import { direct } from './forms.tsx';
 import { Excerpt } from './message.tsx';
-import { Card } from './parts.tsx';
 import { type Column, numbers, wide } from './table.tsx';
 
 const columns: readonly Column<ScheduleRow>[] = [

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import type { ConfigEntry } from '../../client/api/admin-configs.ts';
+import { Badge } from './components.tsx';
 import { type Loaded, Show } from './data.tsx';
 import { inUnits } from './format.ts';
-import { Badge } from './parts.tsx';
 import { type Column, FilteredTable } from './table.tsx';
 
 const settingColumns: readonly Column<ConfigEntry>[] = [

@@ -1,7 +1,7 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { Card } from './components.tsx';
 import { count } from './format.ts';
-import { Card } from './parts.tsx';
 
 export interface Column<Row> {
   readonly name: string;

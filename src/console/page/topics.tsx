@@ -12,6 +12,17 @@ import {
   usageColumns,
   usageStats,
 } from './columns.tsx';
+import {
+  Badge,
+  Card,
+  Health,
+  Missing,
+  Stats,
+  Tabs,
+  Title,
+  TopicLink,
+  Warnings,
+} from './components.tsx';
 import { Show, useCall } from './data.tsx';
 import { count, rate, size, timeInSeconds, UNKNOWN } from './format.ts';
 import {
@@ -24,7 +35,6 @@ import {
 } from './forms.tsx';
 import { GroupList } from './groups.tsx';
 import { Messages } from './messages.tsx';
-import { Badge, Card, Health, Missing, Stats, Tabs, Title, TopicLink, Warnings } from './parts.tsx';
 import type { Params } from './route.ts';
 import { Schedules } from './schedules.tsx';
 import { SettingList } from './settings.tsx';

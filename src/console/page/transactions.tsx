@@ -2,12 +2,12 @@ import type { VNode } from 'preact';
 import type {
   CoordinatedTransaction,
   StrayTransaction,
-} from '../../client/admin/transaction-survey.ts';
+} from '../../client/admin/transaction-scan.ts';
 import { menuColumn } from './actions.tsx';
+import { Badge, Card, OffsetLink, Title, TopicLink, Warnings } from './components.tsx';
 import { Show, useCall } from './data.tsx';
 import { age, duration, someOf } from './format.ts';
 import { direct } from './forms.tsx';
-import { Badge, Card, OffsetLink, Title, TopicLink, Warnings } from './parts.tsx';
 import { type Column, FilteredTable, Table, wide } from './table.tsx';
 
 const ageColumn: Column<{ readonly ageMs: number }> = {

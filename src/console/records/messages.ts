@@ -9,8 +9,8 @@ import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { recordFields } from '../../codec/record-text.ts';
 import { nextTurn } from '../../env/abortable.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
 import type { Clock } from '../../env/ports.ts';
-import { forEachLimited } from '../../env/serial-lane.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import { printable } from '../../model/printable.ts';
@@ -18,7 +18,7 @@ import type { PartitionDescription } from '../../rpc/generated/varve/v1/admin.ts
 import type { Input, Message, MessagePage, MessageQuery, Place } from '../api.ts';
 import { partitionsOf } from '../inputs.ts';
 import { isDenial, Refusal } from '../refusal.ts';
-import { PartitionScan, type ScanParts } from './partition-scan.ts';
+import { PartitionScan, type ScanDeps } from './partition-scan.ts';
 import { matcherOf, messageOf, WHOLE } from './record-view.ts';
 
 const PAGE_SIZE = 50;
@@ -47,7 +47,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
   const ranges = await findRanges(query, reading.client.admin(), warnings);
   const window =
     (query.key ?? query.text ?? query.field) === undefined ? 2 * PAGE_SIZE : SEARCH_WINDOW;
-  const parts: ScanParts = {
+  const deps: ScanDeps = {
     isBackward: query.order === 'newest',
     limit: PAGE_SIZE,
     firstWindow: Math.max(4, Math.ceil(window / ranges.length)),
@@ -59,9 +59,9 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
   const scans = ranges.map(({ partition, start, end }) => {
     const low = Math.max(start, since?.[partition] ?? 0);
     const at = cursor?.[partition];
-    return parts.isBackward
-      ? new PartitionScan(partition, low, Math.min(end, at ?? end), parts)
-      : new PartitionScan(partition, Math.max(low, at ?? low), end, parts);
+    return deps.isBackward
+      ? new PartitionScan(partition, low, Math.min(end, at ?? end), deps)
+      : new PartitionScan(partition, Math.max(low, at ?? low), end, deps);
   });
   const remaining = (): number => scans.reduce((sum, scan) => sum + scan.remaining, 0);
   const total = remaining();
@@ -84,7 +84,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
 async function finderOf(
   { topic, key, order }: MessageQuery,
   { client, signal }: Reading,
-): Promise<ScanParts['find']> {
+): Promise<ScanDeps['find']> {
   if (key === undefined) return undefined;
   const { keyIndex: kind } = await client.admin().describeTopic(topic, BRIEFLY);
   if (kind !== 'events' && kind !== 'lookup') return undefined;

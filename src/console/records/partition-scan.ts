@@ -3,7 +3,7 @@ import type { Message } from '../api.ts';
 import { EXCERPT, messageOf } from './record-view.ts';
 
 /** What the scans of one page share. */
-export interface ScanParts {
+export interface ScanDeps {
   readonly isBackward: boolean;
   /** The most matches that a page can use. */
   readonly limit: number;
@@ -39,42 +39,42 @@ export class PartitionScan {
   readonly partition: number;
   /** Matches that the page has not taken yet, the next one first. */
   found: Message[] = [];
-  readonly #parts: ScanParts;
+  readonly #deps: ScanDeps;
   /** The offsets from `#low` to below `#high` are not read yet. */
   #low: number;
   #high: number;
   #window: number;
   #reachedMs: number | undefined;
 
-  constructor(partition: number, low: number, high: number, parts: ScanParts) {
+  constructor(partition: number, low: number, high: number, deps: ScanDeps) {
     this.partition = partition;
     this.#low = low;
     this.#high = high;
-    this.#window = parts.firstWindow;
-    this.#parts = parts;
+    this.#window = deps.firstWindow;
+    this.#deps = deps;
   }
 
   /** Where the next page goes on. */
   get cursor(): number {
     const next = this.found[0]?.offset;
-    if (!this.#parts.isBackward) return next ?? this.#low;
+    if (!this.#deps.isBackward) return next ?? this.#low;
     return next === undefined ? this.#high : next + 1;
   }
 
   get remaining(): number {
-    return Math.max(0, this.#parts.isBackward ? this.cursor - this.#low : this.#high - this.cursor);
+    return Math.max(0, this.#deps.isBackward ? this.cursor - this.#low : this.#high - this.cursor);
   }
 
   /** Orders scans by time: the one with the lowest rank has the next record of the page. */
   get rank(): number {
     const timeMs = this.found[0]?.timestampMs ?? this.#reachedMs;
     if (timeMs === undefined) return Number.NEGATIVE_INFINITY;
-    return this.#parts.isBackward ? -timeMs : timeMs;
+    return this.#deps.isBackward ? -timeMs : timeMs;
   }
 
   /** Reads the next window. Call it only while `found` is empty and offsets remain. */
   async read(): Promise<void> {
-    const { isBackward, limit, matches, open, pause, find } = this.#parts;
+    const { isBackward, limit, matches, open, pause, find } = this.#deps;
     if (find !== undefined) return this.#take(await find(this.partition, this.#low, this.#high));
     const size = Math.min(this.#window, this.#high - this.#low);
     const from = isBackward ? this.#high - size : this.#low;
@@ -114,7 +114,7 @@ export class PartitionScan {
 
   /** Takes what an index has found. Fewer records than the limit are all that there are. */
   #take(records: readonly ConsumerRecord[]): void {
-    const { isBackward, limit, matches } = this.#parts;
+    const { isBackward, limit, matches } = this.#deps;
     const last = records.length === limit ? records.at(-1)!.offset : undefined;
     if (isBackward) this.#high = last ?? this.#low;
     else this.#low = last === undefined ? this.#high : last + 1;

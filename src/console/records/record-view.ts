@@ -14,7 +14,7 @@ export const EXCERPT: Extent = { bytes: 256, headers: 0 };
 export const WHOLE: Extent = { bytes: 1024 * 1024, headers: 100 };
 const HEADER_BYTES = 4096;
 /** A broker writes no longer error, and no topic has a longer name. */
-const LETTER_TEXT_LENGTH = 400;
+const DEAD_LETTER_TEXT_LENGTH = 400;
 
 export function messageOf(record: ConsumerRecord, { bytes, headers }: Extent): Message {
   return {
@@ -35,7 +35,7 @@ export function messageOf(record: ConsumerRecord, { bytes, headers }: Extent): M
 function deadLetterOf(record: ConsumerRecord): DeadLetter | null {
   if (headerText(record, DeadLetterHeader.queue) === undefined) return null;
   const text = (name: keyof DeadLetter): string =>
-    headerText(record, DeadLetterHeader[name])?.slice(0, LETTER_TEXT_LENGTH) ?? '';
+    headerText(record, DeadLetterHeader[name])?.slice(0, DEAD_LETTER_TEXT_LENGTH) ?? '';
   const number = (name: keyof DeadLetter): number =>
     /^\d{1,15}$/.test(text(name)) ? Number(text(name)) : -1;
   return {

@@ -2,8 +2,8 @@ import type { Admin } from '../../client/api/admin.ts';
 import type { JobState, UnfinishedJob } from '../../client/api/admin-jobs.ts';
 import { VarveError } from '../../client/errors.ts';
 import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
-import { placeOfLetter } from '../../queue/letter-ids.ts';
-import type { JobRow, LetterRow, Paged, QueueRow, QueueView } from '../api.ts';
+import { placeOfDeadLetter } from '../../queue/dead-letter-ids.ts';
+import type { DeadLetterRow, JobRow, Paged, QueueRow, QueueView } from '../api.ts';
 import type { Session } from '../login/session.ts';
 import { type Reading, readMessages } from '../records/messages.ts';
 import { EXCERPT, payloadOf } from '../records/record-view.ts';
@@ -61,28 +61,28 @@ export async function findJob(admin: Admin, queue: string, id: string): Promise<
   throw new Refusal(404, `queue ${queue} has no unfinished job ${id}; it may have ended just now`);
 }
 
-export async function lettersView(
+export async function deadLettersView(
   queue: string,
   cursor: string | undefined,
   reading: Reading,
-): Promise<Paged<LetterRow>> {
+): Promise<Paged<DeadLetterRow>> {
   const options = { cursor, limit: PAGE_ROWS, signal: reading.signal, timeoutMs: READ_MS };
   try {
     const page = await reading.client.admin().listDeadLetters(queue, options);
-    const rows = page.letters.map(({ headers: _, timestampMs: __, ...letter }) => ({
-      ...letter,
-      ...excerptsOf(letter),
-      place: placeOfLetter(letter.id),
+    const rows = page.letters.map(({ headers: _, timestampMs: __, ...deadLetter }) => ({
+      ...deadLetter,
+      ...excerptsOf(deadLetter),
+      place: placeOfDeadLetter(deadLetter.id),
     }));
     return { rows, cursor: page.cursor ?? null };
   } catch (error) {
     if (!VarveError.is(error) || error.code !== 'UNSUPPORTED_VERSION') throw error;
-    return { rows: await newestLetters(queue, reading), cursor: null };
+    return { rows: await newestDeadLetters(queue, reading), cursor: null };
   }
 }
 
 /** The brokers of a cluster that is not upgraded list no letters, but their topic has them. */
-async function newestLetters(queue: string, reading: Reading): Promise<LetterRow[]> {
+async function newestDeadLetters(queue: string, reading: Reading): Promise<DeadLetterRow[]> {
   const { deadLetters: topic } = await reading.client.admin().describeQueue(queue);
   const { messages, warnings } = await readMessages({ topic, order: 'newest' }, reading);
   if (messages.length === 0 && warnings.length > 0) throw new Refusal(503, warnings[0]!);

@@ -1,4 +1,4 @@
-import { mapLimited } from '../../env/serial-lane.ts';
+import { mapLimited } from '../../env/concurrency.ts';
 
 /** A description costs several calls, so more things than these take turns. */
 const PER_SAMPLE = 50;

@@ -1,13 +1,13 @@
 import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { measureLogs } from '../../client/admin/measure-logs.ts';
-import { oldestOf } from '../../client/admin/transaction-survey.ts';
+import { oldestOf } from '../../client/admin/transaction-scan.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import { errorText } from '../../client/error-text.ts';
 import { VarveError } from '../../client/errors.ts';
 import { findWaits, topicPagesWithWaits } from '../../client/health/waits.ts';
 import { partitionName } from '../../model/ids.ts';
-import { promisesOf } from '../../operations/harm.ts';
+import { promisesOf } from '../../operations/impact.ts';
 import type {
   GroupView,
   Output,
@@ -106,7 +106,7 @@ export async function groupView(session: Session, groupId: string): Promise<Grou
 
 export async function transactionsView(session: Session): Promise<TransactionsView> {
   try {
-    const survey = await session.surveyTransactions(session.polling, BRIEFLY);
+    const survey = await session.scanTransactions(session.polling, BRIEFLY);
     const { coordinated, stray, doubt, errors } = survey;
     const warnings = errors.map((error) => `Some transactions are missing: ${errorText(error)}`);
     if (doubt !== '') warnings.push(`It is not known whether transactions hang: ${doubt}`);

@@ -22,7 +22,7 @@ import { createAcls, deleteAcls } from '../access/acls.ts';
 import { alterQuotas } from '../access/quotas.ts';
 import { alterUsers } from '../access/users.ts';
 import { allocateProducerIds } from '../brokers/allocate-producer-ids.ts';
-import type { BrokerHeartbeat, HeartbeatAnswer } from '../brokers/heartbeat.ts';
+import type { BrokerHeartbeat, HeartbeatResponse } from '../brokers/heartbeat.ts';
 import { giveUpNode, registerNode } from '../brokers/node-replacement.ts';
 import type { BrokerRegistration } from '../brokers/register-broker.ts';
 import { unregisterBroker } from '../brokers/unregister-broker.ts';
@@ -43,7 +43,7 @@ import { recreatePartition } from '../partitions/recreate-partition.ts';
 import { changeTiers } from '../partitions/tiers.ts';
 import { alterQueue } from '../queues/alter-queue.ts';
 import { createQueue, deleteQueue, resetQueue } from '../queues/queues.ts';
-import { noteSettledLetters } from '../queues/settle-letters.ts';
+import { noteSettledLetters } from '../queues/settle-dead-letters.ts';
 import { changeShareGroup } from '../queues/share-groups.ts';
 import type { QuorumAdmin } from '../quorum-admin.ts';
 import { alterBrokerConfigs } from '../settings/alter-broker-configs.ts';
@@ -134,7 +134,7 @@ export interface ControllerApi extends QuorumApi {
    * Tells the controller that the broker is alive. Rejects with STALE_BROKER_EPOCH if another
    * incarnation has registered.
    */
-  heartbeat(beat: BrokerHeartbeat): Promise<HeartbeatAnswer>;
+  heartbeat(beat: BrokerHeartbeat): Promise<HeartbeatResponse>;
   /**
    * Changes the in-sync replicas of partitions that the broker leads. Returns one result for each
    * change, in order.
@@ -220,7 +220,7 @@ export interface Operation<Args extends readonly unknown[], Result> {
   /** The answer that any node gives on its own if it finds no controller within this time. */
   readonly withoutController?: {
     readonly afterMs: number;
-    answer(node: ControllerNode): Result;
+    respond(node: ControllerNode): Result;
   };
 }
 
@@ -315,9 +315,9 @@ export const operations: {
   heartbeat: {
     isRepeatable: always,
     async run({ controller }, beat) {
-      const answer = await controller.answerHeartbeat(beat);
+      const response = await controller.respondToHeartbeat(beat);
       const events = controller.events?.after(beat.lastEventId ?? Number.POSITIVE_INFINITY) ?? [];
-      return events.length === 0 ? answer : { ...answer, news: { events } };
+      return events.length === 0 ? response : { ...response, news: { events } };
     },
   },
   changeIsr: {
@@ -527,7 +527,7 @@ export const operations: {
     // Without a leader, the missing leader is exactly what the caller wants to see.
     withoutController: {
       afterMs: 5_000,
-      answer: ({ quorum }) => ({ ...quorum.here, leaderId: null }),
+      respond: ({ quorum }) => ({ ...quorum.here, leaderId: null }),
     },
   },
   addVoter: {

@@ -85,7 +85,7 @@ export const mappings: Mappings = {
       to: ([beat]) => beat,
       from: (request) => [codecs.fromHeartbeat(request)],
     },
-    response: { to: (answer) => answer, from: (answer) => answer },
+    response: { to: (response) => response, from: (response) => response },
   },
   changeIsr: {
     request: {

@@ -5,7 +5,7 @@ import { onBehalfOf } from '../../rpc/callers.ts';
 import type { Method } from '../../rpc/method.ts';
 import { type ControllerApi, type ControllerNode, mapOperations } from './controller-api.ts';
 import { controllerMethods } from './controller-service.ts';
-import { Forwarding, type ForwardingParts } from './forwarding.ts';
+import { Forwarding, type ForwardingDeps } from './forwarding.ts';
 
 /** The longest time that an answer waits until its change has reached this node. */
 const READ_BACK_MS = 2_000;
@@ -25,14 +25,14 @@ export const localController = (node: ControllerNode): ControllerApi =>
 export function forwardingController(
   nodeId: NodeId,
   node: ControllerNode,
-  parts: ForwardingParts,
+  deps: ForwardingDeps,
 ): ControllerApi {
-  const forwarding = new Forwarding(nodeId, parts);
+  const forwarding = new Forwarding(nodeId, deps);
   const catchUp = async (): Promise<void> => {
     const { replica } = node.controller;
     if (replica.runtime !== null) return;
     const late = new AbortController();
-    const timer = parts.timers.after(READ_BACK_MS, () => late.abort());
+    const timer = deps.timers.after(READ_BACK_MS, () => late.abort());
     try {
       await replica.reached(await api.currentPosition(late.signal), late.signal);
     } catch (error) {
@@ -54,7 +54,7 @@ export function forwardingController(
         const caller = callerIn(args);
         const isEndless = waitsForController && caller !== nodeCaller;
         try {
-          const answer = await forwarding.ask({
+          const response = await forwarding.ask({
             method: controllerMethods[name] as Method<readonly unknown[], unknown>,
             request: args,
             onBehalfOf: onBehalfOf(caller),
@@ -67,10 +67,10 @@ export function forwardingController(
             ...(withoutController && { timeoutMs: withoutController.afterMs }),
           });
           if (isReadBack) await catchUp();
-          return answer;
+          return response;
         } catch (error) {
-          if (withoutController === undefined || !isWithoutAnswer(error)) throw error;
-          return withoutController.answer(node);
+          if (withoutController === undefined || !isWithoutResponse(error)) throw error;
+          return withoutController.respond(node);
         }
       },
   );
@@ -84,6 +84,6 @@ function callerIn(args: readonly unknown[]): Caller {
   return last instanceof Object && 'principal' in last ? (last as Caller) : nodeCaller;
 }
 
-const isWithoutAnswer = (error: unknown): boolean =>
+const isWithoutResponse = (error: unknown): boolean =>
   error instanceof ApiError &&
   (error.error === Errors.NOT_CONTROLLER || error.error === Errors.REQUEST_TIMED_OUT);

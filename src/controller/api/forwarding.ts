@@ -8,7 +8,7 @@ import { call, type Method } from '../../rpc/method.ts';
 import { type Channel, RpcError, type RpcStatus } from '../../rpc/transport.ts';
 import type { MetadataReplica } from '../metadata-replica.ts';
 
-export interface ForwardingParts {
+export interface ForwardingDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly random: Random;
@@ -56,7 +56,7 @@ const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, maxMs: 500 };
  * unknown and the operation is not repeated, the caller gets the error.
  */
 type Attempt<Response> =
-  | { readonly answer: Response }
+  | { readonly response: Response }
   | { readonly unchanged: string }
   | { readonly notKnown: ApiError };
 
@@ -67,11 +67,11 @@ type Attempt<Response> =
  */
 export class Forwarding {
   readonly #nodeId: NodeId;
-  readonly #parts: ForwardingParts;
+  readonly #deps: ForwardingDeps;
 
-  constructor(nodeId: NodeId, parts: ForwardingParts) {
+  constructor(nodeId: NodeId, deps: ForwardingDeps) {
     this.#nodeId = nodeId;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -79,7 +79,7 @@ export class Forwarding {
    * REQUEST_TIMED_OUT if the outcome is unknown.
    */
   async ask<Request, Response>(forwarded: Forwarded<Request, Response>): Promise<Response> {
-    const { clock, random } = this.#parts;
+    const { clock, random } = this.#deps;
     const { signal } = forwarded;
     const maxWaitMs = forwarded.timeoutMs ?? REQUEST_TIMEOUT_MS;
     const deadlineMs = clock.monotonicMs() + maxWaitMs;
@@ -88,7 +88,7 @@ export class Forwarding {
     for (let attempt = 0; ; attempt++) {
       signal?.throwIfAborted();
       const outcome = await this.#attempt(forwarded, deadlineMs - clock.monotonicMs());
-      if ('answer' in outcome) return outcome.answer;
+      if ('response' in outcome) return outcome.response;
       signal?.throwIfAborted();
       if ('notKnown' in outcome) unknown = outcome.notKnown;
       else reason = outcome.unchanged;
@@ -105,7 +105,7 @@ export class Forwarding {
     forwarded: Forwarded<Request, Response>,
     leftMs: number,
   ): Promise<Attempt<Response>> {
-    const { replica, channelOf } = this.#parts;
+    const { replica, channelOf } = this.#deps;
     const { leaderId } = replica;
     if (leaderId === null) return { unchanged: 'no node is known to lead the metadata quorum' };
     if (leaderId === this.#nodeId) return await attemptHere(forwarded);
@@ -134,7 +134,7 @@ export class Forwarding {
     signal?.addEventListener('abort', giveUp, { once: true });
     try {
       const options = { timeoutMs, signal: given.signal, onBehalfOf };
-      return { answer: await call(channel, method, request, options) };
+      return { response: await call(channel, method, request, options) };
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       return failureAt(leaderId, error.status);
@@ -146,7 +146,7 @@ export class Forwarding {
 
   /** Calls `giveUp` a while after another node leads. The result cancels that. */
   #whenReplaced(leaderId: NodeId, giveUp: () => void): () => void {
-    const { replica, timers } = this.#parts;
+    const { replica, timers } = this.#deps;
     let timer = null as ReturnType<Timers['after']> | null;
     const forget = replica.onLeader(() => {
       if (replica.leaderId === null || replica.leaderId === leaderId) return;
@@ -160,7 +160,7 @@ export class Forwarding {
 
   /** Returns true if the pause ended early because another node leads. */
   async #pause(ms: number, signal: AbortSignal | undefined): Promise<boolean> {
-    const { timers, replica } = this.#parts;
+    const { timers, replica } = this.#deps;
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const end = (): void => resolve(false);
     const timer = timers.after(ms, end);
@@ -179,7 +179,7 @@ async function attemptHere<Response>({
   signal,
 }: Pick<Forwarded<unknown, Response>, 'here' | 'signal'>): Promise<Attempt<Response>> {
   try {
-    return { answer: await orAbort(here(), signal) };
+    return { response: await orAbort(here(), signal) };
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     return outcomeOf(error.error, error.message);

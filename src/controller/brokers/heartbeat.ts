@@ -27,7 +27,7 @@ export interface BrokerHeartbeat {
   readonly disk?: DiskReport | undefined;
 }
 
-export interface HeartbeatAnswer {
+export interface HeartbeatResponse {
   readonly isFenced: boolean;
   /** The broker has applied its registration and the last change of its state. */
   readonly isCaughtUp: boolean;
@@ -50,7 +50,7 @@ export interface HeartbeatAnswer {
 export function heartbeat(
   image: MetadataImage,
   beat: BrokerHeartbeat,
-): WriteResult<MetadataRecord, HeartbeatAnswer> {
+): WriteResult<MetadataRecord, HeartbeatResponse> {
   const { nodeId, brokerEpoch, currentPosition } = beat;
   const broker = image.brokers.get(nodeId);
   if (broker?.brokerEpoch !== brokerEpoch) {
@@ -82,7 +82,7 @@ export function heartbeatStep(
   image: MetadataImage,
   beat: BrokerHeartbeat,
   limit: number,
-): WriteResult<MetadataRecord, HeartbeatAnswer | null> {
+): WriteResult<MetadataRecord, HeartbeatResponse | null> {
   const broker = image.brokers.get(beat.nodeId);
   const serves = isActive(broker) && broker?.brokerEpoch === beat.brokerEpoch;
   if (!serves || !wantsToLeave(beat) || beat.damaged.length > 0) return heartbeat(image, beat);

@@ -8,7 +8,7 @@ import { RollCall } from './roll-call.ts';
 type Process = Pick<BrokerImage, 'nodeId' | 'directoryId' | 'incarnationId'>;
 type Cause = 'silent' | 'gone' | 'outage';
 
-export interface SessionKeeperParts {
+export interface SessionKeeperDeps {
   /** The broker of this process. */
   readonly self?: Process;
   readonly clock: Clock;
@@ -23,7 +23,7 @@ export interface SessionKeeperParts {
 /** Fences the brokers that the active controller no longer hears from. */
 export class SessionKeeper {
   readonly #timeoutMs: number;
-  readonly #parts: SessionKeeperParts;
+  readonly #deps: SessionKeeperDeps;
   readonly #sessions: BrokerSessions;
   /** One entry for each request whose response a broker waits for. */
   readonly #holds = new Set<{ readonly nodeId: NodeId }>();
@@ -32,21 +32,21 @@ export class SessionKeeper {
   #timer: Timer | null = null;
   #dueMs = 0;
 
-  constructor(timeoutMs: number, parts: SessionKeeperParts) {
+  constructor(timeoutMs: number, deps: SessionKeeperDeps) {
     this.#timeoutMs = timeoutMs;
-    this.#parts = parts;
-    this.#sessions = new BrokerSessions(timeoutMs, parts.patience);
+    this.#deps = deps;
+    this.#sessions = new BrokerSessions(timeoutMs, deps.patience);
   }
 
   activeIs(isActive: boolean): void {
     this.#isActive = isActive;
-    if (isActive) this.#sessions.begin(this.#parts.image(), this.#parts.clock.monotonicMs());
+    if (isActive) this.#sessions.begin(this.#deps.image(), this.#deps.clock.monotonicMs());
     this.#arm();
     this.#rollCall?.cancel();
-    const { self } = this.#parts;
+    const { self } = this.#deps;
     // Only a node that has restarted itself suspects an outage. Any other must fail over at once.
     if (!isActive || self === undefined || !this.#hasRestarted(self)) return;
-    this.#rollCall = new RollCall(this.#parts.image(), (ids) => this.#fenceNow(ids, 'outage'));
+    this.#rollCall = new RollCall(this.#deps.image(), (ids) => this.#fenceNow(ids, 'outage'));
     this.gone(self.nodeId);
   }
 
@@ -57,12 +57,12 @@ export class SessionKeeper {
   }
 
   isAlive(nodeId: NodeId): boolean {
-    return this.#sessions.isAlive(nodeId, this.#parts.clock.monotonicMs());
+    return this.#sessions.isAlive(nodeId, this.#deps.clock.monotonicMs());
   }
 
   /** Records a registration, or a heartbeat that was accepted. */
   heard(nodeId: NodeId): void {
-    this.#sessions.heard(nodeId, this.#parts.clock.monotonicMs());
+    this.#sessions.heard(nodeId, this.#deps.clock.monotonicMs());
     this.#rollCall?.alive(nodeId);
     if (this.#timer === null) this.#arm();
   }
@@ -89,7 +89,7 @@ export class SessionKeeper {
 
   /** Fences a broker whose process has ended, without waiting for its session to expire. */
   gone(nodeId: NodeId): void {
-    const state = this.#parts.image().brokers.get(nodeId)?.state ?? 'fenced';
+    const state = this.#deps.image().brokers.get(nodeId)?.state ?? 'fenced';
     if (this.#isActive && state !== 'fenced') this.#fence([nodeId], 'gone');
   }
 
@@ -98,20 +98,20 @@ export class SessionKeeper {
     this.#timer = null;
     const { nextExpiryMs } = this.#sessions;
     if (!this.#isActive || nextExpiryMs === null) return;
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     // A session that begins meanwhile may be shorter than those of now.
     this.#dueMs = Math.min(nextExpiryMs, nowMs + this.#timeoutMs);
     const waitMs = Math.max(0, this.#dueMs - nowMs);
-    this.#timer = this.#parts.timers.after(waitMs, () => this.#expireSessions());
+    this.#timer = this.#deps.timers.after(waitMs, () => this.#expireSessions());
   }
 
   #expireSessions(): void {
     this.#timer = null;
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     // The timer is very late, so this process was paused. Heartbeats of that time are still unread,
     // and all sessions start again.
     const stoodStill = nowMs - this.#dueMs > this.#timeoutMs / 2;
-    if (stoodStill) this.#sessions.begin(this.#parts.image(), nowMs);
+    if (stoodStill) this.#sessions.begin(this.#deps.image(), nowMs);
     const held = new Set(Array.from(this.#holds, ({ nodeId }) => nodeId));
     for (const id of this.#sessions.expired(nowMs))
       if (held.has(id)) this.#sessions.heard(id, nowMs);
@@ -121,7 +121,7 @@ export class SessionKeeper {
   }
 
   #hasRestarted({ nodeId, directoryId, incarnationId }: Process): boolean {
-    const known = this.#parts.image().brokers.get(nodeId);
+    const known = this.#deps.image().brokers.get(nodeId);
     return known?.directoryId === directoryId && known.incarnationId !== incarnationId;
   }
 
@@ -132,7 +132,7 @@ export class SessionKeeper {
   }
 
   async #fenceNow(ids: readonly NodeId[], cause: Cause): Promise<void> {
-    await this.#parts.fence(ids, cause).catch(() => this.#notFenced(ids));
+    await this.#deps.fence(ids, cause).catch(() => this.#notFenced(ids));
   }
 
   /**

@@ -36,8 +36,9 @@ export function placeReplicas(request: PlacementRequest): (readonly NodeId[])[] 
     }
     const others = rotated(brokers, start + partition);
     const replicas = [others.shift()!];
-    const inTurn = rotated(others, Math.floor(partition / brokers.length));
-    while (replicas.length < replicationFactor) replicas.push(nextReplica(replicas, inTurn, loads));
+    const candidates = rotated(others, Math.floor(partition / brokers.length));
+    while (replicas.length < replicationFactor)
+      replicas.push(nextReplica(replicas, candidates, loads));
     for (const broker of replicas) loads.set(broker, loads.get(broker)! + 1);
     placed.push(replicas.map((broker) => broker.nodeId));
   }

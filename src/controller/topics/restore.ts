@@ -15,7 +15,7 @@ import { leaderEpoch, type TopicId } from '../../model/ids.ts';
 import { orThrow } from '../../model/refusal.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
-import { withRestoredLetters } from '../queues/settle-letters.ts';
+import { withRestoredDeadLetters } from '../queues/settle-dead-letters.ts';
 import { createTopics } from './create-topics.ts';
 
 /** Leader epochs have 31 bits. */
@@ -115,7 +115,7 @@ function lacking(
     case 'queue':
       return image.queues.has(record.name)
         ? undefined
-        : { ...withRestoredLetters(image, record), queueId: position, starts: [] };
+        : { ...withRestoredDeadLetters(image, record), queueId: position, starts: [] };
     case 'producer-ids':
       return record.nextProducerId > image.nextProducerId ? record : undefined;
     default:

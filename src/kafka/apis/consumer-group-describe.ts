@@ -1,5 +1,5 @@
 import type { UseCases } from '../../broker/broker-api.ts';
-import { visibleTopics } from '../../broker/visible-topics.ts';
+import { visibleTopics } from '../../broker/topics/visible-topics.ts';
 import type { Assignment } from '../../group/modern-assignment.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';

@@ -57,7 +57,7 @@ const response = {
 };
 
 type Wanted = MessageOf<typeof request>['topics'][number];
-type TopicAnswer = MessageOf<typeof response>['topics'][number];
+type TopicResponse = MessageOf<typeof response>['topics'][number];
 
 /** Creates topics. A partition count or replication factor of -1 means the broker's default. */
 export const createTopics: Api = api(
@@ -72,7 +72,7 @@ export const createTopics: Api = api(
       },
       context,
     );
-    return { throttleTimeMs, topics: results.map((topic) => answerOf(topic, context)) };
+    return { throttleTimeMs, topics: results.map((topic) => responseOf(topic, context)) };
   },
 );
 
@@ -91,7 +91,7 @@ const newTopicOf = (topic: Wanted): NewTopic => ({
       }),
 });
 
-function answerOf(topic: CreatedTopic, { broker }: RequestContext): TopicAnswer {
+function responseOf(topic: CreatedTopic, { broker }: RequestContext): TopicResponse {
   const { name, error, topicId, partitionCount, replicationFactor } = topic;
   if (error !== undefined) {
     return {

@@ -1,4 +1,4 @@
-import { type ConfigEntry, configTypes } from '../../broker/config-entry.ts';
+import { type ConfigEntry, configTypes } from '../../broker/configs/config-entry.ts';
 import type { GroupConfigSource } from '../../broker/groups/describe-group-configs.ts';
 import { Errors } from '../../model/errors.ts';
 import type { Refusal } from '../../model/refusal.ts';

@@ -1,4 +1,4 @@
-import { visibleTopics } from '../../broker/visible-topics.ts';
+import { visibleTopics } from '../../broker/topics/visible-topics.ts';
 import {
   assignedPartitions,
   CONSUMER_PROTOCOL,

@@ -1,4 +1,4 @@
-import type { PartitionSize } from '../../broker/describe-logs.ts';
+import type { PartitionSize } from '../../broker/replicas/describe-logs.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, arrayOf, bool, int16, int32, int64, type MessageOf, string } from '../fields.ts';

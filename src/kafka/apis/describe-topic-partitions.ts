@@ -71,12 +71,12 @@ export const describeTopicPartitions: Api = api(
     const names = named.size > 0 ? [...named].sort() : broker.listTopics().map(({ name }) => name);
     let left = Math.min(Math.max(responsePartitionLimit, 1), MAX_PARTITIONS);
     let nextCursor: Cursor = null;
-    const answers: Topic[] = [];
+    const responses: Topic[] = [];
     for (const name of names) {
       if (from !== null && name < from.topicName) continue;
       const topic = topicNamed(broker, name);
       if (!isTopic(topic)) {
-        answers.push(unknown(name, topic?.error ?? unknownTopicError(name)));
+        responses.push(unknown(name, topic?.error ?? unknownTopicError(name)));
         continue;
       }
       const first = from?.topicName === name ? Math.max(0, from.partitionIndex) : 0;
@@ -85,7 +85,7 @@ export const describeTopicPartitions: Api = api(
         break;
       }
       const end = Math.min(topic.partitions.length, first + left);
-      answers.push({
+      responses.push({
         ...describe(topic, first, end, reachable),
         topicAuthorizedOperations: authorizedOperations(broker, 'topic', name),
       });
@@ -95,7 +95,7 @@ export const describeTopicPartitions: Api = api(
         break;
       }
     }
-    return { throttleTimeMs: 0, topics: answers, nextCursor };
+    return { throttleTimeMs: 0, topics: responses, nextCursor };
   },
 );
 

@@ -1,4 +1,4 @@
-import type { FetchAnswer, FetchQuestion } from '../../broker/fetch-once.ts';
+import type { FetchResult, PartitionFetchRequest } from '../../broker/fetch/fetch-once.ts';
 import { Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { hasRecordFrom, withoutEmptyBatches } from '../../records/compacted-batches.ts';
@@ -100,7 +100,7 @@ const response = {
 };
 
 type Request = MessageOf<typeof request>;
-type PartitionAnswer = MessageOf<typeof response>['responses'][number]['partitions'][number];
+type PartitionResponse = MessageOf<typeof response>['responses'][number]['partitions'][number];
 
 const IDS_SINCE = 13;
 const STORAGE_ERROR_SINCE = 6;
@@ -132,20 +132,20 @@ export const fetch: Api = api(
   async (given, context) => {
     if (!FULL.has(given.sessionEpoch)) return sessionUnknown;
     const { broker, config } = context;
-    const questions = questionsOf(given, context);
+    const requests = requestsOf(given, context);
     const isCommitted = given.isolationLevel === READ_COMMITTED;
-    const fetching = broker.fetchOnce(questions, {
+    const fetching = broker.fetchOnce(requests, {
       minBytes: given.minBytes,
       maxBytes: Math.min(given.maxBytes, config.fetchMaxBytes),
       maxWaitMs: Math.min(given.maxWaitMs, context.login.leftMs),
       isolation: isCommitted ? 'read_committed' : 'read_uncommitted',
     });
     context.whenClosed(() => fetching.cancel());
-    const answers = await fetching.answered;
+    const results = await fetching.answered;
     // The client has gone and the fetch was cancelled.
-    if (answers.length < questions.length) return nothing;
+    if (results.length < requests.length) return nothing;
     let sentBytes = 0;
-    for (const { release, bytes } of answers) {
+    for (const { release, bytes } of results) {
       if (release !== undefined) context.whenSent(release);
       sentBytes += bytes;
     }
@@ -155,7 +155,7 @@ export const fetch: Api = api(
       topic,
       topicId,
       partitions: partitions.map((asked) =>
-        answerOf(asked, answers[next++]!, context.version, isCommitted),
+        responseOf(asked, results[next++]!, context.version, isCommitted),
       ),
     }));
     return {
@@ -177,10 +177,10 @@ const nothing = {
 
 const sessionUnknown = { ...nothing, errorCode: Errors.FETCH_SESSION_ID_NOT_FOUND.code };
 
-function questionsOf(
+function requestsOf(
   { topics, rackId: rack }: Request,
   { broker, version, endpoints }: RequestContext,
-): FetchQuestion[] {
+): PartitionFetchRequest[] {
   // A broker without a listener of the same name is not in the client's metadata.
   const canReach = (node: NodeId): boolean => endpoints().some(({ nodeId }) => nodeId === node);
   return topics.flatMap(({ topic, topicId, partitions }) => {
@@ -201,12 +201,12 @@ function questionsOf(
   });
 }
 
-function answerOf(
+function responseOf(
   { partition, fetchOffset }: Request['topics'][number]['partitions'][number],
-  { error, offsets, batches, aborts = [], leaderId, leaderEpoch, nearbyId }: FetchAnswer,
+  { error, offsets, batches, aborts = [], leaderId, leaderEpoch, nearbyId }: FetchResult,
   version: number,
   isCommitted: boolean,
-): PartitionAnswer {
+): PartitionResponse {
   const isOld = error === Errors.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_SINCE;
   return {
     partitionIndex: partition,

@@ -35,7 +35,7 @@ export const joinGroup: Api = api(
   { key: 11, name: 'JoinGroup', versions: '0-9', flexible: '6+', request, response },
   async (asked, { broker, clientId, clientHost, version }) => {
     const { groupId, memberId, sessionTimeoutMs, protocols } = asked;
-    const question = {
+    const query = {
       memberId,
       instanceId: asked.groupInstanceId,
       clientId,
@@ -48,19 +48,19 @@ export const joinGroup: Api = api(
       needsKnownId: version >= 4,
       canSkipAssignment: version >= 9,
     };
-    const answer = await broker
-      .joinGroup(groupId, question)
+    const result = await broker
+      .joinGroup(groupId, query)
       .catch((error: unknown) => refusedJoin(outcomeOf(error).error, memberId));
     return {
       throttleTimeMs: 0,
-      errorCode: codeOf(answer.error),
-      generationId: answer.generation,
-      protocolType: answer.protocolType,
-      protocolName: answer.protocol ?? (version >= 7 ? null : ''),
-      leader: answer.leaderId,
-      skipAssignment: answer.skipsAssignment,
-      memberId: answer.memberId,
-      members: answer.members.map(({ instanceId, ...member }) => ({
+      errorCode: codeOf(result.error),
+      generationId: result.generation,
+      protocolType: result.protocolType,
+      protocolName: result.protocol ?? (version >= 7 ? null : ''),
+      leader: result.leaderId,
+      skipAssignment: result.skipsAssignment,
+      memberId: result.memberId,
+      members: result.members.map(({ instanceId, ...member }) => ({
         ...member,
         groupInstanceId: instanceId,
       })),

@@ -1,4 +1,4 @@
-import type { OffsetResult, OffsetSpec } from '../../broker/offsets.ts';
+import type { OffsetResult, OffsetSpec } from '../../broker/offsets/offsets.ts';
 import { Errors } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import { array, int8, int16, int32, int64, type MessageOf, string } from '../fields.ts';
@@ -34,8 +34,8 @@ const response = {
   }),
 };
 
-type Question = MessageOf<typeof request>['topics'][number]['partitions'][number];
-type PartitionAnswer = MessageOf<typeof response>['topics'][number]['partitions'][number];
+type Request = MessageOf<typeof request>['topics'][number]['partitions'][number];
+type PartitionResponse = MessageOf<typeof response>['topics'][number]['partitions'][number];
 
 /** Negative timestamps ask for special offsets. */
 const LATEST = -1;
@@ -61,13 +61,13 @@ export const listOffsets: Api = api(
   { key: 2, name: 'ListOffsets', versions: '1-10', flexible: '6+', request, response },
   async ({ topics, isolationLevel }, context) => ({
     throttleTimeMs: 0,
-    topics: await mapPartitions(topics, (topic, question) =>
-      answer(topic, question, isolationLevel, context),
+    topics: await mapPartitions(topics, (topic, query) =>
+      respond(topic, query, isolationLevel, context),
     ),
   }),
 );
 
-const unanswered = (partitionIndex: number): PartitionAnswer => ({
+const unanswered = (partitionIndex: number): PartitionResponse => ({
   partitionIndex,
   errorCode: Errors.NONE.code,
   timestamp: -1,
@@ -75,12 +75,12 @@ const unanswered = (partitionIndex: number): PartitionAnswer => ({
   leaderEpoch: -1,
 });
 
-async function answer(
+async function respond(
   topic: string,
-  { partitionIndex, currentLeaderEpoch, timestamp }: Question,
+  { partitionIndex, currentLeaderEpoch, timestamp }: Request,
   isolationLevel: number,
   { broker, version }: RequestContext,
-): Promise<PartitionAnswer> {
+): Promise<PartitionResponse> {
   const none = unanswered(partitionIndex);
   if (timestamp < 0 && !(version >= (SINCE.get(timestamp) ?? Number.POSITIVE_INFINITY))) {
     return { ...none, errorCode: Errors.UNSUPPORTED_VERSION.code };

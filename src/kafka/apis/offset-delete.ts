@@ -30,11 +30,11 @@ export const offsetDelete: Api = api(
     try {
       const errors = await broker.deleteOffsets(groupId, asked);
       let next = 0;
-      const answers = topics.map(({ name, partitions }) => ({
+      const responses = topics.map(({ name, partitions }) => ({
         name,
         partitions: partitions.map((each) => ({ ...each, errorCode: codeOf(errors[next++]!) })),
       }));
-      return { errorCode: Errors.NONE.code, throttleTimeMs: 0, topics: answers };
+      return { errorCode: Errors.NONE.code, throttleTimeMs: 0, topics: responses };
     } catch (error) {
       return { errorCode: codeOf(outcomeOf(error).error), throttleTimeMs: 0, topics: [] };
     }

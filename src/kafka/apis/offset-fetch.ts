@@ -60,7 +60,7 @@ interface AskedTopic {
   readonly partitionIndexes: readonly number[];
 }
 
-const answerOf = (
+const responseOf = (
   partitionIndex: number,
   committed: PartitionOffset | undefined,
   error: ProtocolError,
@@ -100,8 +100,8 @@ async function offsetsOf(
       const partitions = partitionIndexes.map((partition) => {
         const offset = byName.get(partitionName({ topic: name, partition }));
         if (offset !== undefined && 'isPending' in offset)
-          return answerOf(partition, undefined, Errors.UNSTABLE_OFFSET_COMMIT);
-        return answerOf(partition, offset, denial?.error ?? error);
+          return responseOf(partition, undefined, Errors.UNSTABLE_OFFSET_COMMIT);
+        return responseOf(partition, offset, denial?.error ?? error);
       });
       return { name, partitions };
     }),
@@ -114,13 +114,13 @@ export const offsetFetch: Api = api(
   { key: 9, name: 'OffsetFetch', versions: '1-9', flexible: '6+', request, response },
   async ({ groupId, topics, groups, requireStable }, context) => {
     if (context.version < 8) {
-      const answer = await offsetsOf(groupId, topics, requireStable, context);
-      return { throttleTimeMs: 0, ...answer, groups: [] };
+      const result = await offsetsOf(groupId, topics, requireStable, context);
+      return { throttleTimeMs: 0, ...result, groups: [] };
     }
-    const answers = groups.map((each) =>
+    const responses = groups.map((each) =>
       offsetsOf(each.groupId, each.topics, requireStable, context, each),
     );
     const errorCode = Errors.NONE.code;
-    return { throttleTimeMs: 0, topics: [], errorCode, groups: await Promise.all(answers) };
+    return { throttleTimeMs: 0, topics: [], errorCode, groups: await Promise.all(responses) };
   },
 );

@@ -1,4 +1,8 @@
-import { failedProduce, type ProduceItem, type ProduceResult } from '../../broker/produce.ts';
+import {
+  failedProduce,
+  type ProduceItem,
+  type ProduceResult,
+} from '../../broker/produce/produce.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { type Api, api } from '../api.ts';
 import {
@@ -57,7 +61,7 @@ const response = {
 
 type Request = MessageOf<typeof request>;
 type Topic = MessageOf<typeof response>['responses'][number];
-type PartitionAnswer = Topic['partitionResponses'][number];
+type PartitionResponse = Topic['partitionResponses'][number];
 
 const NO_ID = new Uint8Array(0);
 const QUOTA = 'producer_byte_rate';
@@ -95,7 +99,7 @@ export const produce: Api = api(
         const result =
           results === null ? failedProduce(refusal!, refusal!.message) : results[next++]!;
         errors.push(result.error);
-        return answerOf(index, result, context.version);
+        return responseOf(index, result, context.version);
       }),
     }));
     if (given.acks === 0) {
@@ -143,7 +147,7 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
   );
 }
 
-function answerOf(index: number, result: ProduceResult, version: number): PartitionAnswer {
+function responseOf(index: number, result: ProduceResult, version: number): PartitionResponse {
   const { error, leaderId, leaderEpoch } = result;
   return {
     index,

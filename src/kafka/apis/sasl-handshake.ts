@@ -18,7 +18,7 @@ export const saslHandshake: Api = api(
     response,
   },
   async ({ mechanism }, { login, version }) => {
-    const answer = login.handshake(mechanism, version === 0);
-    return answer && { errorCode: answer.error.code, mechanisms: answer.mechanisms };
+    const result = login.handshake(mechanism, version === 0);
+    return result && { errorCode: result.error.code, mechanisms: result.mechanisms };
   },
 );

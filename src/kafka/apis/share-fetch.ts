@@ -1,4 +1,4 @@
-import type { SharePartitionAnswer } from '../../broker/share/share-messages.ts';
+import type { SharePartitionResponse } from '../../broker/share/share-messages.ts';
 import { totalLength } from '../../codec/pieces.ts';
 import { type Api, api } from '../api.ts';
 import {
@@ -67,7 +67,7 @@ const response = {
   nodeEndpoints: shareEndpoints,
 };
 
-function fieldsOf({ fetchRefusal, acknowledgeRefusal, acquired }: SharePartitionAnswer) {
+function fieldsOf({ fetchRefusal, acknowledgeRefusal, acquired }: SharePartitionResponse) {
   const { errorCode, errorMessage } = errorFields(acknowledgeRefusal);
   return {
     ...errorFields(fetchRefusal),
@@ -122,19 +122,19 @@ export const shareFetch: Api = api(
         ...answeredPartitions(partitions, fieldsOf, context),
       };
     } catch (thrown) {
-      const answer = {
+      const result = {
         throttleTimeMs: 0,
         ...errorFields(outcomeOf(thrown)),
         acquisitionLockTimeoutMs: 0,
         responses: [],
         nodeEndpoints: [],
       };
-      context.refusals.noteAnswer(
+      context.refusals.noteResponse(
         'ShareFetch',
-        answer,
+        result,
         `${context.clientId} at ${context.clientHost}`,
       );
-      return answer;
+      return result;
     }
   },
 );

@@ -28,7 +28,7 @@ export const syncGroup: Api = api(
     const assignments = asked.assignments.map(
       ({ memberId, assignment }) => [memberId, assignment.slice()] as const,
     );
-    const answer = await broker
+    const result = await broker
       .syncGroup(asked.groupId, {
         memberId: asked.memberId,
         instanceId: asked.groupInstanceId,
@@ -40,10 +40,10 @@ export const syncGroup: Api = api(
       .catch((error: unknown) => refusedSync(outcomeOf(error).error));
     return {
       throttleTimeMs: 0,
-      errorCode: codeOf(answer.error),
-      protocolType: answer.protocolType,
-      protocolName: answer.protocol,
-      assignment: answer.assignment,
+      errorCode: codeOf(result.error),
+      protocolType: result.protocolType,
+      protocolName: result.protocol,
+      assignment: result.assignment,
     };
   },
 );

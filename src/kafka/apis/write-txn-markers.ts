@@ -43,14 +43,14 @@ export const writeTxnMarkers: Api = api(
         broker
           .abortHangingTransaction({ topic, partition }, claim)
           .then(() => undefined, refusalOf);
-      const answers = await mapPartitions(
+      const responses = await mapPartitions(
         topics.map(({ name, partitionIndexes: partitions }) => ({ name, partitions })),
         async (topic, partitionIndex) => ({
           partitionIndex,
           ...errorFields(commits ? NO_COMMITS : await abort(topic, partitionIndex)),
         }),
       );
-      markers.push({ producerId, topics: answers });
+      markers.push({ producerId, topics: responses });
     }
     return { markers };
   },

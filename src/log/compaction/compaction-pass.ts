@@ -6,7 +6,7 @@ import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { HashSeed } from '../format/key-hash.ts';
-import { DamagedError, SegmentSurvey } from '../format/segment-survey.ts';
+import { DamagedError, SegmentInspection } from '../format/segment-inspection.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import type { AbortedBatches } from '../read/aborted-batches.ts';
@@ -35,7 +35,7 @@ export type Pace = (bytes: number) => Promise<void>;
 export type RecordSearch = (pace: Pace) => Promise<ReadonlySet<number>>;
 
 /** How a pass changes the files of its log. */
-export interface CompactionLane {
+export interface CompactionQueue {
   /** Runs work in the lane of the log. An error takes the directory out of service. */
   run(work: () => Promise<void>): Promise<void>;
   /** Inside the lane: writes all that is queued, and cancels the entries in the journal. */
@@ -93,7 +93,7 @@ export class CompactionPass {
   readonly #folder: string;
   readonly #shared: LogShared;
   readonly #state: LogState;
-  readonly #lane: CompactionLane;
+  readonly #queue: CompactionQueue;
   readonly #config: TopicLogConfig;
   readonly #context: CleaningContext;
   readonly #generation: number;
@@ -107,7 +107,7 @@ export class CompactionPass {
       readonly folder: string;
       readonly shared: LogShared;
       readonly state: LogState;
-      readonly lane: CompactionLane;
+      readonly queue: CompactionQueue;
     },
     config: TopicLogConfig,
     context: CleaningContext,
@@ -115,7 +115,7 @@ export class CompactionPass {
     this.#folder = log.folder;
     this.#shared = log.shared;
     this.#state = log.state;
-    this.#lane = log.lane;
+    this.#queue = log.queue;
     this.#config = config;
     this.#context = context;
     this.#generation = log.state.generation;
@@ -128,7 +128,7 @@ export class CompactionPass {
    */
   async run({ firstDirtyOffset, endOffset: wantedEnd }: DirtyPart): Promise<CompactionResult> {
     const { maxMapBytes, seed } = this.#context;
-    const mayDrop = !this.#isErasing && this.#lane.mayDropTombstones(firstDirtyOffset);
+    const mayDrop = !this.#isErasing && this.#queue.mayDropTombstones(firstDirtyOffset);
     const nowMs = mayDrop ? this.#context.nowMs : -1;
     const { deleteRetentionMs } = this.#config;
     const state = this.#state;
@@ -156,7 +156,7 @@ export class CompactionPass {
     if (isDone) {
       state.firstDirtyOffset = endOffset;
       if (!this.#isErasing) state.forgetAborts(endOffset, cleaner.keptMarkers);
-      this.#lane.checkpointed();
+      this.#queue.checkpointed();
     }
     return { isDone, readBytes: this.#readBytes, writtenBytes: this.#writtenBytes };
   }
@@ -244,7 +244,7 @@ export class CompactionPass {
         if (source.baseOffset >= endOffset) break;
         const isSkipped = isSparse && !(await this.#losesRecords(source, cleaner));
         if (this.#isOver) return false;
-        if (output !== null && (isSkipped || !this.#hasRoom(output, source))) {
+        if (output !== null && (isSkipped || !this.#hasCapacity(output, source))) {
           const full: Output = output;
           output = null;
           if (!(await this.#swapIn(full, cleaner))) return false;
@@ -278,12 +278,12 @@ export class CompactionPass {
    */
   async #checkSpace(source: Segment, cleaner: BatchCleaner): Promise<void> {
     const { space } = this.#shared;
-    if (source.sizeInBytes <= space.roomToCompact) return;
+    if (source.sizeInBytes <= space.hasSpaceToCompact) return;
     await space.look();
     let keptBytes = 0;
     await this.#read(source, (batch) => {
       keptBytes += cleaner.clean(batch)?.bytes.length ?? 0;
-      if (keptBytes > space.roomToCompact) throw new NoSpaceError();
+      if (keptBytes > space.hasSpaceToCompact) throw new NoSpaceError();
       return true;
     });
   }
@@ -298,10 +298,10 @@ export class CompactionPass {
   }
 
   /** Whether the next source fits into the output, so that small segments are merged. */
-  #hasRoom({ segment }: Output, { sizeInBytes, endOffset }: Segment): boolean {
+  #hasCapacity({ segment }: Output, { sizeInBytes, endOffset }: Segment): boolean {
     const { segmentBytes, segmentIndexBytes } = this.#config;
     // On a full disk each swap makes the space for the next segment.
-    if (segment.sizeInBytes + sizeInBytes > this.#shared.space.roomToCompact) return false;
+    if (segment.sizeInBytes + sizeInBytes > this.#shared.space.hasSpaceToCompact) return false;
     return (
       segment.sizeInBytes + sizeInBytes <= segmentBytes &&
       endOffset - segment.baseOffset <= MAX_INT32 &&
@@ -324,24 +324,28 @@ export class CompactionPass {
     await readers.use(segment, this.#config.indexIntervalBytes, async ({ file }) => {
       const { baseOffset: nextOffset, sizeInBytes: to, endOffset } = segment;
       const range = { from: 0, to, nextOffset, endOffset, epochs: this.#state.epochs };
-      const survey = new SegmentSurvey(file, range, CHUNK_BYTES);
+      const inspection = new SegmentInspection(file, range, CHUNK_BYTES);
       let position = 0;
       let hasMore = true;
       while (hasMore && !this.#isOver) {
-        hasMore = await survey.fill();
+        hasMore = await inspection.fill();
         if (this.#isOver) return;
         this.#turnBeganMs = clock.monotonicMs();
-        for (let batch = hasMore ? survey.next() : null; batch !== null; batch = survey.next()) {
+        for (
+          let batch = hasMore ? inspection.next() : null;
+          batch !== null;
+          batch = inspection.next()
+        ) {
           if (!(await take(batch))) return;
           await this.#shareTurn();
           if (this.#isOver) return;
         }
-        const [damage] = survey.damages;
+        const [damage] = inspection.damages;
         if (damage !== undefined) throw new DamagedError(segment.path('.log'), damage);
         const before = this.#writtenBytes;
         await afterChunk();
-        const readBytes = survey.position - position;
-        position = survey.position;
+        const readBytes = inspection.position - position;
+        position = inspection.position;
         this.#readBytes += readBytes;
         await this.#context.pace(readBytes + this.#writtenBytes - before);
       }
@@ -353,7 +357,7 @@ export class CompactionPass {
     const { files } = this.#shared;
     let output: Output | null = null;
     // In the lane, as another log may have the folder after this one is closed.
-    await this.#lane.run(async () => {
+    await this.#queue.run(async () => {
       if (this.#isOver) return;
       const file = await files.open(`${this.#folder}/${temporaryName(baseOffset)}`, 'create');
       await file.truncate(0);
@@ -392,15 +396,15 @@ export class CompactionPass {
     const first = sources[0]!;
     const range = { from: first.baseOffset, to: sources.at(-1)!.endOffset };
     let isCommitted = false;
-    await this.#lane.run(async () => {
+    await this.#queue.run(async () => {
       if (this.#isOver || !sources.every((source) => state.segments.includes(source))) return;
       const { tombstonesFrom } = cleaner;
       // A follower that needs the tombstones may have connected since the pass began.
-      if (!this.#lane.mayDropTombstones(offset(tombstonesFrom))) return;
+      if (!this.#queue.mayDropTombstones(offset(tombstonesFrom))) return;
       if (tombstonesFrom > 0) state.tombstoneDrops++;
       state.tombstonesFrom = offset(Math.max(state.tombstonesFrom, tombstonesFrom));
       // The journal may hold bytes of the old segments, which must not be written into the new one.
-      await this.#lane.settle();
+      await this.#queue.settle();
       // The checkpoints on disk may still refer to a segment that is about to go.
       await checkpoints.save();
       await commitSwap(files, this.#folder, range);
@@ -435,7 +439,7 @@ export class CompactionPass {
   /** Removes an unused temporary file. After a crash the next start removes it. */
   async #giveUp({ segment, file }: Output): Promise<void> {
     await file.close();
-    await this.#lane.run(async () => {
+    await this.#queue.run(async () => {
       if (this.#state.isReleased) return;
       await this.#shared.files.removeFile(`${this.#folder}/${temporaryName(segment.baseOffset)}`);
     });

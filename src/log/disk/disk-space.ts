@@ -8,7 +8,7 @@ export interface DiskSpaceSettings {
   readonly reserveBytes: number;
 }
 
-export interface DiskSpaceParts {
+export interface DiskSpaceDeps {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly reporter: LogReporter;
@@ -53,7 +53,7 @@ const TENTHS_LEFT = { 'dead letters': 7, tombstones: 5, coordination: 3, compact
  */
 export class DiskSpace {
   readonly #settings: DiskSpaceSettings;
-  readonly #parts: DiskSpaceParts;
+  readonly #deps: DiskSpaceDeps;
   #freeBytes = Number.POSITIVE_INFINITY;
   #totalBytes = Number.POSITIVE_INFINITY;
   #reserveBytes = 0;
@@ -69,9 +69,9 @@ export class DiskSpace {
   #looking: Promise<void> | undefined;
   #isShort = false;
 
-  constructor(settings: DiskSpaceSettings, parts: DiskSpaceParts) {
+  constructor(settings: DiskSpaceSettings, deps: DiskSpaceDeps) {
     this.#settings = settings;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -107,7 +107,7 @@ export class DiskSpace {
     const isThere = bytes <= left;
     if (isThere) this.#takenBytes += bytes;
     const everyMs = isThere && left > this.#allowedBytes / 2 ? LOOK_MS : SHORT_LOOK_MS;
-    if (this.#parts.clock.monotonicMs() - this.#lookedMs >= everyMs) void this.look();
+    if (this.#deps.clock.monotonicMs() - this.#lookedMs >= everyMs) void this.look();
     if (isThere) return null;
     return `the disk of the broker has ${this.#freeBytes} bytes free, and ${this.#reserveBytes} are kept free (log.disk.free.min.bytes); nothing was stored`;
   }
@@ -115,17 +115,17 @@ export class DiskSpace {
   /** Like `take`, but within the reserve, too. Returns false if this use has no space. */
   takeFromReserve(bytes: number, use: DiskUse, isFollower = false): boolean {
     if (use === 'records' && !isFollower) return false;
-    const isThere = this.#takenBytes + bytes <= this.#roomFor(use, isFollower) * SHARE_PER_LOOK;
+    const isThere = this.#takenBytes + bytes <= this.#hasSpaceFor(use, isFollower) * SHARE_PER_LOOK;
     if (isThere) this.#takenBytes += bytes;
     return isThere;
   }
 
   /** How large a new segment of the cleaner may get. It never brings a disk to refuse records. */
-  get roomToCompact(): number {
-    return this.#isShort ? this.#roomFor('compaction', false) : this.#allowedBytes;
+  get hasSpaceToCompact(): number {
+    return this.#isShort ? this.#hasSpaceFor('compaction', false) : this.#allowedBytes;
   }
 
-  #roomFor(use: DiskUse, isFollower: boolean): number {
+  #hasSpaceFor(use: DiskUse, isFollower: boolean): number {
     const tenth = Math.min(this.#reserveBytes, GIB) / 10;
     const left = use === 'records' ? this.#reserveBytes : TENTHS_LEFT[use] * tenth;
     return this.#freeBytes - this.#owedBytes - left + (isFollower ? tenth : 0);
@@ -150,9 +150,9 @@ export class DiskSpace {
   }
 
   async #look(): Promise<void> {
-    const { files, clock, reporter } = this.#parts;
+    const { files, clock, reporter } = this.#deps;
     const { directory } = this.#settings;
-    const owedBytes = this.#parts.owedBytes();
+    const owedBytes = this.#deps.owedBytes();
     this.#lookedMs = clock.monotonicMs();
     const takenBefore = this.#takenBytes;
     try {
@@ -169,21 +169,21 @@ export class DiskSpace {
   #found(freeBytes: number, totalBytes: number, owedBytes: number): void {
     const { reserveBytes, directory: path } = this.#settings;
     const reserve = reserveBytes < 0 ? Math.min(GIB, totalBytes * RESERVED_SHARE) : reserveBytes;
-    const room = freeBytes - owedBytes - reserve;
+    const usableBytes = freeBytes - owedBytes - reserve;
     const isShort =
-      room <= (this.#isShort ? reserve * RESUME_SHARE : 0) ||
-      room * SHARE_PER_LOOK < this.#refusedBytes;
+      usableBytes <= (this.#isShort ? reserve * RESUME_SHARE : 0) ||
+      usableBytes * SHARE_PER_LOOK < this.#refusedBytes;
     this.#refusedBytes = 0;
     this.#freeBytes = freeBytes;
     this.#owedBytes = owedBytes;
     this.#totalBytes = totalBytes;
     this.#reserveBytes = Math.floor(reserve);
-    this.#allowedBytes = isShort ? 0 : room * SHARE_PER_LOOK;
-    this.#parts.onChecked?.(freeBytes - reserve);
+    this.#allowedBytes = isShort ? 0 : usableBytes * SHARE_PER_LOOK;
+    this.#deps.onChecked?.(freeBytes - reserve);
     if (isShort === this.#isShort) return;
     this.#isShort = isShort;
     const fields = { path, freeBytes, reserveBytes: this.#reserveBytes };
-    const { reporter } = this.#parts;
+    const { reporter } = this.#deps;
     if (isShort) reporter.warn(fields, 'the disk is full: no records are taken until it has space');
     else reporter.info(fields, 'the disk has space again: records are taken');
   }

@@ -1,5 +1,5 @@
+import { SerialQueue } from '../../env/concurrency.ts';
 import { FileError, type FileSystem } from '../../env/ports.ts';
-import { SerialLane } from '../../env/serial-lane.ts';
 import type { PartitionId, TopicId } from '../../model/ids.ts';
 import { type Retirement, retiredFolder } from '../format/file-names.ts';
 import type { LogReporter } from '../log-reporter.ts';
@@ -16,8 +16,8 @@ export class RetiredFolders {
   readonly #files: FileSystem;
   readonly #reporter: LogReporter;
   /** Removes one folder at a time. */
-  readonly #removals = new SerialLane();
-  readonly #renames = Array.from({ length: RENAMES_AT_A_TIME }, () => new SerialLane());
+  readonly #removals = new SerialQueue();
+  readonly #renames = Array.from({ length: RENAMES_AT_A_TIME }, () => new SerialQueue());
   #renameCount = 0;
   /** The folders of damaged logs that are kept for now, by name. */
   readonly #damaged = new Map<string, PartitionId>();
@@ -40,8 +40,8 @@ export class RetiredFolders {
 
   /** Renames a folder, and returns whether it did. The caller makes the new name durable. */
   retire(name: string, topicId: TopicId, as: Retirement): Promise<boolean> {
-    const lane = this.#renames[this.#renameCount++ % RENAMES_AT_A_TIME]!;
-    return lane.run(() => this.#rename(name, topicId, as));
+    const queue = this.#renames[this.#renameCount++ % RENAMES_AT_A_TIME]!;
+    return queue.run(() => this.#rename(name, topicId, as));
   }
 
   async #rename(name: string, topicId: TopicId, as: Retirement): Promise<boolean> {

@@ -6,7 +6,7 @@ import type { Refused } from '../../model/refusal.ts';
 import { BadSectorError } from '../disk/bad-sectors.ts';
 import { LogCorruptError } from '../disk/disk-health.ts';
 import type { BatchRange } from '../format/batch-slice.ts';
-import { DamagedError } from '../format/segment-survey.ts';
+import { DamagedError } from '../format/segment-inspection.ts';
 import type { TimedOffset } from '../format/time-lookup.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';

@@ -51,10 +51,10 @@ export class ReadAhead {
    */
   take(log: Truncatable, range: BatchRange): Promise<LentSegmentRead | null> | undefined {
     const at = this.#ranges.findIndex(
-      (stretch) =>
-        stretch.log === log &&
-        stretch.range.from === range.from &&
-        stretch.range.maxBytes <= range.maxBytes,
+      (logRange) =>
+        logRange.log === log &&
+        logRange.range.from === range.from &&
+        logRange.range.maxBytes <= range.maxBytes,
     );
     if (at === -1) return undefined;
     const [taken] = this.#ranges.splice(at, 1) as [AheadRange];
@@ -83,8 +83,8 @@ export class ReadAhead {
 
   /** Drops the ranges of a log that is closed or compacted. */
   forget(log: Truncatable): void {
-    for (const stretch of this.#ranges) if (stretch.log === log) discard(stretch);
-    this.#ranges = this.#ranges.filter((stretch) => stretch.log !== log);
+    for (const range of this.#ranges) if (range.log === log) discard(range);
+    this.#ranges = this.#ranges.filter((range) => range.log !== log);
   }
 }
 

@@ -172,17 +172,21 @@ export class LogTail {
     let nextOffset = from;
     for (; at < this.#chunks.length; at++) {
       const chunk = this.#chunks[at]!;
-      const room = maxBytes - bytes;
-      if (chunk.baseOffset >= endOffset || (bytes > 0 && room <= 0)) break;
-      if (chunk.baseOffset >= from && chunk.endOffset <= endOffset && chunk.bytes.length <= room) {
+      const remainingBytes = maxBytes - bytes;
+      if (chunk.baseOffset >= endOffset || (bytes > 0 && remainingBytes <= 0)) break;
+      if (
+        chunk.baseOffset >= from &&
+        chunk.endOffset <= endOffset &&
+        chunk.bytes.length <= remainingBytes
+      ) {
         batches.push(chunk.bytes);
         bytes += chunk.bytes.length;
         nextOffset = chunk.endOffset;
         continue;
       }
-      const range = { from: nextOffset, endOffset, maxBytes: room };
+      const range = { from: nextOffset, endOffset, maxBytes: remainingBytes };
       const { start, end, nextOffset: next } = sliceBatches(chunk.bytes, 0, range);
-      if (end === start || (bytes > 0 && end - start > room)) break;
+      if (end === start || (bytes > 0 && end - start > remainingBytes)) break;
       batches.push(chunk.bytes.subarray(start, end));
       bytes += end - start;
       nextOffset = next;

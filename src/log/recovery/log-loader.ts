@@ -1,4 +1,4 @@
-import { forEachLimited } from '../../env/serial-lane.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
 import { offset, partitionName, type TopicId, type TopicPartition } from '../../model/ids.ts';
 import { BadSectorError } from '../disk/bad-sectors.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';

@@ -1,10 +1,10 @@
-import type { SurveyRange } from '../format/segment-survey.ts';
+import type { InspectionRange } from '../format/segment-inspection.ts';
 import type { LogState } from '../log-state.ts';
 
 /** The durable part of a segment. */
 export interface ScrubTarget {
   readonly path: string;
-  readonly range: SurveyRange;
+  readonly range: InspectionRange;
   /**
    * False if the log was truncated or the segment deleted since. What was read then means nothing.
    */

@@ -7,7 +7,7 @@ import {
 } from '../../env/ports.ts';
 import type { Counter, Metrics } from '../../telemetry/metrics.ts';
 import { BadSectorError, ReadRetries } from '../disk/bad-sectors.ts';
-import { SegmentSurvey } from '../format/segment-survey.ts';
+import { SegmentInspection } from '../format/segment-inspection.ts';
 import type { LogReports } from '../log-reports.ts';
 import type { ScrubTarget } from './scrub-target.ts';
 
@@ -126,7 +126,7 @@ export class Scrubber {
         await this.#ports.files.open(path, 'read'),
       );
       try {
-        return await this.#walk(target, new SegmentSurvey(file, target.range, CHUNK_BYTES));
+        return await this.#walk(target, new SegmentInspection(file, target.range, CHUNK_BYTES));
       } finally {
         await file.close();
       }
@@ -139,22 +139,22 @@ export class Scrubber {
     }
   }
 
-  async #walk(target: ScrubTarget, survey: SegmentSurvey): Promise<number> {
+  async #walk(target: ScrubTarget, inspection: SegmentInspection): Promise<number> {
     const { path, range, isCurrent } = target;
     let position = range.from;
     let told = 0;
     let hasMore = true;
     while (hasMore) {
-      hasMore = await survey.fill();
-      while (hasMore && survey.next() !== null);
+      hasMore = await inspection.fill();
+      while (hasMore && inspection.next() !== null);
       // Other bytes may have replaced these during the read.
       if (this.#isStopped || !isCurrent()) break;
-      for (; told < survey.damages.length; told++) {
-        this.#reports.damaged(path, survey.damages[told]!, 'scrub');
+      for (; told < inspection.damages.length; told++) {
+        this.#reports.damaged(path, inspection.damages[told]!, 'scrub');
         target.damaged();
       }
-      const bytes = survey.position - position;
-      position = survey.position;
+      const bytes = inspection.position - position;
+      position = inspection.position;
       this.#scrubbedBytes.add(bytes);
       if (bytes > 0) await this.#pause((bytes * 1000) / this.#settings.bytesPerSecond);
     }

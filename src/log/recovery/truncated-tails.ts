@@ -1,6 +1,6 @@
+import { SerialQueue } from '../../env/concurrency.ts';
 import type { FileSystem } from '../../env/ports.ts';
 import { replaceFile } from '../../env/replace-file.ts';
-import { SerialLane } from '../../env/serial-lane.ts';
 import { TRUNCATED_TAILS_FILE } from '../format/file-names.ts';
 
 /** Stands for every partition of the node. */
@@ -20,7 +20,7 @@ export class TruncatedTails {
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #names: Set<string>;
-  readonly #lane = new SerialLane();
+  readonly #queue = new SerialQueue();
 
   private constructor(files: FileSystem, directory: string, names: readonly string[]) {
     this.#files = files;
@@ -55,7 +55,7 @@ export class TruncatedTails {
 
   /** Must resolve before the truncation, because nothing else shows it afterwards. */
   note(name: string): Promise<void> {
-    return this.#lane.run(async () => {
+    return this.#queue.run(async () => {
       if (this.has(name)) return;
       this.#names.add(this.#names.size < NAMES_MAX ? name : ALL_LOGS);
       const content = Buffer.from([...this.#names].join('\n'));
@@ -68,7 +68,7 @@ export class TruncatedTails {
    * compared again.
    */
   clear(): Promise<void> {
-    return this.#lane.run(async () => {
+    return this.#queue.run(async () => {
       if (this.#names.size === 0) return;
       this.#names.clear();
       await this.#files.removeFile(`${this.#directory}/${TRUNCATED_TAILS_FILE}`);
@@ -77,6 +77,6 @@ export class TruncatedTails {
 
   /** Resolves when nothing changes the file any more. */
   settled(): Promise<void> {
-    return this.#lane.run(async () => {});
+    return this.#queue.run(async () => {});
   }
 }

@@ -5,7 +5,7 @@ import type { IndexCheckpoint } from '../format/checkpoints.ts';
 import type { EntryTable } from '../format/entry-table.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { type IndexContent, SegmentIndexes } from '../format/segment-indexes.ts';
-import { type Damage, SegmentSurvey } from '../format/segment-survey.ts';
+import { type Damage, SegmentInspection } from '../format/segment-inspection.ts';
 import type { Segment } from './segment.ts';
 
 /** The indexes of a closed segment, and how they were found. */
@@ -164,7 +164,7 @@ export async function addBatches(
   const { offsets } = indexes;
   const from = indexes.lastIndexedPosition;
   const lastOffset = offsets.count === 0 ? -1 : offsets.offsetAt(offsets.count - 1);
-  const survey = new SegmentSurvey(log, {
+  const inspection = new SegmentInspection(log, {
     from,
     to: end.position,
     endOffset: end.offset,
@@ -172,13 +172,13 @@ export async function addBatches(
     nextOffset: indexes.baseOffset,
     ...(lastOffset < 0 ? {} : { isFirst: (batch) => batch.lastOffset === lastOffset }),
   });
-  while (await survey.fill()) {
-    for (let batch = survey.next(); batch !== null; batch = survey.next()) {
-      const position = survey.position - batch.sizeInBytes;
+  while (await inspection.fill()) {
+    for (let batch = inspection.next(); batch !== null; batch = inspection.next()) {
+      const position = inspection.position - batch.sizeInBytes;
       indexes.add(position, batch.lastOffset, latestTimestampOf(batch), intervalBytes);
     }
   }
-  const { damages } = survey;
+  const { damages } = inspection;
   const isMisled = lastOffset >= 0 && damages[0]?.position === from;
   return { problem: isMisled ? damages[0]!.problem : null, damages };
 }

@@ -7,7 +7,7 @@ import { headerProblem } from '../format/batch-check.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { type BatchRange, hasWholeBatch } from '../format/batch-slice.ts';
 import type { LeaderEpochs } from '../format/leader-epochs.ts';
-import { DamagedError, SegmentSurvey } from '../format/segment-survey.ts';
+import { DamagedError, SegmentInspection } from '../format/segment-inspection.ts';
 import type { Segment } from './segment.ts';
 import type { OpenSegment } from './segment-readers.ts';
 
@@ -63,8 +63,8 @@ export async function readSegment(
     const wanted = Math.min(chunkBytes(range), end - position);
     let chunk = await open.file.read(position, wanted, spare);
     const size = batchSizeAt(chunk, 0);
-    const isCutShort = size > chunk.length && size <= Math.min(end - position, MAX_READ_BYTES);
-    if (isCutShort) chunk = await open.file.read(position, size);
+    const isTruncated = size > chunk.length && size <= Math.min(end - position, MAX_READ_BYTES);
+    if (isTruncated) chunk = await open.file.read(position, size);
     const isRight = expected !== null || isIndexed(open, segment, chunk, position);
     const slice = soundSlice(isRight ? chunk : NO_BYTES, range, expected, epochs);
     if (slice.end > slice.start) {
@@ -187,7 +187,7 @@ async function readBehindDamage(
   // Begins one entry earlier, as the batch of this entry may be the damaged one.
   const entry = indexes.offsets.floor(range.from) - 1;
   const from = entry < 0 ? 0 : indexes.offsets.positionAt(entry);
-  const survey = new SegmentSurvey(file, {
+  const inspection = new SegmentInspection(file, {
     from,
     to: end,
     endOffset: segment.endOffset,
@@ -196,21 +196,24 @@ async function readBehindDamage(
       entry < 1 ? segment.baseOffset : offsetAfter(indexes.offsets.offsetAt(entry - 1), 1),
     ...(entry < 0 ? {} : { isFirst: ({ lastOffset }) => indexes.agreesWith(from, lastOffset) }),
   });
-  const found = await firstReaching(survey, range.from);
+  const found = await firstReaching(inspection, range.from);
   if (found !== null && found.baseOffset <= range.from) {
     if (found.lastOffset >= range.endOffset) return { ...NOTHING, nextOffset: range.from };
     const { bytes, nextOffset } = found;
     return { batches: [bytes], bytes: bytes.length, nextOffset, isContinued: false };
   }
-  const damage = survey.damages.findLast(({ fromOffset }) => fromOffset <= range.from);
+  const damage = inspection.damages.findLast(({ fromOffset }) => fromOffset <= range.from);
   assert(damage !== undefined, 'an offset that no batch holds lies in a damaged stretch');
   throw new DamagedError(segment.path('.log'), damage);
 }
 
 /** The first batch that ends at or after `target`. */
-async function firstReaching(survey: SegmentSurvey, target: Offset): Promise<BatchView | null> {
-  while (await survey.fill()) {
-    for (let batch = survey.next(); batch !== null; batch = survey.next()) {
+async function firstReaching(
+  inspection: SegmentInspection,
+  target: Offset,
+): Promise<BatchView | null> {
+  while (await inspection.fill()) {
+    for (let batch = inspection.next(); batch !== null; batch = inspection.next()) {
       if (batch.lastOffset >= target) return batch;
     }
   }

@@ -1,7 +1,7 @@
 import type { File, FileSystem } from '../../env/ports.ts';
 import { MisledError } from '../disk/disk-health.ts';
 import type { SegmentIndexes } from '../format/segment-indexes.ts';
-import type { Damage } from '../format/segment-survey.ts';
+import type { Damage } from '../format/segment-inspection.ts';
 import type { LogReports } from '../log-reports.ts';
 import { loadIndexes, rebuildIndexes } from './index-files.ts';
 import { ReadEnds } from './read-ends.ts';

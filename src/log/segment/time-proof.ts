@@ -5,7 +5,7 @@ import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../records/ba
 import { MisledError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
-import { SegmentSurvey } from '../format/segment-survey.ts';
+import { SegmentInspection } from '../format/segment-inspection.ts';
 import type { Segment } from './segment.ts';
 import type { OpenSegment } from './segment-readers.ts';
 
@@ -29,14 +29,14 @@ export async function maxTimestampOf(open: OpenSegment, segment: Segment): Promi
   }
   const last = indexes.times.count - 1;
   const lastMs = last < 0 ? -1 : indexes.times.timestampAt(last);
-  const survey = surveyFrom(
+  const inspection = inspectFrom(
     open,
     segment,
     last < 0 ? segment.baseOffset : indexes.times.offsetAt(last),
   );
   let isFound = last < 0;
-  while (await survey.fill()) {
-    for (let batch = survey.next(); batch !== null; batch = survey.next()) {
+  while (await inspection.fill()) {
+    for (let batch = inspection.next(); batch !== null; batch = inspection.next()) {
       isFound ||= isEntry(open, last, batch);
       if (isFound && latestTimestampOf(batch) > lastMs) throw misled(segment, 'its end');
     }
@@ -82,9 +82,9 @@ export async function firstTimestampIn(file: File, sizeInBytes: number): Promise
 
 async function proveEntry(open: OpenSegment, segment: Segment, entry: number): Promise<void> {
   const target = open.indexes.times.offsetAt(entry);
-  const survey = surveyFrom(open, segment, target);
-  while (await survey.fill()) {
-    for (let batch = survey.next(); batch !== null; batch = survey.next()) {
+  const inspection = inspectFrom(open, segment, target);
+  while (await inspection.fill()) {
+    for (let batch = inspection.next(); batch !== null; batch = inspection.next()) {
       if (isEntry(open, entry, batch)) return;
       if (batch.lastOffset >= target) throw misled(segment, `entry ${entry}`);
     }
@@ -96,13 +96,13 @@ const isEntry = ({ indexes: { times } }: OpenSegment, entry: number, batch: Batc
   times.offsetAt(entry) === batch.lastOffset &&
   times.timestampAt(entry) === latestTimestampOf(batch);
 
-function surveyFrom(
+function inspectFrom(
   { file, indexes }: OpenSegment,
   segment: Segment,
   target: Offset,
-): SegmentSurvey {
+): SegmentInspection {
   const from = indexes.floorPosition(target);
-  return new SegmentSurvey(file, {
+  return new SegmentInspection(file, {
     from,
     to: segment.sizeInBytes,
     endOffset: segment.endOffset,

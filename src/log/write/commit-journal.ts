@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../codec/writer.ts';
+import { forEachLimited } from '../../env/concurrency.ts';
 import { FileError, type FileSystem, type Timer, type Timers } from '../../env/ports.ts';
-import { forEachLimited } from '../../env/serial-lane.ts';
 import type { DiskHealth } from '../disk/disk-health.ts';
 import type { StallWatch } from '../disk/stall-watch.ts';
 import { entryBytes, type JournalEntry, type JournalPoint } from '../format/journal-format.ts';
@@ -18,7 +18,7 @@ export interface CommitJournalSettings {
   readonly maxBytes: number;
 }
 
-export interface CommitJournalParts {
+export interface CommitJournalDeps {
   readonly files: FileSystem;
   readonly timers: Timers;
   readonly health: DiskHealth;
@@ -99,17 +99,17 @@ export class CommitJournal {
   #isReportedShort = false;
   #isStopped = false;
 
-  constructor(settings: CommitJournalSettings, parts: CommitJournalParts, events: JournalEvents) {
+  constructor(settings: CommitJournalSettings, deps: CommitJournalDeps, events: JournalEvents) {
     this.#settings = settings;
-    this.#files = parts.files;
-    this.#timers = parts.timers;
-    this.#health = parts.health;
+    this.#files = deps.files;
+    this.#timers = deps.timers;
+    this.#health = deps.health;
     this.#events = events;
-    this.#stalls = parts.stalls;
+    this.#stalls = deps.stalls;
   }
 
   /** False if logs should write to their files instead. */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#fitsDisk && this.heldBytes + this.#waitingBytes < this.#settings.maxBytes;
   }
 

@@ -48,7 +48,7 @@ export class LogJournal {
   commit(onDurable: () => void): boolean {
     const { journal, config, flusher } = this.#shared;
     const { active: segment, segments } = this.#state;
-    if (segment === undefined || !segment.isNamed || !journal.hasRoom) return false;
+    if (segment === undefined || !segment.isNamed || !journal.hasCapacity) return false;
     if (segments.at(-2)?.isFinished === false) return false;
     const journaledTo = this.#tail?.segment === segment ? this.#tail.point.position : 0;
     const position = Math.max(segment.syncedBytes, journaledTo);

@@ -14,8 +14,8 @@ import { findBatch } from '../segment/segment-read.ts';
 import { maxTimestampOf } from '../segment/time-proof.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
 import type { LogDisk } from './log-disk.ts';
+import type { ReplicaSnapshot } from './replica-snapshot-files.ts';
 import { type Expiry, expiryOf } from './retention.ts';
-import type { Seed } from './seed-files.ts';
 
 /**
  * Removes records from a log: at its start (retention, DeleteRecords, eviction) and at its end (a
@@ -104,17 +104,18 @@ export class LogTrimmer {
    * Moves the end of an empty log behind evicted records. The derived state is durable before the
    * checkpoints change, so a crash leaves either the empty log or the whole seed.
    */
-  async installSeed(seed: Seed): Promise<void> {
+  async installReplicaSnapshot(replicaSnapshot: ReplicaSnapshot): Promise<void> {
     const state = this.#state;
-    const { evictedTo } = seed;
+    const { evictedTo } = replicaSnapshot;
     // This also makes the names of the seed's files durable.
-    await this.#saveEvicted(seed);
+    await this.#saveEvicted(replicaSnapshot);
     const derived = state.derived.empty();
     await derived.load({ from: evictedTo, to: evictedTo });
     const removed = this.#emptyAt(evictedTo);
     state.derived = derived;
-    state.uncheckedBefore = offset(Math.min(seed.uncheckedBefore, evictedTo));
-    for (const { epoch, startOffset } of seed.epochs) state.epochs.learn(epoch, startOffset);
+    state.uncheckedBefore = offset(Math.min(replicaSnapshot.uncheckedBefore, evictedTo));
+    for (const { epoch, startOffset } of replicaSnapshot.epochs)
+      state.epochs.learn(epoch, startOffset);
     this.#setEvictedTo(evictedTo);
     await this.#removeAll(removed);
     await this.#makeActive();

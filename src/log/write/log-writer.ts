@@ -1,4 +1,4 @@
-import { SerialLane } from '../../env/serial-lane.ts';
+import { SerialQueue } from '../../env/concurrency.ts';
 import type { Offset, TopicId } from '../../model/ids.ts';
 import { type DurablePoint, isBeyond } from '../format/checkpoints.ts';
 import type { LogIdentity } from '../log-identity.ts';
@@ -28,7 +28,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   readonly #shared: LogShared;
   readonly #state: LogState;
   readonly #journal: LogJournal;
-  readonly #lane = new SerialLane();
+  readonly #queue = new SerialQueue();
   readonly #folderIsFree: Promise<void>;
   readonly #onFlushed: (flushedOffset: Offset) => void;
   /** While an older log still has the folder: whether the flusher has asked for a cycle. */
@@ -90,22 +90,22 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   }
 
   writeBehind(): Promise<void> {
-    return this.#inLane(() => this.#writeJournaled({ isDurable: false }));
+    return this.#inQueue(() => this.#writeJournaled({ isDurable: false }));
   }
 
   settleJournal(): Promise<void> {
-    return this.#inLane(() => this.#writeJournaled({ isDurable: true }));
+    return this.#inQueue(() => this.#writeJournaled({ isDurable: true }));
   }
 
   get isBusy(): boolean {
-    return this.#lane.isBusy;
+    return this.#queue.isBusy;
   }
 
   /** Closes the file that is open for writing. The next write opens it again. */
   async letGo(): Promise<void> {
     try {
       // It must not wait for a commit, as the journal may be waiting for this very handle.
-      await this.#inLane(() => this.disk.letGo().finally(this.#shared.stalls.begin()));
+      await this.#inQueue(() => this.disk.letGo().finally(this.#shared.stalls.begin()));
     } catch {
       // The data directory is out of service, which was reported.
     }
@@ -134,7 +134,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   run(work: () => Promise<void>): Promise<void> {
     const { pending } = this.#journal;
     this.#exclusive++;
-    return this.#inLane(async () => {
+    return this.#inQueue(async () => {
       if (pending !== null) await pending;
       await work();
       // After a failure the state of the files is unknown, so no commit may follow.
@@ -169,7 +169,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     this.#exclusive++;
     const { pending } = this.#journal;
     // It also runs when the directory is out of service.
-    return this.#lane.run(() => Promise.allSettled([pending]).then(() => this.release()));
+    return this.#queue.run(() => Promise.allSettled([pending]).then(() => this.release()));
   }
 
   /** In the lane: gives up what is queued and closes the files. */
@@ -194,8 +194,8 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     return this.#state.bytesSinceSnapshot >= this.#shared.config.producerSnapshotBytes;
   }
 
-  #inLane(work: () => Promise<void>): Promise<void> {
-    return this.#lane.run(() => this.#shared.health.guard(work));
+  #inQueue(work: () => Promise<void>): Promise<void> {
+    return this.#queue.run(() => this.#shared.health.guard(work));
   }
 
   /** Writes to the file only what the journal has, so that the journal can take more meanwhile. */

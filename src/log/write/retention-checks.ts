@@ -8,7 +8,7 @@ import { hasClockJumped } from './retention.ts';
  */
 const HASTENED_MS = 30_000;
 
-export interface RetentionChecksParts {
+export interface RetentionChecksDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly reporter: LogReporter;
@@ -22,7 +22,7 @@ export interface RetentionChecksParts {
 /** Decides when retention checks the logs of a data directory. */
 export class RetentionChecks {
   readonly #intervalMs: number;
-  readonly #parts: RetentionChecksParts;
+  readonly #deps: RetentionChecksDeps;
   #last = { wallMs: 0, monotonicMs: 0 };
   /** `null` before the start, during a check, and after the stop. */
   #next: { readonly timer: Timer; readonly atMs: number } | null = null;
@@ -35,13 +35,13 @@ export class RetentionChecks {
   #hasJumped = false;
   #isStopped = false;
 
-  constructor(intervalMs: number, parts: RetentionChecksParts) {
+  constructor(intervalMs: number, deps: RetentionChecksDeps) {
     this.#intervalMs = intervalMs;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   start(): void {
-    const { clock } = this.#parts;
+    const { clock } = this.#deps;
     this.#last = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     this.#checkAfter(this.#intervalMs);
   }
@@ -56,7 +56,7 @@ export class RetentionChecks {
    * interval does.
    */
   hasten(): void {
-    this.#wantedAtMs = this.#parts.clock.monotonicMs() + HASTENED_MS;
+    this.#wantedAtMs = this.#deps.clock.monotonicMs() + HASTENED_MS;
     if (this.#hasJumped || this.#next === null || this.#next.atMs <= this.#wantedAtMs) return;
     this.#cancel();
     this.#checkAfter(HASTENED_MS);
@@ -68,13 +68,13 @@ export class RetentionChecks {
   }
 
   #checkAfter(delayMs: number): void {
-    const { clock, timers } = this.#parts;
+    const { clock, timers } = this.#deps;
     const timer = timers.after(delayMs, () => void this.#check());
     this.#next = { timer, atMs: clock.monotonicMs() + delayMs };
   }
 
   async #check(): Promise<void> {
-    const { clock, reporter, check } = this.#parts;
+    const { clock, reporter, check } = this.#deps;
     this.#next = null;
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     const { wallMs, monotonicMs } = this.#last;

@@ -1,4 +1,4 @@
-import { SerialLane } from '../../env/serial-lane.ts';
+import { SerialQueue } from '../../env/concurrency.ts';
 
 /** A log that keeps a file open for writing. */
 export interface HandleHolder {
@@ -22,7 +22,7 @@ export class WriteHandles {
   /**
    * Closes one file at a time. Each may need an fsync, and the threads are needed for other work.
    */
-  readonly #lane = new SerialLane();
+  readonly #queue = new SerialQueue();
 
   constructor(limit: number) {
     this.#limit = limit;
@@ -35,9 +35,9 @@ export class WriteHandles {
   /**
    * Call it before opening a file. It waits until the files are closed that must make room for it.
    */
-  async makeRoom(): Promise<void> {
+  async reserveHandle(): Promise<void> {
     this.letGo(this.#holders.size + 1 - this.#limit);
-    if (this.#lane.isBusy) await this.#lane.run(() => Promise.resolve());
+    if (this.#queue.isBusy) await this.#queue.run(() => Promise.resolve());
   }
 
   /** Reports that a log has opened or used its file. */
@@ -61,7 +61,7 @@ export class WriteHandles {
       left--;
       this.#holders.delete(holder);
       this.#leaving.add(holder);
-      void this.#lane.run(() => this.#letGoOne(holder));
+      void this.#queue.run(() => this.#letGoOne(holder));
     }
   }
 

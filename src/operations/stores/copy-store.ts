@@ -17,7 +17,7 @@ import {
   openStore,
   refused,
   type Store,
-  type StoreParts,
+  type StoreDeps,
   type StoreTopic,
 } from './store.ts';
 
@@ -49,8 +49,8 @@ export const isClosed = ({ topic }: Store): boolean =>
   ['none', 'erasures'].includes(topic.configs[ALLOWED_WRITES] ?? '');
 
 /** A history with a gap must not pass for a whole one. */
-export async function openWholeStore(parts: StoreParts, name: string): Promise<Store> {
-  const store = await openStore(parts, name);
+export async function openWholeStore(deps: StoreDeps, name: string): Promise<Store> {
+  const store = await openStore(deps, name);
   if (store.topic.configs[INCOMPLETE] !== 'true') return store;
   throw refused(`${name} is still being filled; finish its copy or import first`);
 }
@@ -64,12 +64,12 @@ export async function closeStore(store: Store): Promise<number[]> {
 }
 
 /** Finds what a copy would do. It changes nothing. */
-export async function planCopy(parts: StoreParts, from: string, to: Target): Promise<CopyPlan> {
+export async function planCopy(deps: StoreDeps, from: string, to: Target): Promise<CopyPlan> {
   if (from === to.name) throw refused(`a copy of ${from} needs another name`);
-  const old = await openWholeStore(parts, from);
-  const existing = (await findTopic(parts, to.name)) && (await openStore(parts, to.name));
+  const old = await openWholeStore(deps, from);
+  const existing = (await findTopic(deps, to.name)) && (await openStore(deps, to.name));
   if (existing !== undefined) checkTarget(existing, to, old.topic.topicId);
-  const table = (await findTopic(parts, snapshotTableOf(from)))?.topic;
+  const table = (await findTopic(deps, snapshotTableOf(from)))?.topic;
   const { [ALLOWED_WRITES]: _, ...others } = old.topic.configs;
   const inherited: Configs = isClosed(old) ? others : old.topic.configs;
   const shape = (existing ?? old).topic;
@@ -95,15 +95,15 @@ export async function planCopy(parts: StoreParts, from: string, to: Target): Pro
 /** Copies an event store while programs write to it. Then the new store takes its place. */
 export class StoreCopy {
   step: 'resuming' | 'copying' | 'closing' | 'done' = 'resuming';
-  readonly #parts: StoreParts;
+  readonly #deps: StoreDeps;
   readonly #plan: CopyPlan;
   #filling: Filling | undefined;
   /** By partition of the old store, where the next read begins, and the end that is known. */
   #positions: number[] = [];
   #ends: readonly number[] = [];
 
-  constructor(parts: StoreParts, plan: CopyPlan) {
-    this.#parts = parts;
+  constructor(deps: StoreDeps, plan: CopyPlan) {
+    this.#deps = deps;
     this.#plan = plan;
   }
 
@@ -132,7 +132,7 @@ export class StoreCopy {
       if (!VarveError.is(error) || error.code !== 'POLICY_VIOLATION') throw error;
       // A second command may have finished, and programs may have begun to write.
       const { old, target } = this.#plan;
-      if (!(await planCopy(this.#parts, old.topic.name, target)).isDone) throw error;
+      if (!(await planCopy(this.#deps, old.topic.name, target)).isDone) throw error;
       this.step = 'done';
     }
   }
@@ -159,7 +159,7 @@ export class StoreCopy {
     const { old, target, existing, snapshots } = this.#plan;
     const { topicId: id, partitionCount } = old.topic;
     const firstOffset = firstOffsetAbove(Math.max(...(await endsOf(old))));
-    const store = existing ?? (await createTarget(this.#parts, target, id));
+    const store = existing ?? (await createTarget(this.#deps, target, id));
     checkTarget(store, target, id);
     const filling = new Filling(store, { id, partitionCount, firstOffset, mayDiffer: false });
     this.#filling = filling;
@@ -176,7 +176,7 @@ export class StoreCopy {
   }
 
   async #createSnapshots(store: StoreTopic, { configs }: StoreTopic): Promise<void> {
-    const { client, signal } = this.#parts;
+    const { client, signal } = this.#deps;
     const { name, partitionCount, replicationFactor } = store;
     const table = { name: snapshotTableOf(name), partitionCount, replicationFactor, configs };
     await client.admin().createTopic(table, { ifNotExists: true, signal });

@@ -2,7 +2,7 @@ import { partitionForKey } from '../../codec/murmur2.ts';
 import type { Append } from './appends.ts';
 import { Batches } from './copied-batch.ts';
 import { FilledPartition, inUse, type Source } from './filled-partition.ts';
-import { type Configs, openStore, refused, type Store, type StoreParts } from './store.ts';
+import { type Configs, openStore, refused, type Store, type StoreDeps } from './store.ts';
 
 /** So much is gathered while the round before it is written. */
 const ROUND_BYTES = 4 * 1024 * 1024;
@@ -25,14 +25,14 @@ export interface Target {
 
 /** Makes the store closed, so that no program sees a part of it, unless it exists. */
 export async function createTarget(
-  parts: StoreParts,
+  deps: StoreDeps,
   { name, partitionCount = 1, replicationFactor = 0, configs }: Target,
   sourceId: string,
 ): Promise<Store> {
   const own = { 'key.index': 'events', [SOURCE]: sourceId, [INCOMPLETE]: 'true' };
   const spec = { name, partitionCount, replicationFactor, configs: { ...configs, ...own } };
-  await parts.client.admin().createTopic(spec, { ifNotExists: true, signal: parts.signal });
-  return await openStore(parts, name);
+  await deps.client.admin().createTopic(spec, { ifNotExists: true, signal: deps.signal });
+  return await openStore(deps, name);
 }
 
 /** @throws VarveError if the store is not the one that was asked for */

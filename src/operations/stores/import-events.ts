@@ -6,7 +6,7 @@ import {
   SOURCE,
   type Target,
 } from './filling.ts';
-import { findTopic, openStore, type StoreParts } from './store.ts';
+import { findTopic, openStore, type StoreDeps } from './store.ts';
 
 const ID = 'import';
 
@@ -21,14 +21,14 @@ export interface ImportOptions {
  * the first one on, as partition 0 of the source, with their events numbered from 0.
  */
 export async function beginImport(
-  parts: StoreParts,
+  deps: StoreDeps,
   target: Target,
   { above, snapshots }: ImportOptions,
 ): Promise<Filling> {
-  const { client, signal, warn } = parts;
+  const { client, signal, warn } = deps;
   const { name } = target;
-  const exists = (await findTopic(parts, name)) !== undefined;
-  const store = await (exists ? openStore(parts, name) : createTarget(parts, target, ID));
+  const exists = (await findTopic(deps, name)) !== undefined;
+  const store = await (exists ? openStore(deps, name) : createTarget(deps, target, ID));
   checkTarget(store, target, ID);
   const { partitionCount, replicationFactor, configs } = store.topic;
   if (!configs[SOURCE] && (target.configs ?? target.replicationFactor) !== undefined)

@@ -23,7 +23,7 @@ const ATTEMPT_MS = 15_000;
 const CLOCK_MARGIN_MS = 3_600_000;
 const BETWEEN_ATTEMPTS = { firstMs: 50, maxMs: 1_000 };
 
-export interface StoreParts {
+export interface StoreDeps {
   readonly client: Client;
   readonly signal: AbortSignal;
   warn(text: string): void;
@@ -34,8 +34,8 @@ export type Configs = Readonly<Record<string, string>>;
 export const refused = (message: string): VarveError => new VarveError('POLICY_VIOLATION', message);
 
 /** The topic of this name with its own settings; undefined if there is none. */
-export async function findTopic(parts: StoreParts, name: string): Promise<Store | undefined> {
-  const { client, signal } = parts;
+export async function findTopic(deps: StoreDeps, name: string): Promise<Store | undefined> {
+  const { client, signal } = deps;
   const [topic] = await client.admin().describeTopics([name], { signal });
   const [settings] = topic!.error ? [] : await client.admin().describeConfigs([name], { signal });
   const error = topic!.error ?? settings!.error;
@@ -44,7 +44,7 @@ export async function findTopic(parts: StoreParts, name: string): Promise<Store 
   const own = settings!.entries.filter(({ source }) => source === 'topic');
   const numberOf = (setting: string): number =>
     Number(settings!.entries.find((entry) => entry.name === setting)!.value);
-  return new Store(parts, {
+  return new Store(deps, {
     name,
     topicId: topic!.topicId,
     partitionCount: topic!.partitions.length,
@@ -56,14 +56,10 @@ export async function findTopic(parts: StoreParts, name: string): Promise<Store 
 }
 
 /** The event store of this name. */
-export async function openStore(parts: StoreParts, name: string): Promise<Store> {
+export async function openStore(deps: StoreDeps, name: string): Promise<Store> {
   // A broker that lags may not know a new topic yet.
-  for (
-    const retry = new Retry(partsOf(parts.client).keys.parts.env, parts);
-    ;
-    await retry.pause()
-  ) {
-    const store = await findTopic(parts, name);
+  for (const retry = new Retry(partsOf(deps.client).keys.deps.env, deps); ; await retry.pause()) {
+    const store = await findTopic(deps, name);
     if (store?.topic.configs['key.index'] === 'events') return store;
     if (store !== undefined) throw refused(`topic ${name} is no event store (key.index=events)`);
     if (retry.staysUnknown(true))
@@ -85,14 +81,14 @@ export interface StoreTopic {
 /** Calls the leaders of one event store, and outlasts their changes. */
 export class Store {
   readonly topic: StoreTopic;
-  readonly #parts: StoreParts;
-  readonly #client: KeyClient['parts'];
+  readonly #deps: StoreDeps;
+  readonly #client: KeyClient['deps'];
   readonly #told = new Set<string>();
 
-  constructor(parts: StoreParts, topic: StoreTopic) {
+  constructor(deps: StoreDeps, topic: StoreTopic) {
     this.topic = topic;
-    this.#parts = parts;
-    this.#client = partsOf(parts.client).keys.parts;
+    this.#deps = deps;
+    this.#client = partsOf(deps.client).keys.deps;
   }
 
   /** The store has forgotten the ids of erased appends from before this time. */
@@ -115,10 +111,10 @@ export class Store {
     const ask = (fromOffset: number): Promise<ReadStoreResponse> | undefined => {
       if (fromOffset >= end) return undefined;
       const hasMoved = ({ nextOffset }: ReadStoreResponse): boolean => nextOffset > fromOffset;
-      const answer = this.#call(copyMethods.readStore, { place, fromOffset }, hasMoved);
+      const response = this.#call(copyMethods.readStore, { place, fromOffset }, hasMoved);
       // The reader may have stopped before this answer.
-      answer.catch(() => {});
-      return answer;
+      response.catch(() => {});
+      return response;
     };
     for (let next = ask(from); next !== undefined; ) {
       const piece: ReadStoreResponse = await next;
@@ -136,7 +132,7 @@ export class Store {
   }
 
   async alter(changes: { readonly set?: Configs; readonly unset?: string[] }): Promise<void> {
-    const { client, signal } = this.#parts;
+    const { client, signal } = this.#deps;
     const topics = [{ name: this.topic.name, ...changes }];
     const [outcome] = await client.admin().alterConfigs(topics, { signal, timeoutMs: MAX_WAIT_MS });
     if (outcome!.error !== undefined) throw outcome!.error;
@@ -150,10 +146,10 @@ export class Store {
   async #call<Request extends { readonly place?: StorePartition | undefined }, Response>(
     method: Method<Request, Response>,
     request: Request,
-    isCurrent: (answer: Response) => boolean = () => true,
+    isCurrent: (response: Response) => boolean = () => true,
   ): Promise<Response> {
     const { env, metadata, channels } = this.#client;
-    const { signal } = this.#parts;
+    const { signal } = this.#deps;
     const { topic, partition } = request.place!;
     if (metadata.topic(topic) === undefined) await metadata.refresh(topic);
     for (const retry = new Retry(env, { signal }, BETWEEN_ATTEMPTS); ; await retry.pause()) {
@@ -162,8 +158,8 @@ export class Store {
         if (channels.channelOf(leaderId) === undefined)
           throw metadata.errorOf(topic) ?? passing(`${topic}-${partition} has no leader`);
         const limits = { timeoutMs: ATTEMPT_MS, signal };
-        const answer = await channels.callNode(leaderId, method, request, limits);
-        if (isCurrent(answer)) return answer;
+        const response = await channels.callNode(leaderId, method, request, limits);
+        if (isCurrent(response)) return response;
         throw passing(`the leader of ${topic}-${partition} lacks records that were committed`);
       } catch (error) {
         if (isUnknownCall(error))
@@ -173,7 +169,7 @@ export class Store {
         if (!VarveError.is(error) || !error.retriable || retry.waitedMs >= MAX_WAIT_MS) throw error;
         if (retry.waitedMs >= SILENCE_MS && !this.#told.has(error.message)) {
           this.#told.add(error.message);
-          this.#parts.warn(`${error.message}; the command tries again for up to a minute`);
+          this.#deps.warn(`${error.message}; the command tries again for up to a minute`);
         }
       }
       await metadata.refresh(topic, leaderId < 0 ? undefined : leaderId);

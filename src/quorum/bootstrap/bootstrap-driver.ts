@@ -25,7 +25,7 @@ const BETWEEN_ROUNDS: Backoff = { firstMs: 100, maxMs: 1_000, factor: 1.2 };
 const ASK_TIMEOUT_MS = 2_000;
 /** Longer than `ASK_TIMEOUT_MS`, as joining takes a commit. */
 const JOIN_TIMEOUT_MS = 10_000;
-const MAX_ANSWER_BYTES = 1024 * 1024;
+const MAX_RESPONSE_BYTES = 1024 * 1024;
 /** A node without a leader looks for one this many times before it logs that. */
 const SILENT_ROUNDS = 3;
 /**
@@ -53,7 +53,7 @@ export interface Beginning {
   readonly initial: Configuration | null;
 }
 
-export interface BootstrapParts {
+export interface BootstrapDeps {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -90,7 +90,7 @@ type RoundOutcome = BootstrapDecision | { readonly kind: 'let-in'; readonly clus
  */
 export class Bootstrap {
   readonly #options: BootstrapOptions;
-  readonly #parts: BootstrapParts;
+  readonly #deps: BootstrapDeps;
   readonly #closing = new AbortController();
   #seen: readonly Member[] = [];
   /** The node is empty and asks the listed voters. */
@@ -103,9 +103,9 @@ export class Bootstrap {
   /** The last logged reason for each silent address. */
   readonly #unanswered = new Map<string, string>();
 
-  constructor(options: BootstrapOptions, parts: BootstrapParts) {
+  constructor(options: BootstrapOptions, deps: BootstrapDeps) {
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Why this node has no cluster yet, or hears from no leader; empty while it takes part. */
@@ -119,7 +119,7 @@ export class Bootstrap {
   }
 
   /** Answers introductions as a member of a cluster, without taking part in it yet. */
-  answerAs(formed: FormedCluster): void {
+  respondAs(formed: FormedCluster): void {
     this.#owner ??= { formed: () => formed };
   }
 
@@ -162,12 +162,12 @@ export class Bootstrap {
 
   async #begin(beginning: Beginning): Promise<Beginning> {
     const { clusterId, initial } = beginning;
-    await this.#parts.begin(beginning);
+    await this.#deps.begin(beginning);
     this.#isAsking = false;
     this.#trouble = '';
     if (initial !== null)
-      this.answerAs({ clusterId, initial, current: initial, leader: undefined });
-    this.#parts.logger.info(
+      this.respondAs({ clusterId, initial, current: initial, leader: undefined });
+    this.#deps.logger.info(
       { clusterId, voters: initial?.voters.map(({ id }) => id) ?? null },
       initial === null ? 'this node has joined a cluster' : 'this node is a voter of a new cluster',
     );
@@ -177,7 +177,7 @@ export class Bootstrap {
   #beginningOf(decision: RoundOutcome): Beginning | undefined {
     switch (decision.kind) {
       case 'form': {
-        const clusterId = decision.clusterId ?? randomId(this.#parts.random);
+        const clusterId = decision.clusterId ?? randomId(this.#deps.random);
         return { clusterId, initial: decision.initial };
       }
       case 'begin':
@@ -191,8 +191,8 @@ export class Bootstrap {
 
   /** Asks all voters at once. If the decision is to join, also asks the leader to add this node. */
   async #round(): Promise<RoundOutcome> {
-    const answers = await this.#askAll();
-    const decision = decide(this.#introduction(), answers);
+    const responses = await this.#askAll();
+    const decision = decide(this.#introduction(), responses);
     const after = decision.kind === 'join' ? await this.#join(decision.cluster) : decision;
     this.#logTrouble(after);
     return after;
@@ -203,15 +203,15 @@ export class Bootstrap {
     const others = [...voters].filter(([id]) => id !== self.id);
     const found = await Promise.all(
       others.map(async ([id, address]) => {
-        const answer = await this.#ask(address, false);
-        return answer === undefined ? [] : [[id, answer.introduction] as const];
+        const response = await this.#ask(address, false);
+        return response === undefined ? [] : [[id, response.introduction] as const];
       }),
     );
-    const answers = new Map(found.flat());
+    const responses = new Map(found.flat());
     // A voter in this list does not wake the node again. Otherwise two nodes that look for a leader
     // would wake each other without end.
-    this.#seen = [...answers].flatMap(([id, { self: one }]) => (one.id === id ? [one] : []));
-    return answers;
+    this.#seen = [...responses].flatMap(([id, { self: one }]) => (one.id === id ? [one] : []));
+    return responses;
   }
 
   async #stayKnown(owner: FormedOwner): Promise<void> {
@@ -231,12 +231,12 @@ export class Bootstrap {
   }
 
   async #findLeader(clusterId: string): Promise<RoundOutcome> {
-    const answers = [...(await this.#askAll()).values()];
-    const cluster = answers
+    const responses = [...(await this.#askAll()).values()];
+    const cluster = responses
       .map(({ formed }) => formed)
       .find((each) => each?.clusterId === clusterId && each.leader !== undefined);
     if (cluster === undefined) {
-      const present = [this.#options, ...answers].map(({ self }) => self.id);
+      const present = [this.#options, ...responses].map(({ self }) => self.id);
       const missing = [...this.#options.voters.keys()].filter((id) => !present.includes(id));
       const advice =
         missing.length > 0
@@ -257,19 +257,19 @@ export class Bootstrap {
     if (leader === undefined || address === undefined) {
       return { kind: 'wait', reason: `cluster ${clusterId} has no leader to join it by` };
     }
-    const answer = await this.#ask(address, true);
-    const formed = answer?.introduction.formed;
-    if (answer === undefined || formed === undefined) {
+    const response = await this.#ask(address, true);
+    const formed = response?.introduction.formed;
+    if (response === undefined || formed === undefined) {
       return {
         kind: 'wait',
         reason: `the leader, node ${leader.id} at ${address}, is not reached`,
       };
     }
     const isIn = isMember(formed.current, this.#options.self);
-    if (formed.clusterId === clusterId && isIn && answer.refusal === '') {
+    if (formed.clusterId === clusterId && isIn && response.refusal === '') {
       return { kind: 'let-in', clusterId };
     }
-    const why = answer.refusal || 'it did not say why';
+    const why = response.refusal || 'it did not say why';
     return { kind: 'refuse', reason: `cluster ${clusterId} does not let this node in: ${why}` };
   }
 
@@ -282,12 +282,12 @@ export class Bootstrap {
     if (channel === undefined) return undefined;
     try {
       const request: IntroduceRequest = { introduction, wantsToJoin };
-      const answer = await call(channel, introduceMethod, request, {
+      const response = await call(channel, introduceMethod, request, {
         timeoutMs: wantsToJoin ? JOIN_TIMEOUT_MS : ASK_TIMEOUT_MS,
         signal: this.#closing.signal,
       });
       this.#unanswered.delete(address);
-      return answer;
+      return response;
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       this.#noticeSilence(address, error.message);
@@ -300,12 +300,12 @@ export class Bootstrap {
   /** Opens a new channel for each call, as an old one may still wait before it connects again. */
   #channelTo(address: string): Channel | undefined {
     const { tls } = this.#options;
-    const options = { maxMessageBytes: MAX_ANSWER_BYTES, ...(tls === undefined ? {} : { tls }) };
+    const options = { maxMessageBytes: MAX_RESPONSE_BYTES, ...(tls === undefined ? {} : { tls }) };
     try {
-      return this.#parts.transport.connect(address, options);
+      return this.#deps.transport.connect(address, options);
     } catch (error) {
       // Another node has announced this address, so it may be invalid.
-      this.#parts.logger.debug({ address, err: error }, 'an address is not valid');
+      this.#deps.logger.debug({ address, err: error }, 'an address is not valid');
       return undefined;
     }
   }
@@ -327,7 +327,7 @@ export class Bootstrap {
   #learnAddress({ introduction, wantsToJoin }: IntroduceRequest): void {
     const { self, formed, address } = introduction;
     const isOurs = formed !== undefined && formed.clusterId === this.#owner?.formed().clusterId;
-    if (address !== '' && (isOurs || wantsToJoin)) this.#parts.heardOf(self, address);
+    if (address !== '' && (isOurs || wantsToJoin)) this.#deps.heardOf(self, address);
   }
 
   async #letIn({ self: member, clusterId, address }: Introduction): Promise<string> {
@@ -358,7 +358,7 @@ export class Bootstrap {
     if (this.#closing.signal.aborted || this.#unanswered.get(address) === reason) return;
     if (this.#unanswered.size >= UNANSWERED_MAX) this.#unanswered.clear();
     this.#unanswered.set(address, reason);
-    this.#parts.logger.info({ address, reason }, 'a node does not answer');
+    this.#deps.logger.info({ address, reason }, 'a node does not answer');
   }
 
   #noticeTwin(from: Member, address: string): void {
@@ -367,7 +367,7 @@ export class Bootstrap {
     if (this.#loggedTwin === from.directoryId) return;
     this.#loggedTwin = from.directoryId;
     const reason = `id ${self.id} is used twice: by this node with data directory ${self.directoryId} and by one with ${from.directoryId} at ${address}`;
-    this.#parts.logger.warn({ reason }, 'another node has the id of this one');
+    this.#deps.logger.warn({ reason }, 'another node has the id of this one');
   }
 
   #introduction(): Introduction {
@@ -388,13 +388,13 @@ export class Bootstrap {
     const { kind, reason } = decision;
     if (reason === this.#trouble) return;
     this.#trouble = reason;
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     if (kind === 'wait') logger.info({ reason }, 'this node waits for its cluster');
     else logger.warn({ reason }, 'this node does not take part in a cluster');
   }
 
   #pause(round: number): Promise<void> {
-    const { timers, random } = this.#parts;
+    const { timers, random } = this.#deps;
     const waitMs = backoffMs(BETWEEN_ROUNDS, round, random);
     return new Promise((resolve) => {
       const timer = timers.after(waitMs, resolve);

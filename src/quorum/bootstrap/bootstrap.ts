@@ -79,25 +79,25 @@ export type BootstrapDecision =
  */
 export function decide(
   own: Introduction,
-  answers: ReadonlyMap<NodeId, Introduction>,
+  responses: ReadonlyMap<NodeId, Introduction>,
 ): BootstrapDecision {
-  const misled = misledBy(own, answers);
+  const misled = misledBy(own, responses);
   if (misled !== undefined) return refuse(misled);
-  const formed = formedClusters(answers);
+  const formed = formedClusters(responses);
   if (formed.length > 0) return enter(own, formed);
   if (!own.voters.some(({ id }) => id === own.self.id)) {
     return wait(
-      answers.size === 0
+      responses.size === 0
         ? 'no listed voter answers'
         : 'no listed voter that answers has a cluster yet',
     );
   }
-  const unreached = own.voters.filter(({ id }) => id !== own.self.id && !answers.has(id));
+  const unreached = own.voters.filter(({ id }) => id !== own.self.id && !responses.has(id));
   if (unreached.length > 0) {
     const who = unreached.map(({ id, address }) => `${id}@${address}`).join(', ');
     return wait(`a cluster is formed when all voters are there; not reached: ${who}`);
   }
-  return form(own, [...answers.values()]);
+  return form(own, [...responses.values()]);
 }
 
 const wait = (reason: string): BootstrapDecision => ({ kind: 'wait', reason });
@@ -106,11 +106,11 @@ const refuse = (reason: string): BootstrapDecision => ({ kind: 'refuse', reason 
 /** Finds an address that leads to another node, or an id that two nodes have. */
 function misledBy(
   { self, voters }: Introduction,
-  answers: ReadonlyMap<NodeId, Introduction>,
+  responses: ReadonlyMap<NodeId, Introduction>,
 ): string | undefined {
-  for (const [id, answer] of answers) {
+  for (const [id, response] of responses) {
     const address = voters.find((voter) => voter.id === id)?.address;
-    const found = answer.self;
+    const found = response.self;
     if (sameMember(found, self)) {
       return `the address ${address} of voter ${id} is that of this node, ${self.id}`;
     }
@@ -125,9 +125,9 @@ function misledBy(
 /**
  * The clusters that the answers name, each with the newest information as far as that can be seen.
  */
-function formedClusters(answers: ReadonlyMap<NodeId, Introduction>): FormedCluster[] {
+function formedClusters(responses: ReadonlyMap<NodeId, Introduction>): FormedCluster[] {
   const clusters = new Map<string, FormedCluster>();
-  for (const { self, formed } of answers.values()) {
+  for (const { self, formed } of responses.values()) {
     if (formed === undefined || !isPossible(formed.initial)) continue;
     const known = clusters.get(formed.clusterId);
     // The leader's own answer counts most, then one from a node that knows a leader.

@@ -41,9 +41,9 @@ export function addressesToAsk(where: Whereabouts): string[] {
  */
 export function findCopy(
   { self, clusterId, processId }: Whereabouts,
-  answers: ReadonlyMap<string, Introduction>,
+  responses: ReadonlyMap<string, Introduction>,
 ): string | undefined {
-  const others = [...answers].filter(
+  const others = [...responses].filter(
     ([, each]) => each.formed?.clusterId === clusterId && each.processId !== processId,
   );
   for (const [at, one] of others) {

@@ -19,11 +19,11 @@ import { ProtobufReader } from '../../rpc/protobuf/protobuf.ts';
 import { memberTable } from '../member-tables.ts';
 import type { EntryChecksum } from '../storage/entry-checksums.ts';
 import {
-  fromRaftParts,
-  NO_RAFT_PARTS,
-  type RaftParts,
+  fromRaftFields,
+  NO_RAFT_FIELDS,
+  type RaftFields,
   raftFields,
-  toRaftParts,
+  toRaftFields,
 } from './raft-message-codec.ts';
 
 /** The version of the peer protocol that this node speaks (`Hello.protocol_version`). */
@@ -113,7 +113,7 @@ interface Envelope {
   readonly frame: Uint8Array;
 }
 
-interface Frame extends RaftParts {
+interface Frame extends RaftFields {
   readonly hello: Hello | undefined;
   readonly ping: object | undefined;
 }
@@ -164,7 +164,7 @@ const exchangeResponseTable = new MessageTable<ExchangeResponse>({
   receivedBytes: int64(3),
 });
 
-const NOTHING: Frame = { hello: undefined, ping: undefined, ...NO_RAFT_PARTS };
+const NOTHING: Frame = { hello: undefined, ping: undefined, ...NO_RAFT_FIELDS };
 
 const frameCodec: MessageCodec<PeerFrame> = {
   encode(content) {
@@ -191,7 +191,7 @@ function toFrame(content: PeerFrame): Frame {
     case 'ping':
       return { ...NOTHING, ping: {} };
     case 'raft':
-      return { ...NOTHING, ...toRaftParts(content.message) };
+      return { ...NOTHING, ...toRaftFields(content.message) };
     case 'unknown':
       throw new AssertionError('only frames of this version are sent');
   }
@@ -202,7 +202,7 @@ function fromFrame(frame: Frame): PeerFrame {
   if (contents.length > 1) throw new CorruptError('a frame holds one thing');
   if (frame.hello !== undefined) return { kind: 'hello', hello: frame.hello };
   if (frame.ping !== undefined) return { kind: 'ping' };
-  const message = fromRaftParts(frame);
+  const message = fromRaftFields(frame);
   return message === undefined ? { kind: 'unknown' } : { kind: 'raft', message };
 }
 

@@ -49,7 +49,7 @@ export interface IntakeOwner {
   received(from: Member, message: RaftMessage): void;
 }
 
-export interface IntakeParts {
+export interface IntakeDeps {
   readonly timers: Timers;
   readonly logger: Logger;
   /** Called for streams that end with an error before their hello was accepted. */
@@ -68,11 +68,11 @@ export class PeerIntake {
   /** The last process of each member that has contradicted what is committed here. */
   readonly #strangers = new Map<string, string>();
 
-  constructor(owner: IntakeOwner, parts: IntakeParts) {
+  constructor(owner: IntakeOwner, deps: IntakeDeps) {
     this.#owner = owner;
-    this.#onRefused = parts.onRefused;
-    this.#timers = parts.timers;
-    this.#logger = parts.logger;
+    this.#onRefused = deps.onRefused;
+    this.#timers = deps.timers;
+    this.#logger = deps.logger;
   }
 
   opened(stream: MessageStream, peer: string): StreamEvents {
@@ -272,7 +272,7 @@ class IncomingStream implements StreamEvents {
 
   accept(hello: Hello): void {
     this.#hello = hello;
-    this.#answer();
+    this.#respond();
   }
 
   /** True if this hello is from the same process, as far as both hellos name their process. */
@@ -319,7 +319,7 @@ class IncomingStream implements StreamEvents {
       return;
     }
     this.#frame(frame);
-    if (this.#receivedBytes - this.#answeredBytes >= ANSWERED_BYTES) this.#answer();
+    if (this.#receivedBytes - this.#answeredBytes >= ANSWERED_BYTES) this.#respond();
   }
 
   onDrain(): void {}
@@ -347,17 +347,17 @@ class IncomingStream implements StreamEvents {
     } else if (this.from === null) {
       this.#malformed('the first frame is not a hello');
     } else if (frame.kind === 'ping') {
-      this.#answer();
+      this.#respond();
     } else if (frame.kind === 'raft') {
       this.#events.raft(this.from, frame.message);
     }
   }
 
-  #answer(): void {
+  #respond(): void {
     if (this.#isOver) return;
     this.#answeredBytes = this.#receivedBytes;
-    const answer = { refusal: Refusal.NONE, detail: '', receivedBytes: this.#receivedBytes };
-    this.#stream.send(exchangeMethod.response.encode(answer));
+    const response = { refusal: Refusal.NONE, detail: '', receivedBytes: this.#receivedBytes };
+    this.#stream.send(exchangeMethod.response.encode(response));
   }
 
   #malformed(what: string): void {

@@ -11,7 +11,7 @@ import { PeerStream } from './peer-stream.ts';
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 50, maxMs: 2_000 };
 
-export interface LinkParts {
+export interface LinkDeps {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -37,7 +37,7 @@ export interface LinkParts {
  */
 export class PeerLink {
   readonly peer: Member;
-  readonly #parts: LinkParts;
+  readonly #deps: LinkDeps;
   #stream: PeerStream | null = null;
   #isAccepted = false;
   /** Not null while the link waits for its next attempt. */
@@ -58,9 +58,9 @@ export class PeerLink {
   #hasOverflowed = false;
   #isClosed = false;
 
-  constructor(peer: Member, parts: LinkParts) {
+  constructor(peer: Member, deps: LinkDeps) {
     this.peer = peer;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#connect();
   }
 
@@ -73,7 +73,7 @@ export class PeerLink {
       return;
     }
     const frame = exchangeMethod.request.encode({ kind: 'raft', message });
-    if (isUrgent(message) || (this.#waiting.length === 0 && this.#stream!.hasRoom)) {
+    if (isUrgent(message) || (this.#waiting.length === 0 && this.#stream!.hasCapacity)) {
       this.#stream!.send(frame);
     } else {
       this.#enqueue(frame);
@@ -121,8 +121,8 @@ export class PeerLink {
       if (this.#hasOverflowed) return;
       this.#hasOverflowed = true;
       this.#log('a peer does not keep up: messages to it were dropped', {});
-      this.#parts.timers.nextTurn(() => {
-        if (!this.#isClosed) this.#parts.unreachable();
+      this.#deps.timers.nextTurn(() => {
+        if (!this.#isClosed) this.#deps.unreachable();
       });
       return;
     }
@@ -133,7 +133,7 @@ export class PeerLink {
   #drain(): void {
     const stream = this.#stream!;
     let sent = 0;
-    while (sent < this.#waiting.length && stream.hasRoom) {
+    while (sent < this.#waiting.length && stream.hasCapacity) {
       const frame = this.#waiting[sent++]!;
       this.#waitingBytes -= frame.length;
       stream.send(frame);
@@ -142,12 +142,12 @@ export class PeerLink {
     if (!this.#hasOverflowed || this.#waiting.length > 0) return;
     this.#hasOverflowed = false;
     this.#troubles.clear();
-    this.#parts.reachable();
+    this.#deps.reachable();
   }
 
   #connect(): void {
     this.#timer = null;
-    const address = this.#parts.address(this.#attempts);
+    const address = this.#deps.address(this.#attempts);
     if (address === undefined) {
       this.#log('the address of a peer is not known', {});
       this.#connectLater();
@@ -155,8 +155,8 @@ export class PeerLink {
     }
     const channel = this.#channelTo(address);
     if (channel === undefined) return;
-    this.#stream = new PeerStream(channel, this.#parts.hello(), {
-      ...this.#parts,
+    this.#stream = new PeerStream(channel, this.#deps.hello(), {
+      ...this.#deps,
       events: {
         accepted: () => this.#accepted(address),
         proved: () => {
@@ -175,7 +175,7 @@ export class PeerLink {
    */
   #channelTo(address: string): Channel | undefined {
     try {
-      return this.#parts.connect(address);
+      return this.#deps.connect(address);
     } catch (error) {
       // The address is not valid.
       this.#log('a peer is not reached', { address }, { err: error });
@@ -187,7 +187,7 @@ export class PeerLink {
   #connectLater(): void {
     this.#stream = null;
     if (this.#isClosed) return;
-    const { random, timers } = this.#parts;
+    const { random, timers } = this.#deps;
     const waitMs = backoffMs(BETWEEN_ATTEMPTS, this.#attempts++, random);
     this.#timer = timers.after(waitMs, () => this.#connect());
   }
@@ -198,11 +198,11 @@ export class PeerLink {
     this.#attempts = this.#unproved++;
     this.#reachedAt = address;
     this.#troubles.clear();
-    this.#parts.logger.info({ peer: this.peer.id, address }, 'connected to a peer');
+    this.#deps.logger.info({ peer: this.peer.id, address }, 'connected to a peer');
     const newest = this.#newest;
     this.#newest = new Map();
     for (const message of newest.values()) this.send(message);
-    this.#parts.reachable();
+    this.#deps.reachable();
   }
 
   #refused(address: string, { refusal, detail }: ExchangeResponse): void {
@@ -212,8 +212,8 @@ export class PeerLink {
     }
     this.#lost();
     this.#connectLater();
-    if (refusal === Refusal.SUPERSEDED) this.#parts.superseded(detail);
-    if (refusal === Refusal.OTHER_HISTORY) this.#parts.contradicted();
+    if (refusal === Refusal.SUPERSEDED) this.#deps.superseded(detail);
+    if (refusal === Refusal.OTHER_HISTORY) this.#deps.contradicted();
   }
 
   #ended(address: string, { message, isRefused }: RpcStatus): void {
@@ -221,7 +221,7 @@ export class PeerLink {
     this.#log(what, { address }, { reason: message });
     this.#lost();
     this.#connectLater();
-    if (isRefused === true) this.#parts.gone(address);
+    if (isRefused === true) this.#deps.gone(address);
   }
 
   #lost(): void {
@@ -230,7 +230,7 @@ export class PeerLink {
     this.#reachedAt = undefined;
     this.#hasOverflowed = false;
     this.#forgetWaiting();
-    if (wasAccepted && !this.#isClosed) this.#parts.unreachable();
+    if (wasAccepted && !this.#isClosed) this.#deps.unreachable();
   }
 
   #forgetWaiting(): void {
@@ -243,7 +243,7 @@ export class PeerLink {
     const trouble = `${what} ${JSON.stringify(fields)}`;
     if (this.#troubles.has(trouble)) return;
     this.#troubles.add(trouble);
-    this.#parts.logger.warn({ peer: this.peer.id, ...fields, ...more }, what);
+    this.#deps.logger.warn({ peer: this.peer.id, ...fields, ...more }, what);
   }
 }
 

@@ -10,6 +10,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { memberKey } from '../member-tables.ts';
 import type { PeerNetwork } from '../quorum-driver.ts';
 import { type EntrySource, hasOtherEntries, newestChecksums } from '../storage/entry-checksums.ts';
+import { PacedSender } from './paced-sender.ts';
 import {
   exchangeMethod,
   type Hello,
@@ -18,7 +19,6 @@ import {
 } from './peer-frames.ts';
 import { PeerIntake } from './peer-intake.ts';
 import { PeerLink } from './peer-link.ts';
-import { SendInTurns } from './send-in-turns.ts';
 
 /** Heartbeat intervals between two checks for the answer to a ping. */
 const HEARTBEATS_PER_CHECK = 3;
@@ -48,7 +48,7 @@ export interface PeersOptions {
   readonly tls?: TlsOptions;
 }
 
-export interface PeersParts {
+export interface PeersDeps {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -85,9 +85,9 @@ export interface PeerReceiver extends EntrySource {
  */
 export class PeerLinks implements PeerNetwork {
   readonly #options: PeersOptions;
-  readonly #parts: PeersParts;
+  readonly #deps: PeersDeps;
   readonly #intake: PeerIntake;
-  readonly #sender: SendInTurns;
+  readonly #sender: PacedSender;
   readonly #links = new Map<string, PeerLink>();
   /** The addresses that members have announced, the newest last. */
   readonly #heard = new Map<NodeId, Announcement>();
@@ -98,10 +98,10 @@ export class PeerLinks implements PeerNetwork {
   #greeting: { readonly waiting: Set<string>; onAccepted(): void } | undefined;
   #isClosed = false;
 
-  constructor(options: PeersOptions, parts: PeersParts) {
+  constructor(options: PeersOptions, deps: PeersDeps) {
     this.#options = options;
-    this.#parts = parts;
-    this.#sender = new SendInTurns(parts.timers);
+    this.#deps = deps;
+    this.#sender = new PacedSender(deps.timers);
     const clusterId = () => this.#clusterId;
     this.#intake = new PeerIntake(
       {
@@ -111,14 +111,14 @@ export class PeerLinks implements PeerNetwork {
         },
         silenceMs: SILENT_CHECKS * HEARTBEATS_PER_CHECK * options.heartbeatIntervalMs,
         isInService: ({ from, processId }) =>
-          processId !== '' && processId === parts.processInService(from.id),
+          processId !== '' && processId === deps.processInService(from.id),
         hasForgotten: (hello) => this.#hasForgotten(hello),
         hasOtherEntries: ({ entries }) =>
           this.#receiver !== undefined && hasOtherEntries(this.#receiver, entries),
         helloed: (hello) => this.#helloed(hello),
         received: (from, message) => this.#receiver?.received(from, options.self, message),
       },
-      parts,
+      deps,
     );
   }
 
@@ -159,10 +159,10 @@ export class PeerLinks implements PeerNetwork {
   addressOf(id: NodeId): string | undefined {
     const links = [...this.#links.values()].filter(({ peer }) => peer.id === id);
     // A node that moves does not greet all others, so a later registration knows better.
-    const isOutdated = this.#heard.get(id)?.registered !== this.#parts.processInService(id);
+    const isOutdated = this.#heard.get(id)?.registered !== this.#deps.processInService(id);
     return (
       links.find(({ reachedAt }) => reachedAt !== undefined)?.reachedAt ??
-      (isOutdated ? this.#parts.addressesOf(id)[0] : undefined) ??
+      (isOutdated ? this.#deps.addressesOf(id)[0] : undefined) ??
       this.#address(id, 0)
     );
   }
@@ -208,7 +208,7 @@ export class PeerLinks implements PeerNetwork {
     if (before !== undefined && before !== address)
       this.#links.get(memberKey(member))?.leave(before);
     this.#heard.delete(member.id);
-    this.#heard.set(member.id, { address, registered: this.#parts.processInService(member.id) });
+    this.#heard.set(member.id, { address, registered: this.#deps.processInService(member.id) });
     for (const id of this.#heard.keys()) {
       if (this.#heard.size <= ADDRESSES_MAX) break;
       this.#heard.delete(id);
@@ -228,7 +228,7 @@ export class PeerLinks implements PeerNetwork {
 
   #linkTo(peer: Member, receiver: PeerReceiver): PeerLink {
     const { self, address, tls, heartbeatIntervalMs, processId, settings } = this.#options;
-    const { timers, random, logger, transport } = this.#parts;
+    const { timers, random, logger, transport } = this.#deps;
     const connectOptions = {
       maxMessageBytes: PEER_MESSAGE_BYTES_MAX,
       ...(tls === undefined ? {} : { tls }),
@@ -255,7 +255,7 @@ export class PeerLinks implements PeerNetwork {
       address: (attempt) => this.#address(peer.id, attempt),
       connect: (to) => transport.connect(to, connectOptions),
       hello,
-      superseded: (detail) => this.#parts.superseded(detail),
+      superseded: (detail) => this.#deps.superseded(detail),
       // Possibly only the node with the longer log can detect the contradiction.
       contradicted: () => this.expel(peer),
       reachable: () => {
@@ -267,7 +267,7 @@ export class PeerLinks implements PeerNetwork {
       unreachable: () => receiver.unreachable(peer),
       gone: (at) => {
         receiver.gone(peer);
-        this.#parts.gone(peer.id, at);
+        this.#deps.gone(peer.id, at);
       },
     });
   }
@@ -281,12 +281,12 @@ export class PeerLinks implements PeerNetwork {
     if (reason === (this.#differing.get(from.id) ?? '')) return;
     this.#differing.set(from.id, reason);
     const fields = { peer: from.id, reason };
-    if (reason !== '') this.#parts.logger.warn(fields, 'a node has other settings than this one');
+    if (reason !== '') this.#deps.logger.warn(fields, 'a node has other settings than this one');
   }
 
   #address(id: NodeId, attempt: number): string | undefined {
     const told = this.#heard.get(id)?.address;
-    const known = this.#parts.addressesOf(id);
+    const known = this.#deps.addressesOf(id);
     const places = [...new Set(told === undefined ? known : [told, ...known])];
     return places[attempt % places.length];
   }

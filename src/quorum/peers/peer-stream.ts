@@ -62,29 +62,29 @@ export class PeerStream {
   constructor(
     channel: Channel,
     hello: Hello,
-    parts: {
+    deps: {
       readonly timers: Timers;
       readonly checkIntervalMs: number;
       readonly events: PeerStreamEvents;
     },
   ) {
     this.#channel = channel;
-    this.#timers = parts.timers;
-    this.#checkIntervalMs = parts.checkIntervalMs;
-    this.#events = parts.events;
+    this.#timers = deps.timers;
+    this.#checkIntervalMs = deps.checkIntervalMs;
+    this.#events = deps.events;
     this.#stream = channel.stream(exchangeMethod.path, {
-      onMessage: (encoded) => this.#answered(encoded),
+      onMessage: (encoded) => this.#handleResponse(encoded),
       // Flow control uses the peer's own count of received bytes instead.
       onDrain: () => {},
       onEnd: () => this.#end({ code: RpcCode.UNAVAILABLE, message: 'the peer ended the stream' }),
       onClose: (status) => this.#end(status),
     });
-    this.#timer = parts.timers.after(HELLO_TIMEOUT_MS, () => this.#end(SILENT));
+    this.#timer = deps.timers.after(HELLO_TIMEOUT_MS, () => this.#end(SILENT));
     this.send(exchangeMethod.request.encode({ kind: 'hello', hello }));
   }
 
   /** True if messages that can wait may be sent. */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return this.#sentBytes - this.#receivedBytes < WINDOW_BYTES;
   }
 
@@ -93,7 +93,7 @@ export class PeerStream {
     if (this.#isOver) return;
     this.#sentBytes += frame.length;
     this.#stream.send(frame);
-    if (!this.hasRoom) this.#wasFull = true;
+    if (!this.hasCapacity) this.#wasFull = true;
   }
 
   /** Ends the stream and its channel; `ended` is not called. */
@@ -102,7 +102,7 @@ export class PeerStream {
     return this.#channel.close();
   }
 
-  #answered(encoded: Uint8Array): void {
+  #handleResponse(encoded: Uint8Array): void {
     if (this.#isOver) return;
     const response = decodeResponse(encoded);
     if (response === undefined) {
@@ -129,7 +129,7 @@ export class PeerStream {
       return;
     }
     this.#events.proved();
-    if (!this.#wasFull || !this.hasRoom || this.#isOver) return;
+    if (!this.#wasFull || !this.hasCapacity || this.#isOver) return;
     this.#wasFull = false;
     this.#events.drained();
   }

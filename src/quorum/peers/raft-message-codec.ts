@@ -18,16 +18,16 @@ import {
 import { configurationTable } from '../member-tables.ts';
 
 /** The encoded form of a Raft message. The number of its field in the frame tells its kind. */
-export type RaftParts = { readonly [Kind in RaftMessage['kind']]: Parts<Kind> | undefined };
+export type RaftFields = { readonly [Kind in RaftMessage['kind']]: Deps<Kind> | undefined };
 
-type Parts<Kind extends RaftMessage['kind']> = Kind extends 'append'
-  ? AppendParts
+type Deps<Kind extends RaftMessage['kind']> = Kind extends 'append'
+  ? AppendDeps
   : Omit<Extract<RaftMessage, { kind: Kind }>, 'kind'>;
 
-type AppendParts = Omit<Append, 'kind' | 'entries'> & { readonly entries: readonly EntryParts[] };
+type AppendDeps = Omit<Append, 'kind' | 'entries'> & { readonly entries: readonly EntryFields[] };
 
 /** An entry without its index, which is one more than that of the entry before it. */
-interface EntryParts {
+interface EntryFields {
   readonly epoch: LeaderEpoch;
   readonly kind: number;
   readonly command: Uint8Array;
@@ -49,7 +49,7 @@ const snapshotTable = new MessageTable<SnapshotMeta>({
   configurationIndex: int64(3),
 });
 
-const entryTable = new MessageTable<EntryParts>({
+const entryTable = new MessageTable<EntryFields>({
   epoch: epoch(1),
   kind: int32(2),
   command: bytes(3),
@@ -58,11 +58,11 @@ const entryTable = new MessageTable<EntryParts>({
 
 const kind = <Kind extends RaftMessage['kind']>(
   number: number,
-  fields: Fields<Parts<Kind>>,
-): Field<Parts<Kind> | undefined> => optional(number, new MessageTable<Parts<Kind>>(fields));
+  fields: Fields<Deps<Kind>>,
+): Field<Deps<Kind> | undefined> => optional(number, new MessageTable<Deps<Kind>>(fields));
 
 /** The fields of a frame that hold Raft messages (`Frame` in the proto). */
-export const raftFields: Fields<RaftParts> = {
+export const raftFields: Fields<RaftFields> = {
   vote: kind<'vote'>(3, {
     epoch: epoch(1),
     isPreVote: bool(2),
@@ -105,28 +105,28 @@ export const raftFields: Fields<RaftParts> = {
 
 const kinds = Object.keys(raftFields) as RaftMessage['kind'][];
 
-export const NO_RAFT_PARTS: RaftParts = Object.fromEntries(
+export const NO_RAFT_FIELDS: RaftFields = Object.fromEntries(
   kinds.map((name) => [name, undefined]),
-) as unknown as RaftParts;
+) as unknown as RaftFields;
 
-export function toRaftParts(sent: RaftMessage): Partial<RaftParts> {
+export function toRaftFields(sent: RaftMessage): Partial<RaftFields> {
   if (sent.kind !== 'append') return { [sent.kind]: sent };
-  return { append: { ...sent, entries: sent.entries.map(toEntryParts) } };
+  return { append: { ...sent, entries: sent.entries.map(toEntryFields) } };
 }
 
 /** @throws CorruptError if an entry is of an unknown kind */
-export function fromRaftParts(parts: RaftParts): RaftMessage | undefined {
-  const { append } = parts;
+export function fromRaftFields(fields: RaftFields): RaftMessage | undefined {
+  const { append } = fields;
   if (append !== undefined) {
     const { index } = append.prev;
-    const entries = append.entries.map((entry, i) => fromEntryParts(entry, index + 1 + i));
+    const entries = append.entries.map((entry, i) => fromEntryFields(entry, index + 1 + i));
     return { kind: 'append', ...append, entries };
   }
-  const found = kinds.find((name) => parts[name] !== undefined);
-  return found === undefined ? undefined : ({ kind: found, ...parts[found] } as RaftMessage);
+  const found = kinds.find((name) => fields[name] !== undefined);
+  return found === undefined ? undefined : ({ kind: found, ...fields[found] } as RaftMessage);
 }
 
-function toEntryParts(entry: Entry): EntryParts {
+function toEntryFields(entry: Entry): EntryFields {
   const common = { epoch: entry.epoch, command: NO_BYTES, configuration: undefined };
   switch (entry.kind) {
     case 'empty':
@@ -138,8 +138,8 @@ function toEntryParts(entry: Entry): EntryParts {
   }
 }
 
-function fromEntryParts(parts: EntryParts, index: number): Entry {
-  const { epoch, kind, command, configuration = NO_CONFIGURATION } = parts;
+function fromEntryFields(fields: EntryFields, index: number): Entry {
+  const { epoch, kind, command, configuration = NO_CONFIGURATION } = fields;
   if (kind === EMPTY) return { kind: 'empty', index, epoch };
   if (kind === COMMAND) return { kind: 'command', index, epoch, bytes: command };
   if (kind === CONFIGURATION) return { kind: 'configuration', index, epoch, configuration };

@@ -132,23 +132,23 @@ export const keyAppendCodec: EntryCodec<KeyAppend> = {
 };
 
 export const keyAppendedCodec: EntryCodec<KeyAppended> = {
-  size: (answer) =>
-    integerFieldSize(answer.correlationId) +
-    errorFieldSize(answer.error) +
-    entriesSize(versionCodec, answer.versions) +
-    entriesSize(versionCodec, answer.conflicts) +
-    boolFieldSize(answer.duplicate) +
-    integerFieldSize(answer.endOffset) +
-    presentIntegerFieldSize(answer.timestampMs),
+  size: (response) =>
+    integerFieldSize(response.correlationId) +
+    errorFieldSize(response.error) +
+    entriesSize(versionCodec, response.versions) +
+    entriesSize(versionCodec, response.conflicts) +
+    boolFieldSize(response.duplicate) +
+    integerFieldSize(response.endOffset) +
+    presentIntegerFieldSize(response.timestampMs),
 
-  write(writer, answer) {
-    writer.integerField(1, answer.correlationId);
-    writeError(writer, 2, answer.error);
-    writer.entries(3, versionCodec, answer.versions);
-    writer.entries(4, versionCodec, answer.conflicts);
-    writer.boolField(5, answer.duplicate);
-    writer.integerField(6, answer.endOffset);
-    writer.presentIntegerField(7, answer.timestampMs);
+  write(writer, response) {
+    writer.integerField(1, response.correlationId);
+    writeError(writer, 2, response.error);
+    writer.entries(3, versionCodec, response.versions);
+    writer.entries(4, versionCodec, response.conflicts);
+    writer.boolField(5, response.duplicate);
+    writer.integerField(6, response.endOffset);
+    writer.presentIntegerField(7, response.timestampMs);
   },
 
   read(reader) {
@@ -262,25 +262,25 @@ export const withdrawnReadCodec: EntryCodec<WithdrawnRead> = {
 };
 
 export const keyRecordsCodec: EntryCodec<KeyRecords> = {
-  size: (answer) =>
-    integerFieldSize(answer.correlationId) +
-    errorFieldSize(answer.error) +
-    entriesSize(recordCodec, answer.records) +
-    presentIntegerFieldSize(answer.version) +
-    boolFieldSize(answer.more) +
-    presentIntegerFieldSize(answer.appendVersion) +
-    presentIntegerFieldSize(answer.erasedVersion) +
-    presentIntegerFieldSize(answer.announcedBytes),
+  size: (response) =>
+    integerFieldSize(response.correlationId) +
+    errorFieldSize(response.error) +
+    entriesSize(recordCodec, response.records) +
+    presentIntegerFieldSize(response.version) +
+    boolFieldSize(response.more) +
+    presentIntegerFieldSize(response.appendVersion) +
+    presentIntegerFieldSize(response.erasedVersion) +
+    presentIntegerFieldSize(response.announcedBytes),
 
-  write(writer, answer) {
-    writer.integerField(1, answer.correlationId);
-    writeError(writer, 2, answer.error);
-    writer.entries(3, recordCodec, answer.records);
-    writer.presentIntegerField(4, answer.version);
-    writer.boolField(5, answer.more);
-    writer.presentIntegerField(6, answer.appendVersion);
-    writer.presentIntegerField(7, answer.erasedVersion);
-    writer.presentIntegerField(8, answer.announcedBytes);
+  write(writer, response) {
+    writer.integerField(1, response.correlationId);
+    writeError(writer, 2, response.error);
+    writer.entries(3, recordCodec, response.records);
+    writer.presentIntegerField(4, response.version);
+    writer.boolField(5, response.more);
+    writer.presentIntegerField(6, response.appendVersion);
+    writer.presentIntegerField(7, response.erasedVersion);
+    writer.presentIntegerField(8, response.announcedBytes);
   },
 
   read(reader) {

@@ -52,7 +52,7 @@ export class GrpcChannel implements Channel {
   }
 
   async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const connection = this.#withRoom();
+    const connection = this.#withCapacity();
     if (connection === undefined) throw new RpcError(this.#overloaded());
     try {
       return await connection.unary(path, request, options);
@@ -65,7 +65,7 @@ export class GrpcChannel implements Channel {
 
   stream(path: string, events: StreamEvents, routing?: Routing): MessageStream {
     const { reportUnexpected } = this.#env;
-    const connection = this.#withRoom();
+    const connection = this.#withCapacity();
     if (this.#streamCount >= MAX_CONNECTIONS_OF_STREAMS * this.#maxOpen)
       return closedStream(events, this.#tooManyStreams(), reportUnexpected);
     if (connection === undefined) return closedStream(events, this.#overloaded(), reportUnexpected);
@@ -84,15 +84,15 @@ export class GrpcChannel implements Channel {
     await Promise.all(this.#connections.map((connection) => connection.close()));
   }
 
-  #withRoom(): GrpcConnection | undefined {
+  #withCapacity(): GrpcConnection | undefined {
     // It refuses the call.
     if (this.#closed) return this.#connections[0];
-    const connection = this.#connections.find((each) => this.#hasRoom(each)) ?? this.#add();
+    const connection = this.#connections.find((each) => this.#hasCapacity(each)) ?? this.#add();
     if (connection !== undefined) this.#used.add(connection);
     return connection;
   }
 
-  #hasRoom({ openCount, maxOpenCount }: GrpcConnection): boolean {
+  #hasCapacity({ openCount, maxOpenCount }: GrpcConnection): boolean {
     if (maxOpenCount === 0) return false;
     if (maxOpenCount !== undefined)
       this.#maxOpen = Math.max(1, Math.floor(maxOpenCount * USED_SHARE));

@@ -121,7 +121,7 @@ export class GrpcConnection implements Channel {
     const metadata = this.#metadata(options);
     if (metadata === undefined) throw new RpcError(this.#exposure!);
     checkTimers(this.#grpc);
-    const answer = Promise.withResolvers<Uint8Array>();
+    const result = Promise.withResolvers<Uint8Array>();
     const done = Promise.withResolvers<void>();
     let failure: RpcStatus | undefined;
     const deadline = this.#clock.wallMs() + timeoutMs;
@@ -133,8 +133,8 @@ export class GrpcConnection implements Channel {
       metadata,
       { deadline },
       (error, response) => {
-        if (error === null && failure === undefined) answer.resolve(response!);
-        else answer.reject(new RpcError(failure ?? fromGrpcStatus(error!)));
+        if (error === null && failure === undefined) result.resolve(response!);
+        else result.reject(new RpcError(failure ?? fromGrpcStatus(error!)));
       },
     );
     const fail = (status: RpcStatus): void => {
@@ -148,7 +148,7 @@ export class GrpcConnection implements Channel {
     if (connecting !== undefined) this.#early.add(open);
     signal?.addEventListener('abort', abort, { once: true });
     try {
-      return await answer.promise;
+      return await result.promise;
     } finally {
       connecting?.cancel();
       signal?.removeEventListener('abort', abort);

@@ -50,9 +50,9 @@ const MAX_SESSION_MIB = 256;
 /** How often an arriving message is checked within `messageTimeoutMs`. */
 const TICKS = 4;
 /** The charge for an answer of health or reflection, which is not encoded yet. None is larger. */
-const STANDARD_ANSWER_BYTES = 64 * 1024;
+const STANDARD_RESPONSE_BYTES = 64 * 1024;
 /** Time for the status of aborted streams to reach the clients before the connections close. */
-const CUT_GRACE_MS = 200;
+const ABORT_GRACE_MS = 200;
 
 type ConnectionInjector = ReturnType<Server['createConnectionInjector']>;
 
@@ -178,16 +178,16 @@ class GrpcListener implements Listener {
     // Health watchers have been notified, and `close` does not wait for them.
     for (const call of this.#standardCalls) call.sendStatus(toGrpcStatus(stopping));
     await new Promise<void>((resolve) => {
-      let cut = this.#timers.after(graceMs, () => {
+      let destroy = this.#timers.after(graceMs, () => {
         for (const call of this.#open) call.fail(stopping);
-        cut = this.#timers.after(CUT_GRACE_MS, () => {
+        destroy = this.#timers.after(ABORT_GRACE_MS, () => {
           this.#server.forceShutdown();
           resolve();
         });
       });
       // Refuses new connections and calls, and calls back when the open ones have ended.
       this.#server.tryShutdown(() => {
-        cut.cancel();
+        destroy.cancel();
         resolve();
       });
     });
@@ -307,14 +307,14 @@ class GrpcListener implements Listener {
     const intake = this.#makeIntake(call, limits, end);
     intake.isAwaited = isOurs;
     intake.isKept = isOurs;
-    const cut = (): void => {
+    const destroy = (): void => {
       sendQueue.close();
       resetCall(call);
     };
     // The send queue ends a call only if its client does not read, and then no status would reach
     // it.
     const sendQueue = new SendQueue(
-      { peer: peerName(call.getPeer()), fail: cut, cut },
+      { peer: peerName(call.getPeer()), fail: destroy, destroy },
       this.#unsentOf(limits),
     );
     return chargedCall(call, sendQueue, {
@@ -400,7 +400,7 @@ function chargedCall(
   const charged = intercept(call, responder);
   const send = charged.sendMessage.bind(charged);
   charged.sendMessage = (message: unknown, callback: () => void): void => {
-    const bytes = message instanceof Uint8Array ? message.length : STANDARD_ANSWER_BYTES;
+    const bytes = message instanceof Uint8Array ? message.length : STANDARD_RESPONSE_BYTES;
     sendQueue.send(bytes, (left) => send(message, both(left, callback)));
   };
   return charged;

@@ -113,7 +113,7 @@ export class GrpcServerStream implements MessageStream, SendingCall {
   }
 
   /** Ends the stream at once, and drops what waits to be sent. */
-  cut(status: RpcStatus): void {
+  destroy(status: RpcStatus): void {
     if (this.#outcome === undefined) this.#outcome = status;
     this.#sendQueue.close();
     resetCall(this.#call);

@@ -1,6 +1,6 @@
 import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../error-message.ts';
-import type { ListenOptions, RpcStatus, UnreadAnswer } from '../transport.ts';
+import type { ListenOptions, RpcStatus, UnreadResponse } from '../transport.ts';
 
 type Limits = Pick<ListenOptions, 'memory' | 'stalledReaderMs' | 'onRefused'>;
 
@@ -13,7 +13,7 @@ export interface SendingCall {
    */
   fail(status: RpcStatus): void;
   /** Ends the call at once, and drops what waits to be sent. */
-  cut(status: RpcStatus): void;
+  destroy(status: RpcStatus): void;
 }
 
 /** A message that grpc-js was given and that has not left yet. */
@@ -22,11 +22,11 @@ interface UnsentMessage {
   readonly bytes: number;
   /** The tick in which it was handed over. */
   readonly tick: number;
-  unread: UnreadAnswer | undefined;
+  unread: UnreadResponse | undefined;
 }
 
 /** A smaller answer takes less memory than its open call does. */
-const SMALL_ANSWER_BYTES = 16 * 1024;
+const SMALL_RESPONSE_BYTES = 16 * 1024;
 
 /** How often the waiting messages are checked within `stalledReaderMs`. */
 export const STALL_TICKS = 4;
@@ -63,8 +63,8 @@ export class UnsentMessages {
   /** Counts a message against the limit for the unread answers of all listeners, too. */
   addUnread(message: UnsentMessage, owner: string): void {
     if (!this.#messages.has(message)) return;
-    const cut = (): void => this.#cut(message.sendQueue, 'has left most answers unread');
-    message.unread = { owner, bytes: message.bytes, cut };
+    const destroy = (): void => this.#cut(message.sendQueue, 'has left most answers unread');
+    message.unread = { owner, bytes: message.bytes, destroy };
     this.#limits.memory.unread?.add(message.unread);
   }
 
@@ -86,7 +86,7 @@ export class UnsentMessages {
   #cut({ call }: SendQueue, why: string): void {
     this.#limits.onRefused('queued.max.request.bytes', call.peer);
     const detail = `requests and answers take all the memory that they may, and this client ${why}`;
-    call.cut(rpcStatusOfError(Errors.BROKER_OVERLOADED, detail));
+    call.destroy(rpcStatusOfError(Errors.BROKER_OVERLOADED, detail));
   }
 
   /** Must be called `STALL_TICKS` times in `stalledReaderMs`. */
@@ -135,7 +135,7 @@ export class SendQueue {
     this.#messages.push(message);
     const fits = this.#all.add(message);
     send(this.#left);
-    if (this.ownerOf !== undefined && bytes > SMALL_ANSWER_BYTES)
+    if (this.ownerOf !== undefined && bytes > SMALL_RESPONSE_BYTES)
       this.#all.addUnread(message, this.ownerOf());
     if (!fits) this.#all.shed();
   }

@@ -1,7 +1,7 @@
 import type { Timers } from '../../env/ports.ts';
 import { admit } from '../admit.ts';
 import { IN_PROCESS as PEER } from '../callers.ts';
-import { CALLER_GONE, isOutcome, noAnswer, rpcStatusOf } from '../error-message.ts';
+import { CALLER_GONE, isOutcome, noResponse, rpcStatusOf } from '../error-message.ts';
 import {
   type Admitted,
   type CallContext,
@@ -48,18 +48,18 @@ export class InProcessChannel implements Channel {
     const { timeoutMs, signal } = options;
     if (signal?.aborted) throw new RpcError(unsent(cancelled('the caller gave up')));
     if (this.#closing) throw new RpcError(unsent(cancelled('the channel was closed')));
-    const answer = Promise.withResolvers<Uint8Array>();
+    const response = Promise.withResolvers<Uint8Array>();
     const gone = new AbortController();
     const credentials = this.#credentials();
     let isSent = false;
     const call: OpenCall = {
       fail: (status) => {
-        answer.reject(new RpcError(isSent ? status : unsent(status)));
+        response.reject(new RpcError(isSent ? status : unsent(status)));
         gone.abort(CALLER_GONE);
       },
     };
     const abort = (): void => call.fail(cancelled('the caller gave up'));
-    const deadline = this.#timers.after(timeoutMs, () => call.fail(noAnswer(timeoutMs)));
+    const deadline = this.#timers.after(timeoutMs, () => call.fail(noResponse(timeoutMs)));
     signal?.addEventListener('abort', abort, { once: true });
     this.#open.add(call);
     this.#timers.nextTurn(() => {
@@ -67,10 +67,13 @@ export class InProcessChannel implements Channel {
       if (gone.signal.aborted) return;
       isSent = true;
       const context = { peer: PEER, signal: gone.signal, ...received(options) };
-      this.#serve(path, request, call, context, credentials).then(answer.resolve, answer.reject);
+      this.#serve(path, request, call, context, credentials).then(
+        response.resolve,
+        response.reject,
+      );
     });
     try {
-      return await answer.promise;
+      return await response.promise;
     } finally {
       deadline.cancel();
       signal?.removeEventListener('abort', abort);
@@ -93,7 +96,7 @@ export class InProcessChannel implements Channel {
     client.attach(events);
     this.#open.add(client);
     if (this.#closing) {
-      client.cut(cancelled('the channel was closed'));
+      client.destroy(cancelled('the channel was closed'));
       return client;
     }
     const listener = this.#tryReach(path, client);
@@ -157,10 +160,10 @@ export class InProcessChannel implements Channel {
     try {
       const listener = this.#network.reach();
       if (listener.service.streams.has(path) || listener.calls.serves(path)) return listener;
-      client.cut(unimplemented(path));
+      client.destroy(unimplemented(path));
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      client.cut(error.status);
+      client.destroy(error.status);
     }
     return undefined;
   }

@@ -54,10 +54,10 @@ export class InProcessListener implements Listener {
       this.calls.stop();
       if (this.#open.size === 0) this.#allClosed.resolve();
     }
-    const cut = this.#timers.after(graceMs, () => {
+    const destroy = this.#timers.after(graceMs, () => {
       for (const call of [...this.#open]) call.fail(rpcStatusOfError(Errors.BROKER_STOPPING));
     });
     await this.#allClosed.promise;
-    cut.cancel();
+    destroy.cancel();
   }
 }

@@ -63,7 +63,7 @@ export class InProcessEnd implements MessageStream {
   }
 
   /** Ends the stream here with `status`, unless its outcome is known already. */
-  cut(status: RpcStatus): void {
+  destroy(status: RpcStatus): void {
     if (this.#outcome !== undefined) return;
     this.#outcome = status;
     this.#schedule();
@@ -75,8 +75,8 @@ export class InProcessEnd implements MessageStream {
     const limit = peer.#options.maxMessageBytes;
     if (message.length > limit) {
       const status = tooLarge(message, limit);
-      this.cut(this.#options.side === 'client' ? status : PEER_IS_GONE);
-      peer.cut(status);
+      this.destroy(this.#options.side === 'client' ? status : PEER_IS_GONE);
+      peer.destroy(status);
       return false;
     }
     peer.#inbox.push(message);
@@ -114,18 +114,18 @@ export class InProcessEnd implements MessageStream {
     }
     // A server that has ended its stream with OK cannot take that back.
     if (this.#sentEnd) return;
-    this.cut(status);
+    this.destroy(status);
     const peer = this.#peer;
     if (peer === undefined || peer.#outcome !== undefined) return;
     // As over a socket, the status comes after the messages that were sent before it.
     peer.#deliversFirst = true;
-    peer.cut(status);
+    peer.destroy(status);
   }
 
   /** Ends the stream on both ends, and drops what is under way. */
   breakOff(status: RpcStatus): void {
-    this.cut(status);
-    this.#peer?.cut(this.#options.side === 'server' ? status : PEER_IS_GONE);
+    this.destroy(status);
+    this.#peer?.destroy(this.#options.side === 'server' ? status : PEER_IS_GONE);
   }
 
   #schedule(): void {
@@ -163,8 +163,8 @@ export class InProcessEnd implements MessageStream {
     } else if (this.#peerSentEnd) {
       this.#owner.end();
       if (this.#options.side === 'client' && this.#outcome === undefined) {
-        this.cut(OK);
-        peer?.cut(OK);
+        this.destroy(OK);
+        peer?.destroy(OK);
       }
     }
   }

@@ -1,7 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { Timers } from '../../env/ports.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { CALLER_GONE, isOutcome, noAnswer, rpcStatusOf } from '../error-message.ts';
+import { CALLER_GONE, isOutcome, noResponse, rpcStatusOf } from '../error-message.ts';
 import { MemoryCharge } from '../memory-charge.ts';
 import { malformedRequest } from '../method.ts';
 import { unaryHeapBytes } from '../protobuf/proto-codec.ts';
@@ -75,7 +75,7 @@ export class CallDemultiplexer {
       timers: this.#timers,
       memory: (limitsOf?.(path) ?? this.#limits).memory,
       reportUnexpected,
-      hasRoom: () => running.count < maxStreamsPerConnection,
+      hasCapacity: () => running.count < maxStreamsPerConnection,
       run: async (request, own) => {
         running.count++;
         try {
@@ -100,11 +100,11 @@ export class CallDemultiplexer {
   }
 }
 
-interface ServedCallsParts {
+interface ServedCallsDeps {
   readonly timers: Timers;
   readonly memory: MemoryAccount;
   readonly reportUnexpected: (error: unknown) => void;
-  hasRoom(): boolean;
+  hasCapacity(): boolean;
   run(
     request: Uint8Array,
     own: Pick<CallContext, 'signal' | 'onBehalfOf' | 'lowerReserve'>,
@@ -116,7 +116,7 @@ interface ServedCallsParts {
 /** The server's side of one stream. */
 class ServedCalls implements StreamEvents {
   readonly #wire: MessageStream;
-  readonly #parts: ServedCallsParts;
+  readonly #deps: ServedCallsDeps;
   /** The calls whose callers wait, each with the function that gives it up. */
   readonly #open = new Map<number, () => void>();
   /** A client that leaves its answers unread gets no more calls in. */
@@ -126,9 +126,9 @@ class ServedCalls implements StreamEvents {
   #lastId = WHOLE_STREAM;
   #isStopping = false;
 
-  constructor(wire: MessageStream, parts: ServedCallsParts) {
+  constructor(wire: MessageStream, deps: ServedCallsDeps) {
     this.#wire = wire;
-    this.#parts = parts;
+    this.#deps = deps;
     wire.send(encodeFrame({ id: WHOLE_STREAM, kind: FrameKind.open }));
   }
 
@@ -140,13 +140,13 @@ class ServedCalls implements StreamEvents {
   #take(frame: Frame, messageBytes: number): void {
     if (frame.kind === FrameKind.close) this.#open.get(frame.id)?.();
     if (frame.kind !== FrameKind.open) return;
-    const charge = new MemoryCharge(this.#parts.memory);
+    const charge = new MemoryCharge(this.#deps.memory);
     const fits =
       !this.#isStopping &&
-      this.#parts.hasRoom() &&
+      this.#deps.hasCapacity() &&
       charge.tryHold(CALL_BYTES + messageBytes, unaryHeapBytes(frame.message.length));
     // The client then makes a unary call, which waits or is refused as any other.
-    if (fits) void this.#answer(frame, charge);
+    if (fits) void this.#respond(frame, charge);
     else this.#frames.add(encodeFrame({ id: frame.id, kind: FrameKind.end }));
   }
 
@@ -159,7 +159,7 @@ class ServedCalls implements StreamEvents {
   }
 
   onClose(): void {
-    this.#parts.onClosed();
+    this.#deps.onClosed();
     for (const giveUp of this.#open.values()) giveUp();
   }
 
@@ -181,12 +181,12 @@ class ServedCalls implements StreamEvents {
       return frames;
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      this.#parts.onMalformed(error.message);
+      this.#deps.onMalformed(error.message);
       throw malformedRequest(error);
     }
   }
 
-  async #answer(
+  async #respond(
     { id, message, onBehalfOf, timeoutMs }: Frame,
     charge: MemoryCharge,
   ): Promise<void> {
@@ -202,19 +202,19 @@ class ServedCalls implements StreamEvents {
       gone.abort(CALLER_GONE);
     };
     // A caller that hangs sends no `close`.
-    const deadline = this.#parts.timers.after(Math.max(0, timeoutMs), () =>
-      giveUp(closeFrame(id, noAnswer(timeoutMs))),
+    const deadline = this.#deps.timers.after(Math.max(0, timeoutMs), () =>
+      giveUp(closeFrame(id, noResponse(timeoutMs))),
     );
     this.#open.set(id, giveUp);
     try {
-      const answer = await this.#parts.run(message, {
+      const response = await this.#deps.run(message, {
         signal: gone.signal,
         onBehalfOf: onBehalfOf || undefined,
         lowerReserve: (bytes) => charge.lowerReserve(bytes),
       });
-      finish(encodeFrame({ id, message: answer }));
+      finish(encodeFrame({ id, message: response }));
     } catch (error) {
-      if (!isOutcome(error)) this.#parts.reportUnexpected(error);
+      if (!isOutcome(error)) this.#deps.reportUnexpected(error);
       finish(closeFrame(id, rpcStatusOf(error)));
     } finally {
       charge.giveBack();

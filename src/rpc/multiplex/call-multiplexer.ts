@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../../env/ports.ts';
-import { CALLER_ABORTED, isOfTheWay, noAnswer } from '../error-message.ts';
+import { CALLER_ABORTED, isOfTheWay, noResponse } from '../error-message.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../method.ts';
 import {
   type CallOptions,
@@ -85,7 +85,7 @@ export class CallMultiplexer implements Channel {
   }
 }
 
-interface CallStreamParts {
+interface CallStreamDeps {
   readonly channel: Channel;
   readonly timers: Timers;
   readonly closing: AbortSignal;
@@ -94,7 +94,7 @@ interface CallStreamParts {
 }
 
 interface OpenCall {
-  resolve(answer: Uint8Array): void;
+  resolve(response: Uint8Array): void;
   fail(status: RpcStatus): void;
   /** The peer has not begun the call, and never will. */
   repeatAsUnary(): void;
@@ -105,13 +105,13 @@ class CallStream implements TypedStreamEvents<Frame[]> {
   readonly authorization: string | undefined;
   readonly #path: string;
   readonly #nodeId: number | undefined;
-  readonly #parts: CallStreamParts;
+  readonly #deps: CallStreamDeps;
   readonly #calls = new Map<number, OpenCall>();
   readonly #frames = new FrameBatcher((message) => this.#wire!.send(message));
   #wire: TypedStream<Uint8Array> | undefined;
   #timer: Timer | undefined;
   #lastId = WHOLE_STREAM;
-  #unaryAnswers = 0;
+  #unaryResponses = 0;
   #isUsed = false;
   #isReady = false;
   #isRetired = false;
@@ -120,31 +120,31 @@ class CallStream implements TypedStreamEvents<Frame[]> {
     path: string,
     nodeId: number | undefined,
     authorization: string | undefined,
-    parts: CallStreamParts,
+    deps: CallStreamDeps,
   ) {
     this.#path = path;
     this.#nodeId = nodeId;
     this.authorization = authorization;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#tickLater(MAX_TICKS);
   }
 
   async call(request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     this.#isUsed = true;
     if (this.#isReady) return await this.#send(request, options);
-    const { channel } = this.#parts;
-    const answer = await channel.unary(this.#path, request, options);
+    const { channel } = this.#deps;
+    const response = await channel.unary(this.#path, request, options);
     // A single call is not worth a stream. Nor does a wrong password fail once more on one.
-    if (++this.#unaryAnswers === 2 && !this.#isRetired) {
+    if (++this.#unaryResponses === 2 && !this.#isRetired) {
       const method = { path: streamPathOf(this.#path), ...CODECS };
       this.#wire = openStream(channel, method, this, { nodeId: this.#nodeId });
     }
-    return answer;
+    return response;
   }
 
   /** Takes no more calls, and ends the stream after the last one. */
   retire(): void {
-    if (!this.#isRetired) this.#parts.onRetired();
+    if (!this.#isRetired) this.#deps.onRetired();
     this.#isRetired = true;
     this.#timer?.cancel();
     if (this.#calls.size === 0)
@@ -177,13 +177,13 @@ class CallStream implements TypedStreamEvents<Frame[]> {
     if (!this.#isReady) return;
     this.retire();
     // The peer may have carried the calls out, whatever the status says of the stream.
-    const { neverSent: _, ...lost } = this.#parts.closing.aborted ? status : asOutage(status);
+    const { neverSent: _, ...lost } = this.#deps.closing.aborted ? status : asOutage(status);
     for (const call of this.#calls.values()) call.fail(lost);
   }
 
   async #send(request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const { timeoutMs, signal, onBehalfOf = '' } = options;
-    const { channel, timers } = this.#parts;
+    const { channel, timers } = this.#deps;
     const id = ++this.#lastId;
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
     let repeat: AbortController | undefined;
@@ -192,9 +192,9 @@ class CallStream implements TypedStreamEvents<Frame[]> {
       if (this.#isRetired) this.retire();
     };
     const call: OpenCall = {
-      resolve: (answer) => {
+      resolve: (response) => {
         forget();
-        resolve(answer);
+        resolve(response);
       },
       fail: (status) => {
         forget();
@@ -215,7 +215,7 @@ class CallStream implements TypedStreamEvents<Frame[]> {
       call.fail(status);
     };
     const abort = (): void => giveUp(CALLER_ABORTED);
-    const deadline = timers.after(timeoutMs, () => giveUp(noAnswer(timeoutMs)));
+    const deadline = timers.after(timeoutMs, () => giveUp(noResponse(timeoutMs)));
     signal?.addEventListener('abort', abort, { once: true });
     this.#calls.set(id, call);
     const frame = { id, kind: FrameKind.open, message: request, onBehalfOf };
@@ -229,7 +229,7 @@ class CallStream implements TypedStreamEvents<Frame[]> {
   }
 
   #tickLater(left: number): void {
-    this.#timer = this.#parts.timers.after(TICK_MS, () => {
+    this.#timer = this.#deps.timers.after(TICK_MS, () => {
       if (this.#isUsed && left > 1) this.#tickLater(left - 1);
       else this.retire();
       this.#isUsed = false;

@@ -16,7 +16,7 @@ import {
   statusIn,
 } from './frames.ts';
 
-export interface CarrierParts {
+export interface CarrierDeps {
   readonly timers: Timers;
   readonly reportUnexpected: (error: unknown) => void;
   /** The largest frame that the peer takes. A larger one would end all streams. */
@@ -37,7 +37,7 @@ const FRAME_OVERHEAD_BYTES = 256;
 /** One side of the stream that carries others. */
 export class Carrier implements StreamEvents {
   readonly side: 'client' | 'server';
-  readonly parts: CarrierParts;
+  readonly deps: CarrierDeps;
   /** Set it before the first event. */
   wire!: MessageStream;
   /** The streams that wait for the wire's drain. */
@@ -45,9 +45,9 @@ export class Carrier implements StreamEvents {
   readonly #events: CarrierEvents;
   readonly #streams = new Map<number, CarriedStream>();
 
-  constructor(side: 'client' | 'server', parts: CarrierParts, events: CarrierEvents) {
+  constructor(side: 'client' | 'server', deps: CarrierDeps, events: CarrierEvents) {
     this.side = side;
-    this.parts = parts;
+    this.deps = deps;
     this.#events = events;
   }
 
@@ -84,7 +84,7 @@ export class Carrier implements StreamEvents {
   }
 
   onClose(status: RpcStatus): void {
-    for (const stream of this.#streams.values()) stream.cut(status);
+    for (const stream of this.#streams.values()) stream.destroy(status);
   }
 }
 
@@ -112,7 +112,7 @@ export class CarriedStream implements MessageStream {
   sendPieces(pieces: readonly Uint8Array[], sent: () => void): boolean {
     if (this.#sentEnd || this.#isOver) return false;
     const { wire, waiting } = this.#carrier;
-    const { maxMessageBytes } = this.#carrier.parts;
+    const { maxMessageBytes } = this.#carrier.deps;
     const length = totalLength(pieces);
     if (length + FRAME_HEAD_BYTES > maxMessageBytes)
       this.fail(tooLarge({ length }, maxMessageBytes - FRAME_HEAD_BYTES));
@@ -127,7 +127,7 @@ export class CarriedStream implements MessageStream {
 
   resume(): void {
     this.#isPaused = false;
-    if (this.#unread.length > 0) this.#carrier.parts.timers.nextTurn(() => this.#deliver());
+    if (this.#unread.length > 0) this.#carrier.deps.timers.nextTurn(() => this.#deliver());
   }
 
   end(): void {
@@ -141,12 +141,12 @@ export class CarriedStream implements MessageStream {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#carrier.wire.send(closeFrame(this.#id, status));
-    this.#carrier.parts.timers.nextTurn(() => this.#close(status));
+    this.#carrier.deps.timers.nextTurn(() => this.#close(status));
   }
 
   /** Its owner has thrown this. */
   threw(error: unknown): void {
-    if (!isOutcome(error)) this.#carrier.parts.reportUnexpected(error);
+    if (!isOutcome(error)) this.#carrier.deps.reportUnexpected(error);
     this.fail(rpcStatusOf(error));
   }
 
@@ -157,8 +157,8 @@ export class CarriedStream implements MessageStream {
   receive(frame: Frame): void {
     if (this.#isOver) return;
     const { kind, code } = frame;
-    if (kind === FrameKind.close && this.#carrier.side === 'server') this.cut(PEER_IS_GONE);
-    else if (kind === FrameKind.close && code !== RpcCode.OK) this.cut(statusIn(frame));
+    if (kind === FrameKind.close && this.#carrier.side === 'server') this.destroy(PEER_IS_GONE);
+    else if (kind === FrameKind.close && code !== RpcCode.OK) this.destroy(statusIn(frame));
     else if (this.#unreadBytes > MAX_UNREAD_BYTES)
       this.fail(rpcStatusOfError(Errors.BROKER_OVERLOADED, 'a paused stream holds too much'));
     else {
@@ -169,7 +169,7 @@ export class CarriedStream implements MessageStream {
   }
 
   /** Closes it at once, without a word to the peer. */
-  cut(status: RpcStatus): void {
+  destroy(status: RpcStatus): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#close(status);
@@ -182,7 +182,7 @@ export class CarriedStream implements MessageStream {
       this.#unreadBytes -= message.length + FRAME_OVERHEAD_BYTES;
       if (kind === FrameKind.message) this.owner.message(message);
       else this.owner.end();
-      if (kind === FrameKind.close) this.cut(OK);
+      if (kind === FrameKind.close) this.destroy(OK);
     }
   }
 

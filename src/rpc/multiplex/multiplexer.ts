@@ -11,7 +11,7 @@ import {
   type ServerHandlers,
   type StreamEvents,
 } from '../transport.ts';
-import { Carrier, type CarrierParts } from './carrier.ts';
+import { Carrier, type CarrierDeps } from './carrier.ts';
 import { asOutage, encodeFrame, type Frame, FrameKind } from './frames.ts';
 
 /** Of one carrier. The memory budget of its client ends them long before this. */
@@ -24,15 +24,15 @@ const MAX_STREAMS = 1_000_000;
 export class Multiplexer {
   readonly #channel: Pick<Channel, 'stream'>;
   readonly #path: string;
-  readonly #parts: CarrierParts;
+  readonly #deps: CarrierDeps;
   #carrier: Carrier | undefined;
   #lastId = 0;
 
   /** @param path where the peer serves `demultiplex` */
-  constructor(channel: Pick<Channel, 'stream'>, path: string, parts: CarrierParts) {
+  constructor(channel: Pick<Channel, 'stream'>, path: string, deps: CarrierDeps) {
     this.#channel = channel;
     this.#path = path;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   stream(path: string, events: StreamEvents, { onBehalfOf = '' }: Routing = {}): MessageStream {
@@ -48,7 +48,7 @@ export class Multiplexer {
     const forget = (): void => {
       if (this.#carrier === carrier) this.#carrier = undefined;
     };
-    const carrier = new Carrier('client', this.#parts, {
+    const carrier = new Carrier('client', this.#deps, {
       onEmpty: () => {
         forget();
         carrier.wire.fail({ code: RpcCode.CANCELLED, message: 'it carries no stream' });
@@ -68,7 +68,7 @@ export function demultiplex(
   wire: MessageStream,
   context: CallContext,
   handlers: ServerHandlers['streams'],
-  parts: CarrierParts,
+  deps: CarrierDeps,
 ): StreamEvents {
   const onOpen = ({ id, path, onBehalfOf }: Frame): void => {
     const stream = carrier.add(id);
@@ -88,7 +88,7 @@ export function demultiplex(
       stream.threw(error);
     }
   };
-  const carrier = new Carrier('server', parts, { onOpen });
+  const carrier = new Carrier('server', deps, { onOpen });
   carrier.wire = wire;
   return closingWith(carrier, () => PEER_IS_GONE);
 }

@@ -6,7 +6,7 @@ import {
   consoleSettings,
   type TokenIssuers,
 } from '../../console/console-config.ts';
-import type { HttpAnswer, Route } from '../../console/http-answer.ts';
+import type { HttpResponse, Route } from '../../console/http-response.ts';
 import { Refusal } from '../../console/refusal.ts';
 import type { WebConsole } from '../../console/web-console.ts';
 import type { Env } from '../../env/ports.ts';
@@ -26,7 +26,7 @@ type Config = ConsoleConfig &
     'nodeId' | 'grpcListener' | 'httpListener' | 'httpTlsCertFile' | 'insecure' | 'tlsClientCaFile'
   >;
 
-export interface ConsoleHandlerParts {
+export interface ConsoleHandlerDeps {
   readonly env: Env;
   readonly logger: Logger;
   /** The node, or the reason why it does not serve. */
@@ -41,15 +41,15 @@ export class ConsoleHandler {
   readonly hasTls: boolean;
   readonly #needsLogin: boolean;
   readonly #config: Config;
-  readonly #parts: ConsoleHandlerParts;
+  readonly #deps: ConsoleHandlerDeps;
   #proxies: TrustedProxies | undefined;
   #console: Promise<WebConsole> | undefined;
 
-  constructor(config: Config, parts: ConsoleHandlerParts) {
+  constructor(config: Config, deps: ConsoleHandlerDeps) {
     const hasProxies = config.trustedProxies.length > 0;
     const exposure = exposureOf(config);
     this.#config = config;
-    this.#parts = parts;
+    this.#deps = deps;
     this.hasTls = config.httpTlsCertFile !== '' || hasProxies;
     this.#needsLogin = hasProxies || (this.hasTls && exposure !== '');
     if (config.enable === 'false') this.whyOff = 'the settings say so';
@@ -68,7 +68,7 @@ export class ConsoleHandler {
     this.#proxies = new TrustedProxies(this.#config.trustedProxies);
   }
 
-  async answer(request: IncomingMessage, path: string, gone: AbortSignal): Promise<HttpAnswer> {
+  async respond(request: IncomingMessage, path: string, gone: AbortSignal): Promise<HttpResponse> {
     if (this.whyOff !== '') {
       const withTls =
         this.#config.enable === 'auto' ? ', and http.tls.cert.file does so with a login' : '';
@@ -79,7 +79,7 @@ export class ConsoleHandler {
     const route = this.#routeOf(request);
     if (typeof route === 'string') return json(403, { error: route });
     this.#console ??= this.#load();
-    return await (await this.#console).answer(request, path, route, gone);
+    return await (await this.#console).respond(request, path, route, gone);
   }
 
   async close(): Promise<void> {
@@ -114,7 +114,7 @@ export class ConsoleHandler {
     const { oidcSecretFile: file } = this.#config;
     if (file === '') return '';
     const { key } = consoleSettings.oidcSecretFile;
-    const bytes = await this.#parts.env.files.readFile(file).catch((error: Error) => {
+    const bytes = await this.#deps.env.files.readFile(file).catch((error: Error) => {
       throw new SettingError(key, error.message);
     });
     const secret = new TextDecoder().decode(bytes).trim();
@@ -128,7 +128,7 @@ export class ConsoleHandler {
       import('./console-client.ts'),
     ]);
     const { nodeId, isReadOnly } = this.#config;
-    const { env, logger, serving } = this.#parts;
+    const { env, logger, serving } = this.#deps;
     const node = (): ServingNode => {
       const found = serving();
       if (typeof found !== 'string') return found;

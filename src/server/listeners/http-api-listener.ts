@@ -2,7 +2,7 @@ import type { Server, ServerOptions } from 'node:http';
 import type { Socket } from 'node:net';
 import { delay } from '../../env/abortable.ts';
 import type { Timers } from '../../env/ports.ts';
-import { HttpApi, type HttpApiParts } from '../../http/http-api.ts';
+import { HttpApi, type HttpApiDeps } from '../../http/http-api.ts';
 import { type HttpApiConfig, httpApiSettings } from '../../http/http-config.ts';
 import { ConnectionLimits } from '../../rpc/grpc/connection-limits.ts';
 import { divertPlain } from '../../rpc/grpc/first-byte.ts';
@@ -28,15 +28,15 @@ const DRAIN_CHECK_MS = 20;
 export async function openHttpApi(
   { listener, allowedHosts, trustedProxies }: HttpApiConfig,
   options: ListenOptions,
-  parts: Omit<HttpApiParts, 'limits' | 'allowedHosts' | 'proxies'>,
+  deps: Omit<HttpApiDeps, 'limits' | 'allowedHosts' | 'proxies'>,
 ): Promise<HttpApiListener> {
   const proxies = new TrustedProxies(trustedProxies, httpApiSettings.trustedProxies.key);
-  const server = createServer(options, parts.timers);
+  const server = createServer(options, deps.timers);
   const sockets = limitConnections(server, { ...options, proxies });
   const address = await listening(httpApiSettings.listener.key, listener, bind(server, listener));
-  const api = new HttpApi({ ...parts, limits: options, allowedHosts, proxies });
+  const api = new HttpApi({ ...deps, limits: options, allowedHosts, proxies });
   server.on('request', (_, response) => void api.serve(response));
-  server.on('error', (err) => parts.logger.warn({ err }, 'a connection could not be accepted'));
+  server.on('error', (err) => deps.logger.warn({ err }, 'a connection could not be accepted'));
   return {
     url: `${options.tls === undefined ? 'http' : 'https'}://${address}`,
     get connectionCount() {
@@ -46,7 +46,7 @@ export async function openHttpApi(
       api.stop();
       const closed = new Promise((resolve) => server.close(resolve));
       for (let leftMs = graceMs; leftMs > 0 && api.hasOpenCalls; leftMs -= DRAIN_CHECK_MS)
-        await delay(DRAIN_CHECK_MS, parts.timers);
+        await delay(DRAIN_CHECK_MS, deps.timers);
       for (const socket of sockets) socket.destroy();
       await closed;
     },

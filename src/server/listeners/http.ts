@@ -6,7 +6,7 @@ import type {
   ServerResponse,
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
-import type { HttpAnswer as Answer, AnswersHttp } from '../../console/http-answer.ts';
+import type { HttpHandler, HttpResponse as Response } from '../../console/http-response.ts';
 import type { RecoveryState } from '../../log/recovery/recovery-progress.ts';
 import { isFromOwnMachine } from '../../model/hosts.ts';
 import { formatAddress, parseAddress } from '../../rpc/address.ts';
@@ -43,7 +43,7 @@ export interface HttpSources {
   readonly beforeScrape?: () => Promise<void>;
   readonly readiness: () => Readiness;
   readonly logger: Logger;
-  readonly console?: AnswersHttp;
+  readonly console?: HttpHandler;
   readonly tls?: TlsOptions | undefined;
   /** People on other machines use the console, so there are more connections. */
   readonly isShared?: boolean;
@@ -160,14 +160,14 @@ async function handle(
   response: ServerResponse,
   sources: HttpSources,
 ): Promise<void> {
-  let answer: Answer;
+  let result: Response;
   try {
-    answer = await route(request, response, sources);
+    result = await route(request, response, sources);
   } catch (err) {
     sources.logger.error({ err, path: pathOf(request) }, 'an HTTP request failed');
-    answer = json(500, { error: 'the request failed, the log says why' });
+    result = json(500, { error: 'the request failed, the log says why' });
   }
-  const { status, type, body, headers } = answer;
+  const { status, type, body, headers } = result;
   response.writeHead(status, {
     'content-type': type,
     'content-length': Buffer.byteLength(body),
@@ -185,12 +185,12 @@ async function route(
   request: IncomingMessage,
   response: ServerResponse,
   sources: HttpSources,
-): Promise<Answer> {
+): Promise<Response> {
   const path = pathOf(request);
   if (sources.console !== undefined && (path === '/' || path.startsWith('/console/'))) {
     const gone = new AbortController();
     response.once('close', () => gone.abort());
-    return sources.console.answer(request, path, gone.signal);
+    return sources.console.respond(request, path, gone.signal);
   }
   const page = pages.get(path);
   if (page === undefined) {
@@ -207,7 +207,7 @@ async function route(
   return page(sources, new URLSearchParams(request.url!.slice(path.length)));
 }
 
-type Page = (sources: HttpSources, query: URLSearchParams) => Answer | Promise<Answer>;
+type Page = (sources: HttpSources, query: URLSearchParams) => Response | Promise<Response>;
 
 const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
   ['/metrics', exposeMetrics],
@@ -216,12 +216,12 @@ const pages: ReadonlyMap<string, Page> = new Map<string, Page>([
   ['/readyz/replicas', reportReplicas],
 ]);
 
-async function exposeMetrics({ metrics, beforeScrape }: HttpSources): Promise<Answer> {
+async function exposeMetrics({ metrics, beforeScrape }: HttpSources): Promise<Response> {
   await beforeScrape?.();
   return { status: 200, type: metrics.contentType, body: await metrics.expose() };
 }
 
-function reportReadiness({ readiness }: HttpSources): Answer {
+function reportReadiness({ readiness }: HttpSources): Response {
   const state = readiness();
   return json(state.ready ? 200 : 503, state);
 }
@@ -232,7 +232,7 @@ function reportReadiness({ readiness }: HttpSources): Answer {
  * and nobody could end the wait. So it asks with `unless-waiting`, and the node that is down holds
  * its updates back.
  */
-function reportReplicas({ readiness }: HttpSources, query: URLSearchParams): Answer {
+function reportReplicas({ readiness }: HttpSources, query: URLSearchParams): Response {
   const state = readiness();
   const { laggingReplicas = 0, waitingReplicas = 0, waitingLeaders = 0 } = state;
   const countsWaits = !query.has('unless-waiting');
@@ -244,7 +244,7 @@ function reportReplicas({ readiness }: HttpSources, query: URLSearchParams): Ans
   return json(ready ? 200 : 503, { ...state, ready, reasons });
 }
 
-export const json = (status: number, body: unknown): Answer => ({
+export const json = (status: number, body: unknown): Response => ({
   status,
   type: 'application/json; charset=utf-8',
   body: `${JSON.stringify(body)}\n`,

@@ -9,7 +9,7 @@ import { nodeCaller } from '../../model/caller.ts';
 import type { KafkaListenerPlan } from './kafka-listeners.ts';
 import { listening } from './listening.ts';
 
-export interface KafkaServerParts {
+export interface KafkaServerDeps {
   readonly env: Env;
   readonly broker: BrokerApi;
   readonly config: KafkaConfig;
@@ -21,24 +21,24 @@ export interface KafkaServerParts {
  * holds their addresses. Clients wait until `begin`, when the broker knows the metadata.
  */
 export class KafkaServer {
-  readonly #parts: KafkaServerParts;
+  readonly #deps: KafkaServerDeps;
   readonly #connections: KafkaConnections;
   readonly #listeners: KafkaListener[] = [];
   readonly #advertised: BrokerListener[] = [];
   readonly #begun = Promise.withResolvers<void>();
 
-  private constructor(parts: KafkaServerParts) {
-    this.#parts = parts;
-    this.#connections = new KafkaConnections({ ...parts.env, onRefused: parts.onRefused });
+  private constructor(deps: KafkaServerDeps) {
+    this.#deps = deps;
+    this.#connections = new KafkaConnections({ ...deps.env, onRefused: deps.onRefused });
   }
 
   /** Opens all listeners, or closes them again and rejects. */
   static async open(
     plans: readonly KafkaListenerPlan[],
     tls: ListenerTls | undefined,
-    parts: KafkaServerParts,
+    deps: KafkaServerDeps,
   ): Promise<KafkaServer> {
-    const server = new KafkaServer(parts);
+    const server = new KafkaServer(deps);
     try {
       for (const plan of plans) await server.#listen(plan, tls);
     } catch (error) {
@@ -71,17 +71,17 @@ export class KafkaServer {
   async close(timeoutMs: number): Promise<void> {
     this.#connections.stop();
     const closed = Promise.all(this.#listeners.map((listener) => listener.close()));
-    const cut = (): void => {
-      for (const listener of this.#listeners) listener.cut();
+    const destroy = (): void => {
+      for (const listener of this.#listeners) listener.destroy();
     };
-    const timer = timeoutMs > 0 ? this.#parts.env.timers.after(timeoutMs, cut) : null;
-    if (timer === null) cut();
+    const timer = timeoutMs > 0 ? this.#deps.env.timers.after(timeoutMs, destroy) : null;
+    if (timer === null) destroy();
     await closed;
     timer?.cancel();
   }
 
   async #listen(plan: KafkaListenerPlan, tls: ListenerTls | undefined): Promise<void> {
-    const { broker, config, onRefused } = this.#parts;
+    const { broker, config, onRefused } = this.#deps;
     const { name, isTls, isSasl } = plan;
     const { describeCluster } = broker.as(nodeCaller);
     const begun = this.#begun.promise;

@@ -36,7 +36,7 @@ import { checkHttpListener, mustKnowCallers } from './listener-policy.ts';
 import { listening } from './listening.ts';
 import { RecordCalls } from './record-calls.ts';
 
-export interface ListenersParts {
+export interface ListenersDeps {
   readonly env: Env;
   readonly transport: Transport;
   readonly logger: Logger;
@@ -78,21 +78,21 @@ export class Listeners {
   routes: NodeRoutes | undefined;
   readonly #config: ServerConfig;
   readonly #settings: GivenSettings;
-  readonly #parts: ListenersParts;
+  readonly #deps: ListenersDeps;
   #recordCalls: RecordCalls | undefined;
   #forwarder: Forwarder | undefined;
 
-  constructor(config: ServerConfig, settings: GivenSettings, parts: ListenersParts) {
+  constructor(config: ServerConfig, settings: GivenSettings, deps: ListenersDeps) {
     this.#config = config;
     this.#settings = settings;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Health, metrics and the console answer while the node starts. */
   async openHttp({ tls }: ListenerPlan, loginConfig: LoginConfig): Promise<void> {
     const { httpListener, insecure, httpInsecure } = this.#config;
     if (httpListener === '') return;
-    const { env, metrics, logger, beforeScrape, readiness, serving } = this.#parts;
+    const { env, metrics, logger, beforeScrape, readiness, serving } = this.#deps;
     this.console = new ConsoleHandler(
       { ...this.#config, ...parseSettings(consoleSettings, this.#settings) },
       { env, logger, serving },
@@ -148,7 +148,7 @@ export class Listeners {
     broker: Broker,
     peers: NodeChannels | undefined,
   ): Promise<ListenOptions> {
-    const { env, transport, logger, onRefused } = this.#parts;
+    const { env, transport, logger, onRefused } = this.#deps;
     const { grpcListener, insecure, tlsMode, tlsClientAuth } = this.#config;
     const grpc = parseSettings(grpcSettings, this.#settings);
     const { memory } = broker.api;
@@ -198,7 +198,7 @@ export class Listeners {
     const config = parseSettings(httpApiSettings, this.#settings);
     if (config.listener === '') return;
     const { openHttpApi } = await import('./http-api-listener.ts');
-    const { env, logger, onRefused, throwIfEnding } = this.#parts;
+    const { env, logger, onRefused, throwIfEnding } = this.#deps;
     throwIfEnding();
     const { grpcListener, insecure } = this.#config;
     const { logins, quotas } = broker.api;
@@ -217,7 +217,7 @@ export class Listeners {
 
   async #openKafka({ kafka: plans, tls }: ListenerPlan, broker: Broker): Promise<void> {
     if (plans.length === 0) return;
-    const { env, onRefused } = this.#parts;
+    const { env, onRefused } = this.#deps;
     const { KafkaServer } = await import('./kafka-server.ts');
     const config = parseSettings(kafkaSettings, this.#settings);
     this.kafka = await KafkaServer.open(plans, tls.kafka, {

@@ -12,7 +12,7 @@ import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { type RecordMethods, recordMethods } from '../../rpc/api/record-service.ts';
 import type { Method } from '../../rpc/method.ts';
 
-type Parts = Pick<GatewayNode, 'env' | 'logger' | 'routes'> & {
+type Deps = Pick<GatewayNode, 'env' | 'logger' | 'routes'> & {
   readonly broker: Broker;
   readonly topicDefaults: TopicLogConfig;
 };
@@ -23,7 +23,7 @@ export class RecordCalls {
   #gateway: Promise<Gateway> | undefined;
   #isClosed = false;
 
-  constructor(api: GrpcApi, config: GatewayConfig, parts: Parts) {
+  constructor(api: GrpcApi, config: GatewayConfig, deps: Deps) {
     this.#drainMs = config.drainMs;
     const add = <Name extends keyof RecordMethods>(name: Name): void =>
       api.addCall(
@@ -31,7 +31,7 @@ export class RecordCalls {
         async (...call) => {
           if (this.#isClosed && this.#gateway === undefined)
             throw new ApiError(Errors.BROKER_STOPPING);
-          this.#gateway ??= open(config, parts);
+          this.#gateway ??= open(config, deps);
           return await (await this.#gateway).handlers[name](...call);
         },
         { waits: name !== 'send' && name !== 'append' },
@@ -47,11 +47,11 @@ export class RecordCalls {
 
 async function open(
   config: GatewayConfig,
-  { broker, topicDefaults, ...parts }: Parts,
+  { broker, topicDefaults, ...deps }: Deps,
 ): Promise<Gateway> {
   const { Gateway } = await import('../../gateway/gateway.ts');
   return new Gateway(config, {
-    ...parts,
+    ...deps,
     nodeId: broker.nodeId,
     requestMemoryBytes: broker.api.memory.limitBytes,
     topic: (name) => topicByName(broker.image, name),

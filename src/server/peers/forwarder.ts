@@ -15,7 +15,7 @@ import {
 } from '../../rpc/transport.ts';
 import type { NodeRoutes } from './node-routes.ts';
 
-export interface ForwarderParts {
+export interface ForwarderDeps {
   readonly nodeId: number;
   readonly routes: Pick<NodeRoutes, 'to'>;
   readonly timers: Timers;
@@ -32,18 +32,18 @@ const END_GRACE_MS = 2_000;
  * whole cluster. This node checks the login. The other one checks rights and quotas.
  */
 export class Forwarder {
-  readonly #parts: ForwarderParts;
+  readonly #deps: ForwarderDeps;
   readonly #open = new Set<ForwardedStream>();
   #isStopping = false;
 
-  constructor(parts: ForwarderParts) {
-    this.#parts = parts;
+  constructor(deps: ForwarderDeps) {
+    this.#deps = deps;
   }
 
   /** The handlers for the gRPC listener. The relay has the plain ones, so no call takes two hops. */
   around(own: ServerHandlers): ServerHandlers {
     const isOwn = ({ nodeId }: CallContext): boolean =>
-      nodeId === undefined || nodeId === `${this.#parts.nodeId}`;
+      nodeId === undefined || nodeId === `${this.#deps.nodeId}`;
     const unary = new Map(own.unary);
     for (const [path, serve] of own.unary)
       unary.set(path, (request, context) =>
@@ -75,7 +75,7 @@ export class Forwarder {
   #stream(path: string, client: MessageStream, context: CallContext): StreamEvents {
     const route = this.#route(context);
     const stream = new ForwardedStream(client, {
-      ...this.#parts,
+      ...this.#deps,
       open: (events) => route.stream(path, events),
       told: (status) => this.#told(status, context),
       onClosed: () => {
@@ -95,18 +95,18 @@ export class Forwarder {
       throw new ApiError(Errors.INVALID_REQUEST, detail);
     }
     checkAdmitted(context, this.#isStopping);
-    return this.#parts.routes.to(Number(nodeId), callerOf(context));
+    return this.#deps.routes.to(Number(nodeId), callerOf(context));
   }
 
   /** The other node's own errors pass unchanged. */
   #told(status: RpcStatus, { nodeId }: CallContext): RpcStatus {
     if (status.errorCode !== undefined) return status;
-    const detail = `node ${this.#parts.nodeId} cannot forward to node ${nodeId}: ${status.message}`;
+    const detail = `node ${this.#deps.nodeId} cannot forward to node ${nodeId}: ${status.message}`;
     return rpcStatusOfError(errorOfRpcStatus(status), detail);
   }
 }
 
-interface StreamParts extends Pick<ForwarderParts, 'timers' | 'memory'> {
+interface StreamDeps extends Pick<ForwarderDeps, 'timers' | 'memory'> {
   open(events: StreamEvents): MessageStream;
   told(status: RpcStatus): RpcStatus;
   onClosed(): void;
@@ -116,16 +116,16 @@ interface StreamParts extends Pick<ForwarderParts, 'timers' | 'memory'> {
 class ForwardedStream implements StreamEvents {
   readonly #client: MessageStream;
   readonly #node: MessageStream;
-  readonly #parts: StreamParts;
+  readonly #deps: StreamDeps;
   /** Of requests that the node is slow to take. The listener charges the answers. */
   #heldBytes = 0;
   #ending: { readonly status: RpcStatus; readonly timer: Timer } | undefined;
   #isNodeClosed = false;
 
-  constructor(client: MessageStream, parts: StreamParts) {
+  constructor(client: MessageStream, deps: StreamDeps) {
     this.#client = client;
-    this.#parts = parts;
-    this.#node = parts.open({
+    this.#deps = deps;
+    this.#node = deps.open({
       onMessage: (message) => {
         if (!client.send(message)) this.#node.pause();
       },
@@ -142,7 +142,7 @@ class ForwardedStream implements StreamEvents {
   onMessage(message: Uint8Array): void {
     if (this.#ending !== undefined || this.#isNodeClosed || this.#node.send(message)) return;
     this.#client.pause();
-    if (this.#parts.memory.tryHold(message.length)) this.#heldBytes += message.length;
+    if (this.#deps.memory.tryHold(message.length)) this.#heldBytes += message.length;
     else this.#node.fail(rpcStatusOfError(Errors.BROKER_OVERLOADED));
   }
 
@@ -155,7 +155,7 @@ class ForwardedStream implements StreamEvents {
   }
 
   onClose(): void {
-    this.#parts.onClosed();
+    this.#deps.onClosed();
     if (this.#ending === undefined)
       this.#node.fail({ code: RpcCode.CANCELLED, message: 'the caller has gone' });
   }
@@ -163,7 +163,7 @@ class ForwardedStream implements StreamEvents {
   /** The node sees an orderly end, as it would count a broken stream against a worker's jobs. */
   shutdown(status: RpcStatus): void {
     if (this.#ending !== undefined || this.#isNodeClosed) return;
-    const timer = this.#parts.timers.after(END_GRACE_MS, () => this.#node.fail(status));
+    const timer = this.#deps.timers.after(END_GRACE_MS, () => this.#node.fail(status));
     this.#ending = { status, timer };
     this.#node.end();
   }
@@ -180,12 +180,12 @@ class ForwardedStream implements StreamEvents {
     this.#ending?.timer.cancel();
     if (this.#ending !== undefined) this.#client.fail(this.#ending.status);
     else if (status.code === RpcCode.OK) this.#client.end();
-    else this.#client.fail(this.#parts.told(status));
+    else this.#client.fail(this.#deps.told(status));
   }
 
   #release(): void {
     const bytes = this.#heldBytes;
     this.#heldBytes = 0;
-    this.#parts.memory.give(bytes);
+    this.#deps.memory.give(bytes);
   }
 }

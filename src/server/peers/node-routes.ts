@@ -17,7 +17,7 @@ import { closingWith } from '../../rpc/stream-owner.ts';
 import {
   type CallOptions,
   type Channel,
-  MAX_ANSWER_BYTES,
+  MAX_RESPONSE_BYTES,
   type MessageStream,
   RpcCode,
   RpcError,
@@ -28,7 +28,7 @@ import {
 import type { Logger } from '../../telemetry/logger.ts';
 import { CARRIER, relayed, serveRelay } from './relay.ts';
 
-export interface NodeRoutesParts {
+export interface NodeRoutesDeps {
   readonly env: Env;
   readonly logger: Logger;
   readonly broker: { readonly nodeId: NodeId; readonly image: MetadataImage };
@@ -61,7 +61,7 @@ export const routeTo = (nodeId: number): string => `${NODE}${nodeId}`;
  * reaches this node inside the process, and others through their peer ports.
  */
 export class NodeRoutes {
-  readonly #parts: NodeRoutesParts;
+  readonly #deps: NodeRoutesDeps;
   /** The routes with open calls to other nodes, and whether the last look found that node gone. */
   readonly #watched = new Map<Route, boolean>();
   /** By method, so that no heartbeat of a member waits behind records. */
@@ -69,8 +69,8 @@ export class NodeRoutes {
   #timer: Timer | undefined;
   #self: Channel | undefined;
 
-  constructor(parts: NodeRoutesParts) {
-    this.#parts = parts;
+  constructor(deps: NodeRoutesDeps) {
+    this.#deps = deps;
   }
 
   /**
@@ -82,7 +82,7 @@ export class NodeRoutes {
       channel: () => this.#channelOf(nodeId),
       onBusy: (isBusy) => {
         if (!isBusy) this.#watched.delete(route);
-        else if (nodeId !== this.#parts.broker.nodeId) this.#watch(route);
+        else if (nodeId !== this.#deps.broker.nodeId) this.#watch(route);
       },
     });
     return route;
@@ -93,7 +93,7 @@ export class NodeRoutes {
     caller: Omit<Caller, 'signal'>,
     options: Partial<ClientOptions> = {},
   ): Promise<Client> {
-    const { env, broker } = this.#parts;
+    const { env, broker } = this.#deps;
     // A node that nobody asks for it starts faster without the client.
     const { openClient } = await import('../../client/client.ts');
     // The client has a watch of its own, which waits until another node leads.
@@ -116,12 +116,12 @@ export class NodeRoutes {
   }
 
   isInService(nodeId: number): boolean {
-    return (this.#parts.broker.image.brokers.get(nodeId as NodeId)?.state ?? 'fenced') !== 'fenced';
+    return (this.#deps.broker.image.brokers.get(nodeId as NodeId)?.state ?? 'fenced') !== 'fenced';
   }
 
   /** Undefined if streams of this method go to that node one by one. */
   #multiplexerOf(nodeId: number, method: string): Multiplexer | undefined {
-    const { env, logger, broker, maxMessageBytes } = this.#parts;
+    const { env, logger, broker, maxMessageBytes } = this.#deps;
     const isKnown = checkFeature(broker.image, MULTIPLEX_LEVEL, '') === null;
     if (!isKnown || nodeId === broker.nodeId || !CARRIED.includes(method)) return undefined;
     const channel = this.#channelOf(nodeId);
@@ -129,8 +129,8 @@ export class NodeRoutes {
     this.#multiplexers.set(channel, byMethod);
     if (!byMethod.has(method)) {
       const reportUnexpected = (err: unknown): void => logger.error({ err }, 'unexpected error');
-      const parts = { timers: env.timers, reportUnexpected, maxMessageBytes };
-      byMethod.set(method, new Multiplexer(channel, CARRIER, parts));
+      const deps = { timers: env.timers, reportUnexpected, maxMessageBytes };
+      byMethod.set(method, new Multiplexer(channel, CARRIER, deps));
     }
     return byMethod.get(method);
   }
@@ -142,7 +142,7 @@ export class NodeRoutes {
 
   /** A node that hangs closes no connection. One that stops ends its calls before the second look. */
   #lookLater(): void {
-    this.#timer ??= this.#parts.env.timers.after(WATCH_MS, () => {
+    this.#timer ??= this.#deps.env.timers.after(WATCH_MS, () => {
       this.#timer = undefined;
       for (const [route, wasGone] of this.#watched) {
         const isGone = !this.isInService(route.nodeId);
@@ -155,7 +155,7 @@ export class NodeRoutes {
   }
 
   #channelOf(nodeId: number): Channel {
-    const { broker, peers } = this.#parts;
+    const { broker, peers } = this.#deps;
     if (nodeId === broker.nodeId) {
       this.#self ??= this.#openSelf();
       return this.#self;
@@ -169,7 +169,7 @@ export class NodeRoutes {
 
   /** This node is called as any other is, through the relay, so that both see the same caller. */
   #openSelf(): Channel {
-    const { env, handlers, maxMessageBytes } = this.#parts;
+    const { env, handlers, maxMessageBytes } = this.#deps;
     const service = new HandlerTable();
     serveRelay(service, () => handlers);
     const settings = { address: '', service, options: { maxMessageBytes } };
@@ -178,15 +178,15 @@ export class NodeRoutes {
   }
 
   #inProcess(reach: () => InProcessListener): Channel {
-    const { env, logger } = this.#parts;
-    return new InProcessChannel({ maxMessageBytes: MAX_ANSWER_BYTES }, env.timers, {
+    const { env, logger } = this.#deps;
+    return new InProcessChannel({ maxMessageBytes: MAX_RESPONSE_BYTES }, env.timers, {
       reportUnexpected: (err) => logger.error({ err }, 'unexpected error'),
       reach,
     });
   }
 }
 
-interface RouteParts {
+interface RouteDeps {
   channel(): Channel;
   /** What opens the streams of a method, if the channel does not. */
   carrierOf?(method: string): Multiplexer | undefined;
@@ -198,15 +198,15 @@ interface RouteParts {
 class Route implements Channel {
   readonly nodeId: number;
   readonly #caller: string;
-  readonly #parts: RouteParts;
+  readonly #deps: RouteDeps;
   /** Each ends an open call or stream. */
   readonly #ends = new Set<(status: RpcStatus) => void>();
   #isClosed = false;
 
-  constructor(nodeId: number, caller: Omit<Caller, 'signal'>, parts: RouteParts) {
+  constructor(nodeId: number, caller: Omit<Caller, 'signal'>, deps: RouteDeps) {
     this.nodeId = nodeId;
     this.#caller = onBehalfOf(caller);
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   async unary(method: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
@@ -223,7 +223,7 @@ class Route implements Channel {
     signal?.addEventListener('abort', abort);
     try {
       const limits = { timeoutMs, signal: over.signal, onBehalfOf, relayedMethod: method };
-      return await this.#parts.channel().unary(path, request, limits);
+      return await this.#deps.channel().unary(path, request, limits);
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       const isEnded = error.status.code === RpcCode.CANCELLED;
@@ -240,7 +240,7 @@ class Route implements Channel {
       remove();
       return this.#explained(status);
     });
-    const opener = this.#parts.carrierOf?.(method) ?? this.#parts.channel();
+    const opener = this.#deps.carrierOf?.(method) ?? this.#deps.channel();
     const stream = opener.stream(path, watched, { onBehalfOf });
     const remove = this.#add((status) => stream.fail(status));
     if (this.#isClosed) stream.fail(CLOSED);
@@ -258,10 +258,10 @@ class Route implements Channel {
   }
 
   #add(end: (status: RpcStatus) => void): () => void {
-    if (this.#ends.add(end).size === 1) this.#parts.onBusy?.(true);
+    if (this.#ends.add(end).size === 1) this.#deps.onBusy?.(true);
     return () => {
       this.#ends.delete(end);
-      if (this.#ends.size === 0) this.#parts.onBusy?.(false);
+      if (this.#ends.size === 0) this.#deps.onBusy?.(false);
     };
   }
 

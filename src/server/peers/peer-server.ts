@@ -1,16 +1,16 @@
 import type { Broker } from '../../broker/broker.ts';
-import { serveEndOffsets } from '../../broker/end-offsets.ts';
-import { MemoryBudget } from '../../broker/memory-budget.ts';
+import { MemoryBudget } from '../../broker/limits/memory-budget.ts';
+import { serveEndOffsets } from '../../broker/offsets/end-offsets.ts';
 import {
   cutPeerMethods,
   deadLetterPeerMethods,
   erasurePeerMethods,
   queuePeerMethods,
+  replicaSnapshotPeerMethods,
   schedulePeerMethods,
-  seedPeerMethods,
   servePeers,
   transactionPeerMethods,
-} from '../../broker/peer-services.ts';
+} from '../../broker/peers/peer-services.ts';
 import type { ControllerApi, ControllerNode } from '../../controller/api/controller-api.ts';
 import { serveController } from '../../controller/api/controller-service.ts';
 import { forwardingController } from '../../controller/api/forwarding-controller.ts';
@@ -40,7 +40,7 @@ import { NodeChannels } from '../../rpc/node-channels.ts';
 import {
   type CallLimits,
   type Listener,
-  MAX_ANSWER_BYTES,
+  MAX_RESPONSE_BYTES,
   type OnRefused,
   type ServerHandlers,
   type TlsOptions,
@@ -80,7 +80,7 @@ export interface PeerServerOptions {
   readonly settings: ReadonlyMap<string, string>;
 }
 
-export interface PeerServerParts {
+export interface PeerServerDeps {
   readonly env: Env;
   readonly transport: Transport;
   readonly logger: Logger;
@@ -104,7 +104,7 @@ export class PeerServer {
   readonly relayChannels: NodeChannels;
   readonly gate: PeerGate;
   readonly #options: PeerServerOptions;
-  readonly #parts: PeerServerParts;
+  readonly #deps: PeerServerDeps;
   readonly #data: DataDirectory;
   readonly #self: Member;
   readonly #address: string;
@@ -118,30 +118,30 @@ export class PeerServer {
   /** Missing on a node that has started empty. */
   #guard: CopyGuard | undefined;
 
-  constructor(data: DataDirectory, options: PeerServerOptions, parts: PeerServerParts) {
+  constructor(data: DataDirectory, options: PeerServerOptions, deps: PeerServerDeps) {
     const { identity } = data;
     this.#data = data;
     this.#options = options;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#self = { id: identity.nodeId, directoryId: identity.directoryId };
     const { advertised, voters, listener, heartbeatIntervalMs, clusterId } = options;
     const ofNodes = { tls: options.tls, addresses: [...voters.values()] };
-    this.gate = new PeerGate({ ...options.gate, ...ofNodes }, parts.logger, parts.onRefused);
+    this.gate = new PeerGate({ ...options.gate, ...ofNodes }, deps.logger, deps.onRefused);
     // In the first round of a move to TLS, other nodes do not take it yet.
     const tls = options.gate.peerTlsMode === 'accept' ? undefined : options.tls;
     const { incarnationId } = options;
     this.#address = advertised || (voters.get(this.#self.id) ?? listener);
     const channelsFor = (maxMessageBytes: number, timers?: Env['timers']): NodeChannels => {
       const channels = new NodeChannels(
-        parts.transport,
+        deps.transport,
         { maxMessageBytes, ...(tls === undefined ? {} : { tls }) },
         (id) => this.#peers.addressOf(id),
       );
       tls?.whenRenewed?.(() => channels.renew(timers));
       return channels;
     };
-    this.channels = channelsFor(PEER_MESSAGE_BYTES_MAX, parts.env.timers);
-    this.relayChannels = channelsFor(MAX_ANSWER_BYTES);
+    this.channels = channelsFor(PEER_MESSAGE_BYTES_MAX, deps.env.timers);
+    this.relayChannels = channelsFor(MAX_RESPONSE_BYTES);
     const own = {
       self: this.#self,
       address: this.#address,
@@ -151,8 +151,8 @@ export class PeerServer {
     this.#peers = new PeerLinks(
       { ...own, heartbeatIntervalMs, settings: options.settings },
       {
-        ...parts.env,
-        ...parts,
+        ...deps.env,
+        ...deps,
         addressesOf: (id) => this.#addressesOf(id),
         gone: (id, address) => this.#controller?.processIsGone(id, address),
         superseded: (detail) => this.#superseded(detail),
@@ -162,8 +162,8 @@ export class PeerServer {
     this.#bootstrap = new Bootstrap(
       { ...own, clusterId, voters },
       {
-        ...parts.env,
-        ...parts,
+        ...deps.env,
+        ...deps,
         begin: async (beginning) => {
           await beginStorage(data.quorum.storage, beginning.initial);
           await data.nameCluster(beginning.clusterId);
@@ -194,7 +194,7 @@ export class PeerServer {
   /** Sends the requests of this node to the active controller, wherever that is. */
   forwarding(node: ControllerNode): ControllerApi {
     return forwardingController(this.#self.id, node, {
-      ...this.#parts.env,
+      ...this.#deps.env,
       replica: node.controller.replica,
       channelOf: (id) => this.channels.to(id),
     });
@@ -206,7 +206,7 @@ export class PeerServer {
    * @param broker undefined until the node has made it
    */
   async listen(node: ControllerNode, broker: () => Broker | undefined): Promise<void> {
-    const { env, logger, transport, onRefused } = this.#parts;
+    const { env, logger, transport, onRefused } = this.#deps;
     const { listener, tls, gate } = this.#options;
     const table = new HandlerTable(onRefused);
     serveController(table, node);
@@ -214,16 +214,20 @@ export class PeerServer {
     serveEndOffsets(table, () => broker()?.services.replicas);
     servePeers(table, queuePeerMethods, () => broker()?.services.queues.service);
     servePeers(table, deadLetterPeerMethods, () => broker()?.services.deadLetters.service);
-    servePeers(table, seedPeerMethods, () => broker()?.services.replicas.seeds);
+    servePeers(
+      table,
+      replicaSnapshotPeerMethods,
+      () => broker()?.services.replicas.replicaSnapshots,
+    );
     servePeers(table, cutPeerMethods, () => broker()?.services.cuts.service);
     servePeers(table, erasurePeerMethods, () => broker()?.services.erasures.service);
     servePeers(table, schedulePeerMethods, () => broker()?.services.schedules.service);
     servePeers(table, transactionPeerMethods, () => broker()?.services.transactions.service);
-    serveRelay(table, this.#parts.grpcHandlers);
+    serveRelay(table, this.#deps.grpcHandlers);
     serveCarriers(table, {
       timers: env.timers,
       reportUnexpected: (err) => logger.error({ err }, 'unexpected error'),
-      maxMessageBytes: MAX_ANSWER_BYTES,
+      maxMessageBytes: MAX_RESPONSE_BYTES,
     });
     this.#peers.addHandlers(table);
     this.#bootstrap.addHandlers(table);
@@ -239,7 +243,7 @@ export class PeerServer {
       stalledReaderMs: MESSAGE_TIMEOUT_MS,
       memory: new MemoryBudget(MEMORY_BYTES),
       onRefused,
-      limitsOf: (path) => (isRelayed(path) ? this.#parts.grpcLimits() : undefined),
+      limitsOf: (path) => (isRelayed(path) ? this.#deps.grpcLimits() : undefined),
       takesManyResets: true,
       takesPlain: gate.peerTlsMode !== 'required',
       ...(tls === undefined ? {} : { tls }),
@@ -260,7 +264,7 @@ export class PeerServer {
       await this.#bootstrap.run();
       return;
     }
-    this.#bootstrap.answerAs(this.#formed(quorum.storedMembers, null));
+    this.#bootstrap.respondAs(this.#formed(quorum.storedMembers, null));
     const placed = [...registrations.values()].filter(({ peerAddress }) => peerAddress !== '');
     const where = {
       self: this.#self,
@@ -271,7 +275,7 @@ export class PeerServer {
       recorded: new Map(placed.map(({ nodeId, peerAddress }) => [nodeId, peerAddress])),
     };
     this.#guard = new CopyGuard(path, where, {
-      ...this.#parts.env,
+      ...this.#deps.env,
       ask: (address) => this.#bootstrap.identify(address),
       isLeaderAt: (address) => this.#isLeaderAt(address),
     });
@@ -289,7 +293,7 @@ export class PeerServer {
       this.#hasKnownLeader ||= replica.leaderId !== null;
       if (this.#hasKnownLeader) this.#guard?.close();
     });
-    this.#guard?.watch((error) => this.#parts.endStart('its folder is a copy', error));
+    this.#guard?.watch((error) => this.#deps.endStart('its folder is a copy', error));
     // This waits until the controller is active, as only then can it fence the nodes that it finds
     // gone.
     replica.whenActive((isActive) => {
@@ -344,7 +348,7 @@ export class PeerServer {
    * goes on: the recovery may be a mistake, and one node must not stop a working majority.
    */
   #superseded(detail: string): void {
-    if (!this.#hasKnownLeader) this.#parts.endStart('its cluster was recovered', new Error(detail));
+    if (!this.#hasKnownLeader) this.#deps.endStart('its cluster was recovered', new Error(detail));
   }
 
   /**

@@ -4,7 +4,7 @@ import { fetchMethod, produceMethod } from '../../rpc/api/log-service.ts';
 import { adminMethods, groupMethods, transactionMethods } from '../../rpc/api/services.ts';
 import { forwardedCaller } from '../../rpc/callers.ts';
 import type { HandlerTable } from '../../rpc/method.ts';
-import type { CarrierParts } from '../../rpc/multiplex/carrier.ts';
+import type { CarrierDeps } from '../../rpc/multiplex/carrier.ts';
 import { RELAY_PREFIX } from '../../rpc/multiplex/frequent-calls.ts';
 import { demultiplex } from '../../rpc/multiplex/multiplexer.ts';
 import type { CallContext, ServerHandlers } from '../../rpc/transport.ts';
@@ -71,9 +71,9 @@ export function serveRelay(
 }
 
 /** Serves the streams of the relay inside `CARRIER`, too. Call it after `serveRelay`. */
-export function serveCarriers(table: HandlerTable, parts: CarrierParts): void {
+export function serveCarriers(table: HandlerTable, deps: CarrierDeps): void {
   const handlers = new Map([...table.streams].filter(([path]) => isRelayed(path)));
-  table.streams.set(CARRIER, (wire, context) => demultiplex(wire, context, handlers, parts));
+  table.streams.set(CARRIER, (wire, context) => demultiplex(wire, context, handlers, deps));
 }
 
 function handlerIn<T>(handlers: ReadonlyMap<string, T> | undefined, method: string): T {

@@ -8,7 +8,7 @@ import type { AuditSink } from '../../telemetry/audit-log.ts';
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
 const OLDER_FILES = 9;
 
-export interface AuditFileParts {
+export interface AuditFileDeps {
   readonly files: FileSystem;
   onLost(lines: number, error: unknown): void;
 }
@@ -19,15 +19,15 @@ export interface AuditFileParts {
 export class AuditFile {
   readonly #path: string;
   readonly #maxBytes: number;
-  readonly #parts: AuditFileParts;
+  readonly #deps: AuditFileDeps;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #writing: Promise<void> | undefined;
 
-  constructor(path: string, maxBytes: number, parts: AuditFileParts) {
+  constructor(path: string, maxBytes: number, deps: AuditFileDeps) {
     this.#path = path;
     this.#maxBytes = maxBytes;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Rejects with `FileError` if the file cannot be written. */
@@ -54,7 +54,7 @@ export class AuditFile {
       const lines = this.#waiting;
       const bytes = Buffer.concat(lines);
       this.#waiting = [];
-      await this.#append(bytes).catch((error: unknown) => this.#parts.onLost(lines.length, error));
+      await this.#append(bytes).catch((error: unknown) => this.#deps.onLost(lines.length, error));
       this.#waitingBytes -= bytes.length;
     }
     this.#writing = undefined;
@@ -62,7 +62,7 @@ export class AuditFile {
 
   /** It opens the file each time, so that other programs may move or empty it. */
   async #append(bytes: Uint8Array): Promise<void> {
-    const { files } = this.#parts;
+    const { files } = this.#deps;
     if (((await files.stat(this.#path))?.size ?? 0) >= this.#maxBytes)
       for (let age = OLDER_FILES; age > 0; age--) {
         const newer = age === 1 ? this.#path : `${this.#path}.${age - 1}`;
@@ -72,7 +72,7 @@ export class AuditFile {
   }
 
   async #withFile(work: (file: File) => Promise<void>): Promise<void> {
-    const file = await this.#parts.files.open(this.#path, 'create');
+    const file = await this.#deps.files.open(this.#path, 'create');
     try {
       await work(file);
     } finally {

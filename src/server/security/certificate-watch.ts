@@ -9,7 +9,7 @@ const DAY_MS = 86_400_000;
 /** From this many days before a certificate expires, the node warns once a day. */
 const WARNING_DAYS = 30;
 
-export interface CertificateWatchParts {
+export interface CertificateWatchDeps {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -26,14 +26,14 @@ interface Watched {
 
 /** Loads renewed certificates while the node runs, and warns of those that will soon expire. */
 export class CertificateWatch {
-  readonly #parts: CertificateWatchParts;
+  readonly #deps: CertificateWatchDeps;
   readonly #watched: readonly Watched[];
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor(all: readonly Certificates[], parts: CertificateWatchParts) {
-    this.#parts = parts;
-    const expiry = parts.metrics.gauge(
+  constructor(all: readonly Certificates[], deps: CertificateWatchDeps) {
+    this.#deps = deps;
+    const expiry = deps.metrics.gauge(
       'varve_server_certificate_expiry_seconds',
       'When the certificate of a listener expires, in seconds since 1970.',
       ['settings'],
@@ -59,7 +59,7 @@ export class CertificateWatch {
 
   #lookLater(): void {
     if (this.#isClosed || this.#watched.length === 0) return;
-    this.#timer = this.#parts.timers.after(LOOK_MS, () => {
+    this.#timer = this.#deps.timers.after(LOOK_MS, () => {
       void this.renew().then(() => this.#lookLater());
     });
   }
@@ -72,7 +72,7 @@ export class CertificateWatch {
       watched.trouble = '';
       if (isNew) {
         const expires = new Date(certificates.expiresMs).toISOString();
-        this.#parts.logger.info({ settings, expires }, 'a renewed certificate is in use');
+        this.#deps.logger.info({ settings, expires }, 'a renewed certificate is in use');
         watched.warnedMs = Number.NEGATIVE_INFINITY;
       }
     } catch (error) {
@@ -81,7 +81,7 @@ export class CertificateWatch {
       const isKnown = reason === watched.trouble;
       watched.trouble = reason;
       const message = 'certificates cannot be read again; those from before stay in use';
-      if (!isKnown) this.#parts.logger.warn({ settings, reason }, message);
+      if (!isKnown) this.#deps.logger.warn({ settings, reason }, message);
     }
     this.#tellOfExpiry(watched);
   }
@@ -89,13 +89,13 @@ export class CertificateWatch {
   #tellOfExpiry(watched: Watched): void {
     const { expiresMs, settings } = watched.certificates;
     watched.expiry.set(expiresMs / 1000);
-    const nowMs = this.#parts.clock.wallMs();
+    const nowMs = this.#deps.clock.wallMs();
     const leftMs = expiresMs - nowMs;
     if (leftMs > WARNING_DAYS * DAY_MS || nowMs - watched.warnedMs < DAY_MS) return;
     watched.warnedMs = nowMs;
     const expires = new Date(expiresMs).toISOString();
     const fields = { settings: settings.prefix, file: settings.certFile, expires };
-    if (leftMs > 0) this.#parts.logger.warn(fields, 'a certificate expires soon');
-    else this.#parts.logger.error(fields, 'a certificate has expired: it is refused by others');
+    if (leftMs > 0) this.#deps.logger.warn(fields, 'a certificate expires soon');
+    else this.#deps.logger.error(fields, 'a certificate has expired: it is refused by others');
   }
 }

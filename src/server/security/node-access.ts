@@ -25,7 +25,7 @@ import type { MetadataNode } from '../metadata-node.ts';
 import { type CheckedAccess, readAccessFile } from './access-file.ts';
 import { AuditFile } from './audit-file.ts';
 
-interface Parts {
+interface Deps {
   readonly env: Env;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -40,14 +40,14 @@ export class NodeAccess {
   /** `open` adds the issuers of the file. */
   loginConfig: LoginConfig;
   readonly audit: AuditLog;
-  readonly #parts: Parts;
+  readonly #deps: Deps;
   readonly #file: AuditFile | undefined;
   #first: CheckedAccess | undefined;
 
   /** @throws SettingError */
-  constructor(settings: GivenSettings, parts: Parts) {
-    const { env, logger, metrics } = parts;
-    this.#parts = parts;
+  constructor(settings: GivenSettings, deps: Deps) {
+    const { env, logger, metrics } = deps;
+    this.#deps = deps;
     this.accessConfig = parseSettings(accessSettings, settings);
     this.loginConfig = parseSettings(loginSettings, settings);
     const { superUsers, auditFile, auditFileBytes } = this.accessConfig;
@@ -77,7 +77,7 @@ export class NodeAccess {
    */
   async open(first: CheckedAccess | undefined): Promise<void> {
     const { file } = this.accessConfig;
-    const { files } = this.#parts.env;
+    const { files } = this.#deps.env;
     this.#first = first ?? (file === '' ? undefined : await readAccessFile(file, files));
     await checkTokenFiles(this.loginConfig, files);
     const moreIssuers = await readIssuers(this.loginConfig, files);
@@ -98,7 +98,7 @@ export class NodeAccess {
     const { fileRevision } = replica.image.access;
     const revision = first.revision === 'next' ? fileRevision + 1 : first.revision;
     if (revision <= fileRevision) return;
-    const { random, timers } = this.#parts.env;
+    const { random, timers } = this.#deps.env;
     const { acls } = first;
     const users: UserChange[] = [];
     for (const [name, password] of first.users) {
@@ -135,7 +135,7 @@ export class NodeAccess {
 
   /** Warns of settings that leave the cluster open, or without anybody who can manage it. */
   warnOfSlips(image: MetadataImage): void {
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     const { mode: ownMode, file, superUsers } = this.accessConfig;
     const mode = modeOf(image, ownMode);
     if (mode === 'off' && file !== '')

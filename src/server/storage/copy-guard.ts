@@ -20,7 +20,7 @@ import {
 const MOVED_FILE = 'moved-at';
 const ASK_AGAIN_MS = 3_000;
 
-export interface CopyGuardParts {
+export interface CopyGuardDeps {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly timers: Timers;
@@ -34,7 +34,7 @@ export interface CopyGuardParts {
 export class CopyGuard {
   readonly #directory: string;
   readonly #where: Whereabouts;
-  readonly #parts: CopyGuardParts;
+  readonly #deps: CopyGuardDeps;
   /** By the broker epoch of a registration from before the move. */
   readonly #askedAtMs = new Map<number, number>();
   readonly #confirmed = new Set<number>();
@@ -42,10 +42,10 @@ export class CopyGuard {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor(directory: string, where: Whereabouts, parts: CopyGuardParts) {
+  constructor(directory: string, where: Whereabouts, deps: CopyGuardDeps) {
     this.#directory = directory;
     this.#where = where;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -55,7 +55,7 @@ export class CopyGuard {
    * @throws IdentityError if the original runs
    */
   async check(lastIndex: number): Promise<void> {
-    const { files } = this.#parts;
+    const { files } = this.#deps;
     const isMoved = hasMoved(this.#where);
     const isRelisted = listsOtherAddresses(this.#where);
     const error = isMoved || isRelisted ? await this.#ask() : undefined;
@@ -74,7 +74,7 @@ export class CopyGuard {
    */
   watch(onCopy: (error: IdentityError) => void): void {
     if (this.#isClosed) return;
-    this.#timer = this.#parts.timers.after(ASK_AGAIN_MS, async () => {
+    this.#timer = this.#deps.timers.after(ASK_AGAIN_MS, async () => {
       const error = await this.#ask();
       if (error === undefined) this.watch(onCopy);
       else if (!this.#isClosed) onCopy(error);
@@ -98,23 +98,23 @@ export class CopyGuard {
   }
 
   async #confirm({ nodeId, brokerEpoch, peerAddress }: BrokerImage): Promise<void> {
-    const nowMs = this.#parts.clock.monotonicMs();
+    const nowMs = this.#deps.clock.monotonicMs();
     const askedAtMs = this.#askedAtMs.get(brokerEpoch) ?? Number.NEGATIVE_INFINITY;
     if (peerAddress === '' || this.#where.listed.has(nodeId) || nowMs - askedAtMs < ASK_AGAIN_MS)
       return;
     this.#askedAtMs.set(brokerEpoch, nowMs);
-    const theirs = (await this.#parts.ask(peerAddress))?.formed?.leader?.address;
-    if (theirs && this.#parts.isLeaderAt(theirs)) this.#confirmed.add(brokerEpoch);
+    const theirs = (await this.#deps.ask(peerAddress))?.formed?.leader?.address;
+    if (theirs && this.#deps.isLeaderAt(theirs)) this.#confirmed.add(brokerEpoch);
   }
 
   async #ask(): Promise<IdentityError | undefined> {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       addressesToAsk(this.#where).map(async (address) => {
-        const answer = await this.#parts.ask(address);
-        return answer === undefined ? [] : [[address, answer] as const];
+        const response = await this.#deps.ask(address);
+        return response === undefined ? [] : [[address, response] as const];
       }),
     );
-    const found = findCopy(this.#where, new Map(answers.flat()));
+    const found = findCopy(this.#where, new Map(responses.flat()));
     if (found === undefined) return undefined;
     const folder = this.#directory;
     return new IdentityError(

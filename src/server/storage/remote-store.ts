@@ -2,7 +2,7 @@ import process from 'node:process';
 import { SettingError } from '../../config/setting.ts';
 import { type Env, FileError } from '../../env/ports.ts';
 import { systemFiles } from '../../env/system-files.ts';
-import { type Store, StoreError } from '../../store/store.ts';
+import { type Store, StoreError } from '../../object-store/store.ts';
 import { type TierConfig, tierSettings } from '../../tier/tier-config.ts';
 
 /**
@@ -14,7 +14,7 @@ export async function openBucket(
   { url: location, keyFile: file }: TierConfig,
   env: Env,
 ): Promise<Store> {
-  const { openRemoteStore } = await import('../../store/open-store.ts');
+  const { openRemoteStore } = await import('../../object-store/open-store.ts');
   try {
     // A node in a test has its data in memory, but the key and the folder are real.
     const key =

@@ -1,17 +1,17 @@
-import { mapLimited } from '../../env/serial-lane.ts';
+import { mapLimited } from '../../env/concurrency.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import { BatchCleaner } from '../../log/compaction/batch-cleaner.ts';
 import type { TopicLogConfig } from '../../log/topic-config.ts';
 import { offset } from '../../model/ids.ts';
+import { DamageError } from '../../object-store/store.ts';
 import { BatchView } from '../../records/batch-view.ts';
 import { markersIn } from '../../records/erase-marker.ts';
 import { emptyBatch } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
-import { DamageError } from '../../store/store.ts';
 import { ChunkWriter, hashOfKey } from '../format/chunk.ts';
 import { type ChunkEntry, indexAt, type Root } from '../format/manifest.ts';
 import type { PartitionObjects } from '../partition-objects.ts';
-import type { TierParts } from '../tier-parts.ts';
+import type { TierDeps } from '../tier-deps.ts';
 import type { Revision } from './revision.ts';
 import type { Uploader } from './uploader.ts';
 
@@ -54,7 +54,7 @@ export class ErasurePass {
   /** Whether `readMarkers` has come to its end. */
   hasMarkers = false;
 
-  constructor(objects: PartitionObjects, uploader: Uploader, { clock, timers }: TierParts) {
+  constructor(objects: PartitionObjects, uploader: Uploader, { clock, timers }: TierDeps) {
     this.#objects = objects;
     this.#uploader = uploader;
     this.#slices = new TimeSlices(clock, timers);
@@ -86,7 +86,7 @@ export class ErasurePass {
   async readMarkers(root: Root, untilMs: number): Promise<void> {
     for await (const chunk of this.#marked(root, Math.max(root.erasedTo, this.#endOffset))) {
       if (markedMs(chunk) > untilMs || this.isFull) break;
-      const read = this.#uploader.lanes.run(() =>
+      const read = this.#uploader.semaphore.run(() =>
         this.#visit(chunk, (batch) => {
           for (const { key, offset: at } of markersIn(batch)) {
             this.#markers.set(textOf(key), at);
@@ -121,7 +121,7 @@ export class ErasurePass {
     const rewritten = await mapLimited(this.suspects, 2, async ({ baseOffset }) => {
       // A commit whose answer was lost may have replaced the chunk.
       const chunk = await this.#objects.chunkAt(revision.root, baseOffset);
-      return await this.#uploader.lanes.run(() =>
+      return await this.#uploader.semaphore.run(() =>
         this.#ifWhole(() => this.#rewriteOne(revision, chunk)),
       );
     });

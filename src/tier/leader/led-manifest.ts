@@ -1,13 +1,13 @@
-import { SerialLane } from '../../env/serial-lane.ts';
+import { SerialQueue } from '../../env/concurrency.ts';
 import type { PendingSweep, TierPointer } from '../../metadata/tiers.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { partitionName } from '../../model/ids.ts';
+import { DamageError, StoreError } from '../../object-store/store.ts';
 import type { Partition } from '../../replication/partition.ts';
-import { DamageError, StoreError } from '../../store/store.ts';
 import { type Entry, emptyRoot, indexAt, type Root } from '../format/manifest.ts';
 import type { Ownership } from '../ownership.ts';
 import type { PartitionObjects } from '../partition-objects.ts';
-import type { TierParts } from '../tier-parts.ts';
+import type { TierDeps } from '../tier-deps.ts';
 import { findOtherRoot } from './other-root.ts';
 import { Revision, type RootSummary } from './revision.ts';
 
@@ -19,20 +19,20 @@ export class LedManifest {
   readonly #leaderEpoch: number;
   readonly #objects: PartitionObjects;
   readonly #ownership: Ownership;
-  readonly #parts: TierParts;
-  readonly #lane = new SerialLane();
+  readonly #deps: TierDeps;
+  readonly #queue = new SerialQueue();
 
   constructor(
     partition: Partition,
     objects: PartitionObjects,
     ownership: Ownership,
-    parts: TierParts,
+    deps: TierDeps,
   ) {
     this.#partition = partition;
     this.#leaderEpoch = partition.leaderEpoch;
     this.#objects = objects;
     this.#ownership = ownership;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   get isLed(): boolean {
@@ -49,7 +49,7 @@ export class LedManifest {
    */
   get inheritedSweep(): PendingSweep | undefined {
     const { pointer } = this;
-    const adopted = this.#parts.replicas.image.tiers.claim?.firstGeneration ?? 1;
+    const adopted = this.#deps.replicas.image.tiers.claim?.firstGeneration ?? 1;
     if (pointer === undefined || adopted === 1) return undefined;
     // Tiers that were off have no sweep, and the recovery may have forgotten that they came back.
     const { revision, root, sweep = { revision, root, generation: 0 } } = pointer;
@@ -59,7 +59,7 @@ export class LedManifest {
 
   /** Commits a manifest without records, at the log start. It needs no bucket. */
   clear(): Promise<void> {
-    return this.#inTurn(async (known) => {
+    return this.#serially(async (known) => {
       this.resets++;
       const root = emptyRoot(Math.max(this.#partition.log.logStartOffset, known?.startOffset ?? 0));
       await this.#commit(
@@ -72,7 +72,7 @@ export class LedManifest {
 
   /** Commits what `edit` does. It also drops the chunks before the log start. */
   change(edit: (revision: Revision) => Promise<void>): Promise<void> {
-    return this.#inTurn(async (known) => {
+    return this.#serially(async (known) => {
       const revision = this.#after(known!.revision, await this.#objects.rootOf(known!));
       await edit(revision);
       await this.#commit(known, await this.#finish(revision), known!.sweep ?? this.inheritedSweep);
@@ -81,7 +81,7 @@ export class LedManifest {
 
   /** Replaces a manifest that cannot be continued, or that lacks evicted records. */
   mend({ trustsCache }: { readonly trustsCache: boolean }): Promise<void> {
-    return this.#inTurn(async (pointer) => {
+    return this.#serially(async (pointer) => {
       const known = pointer!;
       const { log, topicPartition } = this.#partition;
       const reason = await this.#whyBroken(
@@ -109,7 +109,7 @@ export class LedManifest {
         await this.#finish(revision),
         this.inheritedSweep,
       );
-      this.#parts.logger.warn(
+      this.#deps.logger.warn(
         { partition: partitionName(topicPartition), reason },
         'a manifest was replaced',
       );
@@ -118,7 +118,7 @@ export class LedManifest {
 
   /** Ends the manifest before the first lost object whose records the disks can upload again. */
   dropLost(paths: ReadonlySet<string>): Promise<void> {
-    return this.#inTurn(async (pointer) => {
+    return this.#serially(async (pointer) => {
       const known = pointer!;
       const root = await this.#objects.rootOf(known);
       const evictedTo = Math.max(known.evictedTo, this.#evictedHere);
@@ -138,7 +138,7 @@ export class LedManifest {
           object: lost.name,
           from: lost.baseOffset,
         };
-        return this.#parts.logger.warn(fields, 'an object is lost, so records are uploaded again');
+        return this.#deps.logger.warn(fields, 'an object is lost, so records are uploaded again');
       }
     });
   }
@@ -149,7 +149,7 @@ export class LedManifest {
    * @param newest the highest revision that the sweep has listed
    */
   swept(done: PendingSweep, newest: number): Promise<void> {
-    return this.#inTurn(async (known) => {
+    return this.#serially(async (known) => {
       if (known?.sweep?.revision !== done.revision) return;
       // After a recovery of the quorum the bucket has objects of later revisions.
       const next = { ...known, revision: Math.max(known.revision, newest) + 1 };
@@ -185,9 +185,9 @@ export class LedManifest {
     }
   }
 
-  #inTurn(work: (known: TierPointer | undefined) => Promise<void>): Promise<void> {
-    return this.#lane.run(async () => {
-      const isKnown = this.#parts.replicas.image.topics.has(this.#partition.topicId);
+  #serially(work: (known: TierPointer | undefined) => Promise<void>): Promise<void> {
+    return this.#queue.run(async () => {
+      const isKnown = this.#deps.replicas.image.topics.has(this.#partition.topicId);
       if (!this.isLed || !isKnown) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
       const { resets } = this;
       await work(this.pointer).finally(() => {
@@ -198,7 +198,7 @@ export class LedManifest {
   }
 
   #after(revision: number, root: Root): Revision {
-    return new Revision(revision + 1, root, this.#objects, this.#parts.random);
+    return new Revision(revision + 1, root, this.#objects, this.#deps.random);
   }
 
   async #finish(revision: Revision): Promise<RootSummary> {
@@ -219,7 +219,7 @@ export class LedManifest {
     pending: PendingSweep | undefined,
   ): Promise<void> {
     const { revision, root } = summary;
-    const { generation } = this.#parts.replicas.image.tiers.claim!;
+    const { generation } = this.#deps.replicas.image.tiers.claim!;
     const sweep = pending ?? { revision, root, generation };
     return this.#send(known, { ...summary, evictedTo: known?.evictedTo ?? 0, sweep });
   }
@@ -233,7 +233,7 @@ export class LedManifest {
       topicPartition: { partition },
     } = this.#partition;
     const knownRevision = known?.revision ?? 0;
-    await this.#parts.changeTiers({
+    await this.#deps.changeTiers({
       pointer: { topicId, partition, leaderEpoch: this.#leaderEpoch, knownRevision, pointer },
     });
   }

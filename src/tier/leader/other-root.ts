@@ -1,8 +1,8 @@
 import { LeaderEpochs } from '../../log/format/leader-epochs.ts';
 import type { TierPointer } from '../../metadata/tiers.ts';
 import { offset } from '../../model/ids.ts';
+import { DamageError } from '../../object-store/store.ts';
 import { type EpochLog, reaches } from '../../replication/divergence.ts';
-import { DamageError } from '../../store/store.ts';
 import { endOf, type Root } from '../format/manifest.ts';
 import { isKind, numberIn } from '../format/object-names.ts';
 import type { PartitionObjects } from '../partition-objects.ts';

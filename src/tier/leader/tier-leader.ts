@@ -1,31 +1,31 @@
-import type { Lanes } from '../../env/serial-lane.ts';
+import type { Semaphore } from '../../env/concurrency.ts';
 import type { PendingSweep } from '../../metadata/tiers.ts';
 import { offset, partitionName } from '../../model/ids.ts';
+import { DamageError, StoreError } from '../../object-store/store.ts';
 import type { Partition } from '../../replication/partition.ts';
-import { DamageError, StoreError } from '../../store/store.ts';
 import type { Ownership } from '../ownership.ts';
 import type { PartitionObjects } from '../partition-objects.ts';
 import { sweepPartition } from '../sweep.ts';
 import { Task } from '../task.ts';
-import type { TierParts } from '../tier-parts.ts';
+import type { TierDeps } from '../tier-deps.ts';
 import { ErasurePass, erasureDelayMs, markedMs } from './erasure-pass.ts';
 import { LedManifest } from './led-manifest.ts';
 import { expiredBefore } from './remote-retention.ts';
 import type { Uploader } from './uploader.ts';
 
 /** What the tiered partitions of a broker share. */
-export interface SharedParts extends TierParts {
+export interface SharedDeps extends TierDeps {
   readonly ownership: Ownership;
   readonly uploader: Uploader;
   /** How many partitions do each kind of work at a time. */
-  readonly turns: Readonly<Record<'upload' | 'erase' | 'sweep', Lanes>>;
+  readonly permits: Readonly<Record<'upload' | 'erase' | 'sweep', Semaphore>>;
 }
 
 /** What the leader of a tiered partition does in one epoch: it uploads, expires, erases and sweeps. */
 export class TierLeader {
   readonly #partition: Partition;
   readonly #objects: PartitionObjects;
-  readonly #parts: SharedParts;
+  readonly #deps: SharedDeps;
   readonly #manifest: LedManifest;
   readonly #tasks: Readonly<Record<'start' | 'upload' | 'expire' | 'erase' | 'sweep', Task>>;
   /** Whether the manifest was read since the cluster last came to own the bucket. */
@@ -43,13 +43,13 @@ export class TierLeader {
   /** The log end when an inherited sweep became due. No replica had evicted a later record. */
   #inheritedEnd: number | undefined;
 
-  constructor(partition: Partition, objects: PartitionObjects, parts: SharedParts) {
+  constructor(partition: Partition, objects: PartitionObjects, deps: SharedDeps) {
     this.#partition = partition;
     this.#objects = objects;
-    this.#parts = parts;
-    this.#manifest = new LedManifest(partition, objects, parts.ownership, parts);
+    this.#deps = deps;
+    this.#manifest = new LedManifest(partition, objects, deps.ownership, deps);
     const task = (what: string) =>
-      new Task(what, parts, { partition: partitionName(partition.topicPartition) });
+      new Task(what, deps, { partition: partitionName(partition.topicPartition) });
     this.#tasks = {
       start: task('raise the log start'),
       upload: task('upload records'),
@@ -85,11 +85,11 @@ export class TierLeader {
 
   /** How long the oldest of them has waited, at least. */
   get lagMs(): number {
-    return this.#isBehind ? this.#parts.clock.monotonicMs() - this.#awaited.sinceMs : 0;
+    return this.#isBehind ? this.#deps.clock.monotonicMs() - this.#awaited.sinceMs : 0;
   }
 
   tick(): void {
-    const { ownership, clock } = this.#parts;
+    const { ownership, clock } = this.#deps;
     const tasks = this.#tasks;
     if (!this.#isBehind || this.#uploadedTo >= this.#awaited.endOffset)
       this.#awaited = { endOffset: this.#uploadableTo, sinceMs: clock.monotonicMs() };
@@ -121,9 +121,9 @@ export class TierLeader {
       const expired = await expiredBefore(this.#objects, root, local, limits, nowMs ?? 0);
       // Meanwhile the retention may have been raised, and a queue may have come to hold records.
       if (!this.isLed || log.config !== config) return;
-      const endOffset = Math.min(expired, this.#parts.retainedFrom(this.#partition));
+      const endOffset = Math.min(expired, this.#deps.retainedFrom(this.#partition));
       if (endOffset <= log.logStartOffset) return;
-      this.#parts.logger.info(
+      this.#deps.logger.info(
         { partition: partitionName(topicPartition), endOffset },
         'retention deletes records in the bucket',
       );
@@ -170,12 +170,12 @@ export class TierLeader {
       !this.#isChecked ||
       this.#isBehind ||
       log.logStartOffset > (this.#manifest.pointer?.startOffset ?? -1);
-    while (this.#mayWrite && isDue()) await this.#parts.turns.upload.run(() => this.#uploadSome());
+    while (this.#mayWrite && isDue()) await this.#deps.permits.upload.run(() => this.#uploadSome());
   }
 
   get #mayWrite(): boolean {
     return (
-      this.isLed && this.#parts.ownership.isOwner && this.#partition.log.config.isTiered === true
+      this.isLed && this.#deps.ownership.isOwner && this.#partition.log.config.isTiered === true
     );
   }
 
@@ -194,7 +194,7 @@ export class TierLeader {
     this.#isChecked = true;
     if (!this.#isBehind && log.logStartOffset <= startOffset) return;
     await manifest.change(async (revision) => {
-      const chunks = await this.#parts.uploader.upload(
+      const chunks = await this.#deps.uploader.upload(
         this.#partition,
         revision,
         this.#uploadableTo,
@@ -208,15 +208,15 @@ export class TierLeader {
 
   get #isErasureDue(): boolean {
     const sinceMs = this.#manifest.pointer?.erasureSinceMs ?? 0;
-    const waitedMs = this.#parts.clock.wallMs() - sinceMs;
+    const waitedMs = this.#deps.clock.wallMs() - sinceMs;
     return this.#mayWrite && sinceMs > 0 && waitedMs >= erasureDelayMs(this.#partition.log.config);
   }
 
   async #erase(): Promise<void> {
     if (!this.#isErasureDue) return;
-    if (this.#unerased && this.#parts.clock.wallMs() < this.#unerased.untilMs)
+    if (this.#unerased && this.#deps.clock.wallMs() < this.#unerased.untilMs)
       throw this.#unerased.error;
-    await this.#parts.turns.erase.run(async () => {
+    await this.#deps.permits.erase.run(async () => {
       while (this.#isErasureDue) {
         await this.#eraseSome();
         // One pass is a turn, as the next may always be due by then.
@@ -227,13 +227,13 @@ export class TierLeader {
 
   /** Each step has a commit of its own, so uploads go on between them. */
   async #eraseSome(): Promise<void> {
-    const { uploader, clock } = this.#parts;
+    const { uploader, clock } = this.#deps;
     const manifest = this.#manifest;
     const { resets } = manifest;
     const root = await this.#objects.rootOf(manifest.pointer!);
     const markedUntilMs = clock.wallMs() - this.#partition.log.config.minCompactionLagMs;
     if (this.#erasure?.resets !== resets)
-      this.#erasure = { pass: new ErasurePass(this.#objects, uploader, this.#parts), resets };
+      this.#erasure = { pass: new ErasurePass(this.#objects, uploader, this.#deps), resets };
     const { pass } = this.#erasure;
     if (!pass.hasMarkers) return await pass.readMarkers(root, markedUntilMs);
     const { isDone } = pass;
@@ -254,7 +254,7 @@ export class TierLeader {
   }
 
   async #sweepIfDue(): Promise<void> {
-    const { ownership, turns } = this.#parts;
+    const { ownership, permits } = this.#deps;
     const { sweep } = this.#manifest.pointer ?? {};
     if (sweep === undefined || !ownership.hasWaitedSince(sweep.generation)) return;
     // What looks like garbage may be needed to mend the manifest. That may begin another delay.
@@ -263,7 +263,7 @@ export class TierLeader {
     else if (log.isEvicted(log.logStartOffset)) return;
     if (log.config.isTiered && this.#manifest.inheritedSweep && !this.#catchUp()) return;
     if (this.#manifest.pointer?.sweep?.revision === sweep.revision)
-      await turns.sweep.run(() => this.#sweep(sweep));
+      await permits.sweep.run(() => this.#sweep(sweep));
   }
 
   /**
@@ -289,7 +289,7 @@ export class TierLeader {
   }
 
   async #sweep(sweep: PendingSweep): Promise<void> {
-    const { ownership, logger } = this.#parts;
+    const { ownership, logger } = this.#deps;
     if (!this.isLed) return;
     const partition = partitionName(this.#partition.topicPartition);
     let listedRevision = 0;

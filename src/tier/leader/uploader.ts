@@ -1,5 +1,5 @@
 import { nextTurn } from '../../env/abortable.ts';
-import { Lanes } from '../../env/serial-lane.ts';
+import { Semaphore } from '../../env/concurrency.ts';
 import { latestTimestampOf } from '../../log/format/latest-timestamp.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { offset } from '../../model/ids.ts';
@@ -12,7 +12,7 @@ import type { Partition } from '../../replication/partition.ts';
 import { ChunkWriter } from '../format/chunk.ts';
 import { type ChunkEntry, endOf } from '../format/manifest.ts';
 import type { ReadThrottle } from '../read-throttle.ts';
-import type { TierParts } from '../tier-parts.ts';
+import type { TierDeps } from '../tier-deps.ts';
 import type { Revision } from './revision.ts';
 
 /** Small enough for one request, and for an erasure to rewrite. */
@@ -25,15 +25,15 @@ const READ_BYTES = 1024 * 1024;
 /** Writes the chunks of all partitions of a broker, within one limit of memory and rate. */
 export class Uploader {
   /** Whoever has a chunk in memory runs here. */
-  readonly lanes: Lanes = new Lanes(CHUNKS_AT_A_TIME);
+  readonly semaphore: Semaphore = new Semaphore(CHUNKS_AT_A_TIME);
   readonly #throttle: CopyThrottle;
   readonly #reads: ReadThrottle;
-  readonly #parts: TierParts;
+  readonly #deps: TierDeps;
 
-  constructor(reads: ReadThrottle, parts: TierParts) {
+  constructor(reads: ReadThrottle, deps: TierDeps) {
     this.#reads = reads;
-    this.#parts = parts;
-    this.#throttle = new CopyThrottle(0, parts.clock, parts.timers);
+    this.#deps = deps;
+    this.#throttle = new CopyThrottle(0, deps.clock, deps.timers);
   }
 
   setRate(bytesPerSecond: number): void {
@@ -50,7 +50,7 @@ export class Uploader {
     ) {
       // The next chunk is read while this one travels.
       const isRead = Promise.withResolvers<void>();
-      const put = this.lanes.run(async () => {
+      const put = this.semaphore.run(async () => {
         const { writer, endOffset } = await this.#read(partition, from, to);
         from = endOffset;
         isRead.resolve();
@@ -74,7 +74,7 @@ export class Uploader {
   async put(revision: Revision, writer: ChunkWriter): Promise<ChunkEntry> {
     if (this.#throttle.hasLimit) await this.#throttle.take(() => writer.bytes);
     this.#reads.uploaded(writer.bytes);
-    return await revision.putChunk(writer, this.#parts.clock.wallMs());
+    return await revision.putChunk(writer, this.#deps.clock.wallMs());
   }
 
   async #read(
@@ -106,7 +106,7 @@ export class Uploader {
       }
       read.release?.();
       // Recent batches come from memory, without a turn of the event loop.
-      await nextTurn(this.#parts.timers);
+      await nextTurn(this.#deps.timers);
     }
     return { writer, endOffset: at };
   }

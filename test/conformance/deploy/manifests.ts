@@ -61,9 +61,9 @@ export async function startApiServer(folder: string): Promise<ApiServer> {
       ca: readFileSync(`${folder}/server/ca.crt`),
     });
     const [response] = await once(sent.end(JSON.stringify(body)), 'response');
-    const answer = await text(response);
+    const result = await text(response);
     const { warning } = response.headers;
-    if (response.statusCode >= 300 || warning) throw new Error(`${path}: ${warning ?? answer}`);
+    if (response.statusCode >= 300 || warning) throw new Error(`${path}: ${warning ?? result}`);
   };
   await server.ready(() => call('/readyz'));
   const labels = { 'pod-security.kubernetes.io/warn': 'restricted' };

@@ -42,16 +42,16 @@ async function create(server: string, topics: ReadonlyMap<string, number>): Prom
  * The addresses of the leaders of partition 0, by an answer to Metadata 1; only of topics that are
  * led as a whole.
  */
-function leadersIn(answer: Buffer): Map<string, string> {
+function leadersIn(response: Buffer): Map<string, string> {
   let at = 0;
   const number = (bytes: 1 | 2 | 4): number => {
     at += bytes;
-    return answer.readIntBE(at - bytes, bytes);
+    return response.readIntBE(at - bytes, bytes);
   };
   const name = (): string => {
     const length = Math.max(0, number(2));
     at += length;
-    return answer.toString('utf8', at - length, at);
+    return response.toString('utf8', at - length, at);
   };
   const list = <T>(item: () => T): T[] => Array.from({ length: number(4) }, item);
   const addresses = new Map(

@@ -74,14 +74,14 @@ export class ShopRun implements AsyncDisposable {
     for (; ; await sleep(50, undefined, { signal })) {
       const serving = this.instances.filter(({ isOut }) => !isOut);
       const { port } = serving[this.#requests++ % serving.length]!;
-      const answer = await fetch(`http://127.0.0.1:${port}${path}`, {
+      const result = await fetch(`http://127.0.0.1:${port}${path}`, {
         method: 'POST',
         signal: AbortSignal.timeout(REQUEST_MS),
       })
         .then(async (response) => ({ status: response.status, text: await response.text() }))
         .catch(() => ({ status: 503, text: '' }));
-      if (answer.status === 200) return;
-      ok(answer.status === 503, `${path} is answered with ${answer.status} ${answer.text}`);
+      if (result.status === 200) return;
+      ok(result.status === 503, `${path} is answered with ${result.status} ${result.text}`);
     }
   }
 

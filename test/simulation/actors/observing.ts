@@ -25,14 +25,14 @@ export async function markPartitions(
     const era = history.era;
     const invokedMs = env.clock.monotonicMs();
     const place = { topic: name, partition };
-    const answers = await client.admin().listOffsets(
+    const responses = await client.admin().listOffsets(
       [
         { ...place, at: 'earliest' },
         { ...place, at: 'latest' },
       ],
       options,
     );
-    const [start, end] = answers.map(({ offset, leaderEpoch, error }) => {
+    const [start, end] = responses.map(({ offset, leaderEpoch, error }) => {
       if (error !== undefined) throw error;
       return { offset, leaderEpoch };
     });

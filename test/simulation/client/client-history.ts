@@ -81,7 +81,7 @@ export class ClientHistory {
   readonly commits: Told[] = [];
   readonly grants: Told[] = [];
   /** The longest that a program has computed without a turn of its event loop. */
-  longestStretchMs = 0;
+  longestRangeMs = 0;
   /** What programs have found wrong at once, by the checker that it concerns. */
   readonly complaints: { readonly checker: string; readonly problem: string }[] = [];
   /** At the end: the offsets that the logs still have. */

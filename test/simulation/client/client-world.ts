@@ -110,7 +110,7 @@ export class Process {
     this.#computedMs += ms;
     // Every turn of the event loop takes some virtual time.
     this.#stretch = { atMs: nowMs, ms: ms + (this.#stretch.atMs === nowMs ? this.#stretch.ms : 0) };
-    history.longestStretchMs = Math.max(history.longestStretchMs, this.#stretch.ms);
+    history.longestRangeMs = Math.max(history.longestRangeMs, this.#stretch.ms);
   }
 
   connect(

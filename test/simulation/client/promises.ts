@@ -181,9 +181,8 @@ const checkers: Readonly<Record<string, Checker>> = {
     }
   },
 
-  *'the client returns to the event loop'({ history: { longestStretchMs } }) {
-    if (longestStretchMs > 50)
-      yield `a program has computed for ${longestStretchMs} ms without a turn`;
+  *'the client returns to the event loop'({ history: { longestRangeMs } }) {
+    if (longestRangeMs > 50) yield `a program has computed for ${longestRangeMs} ms without a turn`;
   },
 
   *'a group that begins at the end reads nothing older'({ history, plan, works }) {

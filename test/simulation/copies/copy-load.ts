@@ -148,11 +148,11 @@ export class CopyLoad implements ClusterLoad {
       await using client = await connected(this.#scene, { requestTimeoutMs: 5_000 });
       const stop = new AbortController();
       if (random.chance(0.6)) void this.#pause(random.below(150)).then(() => stop.abort());
-      const parts = { client, signal: stop.signal, warn() {} };
+      const deps = { client, signal: stop.signal, warn() {} };
       try {
-        const plan = await planCopy(parts, storeName(this.#finished), target);
+        const plan = await planCopy(deps, storeName(this.#finished), target);
         const keepsOpen = random.chance(0.2);
-        if (!plan.isDone) await new StoreCopy(parts, plan).run({ keepsOpen });
+        if (!plan.isDone) await new StoreCopy(deps, plan).run({ keepsOpen });
         if (!keepsOpen) return;
       } catch (error) {
         this.#world.note(() => `the copy ends with ${error}`);

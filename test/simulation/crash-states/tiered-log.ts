@@ -5,7 +5,7 @@ import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
 import type { Log } from '../../../src/log/log.ts';
 import { leaderEpoch, offset, producerId } from '../../../src/model/ids.ts';
 import type { Partition } from '../../../src/replication/partition.ts';
-import { SeedCopy } from '../../../src/replication/seeds.ts';
+import { ReplicaSnapshotCopy } from '../../../src/replication/replica-snapshots.ts';
 import {
   keyedBatch,
   LogWorld,
@@ -81,9 +81,9 @@ export class TieredLog {
   }
 
   seedFrom(leader: TieredLog): Promise<void> {
-    const files = leader.#log.seedFiles();
+    const files = leader.#log.replicaSnapshotFiles();
     const partition = { log: this.#log, topicPartition } as Partition;
-    return new SeedCopy(partition, leaderEpoch(4), () => false).run({
+    return new ReplicaSnapshotCopy(partition, leaderEpoch(4), () => false).run({
       describeSeed: async () => (await files.describe())!,
       readSeedFile: async ({ name, position }) => ({ content: await files.read(name, position) }),
     });

@@ -1,5 +1,5 @@
 import type { Timers } from '../../../src/env/ports.ts';
-import { type Store, StoreError } from '../../../src/store/store.ts';
+import { type Store, StoreError } from '../../../src/object-store/store.ts';
 import type { Scheduler } from './scheduler.ts';
 
 export interface BucketRequest {

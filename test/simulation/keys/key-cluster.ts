@@ -34,8 +34,8 @@ export class KeyCluster {
   static async open(kind: KeyTopic, replicaIds: readonly number[] = NODES): Promise<KeyCluster> {
     const cluster = new ServerCluster(1, NODES);
     await cluster.run(Promise.all(NODES.map((id) => cluster.start(id, SETTINGS))));
-    const parts = { env: cluster.clients.env, transport: cluster.transport };
-    const client = await cluster.run(openClient({ brokers: NODES.map(addressOf) }, parts));
+    const deps = { env: cluster.clients.env, transport: cluster.transport };
+    const client = await cluster.run(openClient({ brokers: NODES.map(addressOf) }, deps));
     const keys = new KeyCluster(cluster, { ...kind, partitionCount: 1 }, client, replicaIds);
     await keys.createTopic();
     return keys;
@@ -113,11 +113,11 @@ export class KeyCluster {
       records,
       conditions: new Map(Object.entries(expected)),
     };
-    const answer = await appendAt(this.#caller, addressOf(node), append, MAX_WAIT_MS);
-    if (answer === undefined) return 'no answer';
-    const versions = versionsIn([...answer.versions, ...answer.conflicts]);
+    const response = await appendAt(this.#caller, addressOf(node), append, MAX_WAIT_MS);
+    if (response === undefined) return 'no answer';
+    const versions = versionsIn([...response.versions, ...response.conflicts]);
     const listed = [...versions].map(([key, version]) => `${key}@${version}`);
-    return [answer.error?.name, answer.duplicate && 'duplicate', ...listed]
+    return [response.error?.name, response.duplicate && 'duplicate', ...listed]
       .filter(Boolean)
       .join(' ');
   }
@@ -125,11 +125,11 @@ export class KeyCluster {
   /** Resolves to `0:a 2:b @2`, the name of an error, or `no answer`. It lets no time pass. */
   async sendRead(node: number, key: string, more: Partial<KeyRead> = {}): Promise<string> {
     const read = keyRead(this.topic, key, more);
-    const answer = await readAt(this.#caller, addressOf(node), read, MAX_WAIT_MS);
-    if (answer === undefined || answer.error !== undefined)
-      return answer?.error?.name ?? 'no answer';
-    const listed = recordsIn(answer).map(({ offset, value }) => `${offset}:${value}`);
-    return [...listed, `@${answer.version ?? 'none'}`].join(' ');
+    const response = await readAt(this.#caller, addressOf(node), read, MAX_WAIT_MS);
+    if (response === undefined || response.error !== undefined)
+      return response?.error?.name ?? 'no answer';
+    const listed = recordsIn(response).map(({ offset, value }) => `${offset}:${value}`);
+    return [...listed, `@${response.version ?? 'none'}`].join(' ');
   }
 
   append(...given: Parameters<KeyCluster['sendAppend']>): Promise<string> {

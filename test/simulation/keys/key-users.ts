@@ -69,12 +69,12 @@ export class RawUser implements KeyUser {
 
   async readAt(address: string, topic: KeyTopic, read: KeyRead): Promise<Version | undefined> {
     const began = this.#history.now();
-    const answer = await readAt(this.#caller, address, read, MAX_WAIT_MS);
-    if (answer === undefined || answer.error !== undefined || answer.more)
-      return this.#failed(answer?.error?.name);
-    const records = read.backwards ? recordsIn(answer).reverse() : recordsIn(answer);
+    const response = await readAt(this.#caller, address, read, MAX_WAIT_MS);
+    if (response === undefined || response.error !== undefined || response.more)
+      return this.#failed(response?.error?.name);
+    const records = read.backwards ? recordsIn(response).reverse() : recordsIn(response);
     const [what, key] = [`a read at ${address}`, `${Buffer.from(read.key)}`];
-    const version = answer.version ?? 'none';
+    const version = response.version ?? 'none';
     this.#history.read({ what, topic, key, after: read.after ?? -1, records }, began, version);
     return version;
   }
@@ -84,17 +84,17 @@ export class RawUser implements KeyUser {
   }
 
   async #append(address: string, write: Write, sent: Write): Promise<Versions | undefined> {
-    const answer = await appendAt(this.#caller, address, sent, MAX_WAIT_MS);
-    if (answer?.error?.name === 'VERSION_CONFLICT') {
-      this.#history.conflicted(write, versionsIn(answer.conflicts));
-      return versionsIn(answer.conflicts);
+    const response = await appendAt(this.#caller, address, sent, MAX_WAIT_MS);
+    if (response?.error?.name === 'VERSION_CONFLICT') {
+      this.#history.conflicted(write, versionsIn(response.conflicts));
+      return versionsIn(response.conflicts);
     }
-    if (answer === undefined || answer.error !== undefined)
-      return this.#failed(answer?.error?.name);
-    if (answer.duplicate) this.#history.count('repeats recognised');
+    if (response === undefined || response.error !== undefined)
+      return this.#failed(response?.error?.name);
+    if (response.duplicate) this.#history.count('repeats recognised');
     this.#stored.add(write);
-    this.#history.succeeded(write, versionsIn(answer.versions));
-    return versionsIn(answer.versions);
+    this.#history.succeeded(write, versionsIn(response.versions));
+    return versionsIn(response.versions);
   }
 
   #failed(name = 'no answer'): undefined {

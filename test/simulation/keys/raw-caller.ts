@@ -4,7 +4,7 @@ import type { Scene } from '../actors/scene.ts';
 /** A connection with one stream, which carries one attempt at a time. */
 interface Line<Request, Response> {
   isOpen: boolean;
-  onAnswer(answer: Response | undefined): void;
+  onResponse(response: Response | undefined): void;
   send(request: Request): void;
   close(): void;
 }
@@ -14,12 +14,12 @@ interface Line<Request, Response> {
  * one costs more than a call.
  */
 export class RawCaller {
-  readonly #parts: Pick<Scene, 'env' | 'transport'>;
+  readonly #deps: Pick<Scene, 'env' | 'transport'>;
   /** By address and method. */
   readonly #idle = new Map<string, Line<unknown, unknown>[]>();
 
-  constructor(parts: Pick<Scene, 'env' | 'transport'>) {
-    this.#parts = parts;
+  constructor(deps: Pick<Scene, 'env' | 'transport'>) {
+    this.#deps = deps;
   }
 
   /** Undefined if no answer comes in time. */
@@ -35,34 +35,34 @@ export class RawCaller {
     let line = idle.pop() as Line<Request, Response> | undefined;
     if (!line?.isOpen) line = this.#open(address, method);
     const { promise, resolve } = Promise.withResolvers<Response | undefined>();
-    const timer = this.#parts.env.timers.after(maxWaitMs, () => resolve(undefined));
-    line.onAnswer = resolve;
+    const timer = this.#deps.env.timers.after(maxWaitMs, () => resolve(undefined));
+    line.onResponse = resolve;
     line.send(request);
-    const answer = await promise;
+    const response = await promise;
     timer.cancel();
-    if (answer === undefined) line.close();
+    if (response === undefined) line.close();
     else idle.push(line);
-    return answer;
+    return response;
   }
 
   #open<Request, Response>(
     address: string,
     method: Method<Request, Response>,
   ): Line<Request, Response> {
-    const channel = this.#parts.transport.connect(address, { maxMessageBytes: 16 * 1024 * 1024 });
+    const channel = this.#deps.transport.connect(address, { maxMessageBytes: 16 * 1024 * 1024 });
     const line: Line<Request, Response> = {
       isOpen: true,
-      onAnswer() {},
+      onResponse() {},
       send: (request) => void stream.send(request),
       close() {
         if (!line.isOpen) return;
         line.isOpen = false;
-        line.onAnswer(undefined);
+        line.onResponse(undefined);
         void channel.close();
       },
     };
     const stream = openStream(channel, method, {
-      onMessage: (answer) => line.onAnswer(answer),
+      onMessage: (response) => line.onResponse(response),
       onDrain() {},
       onEnd: line.close,
       onClose: line.close,

@@ -170,8 +170,8 @@ export class QueueCluster {
   async #open(): Promise<void> {
     const { cluster } = this;
     await cluster.run(Promise.all(NODES.map((id) => cluster.start(id, this.#settings))));
-    const parts = { env: cluster.clients.env, transport: cluster.transport };
-    this.#client = await cluster.run(openClient(optionsFor(NODES), parts));
+    const deps = { env: cluster.clients.env, transport: cluster.transport };
+    this.#client = await cluster.run(openClient(optionsFor(NODES), deps));
     const topic = { name: TOPIC, partitionCount: 1, replicationFactor: 3 };
     await cluster.run(this.admin.createTopic({ ...topic, configs: SHORT_RETENTION }));
     await cluster.run(this.admin.createQueue(QUEUE, { topics: [TOPIC], lockMs: 3_000 }));

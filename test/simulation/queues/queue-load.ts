@@ -3,8 +3,8 @@ import type { Client } from '../../../src/client/api/client.ts';
 import { headerText } from '../../../src/client/consumer/record-headers.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../../src/metadata/queues.ts';
-import { placeOfLetter } from '../../../src/queue/letter-ids.ts';
-import { LETTER_HEADER } from '../../../src/records/dead-letter-headers.ts';
+import { placeOfDeadLetter } from '../../../src/queue/dead-letter-ids.ts';
+import { DEAD_LETTER_HEADER } from '../../../src/records/dead-letter-headers.ts';
 import { answered, connected, type Scene, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
@@ -324,7 +324,7 @@ export class QueueLoad implements ClusterLoad {
 
   async #readRedriven(): Promise<string[]> {
     const jobs = await this.#readTopic(redriveTopicOf(QUEUE));
-    return jobs.map((job) => headerText(job, LETTER_HEADER)!);
+    return jobs.map((job) => headerText(job, DEAD_LETTER_HEADER)!);
   }
 
   /** Those that wait. Their topic may still have redriven ones. */
@@ -338,7 +338,7 @@ export class QueueLoad implements ClusterLoad {
         admin.listDeadLetters(QUEUE, { ...options, cursor }),
       );
       for (const { id } of page.letters)
-        listed.push(this.#history.letters.get(placeOfLetter(id).offset)!);
+        listed.push(this.#history.letters.get(placeOfDeadLetter(id).offset)!);
       cursor = page.cursor;
     } while (cursor !== undefined);
     return listed;

@@ -43,7 +43,7 @@ const NEEDED = [
  * A job needs its leader, a coordinator and a worker at once. Faults lie further apart, so that
  * they meet running jobs.
  */
-const STRETCH = 3;
+const RANGE = 3;
 
 /** The clusters and faults of the cluster suite, used by the producers and workers of a queue. */
 export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
@@ -51,7 +51,7 @@ export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   name: 'queues',
   worker: new URL('./seed-worker.ts', import.meta.url),
   makeTotals: () => new ClusterTotals(NEEDED),
-  drawPlan: (seed) => stretched(drawPlan(seed), STRETCH),
+  drawPlan: (seed) => stretched(drawPlan(seed), RANGE),
   async runPlan(plan, print) {
     const level = plan.seed % 8 === 5 ? 5 : NEWEST_LEVEL;
     // A new cluster begins at the highest level that its nodes know.

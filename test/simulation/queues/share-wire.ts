@@ -1,8 +1,8 @@
 import { deserialize, serialize } from 'node:v8';
 import {
   CLOSE_EPOCH,
-  type ShareAnswer,
   type ShareRequest,
+  type ShareResponse,
 } from '../../../src/broker/share/share-messages.ts';
 import type { Timers } from '../../../src/env/ports.ts';
 import { ANONYMOUS, nodeCaller } from '../../../src/model/caller.ts';
@@ -16,7 +16,7 @@ import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { headersOf, type SeenRecord, textOf } from './queue-history.ts';
 
 const PATH = '/simulation/ShareSession';
-const ANSWER_MS = 4_000;
+const RESPONSE_MS = 4_000;
 const GONE = { code: RpcCode.UNAVAILABLE, message: 'the share consumer hangs up' };
 
 export interface SharedJob extends Omit<SeenRecord, 'topic' | 'value'> {
@@ -74,7 +74,7 @@ export function serveShareSessions(
   };
 }
 
-function replyOf({ partitions }: ShareAnswer): ShareReply {
+function replyOf({ partitions }: ShareResponse): ShareReply {
   const jobs: SharedJob[] = [];
   for (const { partition, acquired } of partitions) {
     for (const batch of acquired?.batches.flatMap((bytes) => [...splitBatches(bytes)]) ?? []) {
@@ -162,7 +162,7 @@ export class ShareConsumer {
       .map(([at, type]) => ({ firstOffset: at, lastOffset: at, acknowledgeTypes: [type] }));
     const partitions = [{ topicId, partition, ranges }];
     const { promise, resolve } = Promise.withResolvers<ShareReply | undefined>();
-    const timer = this.#timers.after(ANSWER_MS, this.#hangUp);
+    const timer = this.#timers.after(RESPONSE_MS, this.#hangUp);
     this.#onReply = resolve;
     this.#stream.send(
       serialize({ groupId, memberId, epoch: this.#epoch++, isRenewal: false, partitions, ...more }),

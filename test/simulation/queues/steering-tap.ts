@@ -1,4 +1,4 @@
-import { queuePeerMethods } from '../../../src/broker/peer-services.ts';
+import { queuePeerMethods } from '../../../src/broker/peers/peer-services.ts';
 import { jobMethods } from '../../../src/rpc/api/services.ts';
 import type { Method } from '../../../src/rpc/method.ts';
 import type { ServerHandlers } from '../../../src/rpc/transport.ts';
@@ -24,9 +24,9 @@ export function tapSteering(
     if (handle === undefined) return;
     unary.set(method.path, async (bytes, context) => {
       const onResponse = onRequest(method.request.decode(bytes));
-      const answer = await handle(bytes, context);
-      onResponse?.(method.response.decode(answer));
-      return answer;
+      const response = await handle(bytes, context);
+      onResponse?.(method.response.decode(response));
+      return response;
     });
   }
   for (const call of ['dropJobs', 'retryJobs'] as const) {

@@ -120,7 +120,7 @@ class StreamTap {
         timestampMs: record.timestampMs,
         isRedriven: hasRedrivenMark(record.headers),
         isPaused,
-        isCrowded: job.suspect && !this.#hasRoomForSuspect(),
+        isCrowded: job.suspect && !this.#hasCapacityForSuspect(),
       };
       add(deliveryId, delivery, 'is sent to');
     }
@@ -140,7 +140,7 @@ class StreamTap {
   }
 
   /** A new leader does not know that a reclaimed job was a suspect. */
-  #hasRoomForSuspect(): boolean {
+  #hasCapacityForSuspect(): boolean {
     const held = [...this.#open.values()].filter(
       ({ maxSuspects, outcome, reclaims }) => maxSuspects > 0 && !outcome && !reclaims,
     );

@@ -22,7 +22,7 @@ const PATIENT_ATTEMPTS = 2_000;
 const REGISTERS = ['register-0', 'register-1', 'register-2'];
 const NAMES = Array.from({ length: 40 }, (_, at) => `topic-${at}`);
 
-type Answer<T> = { readonly value: T } | 'no-answer';
+type Response<T> = { readonly value: T } | 'no-answer';
 
 /**
  * People's programs: each does what is planned for it, one after another, at whatever node it
@@ -84,7 +84,7 @@ export class Clients {
   async #untilDone<T>(
     client: number,
     random: SimulatedRandom,
-    attempt: (at: ClusterNode) => Promise<Answer<T>>,
+    attempt: (at: ClusterNode) => Promise<Response<T>>,
     most = ATTEMPTS,
   ): Promise<T | null> {
     const { nodes } = this.#cluster;
@@ -92,10 +92,10 @@ export class Clients {
       const known = nodes.get(this.#known.get(client) ?? 0);
       const isNew = known === undefined || count > 0 || random.chance(0.1);
       const at = isNew ? this.#next(known, random) : known;
-      const answer = await attempt(at);
-      if (answer !== 'no-answer') {
+      const response = await attempt(at);
+      if (response !== 'no-answer') {
         this.#known.set(client, at.member.id);
-        return answer.value;
+        return response.value;
       }
       this.#history.unanswered++;
       await this.#sleep(random.between(...RETRY_MS));
@@ -112,7 +112,7 @@ export class Clients {
   }
 
   readonly #attempts: Readonly<
-    Record<CommandKind, (at: ClusterNode, random: SimulatedRandom) => Promise<Answer<unknown>>>
+    Record<CommandKind, (at: ClusterNode, random: SimulatedRandom) => Promise<Response<unknown>>>
   > = {
     create: (at, random) => this.#create(at, random.pick(NAMES)),
     delete: (at, random) => this.#delete(at, random),
@@ -124,13 +124,13 @@ export class Clients {
       this.#read(at, random.pick([...this.#cluster.nodes.values()])),
   };
 
-  async #create(at: ClusterNode, name: string): Promise<Answer<string | null>> {
+  async #create(at: ClusterNode, name: string): Promise<Response<string | null>> {
     const from = this.#history.now();
-    const answer = await this.#call(at, ({ controller }) =>
+    const response = await this.#call(at, ({ controller }) =>
       controller.createTopics([newTopic(name)]),
     );
-    if (answer === 'no-answer') return answer;
-    const { topicId = null, error } = answer.value[0]!;
+    if (response === 'no-answer') return response;
+    const { topicId = null, error } = response.value[0]!;
     this.#expect(error?.error.name, 'TOPIC_ALREADY_EXISTS');
     if (topicId === null) return { value: null };
     const { ledger } = this.#cluster;
@@ -141,66 +141,73 @@ export class Clients {
   }
 
   /** One that was made, and that nobody is known to have deleted since. */
-  async #delete(at: ClusterNode, random: SimulatedRandom): Promise<Answer<unknown>> {
+  async #delete(at: ClusterNode, random: SimulatedRandom): Promise<Response<unknown>> {
     const { creations, deletions } = this.#history;
     const gone = new Set(deletions.filter(({ to }) => to < Infinity).map((one) => one.topicId));
     const there = creations.filter((one) => !gone.has(one.topicId));
     if (there.length === 0) return await this.#allocate(at, 1);
     const topicId = random.pick(there).topicId as TopicId;
     const from = this.#history.now();
-    const answer = await this.#call(at, ({ controller }) => controller.deleteTopics([{ topicId }]));
-    const error = answer === 'no-answer' ? undefined : answer.value[0]!.error?.error.name;
+    const response = await this.#call(at, ({ controller }) =>
+      controller.deleteTopics([{ topicId }]),
+    );
+    const error = response === 'no-answer' ? undefined : response.value[0]!.error?.error.name;
     this.#expect(error, 'UNKNOWN_TOPIC_ID');
-    const isGone = answer !== 'no-answer';
+    const isGone = response !== 'no-answer';
     // Whoever it was that has deleted it: it is gone.
     this.#history.deletions.push({ topicId, from, to: isGone ? this.#history.now() : Infinity });
     if (isGone && error === undefined) {
       const { removedTopics } = this.#cluster.ledger.image;
       this.#committed(removedTopics.has(topicId), `the end of topic ${topicId}`);
     }
-    return answer;
+    return response;
   }
 
-  async #configure(at: ClusterNode, name: string): Promise<Answer<unknown>> {
+  async #configure(at: ClusterNode, name: string): Promise<Response<unknown>> {
     const value = `${++this.#serial}`;
     const from = this.#history.now();
-    const answer = await this.#call(at, ({ controller }) =>
+    const response = await this.#call(at, ({ controller }) =>
       controller.alterTopicConfigs([{ name, set: { [TOPIC_SETTING]: value }, unset: [] }]),
     );
-    const isDone = answer !== 'no-answer';
+    const isDone = response !== 'no-answer';
     const to = isDone ? this.#history.now() : Infinity;
     this.#history.writes.push({ register: name, value, from, to });
     this.#cluster.note(at, () => `set ${name} to ${value}: ${isDone ? 'done' : 'not known'}`);
     if (isDone) {
-      this.#expect(answer.value[0]!.error?.error.name);
+      this.#expect(response.value[0]!.error?.error.name);
       this.#committed(this.#cluster.ledger.wasSet.has(value), `value ${value} of ${name}`);
     }
-    return answer;
+    return response;
   }
 
-  async #allocate(at: ClusterNode, count: number): Promise<Answer<unknown>> {
+  async #allocate(at: ClusterNode, count: number): Promise<Response<unknown>> {
     const from = this.#history.now();
-    const answer = await this.#call(at, ({ controller }) => controller.allocateProducerIds(count));
-    if (answer === 'no-answer') return answer;
+    const response = await this.#call(at, ({ controller }) =>
+      controller.allocateProducerIds(count),
+    );
+    if (response === 'no-answer') return response;
     const { nextProducerId } = this.#cluster.ledger.image;
-    this.#committed(nextProducerId >= answer.value + count, `producer ids from ${answer.value}`);
+    this.#committed(
+      nextProducerId >= response.value + count,
+      `producer ids from ${response.value}`,
+    );
     this.#history.allocations.push({
-      first: answer.value,
+      first: response.value,
       count,
       from,
       to: this.#history.now(),
     });
-    return answer;
+    return response;
   }
 
-  async #register(at: ClusterNode, id: number): Promise<Answer<unknown>> {
+  async #register(at: ClusterNode, id: number): Promise<Response<unknown>> {
     const incarnationId = `${++this.#serial}`;
     const from = this.#history.now();
-    const answer = await this.#call(at, ({ controller }) =>
+    const response = await this.#call(at, ({ controller }) =>
       controller.registerBroker(registrationOf(id, incarnationId, { isFenced: false })),
     );
-    if (answer === 'no-answer') return answer;
-    const brokerEpoch = answer.value;
+    if (response === 'no-answer') return response;
+    const brokerEpoch = response.value;
     const known = this.#cluster.ledger.image.brokers.get(nodeId(id))?.brokerEpoch ?? -1;
     this.#committed(known >= brokerEpoch, `epoch ${brokerEpoch} of broker ${id}`);
     this.#history.registrations.push({
@@ -209,11 +216,11 @@ export class Clients {
       from,
       to: this.#history.now(),
     });
-    return answer;
+    return response;
   }
 
   /** The leader says from where on, and some node shows what it has. */
-  async #read(at: ClusterNode, shown: ClusterNode): Promise<Answer<unknown>> {
+  async #read(at: ClusterNode, shown: ClusterNode): Promise<Response<unknown>> {
     const from = this.#history.now();
     const first = await this.#call(at, async ({ quorum, controller }) => {
       this.#cluster.noteRead(at);
@@ -249,13 +256,13 @@ export class Clients {
   }
 
   /** Calls a node. What it does not refuse by name is a bug. */
-  #call<T>(node: ClusterNode, work: (life: Life) => Promise<T>): Promise<Answer<T>> {
+  #call<T>(node: ClusterNode, work: (life: Life) => Promise<T>): Promise<Response<T>> {
     const { scheduler, random } = this.#cluster;
     const delayMs = (): number => random.between(...DELAY_US) / 1000;
     return new Promise((resolve) => {
       const giveUp = (): void => resolve('no-answer');
       const timeout = scheduler.after(TIMEOUT_MS, giveUp);
-      const answer = (given: Answer<T>): void => {
+      const respond = (given: Response<T>): void => {
         scheduler.after(delayMs(), () => {
           timeout.cancel();
           resolve(given);
@@ -264,14 +271,14 @@ export class Clients {
       scheduler.after(delayMs(), () => {
         const isThere = node.deliver((life) => {
           work(life).then(
-            (value) => answer({ value }),
+            (value) => respond({ value }),
             (error) => {
               if (!(error instanceof ApiError)) this.#cluster.report('noCrash', textOf(error));
-              answer('no-answer');
+              respond('no-answer');
             },
           );
         });
-        if (!isThere) answer('no-answer');
+        if (!isThere) respond('no-answer');
       });
     });
   }

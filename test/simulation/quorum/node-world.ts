@@ -215,7 +215,7 @@ export class NodeWorld {
     const addresses = node.settings.addresses ?? {};
     const voters = new Map(ids.map((id) => [nodeId(id), addresses[id] ?? addressOf(id)]));
     const transport = this.wires.endOf(node.address, incarnation, env.timers);
-    const parts = { ...env, logger: recordingLogger(node.log), transport };
+    const deps = { ...env, logger: recordingLogger(node.log), transport };
     const { address } = node;
     const peers = new PeerLinks(
       {
@@ -226,7 +226,7 @@ export class NodeWorld {
         settings: new Map(),
       },
       {
-        ...parts,
+        ...deps,
         gone: () => {},
         processInService: () => undefined,
         addressesOf: (id) => [voters.get(id) ?? []].flat(),
@@ -237,7 +237,7 @@ export class NodeWorld {
     const bootstrap = new Bootstrap(
       { self, clusterId: node.settings.clusterId ?? '', voters, address, processId: '' },
       {
-        ...parts,
+        ...deps,
         begin: async (beginning) => {
           node.onStep('decided');
           await beginStorage(storage, beginning.initial);
@@ -298,14 +298,14 @@ export class NodeWorld {
   #driver(
     node: WorldNode,
     self: Member,
-    parts: {
+    deps: {
       readonly env: Env;
       readonly storage: RaftStorage;
       readonly start: ReturnType<typeof startState>;
       readonly peers: PeerLinks;
     },
   ): QuorumDriver {
-    const { env, storage, peers, start } = parts;
+    const { env, storage, peers, start } = deps;
     return new QuorumDriver(
       {
         self,

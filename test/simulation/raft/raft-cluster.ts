@@ -128,10 +128,10 @@ export class RaftCluster {
   }
 
   /** A question that may be refused. */
-  ask(machine: RaftMachine, question: (node: RaftNode) => Outcome): Outcome {
+  ask(machine: RaftMachine, request: (node: RaftNode) => Outcome): Outcome {
     let outcome: Outcome = { refused: 'not-leader', leader: null };
     this.call(machine, (node) => {
-      outcome = question(node);
+      outcome = request(node);
       if (outcome.refused !== null) this.count(`refused ${outcome.refused}`);
       return outcome.refused === null ? outcome.effects : [];
     });

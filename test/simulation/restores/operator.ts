@@ -2,7 +2,7 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import { Archive } from '../../../src/backup/archive.ts';
 import { Cluster, isPassing } from '../../../src/backup/cluster.ts';
 import { backUpContinuously } from '../../../src/backup/continuous.ts';
-import { type BackupParts, createBackup, leaseParts } from '../../../src/backup/create.ts';
+import { type BackupDeps, createBackup, leaseDeps } from '../../../src/backup/create.ts';
 import type { Manifest } from '../../../src/backup/manifest.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { keeping } from '../../../src/backup/prune-rules.ts';
@@ -67,18 +67,18 @@ export class Operator {
       company.count(`${kind} backups`);
       if (++made === 2) stop.abort();
     };
-    const create = (parts: BackupParts) =>
+    const create = (deps: BackupDeps) =>
       kind === 'continuous'
-        ? backUpContinuously(parts, 100, onBackup)
-        : createBackup(parts, kind === 'full').then(onBackup);
+        ? backUpContinuously(deps, 100, onBackup)
+        : createBackup(deps, kind === 'full').then(onBackup);
     const run = () => this.#command(world.scene, create, stop.signal);
     await run().catch((error) => (error instanceof Outage ? run() : Promise.reject(error)));
     this.#failsAt = NEVER;
   }
 
   prune(keep: number): Promise<void> {
-    return this.#command(this.#company.world.scene, async (parts) => {
-      const { removed } = await pruneBackups(leaseParts(parts), { stays: keeping(keep, NEVER) });
+    return this.#command(this.#company.world.scene, async (deps) => {
+      const { removed } = await pruneBackups(leaseDeps(deps), { stays: keeping(keep, NEVER) });
       for (const _ of removed) this.#company.count('pruned backups');
     });
   }
@@ -101,10 +101,10 @@ export class Operator {
     const dry = random.chance(0.3) ? await this.#dryRun(scene, options) : undefined;
     let pruning: Promise<void> | undefined;
     const runs: Pick<Outcome, 'plan' | 'warnings'>[] = [];
-    await this.#command(scene, async (parts) => {
+    await this.#command(scene, async (deps) => {
       const warnings: string[] = [];
       const warn = (text: string) => void warnings.push(text);
-      await restoreBackup({ ...parts, warn }, options, async (plan) => {
+      await restoreBackup({ ...deps, warn }, options, async (plan) => {
         company.note(`PLAN ${JSON.stringify(plan)}`);
         runs.push({ plan, warnings });
         // A timer prunes meanwhile. The restore of the cluster is the last that needs old backups.
@@ -140,9 +140,9 @@ export class Operator {
   async #dryRun(scene: Scene, options: RestoreOptions): Promise<Plan> {
     const company = this.#company;
     let plan!: Plan;
-    await this.#command(scene, async (parts) => {
+    await this.#command(scene, async (deps) => {
       const state = async () => {
-        const { topics, access, queues, brokerConfigs } = (await parts.cluster.snapshot()).image;
+        const { topics, access, queues, brokerConfigs } = (await deps.cluster.snapshot()).image;
         const own = [...topics.values()].filter(({ name }) => !COORDINATOR_TOPICS.has(name));
         const files = [...this.#store.objects.keys()];
         return [
@@ -154,12 +154,12 @@ export class Operator {
         ];
       };
       const before = await state();
-      const offsets = await groupOffsets(parts.cluster.client);
-      ({ plan } = await restoreBackup(parts, { ...options, isDryRun: true }));
+      const offsets = await groupOffsets(deps.cluster.client);
+      ({ plan } = await restoreBackup(deps, { ...options, isDryRun: true }));
       const changes: unknown[] = (await state()).flatMap((after, at) =>
         isDeepStrictEqual(after, before[at]) ? [] : { before: before[at], after },
       );
-      const offsetsAfter = await groupOffsets(parts.cluster.client);
+      const offsetsAfter = await groupOffsets(deps.cluster.client);
       // Copies follow the traffic at once, so the marker of its last commit may arrive meanwhile.
       for (const [at, offset] of options.as ? offsetsAfter : [])
         if (this.#ledger.offsetsAt(at, NOW).includes(offset)) offsets.set(at, offset);
@@ -196,8 +196,8 @@ export class Operator {
       warnings.push(...plan.warnings);
       callsLeft = random.between(2, 30);
     };
-    const run = (parts: BackupParts) =>
-      restoreBackup(parts, others, onPlan).catch((error) => {
+    const run = (deps: BackupDeps) =>
+      restoreBackup(deps, others, onPlan).catch((error) => {
         if (!stop.signal.aborted) throw error;
       });
     await this.#command({ ...scene, transport }, run, stop.signal);
@@ -210,7 +210,7 @@ export class Operator {
   /** Each run has a client and an archive of its own, as on the command line. */
   #command(
     scene: Scene,
-    run: (parts: BackupParts) => Promise<unknown>,
+    run: (deps: BackupDeps) => Promise<unknown>,
     signal?: AbortSignal,
   ): Promise<void> {
     const { env } = scene;

@@ -31,7 +31,7 @@ export function demand(
 }
 
 /** Each harm that the checks can see, and the words of a warning that tells of it. */
-export const HARMS = {
+export const IMPACTS = {
   'a loose cut': /does not show one moment/,
   'records after the backup': /lacks? what was written/,
   'deleted records': /no backup has|had been deleted before/,
@@ -51,22 +51,22 @@ export const HARMS = {
   'a user of the file': /is removed|gets the password of the backup/,
 };
 
-export type Harm = keyof typeof HARMS;
+export type Impact = keyof typeof IMPACTS;
 
 /** One warning must tell of the harm, and name whom it hits. */
-export const isWarned = ({ warnings }: Outcome, harm: Harm, name: string): boolean =>
-  warnings.some((text) => text.includes(name) && HARMS[harm].test(text));
+export const isWarned = ({ warnings }: Outcome, harm: Impact, name: string): boolean =>
+  warnings.some((text) => text.includes(name) && IMPACTS[harm].test(text));
 
-export function demandWarning(outcome: Outcome, harm: Harm, name: string, what: string): void {
+export function demandWarning(outcome: Outcome, harm: Impact, name: string, what: string): void {
   outcome.company.count(`warned of ${harm}`);
   demand(outcome, `a restore warns of ${harm}`, isWarned(outcome, harm, name), what);
 }
 
 /** Repeats a read until it is answered. */
-export async function answerOf<T>(company: Company, read: () => Promise<T>): Promise<T> {
-  let answer!: T;
+export async function responseOf<T>(company: Company, read: () => Promise<T>): Promise<T> {
+  let response!: T;
   await company.insist(async () => {
-    answer = await read();
+    response = await read();
   });
-  return answer;
+  return response;
 }

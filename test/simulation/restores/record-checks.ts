@@ -1,6 +1,13 @@
 import { readTopic } from '../whole/company.ts';
 import { describeRecord, isSurelyIn, mayBeIn, type Span, TOPICS, type Written } from './ledger.ts';
-import { answerOf, demand, demandWarning, type Harm, isWarned, type Outcome } from './outcome.ts';
+import {
+  demand,
+  demandWarning,
+  type Impact,
+  isWarned,
+  type Outcome,
+  responseOf,
+} from './outcome.ts';
 
 /** The records that a restore has brought back, and the moment of its backup that they prove. */
 export interface Found {
@@ -42,7 +49,7 @@ export async function checkRecords(outcome: Outcome): Promise<Found> {
 /** Only scheduled records may follow the end that the plan names. */
 async function readRestored(outcome: Outcome, topic: string): Promise<Written[]> {
   const { company, client, ledger, options } = outcome;
-  const read = await answerOf(company, () => readTopic(client, options.as ?? topic));
+  const read = await responseOf(company, () => readTopic(client, options.as ?? topic));
   const originals = ledger.committed(topic);
   return read.flatMap(({ partition, offset, key, value, timestampMs }) => {
     const { start, end } = rangeOf(outcome, { topic, partition });
@@ -149,11 +156,11 @@ function checkTime(
 }
 
 /** What may have kept a record of that time out, and the name that its warning must have. */
-function causesOfLoss(outcome: Outcome, one: Written, newest: Span): [Harm, string][] {
+function causesOfLoss(outcome: Outcome, one: Written, newest: Span): [Impact, string][] {
   const { ledger, options } = outcome;
   const place = `${one.topic}-${one.partition}`;
   const isBehind = one.offset >= rangeOf(outcome, one).end;
-  const causes: [Harm, string][] = [];
+  const causes: [Impact, string][] = [];
   if (!isSurelyIn(one, newest)) causes.push(['records after the backup', one.topic]);
   if (mayBeIn(ledger.deletionOf(one), newest)) causes.push(['deleted records', place]);
   if (ledger.successorsOf(one).length > 0) causes.push(['compacted records', place]);

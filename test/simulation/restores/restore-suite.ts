@@ -4,14 +4,14 @@ import { ClusterTotals } from '../cluster/cluster-totals.ts';
 import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { drawWholePlan } from '../whole/whole-plan.ts';
-import { HARMS } from './outcome.ts';
+import { IMPACTS } from './outcome.ts';
 import { RESTORES, RestoreLoad } from './restore-load.ts';
 
 /** What a long run must reach. */
 export const RESTORE_COUNTS: readonly string[] = [
   ...RESTORES,
   // Only about one seed in a hundred reaches that one.
-  ...Object.keys(HARMS)
+  ...Object.keys(IMPACTS)
     .filter((harm) => harm !== 'compacted schedules')
     .map((harm) => `warned of ${harm}`),
   ...['plain', 'full', 'continuous', 'pruned'].map((kind) => `${kind} backups`),

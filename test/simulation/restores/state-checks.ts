@@ -11,7 +11,7 @@ import {
   PARTITIONS,
   type Span,
 } from './ledger.ts';
-import { answerOf, demand, demandWarning, type Outcome } from './outcome.ts';
+import { demand, demandWarning, type Outcome, responseOf } from './outcome.ts';
 import { type Found, rangeOf } from './record-checks.ts';
 
 export const NOW: Span = { fromMs: NEVER, toMs: NEVER };
@@ -33,7 +33,7 @@ export async function groupOffsets(client: Client): Promise<Map<number, number>>
 
 export async function checkGroup(outcome: Outcome, found: Found): Promise<void> {
   const { company, client, ledger, options, plan, hasOriginal } = outcome;
-  const offsets = await answerOf(company, () => groupOffsets(client));
+  const offsets = await responseOf(company, () => groupOffsets(client));
   const planned = plan.groups.find(({ group }) => group === GROUP)?.offsets;
   const restored = options.keepsProgress && hasOriginal ? NOW : found.span;
   for (let partition = 0; partition < PARTITIONS[ORDERS]; partition++) {

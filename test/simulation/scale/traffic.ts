@@ -32,9 +32,9 @@ export function watched(service: ServerHandlers, watcher: ServiceWatcher): Serve
     unary.set(path, async (request, context) => {
       watcher.entered();
       watcher.passed(kind, request.length);
-      const answer = await handle(request, context).finally(() => watcher.nextTurn());
-      watcher.passed(kind, answer.length);
-      return answer;
+      const response = await handle(request, context).finally(() => watcher.nextTurn());
+      watcher.passed(kind, response.length);
+      return response;
     });
   }
   const streams = new Map(service.streams);

@@ -248,8 +248,8 @@ test('the broker prepares only a few answers for a subscriber that does not read
   // An answer that lacks this version was in memory during the stall.
   expect(await keys.append(['a=late'])).toBe(`a@${events}`);
   keys.reads.stream.resume();
-  const answers = [];
-  for (const id of ids) answers.push(await keys.answer(id));
-  expect(new Set(answers.map(({ records }) => records.length))).toEqual(new Set([1_000]));
-  expect(answers.filter(({ version }) => version < events).length).toBeLessThanOrEqual(128);
+  const responses = [];
+  for (const id of ids) responses.push(await keys.respond(id));
+  expect(new Set(responses.map(({ records }) => records.length))).toEqual(new Set([1_000]));
+  expect(responses.filter(({ version }) => version < events).length).toBeLessThanOrEqual(128);
 });

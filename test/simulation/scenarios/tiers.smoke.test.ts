@@ -206,8 +206,8 @@ test.each(['runs', 'has stopped'])(
     await startCopies(NODES);
     if (original === 'runs') await fill(50);
     await pass(SWEPT_MS);
-    const parts = { env: servers.clients.env, transport: servers.transport };
-    const client = await run(openClient({ brokers: [`${hostOf(11)}:9095`] }, parts));
+    const deps = { env: servers.clients.env, transport: servers.transport };
+    const client = await run(openClient({ brokers: [`${hostOf(11)}:9095`] }, deps));
     await run(client.admin().deleteTopic('t', { purge: true }));
     await pass(SWEPT_MS);
     expect(servers.node(11).server.broker.services.tiers.problem).toContain('varve tier adopt');
@@ -233,7 +233,7 @@ test('the bucket hangs during a fetch of a cold and a hot partition', async () =
   const queue = client.queue('q', STRINGS);
   void queue.run({}, ({ value }) => void jobs.push(value.trim()));
   const found = client.findByKey('t', 'k3', { ...STRINGS, timeoutMs: 120_000 });
-  const questions = ['t', 'hot'].map((topic) => ({
+  const requests = ['t', 'hot'].map((topic) => ({
     ...PLACE,
     ...ANY_ID,
     topic,
@@ -241,7 +241,7 @@ test('the bucket hangs during a fetch of a cold and a hot partition', async () =
     maxBytes: 1e6,
   }));
   const limits = { minBytes: 1, maxBytes: 1e6, maxWaitMs: 500, isolation: 'read_committed' };
-  const fetch = () => call(1, (api) => api.fetchOnce(questions, limits).answered);
+  const fetch = () => call(1, (api) => api.fetchOnce(requests, limits).answered);
   // Loads run into their deadline meanwhile.
   for (let round = 0; round < 50; round++) {
     const askedMs = world.servers.scheduler.nowMs;
@@ -286,8 +286,8 @@ test('a recovery of the quorum brings back a pointer that lacks evicted records'
   expect(log.read(40, 1e6, 80)).toMatchObject({ error: Errors.KAFKA_STORAGE_ERROR });
   expect(await run(services().tiers.ownership.adopt(false))).toBe(true);
   await world.expectSwept();
-  const parts = { env: servers.clients.env, transport: servers.transport };
-  const client = await run(openClient({ brokers: [`${hostOf(1)}:9095`] }, parts));
+  const deps = { env: servers.clients.env, transport: servers.transport };
+  const client = await run(openClient({ brokers: [`${hostOf(1)}:9095`] }, deps));
   const consumer = client.consumer({ topics: ['t'], from: 'earliest', until: 'end', ...STRINGS });
   const records = await run(Array.fromAsync(consumer));
   expect(records.map(({ value }) => value.trim())).toEqual(numbers(0, 80));

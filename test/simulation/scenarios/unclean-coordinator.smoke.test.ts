@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hangingIn, surveyTransactions } from '../../../src/client/admin/transaction-survey.ts';
+import { hangingIn, scanTransactions } from '../../../src/client/admin/transaction-scan.ts';
 import { effort } from '../../support/effort.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import { written } from './one-partition.ts';
@@ -101,7 +101,7 @@ test.for(SEEDS)('transactions survive unclean elections of coordinators: seed %i
     if (delaysMarkers) await cluster.run(cluster.start(3)).then(pause);
   }
   async function abortHanging() {
-    const survey = await surveyTransactions(admin, cluster.clients.env.clock.wallMs(), {});
+    const survey = await scanTransactions(admin, cluster.clients.env.clock.wallMs(), {});
     for (const each of survey.stray.filter(({ isHanging }) => isHanging))
       await admin.abortHangingTransaction(hangingIn(survey, each));
   }

@@ -154,13 +154,13 @@ export class ScheduleLoad implements ClusterLoad {
     const { clock } = scene.env;
     const random = scene.random.fork(`producer ${name}`);
     const producer = this.#client.producer({ key: 'string', value: 'string', deliveryTimeoutMs });
-    const answers: Promise<void>[] = [];
+    const responses: Promise<void>[] = [];
     const change = (): void => {
-      const serial = answers.length;
+      const serial = responses.length;
       // A third of the calls is for an id that was used a short while ago.
       const id = `${name}${random.chance(0.33) ? Math.max(0, serial - random.between(1, 30)) : serial}`;
       if (random.chance(0.12)) {
-        answers.push(this.#note(id, {}, producer.cancel({ topic: TOPIC, id })));
+        responses.push(this.#note(id, {}, producer.cancel({ topic: TOPIC, id })));
         return;
       }
       const delayMs = random.below(random.pick([5, 500, LONGEST_DELAY_MS]));
@@ -171,23 +171,23 @@ export class ScheduleLoad implements ClusterLoad {
       const form = formOf(partitionForKey(key, PARTITIONS), key, headers);
       const when = random.chance(0.5) ? { delayMs } : { at: dueMs };
       const scheduled = producer.schedule({ topic: TOPIC, id, key, value, headers, ...when });
-      answers.push(this.#note(id, { record: { value, form, dueMs } }, scheduled));
+      responses.push(this.#note(id, { record: { value, form, dueMs } }, scheduled));
     };
     while (!scene.isOver()) {
       for (let left = random.between(1, random.chance(0.05) ? 60 : 8); left > 0; left--) change();
       await sleep(scene, random.between(1, 16));
     }
-    await Promise.all(answers);
+    await Promise.all(responses);
     await producer.close();
   }
 
-  async #note(id: string, given: Pick<Call, 'record'>, answer: Promise<unknown>): Promise<void> {
+  async #note(id: string, given: Pick<Call, 'record'>, response: Promise<unknown>): Promise<void> {
     const { calls } = this.#history;
     const call: Call = { ...given, outcome: 'open', answeredMs: Number.POSITIVE_INFINITY };
     calls.set(id, [...(calls.get(id) ?? []), call]);
     this.operations++;
     try {
-      await answer;
+      await response;
       call.outcome = 'acknowledged';
       this.acknowledged++;
     } catch (error) {

@@ -24,18 +24,18 @@ const NEEDED = [
  * A record needs the leaders of two partitions. Faults lie further apart, so that they meet records
  * under way.
  */
-const STRETCH = 2;
+const RANGE = 2;
 
 function drawSchedulesPlan(seed: number): ClusterPlan {
   const plan = drawPlan(seed);
   // The small window has room for about forty records.
   const memoryBytes = new SimulatedRandom(seed).fork('memory').pick(['16384', '16384', '50331648']);
   const settings = { ...plan.shape.settings, 'schedule.memory.bytes': memoryBytes };
-  const faults = plan.faults.map((fault) => ({ ...fault, atMs: STRETCH * fault.atMs }));
+  const faults = plan.faults.map((fault) => ({ ...fault, atMs: RANGE * fault.atMs }));
   return {
     seed,
     faults,
-    shape: { ...plan.shape, settings, stormMs: STRETCH * plan.shape.stormMs },
+    shape: { ...plan.shape, settings, stormMs: RANGE * plan.shape.stormMs },
   };
 }
 

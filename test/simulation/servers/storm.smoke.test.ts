@@ -65,7 +65,9 @@ class Storm {
   async #create(): Promise<void> {
     const name = `t${this.#count++}`;
     const at = this.#random.pick(this.#up);
-    const outcome = await answerOf(this.#cluster.createTopic(at, name, this.#random.between(1, 5)));
+    const outcome = await responseOf(
+      this.#cluster.createTopic(at, name, this.#random.between(1, 5)),
+    );
     if (outcome === 'ok') this.told.created.add(name);
     else this.told.unsure.add(name);
   }
@@ -77,15 +79,15 @@ class Storm {
     this.told.created.delete(name);
     const request = { names: [name], purge: false };
     const at = this.#random.pick(this.#up);
-    const answer = await answerOf(this.#cluster.call(at, adminMethods.deleteTopics, request));
-    const isDone = answer !== undefined && answer.topics[0]!.error === undefined;
+    const response = await responseOf(this.#cluster.call(at, adminMethods.deleteTopics, request));
+    const isDone = response !== undefined && response.topics[0]!.error === undefined;
     (isDone ? this.told.deleted : this.told.unsure).add(name);
   }
 
   async #allocate(): Promise<void> {
     const at = this.#random.pick(this.#up);
-    const answer = await answerOf(this.#cluster.call(at, adminMethods.allocateProducerId, {}));
-    if (answer !== undefined) this.told.producerIds.push(answer.producerId);
+    const response = await responseOf(this.#cluster.call(at, adminMethods.allocateProducerId, {}));
+    if (response !== undefined) this.told.producerIds.push(response.producerId);
   }
 
   async #disturb(): Promise<void> {
@@ -103,7 +105,7 @@ class Storm {
 }
 
 /** What was answered; `undefined` if that is not known. */
-async function answerOf<T>(asked: Promise<T>): Promise<T | undefined> {
+async function responseOf<T>(asked: Promise<T>): Promise<T | undefined> {
   try {
     return await asked;
   } catch (error) {

@@ -44,9 +44,9 @@ export async function fetchFrom(stage: Stage, entry: Entry, maxBytes: number): P
   const { topic } = entry;
   for (let from = entry.offset!, left = 3; left > 0; left--) {
     const place = { topic, partition: 0, offset: from, maxBytes };
-    const answer = await stage.calls.ask(topic, fetchAsKafka(place));
-    if ('error' in answer) return checkDeleted(stage, topic, from);
-    const { items: records, next: to, highWatermark } = answer.result;
+    const response = await stage.calls.ask(topic, fetchAsKafka(place));
+    if ('error' in response) return checkDeleted(stage, topic, from);
+    const { items: records, next: to, highWatermark } = response.result;
     stage.ledger.read({ reader: 'a Kafka fetch', topic, from, to, records }, stage.world.nowMs);
     if (to >= highWatermark) return;
     from = to;
@@ -74,14 +74,14 @@ export async function findByTime(stage: Stage, { topic, timestampMs }: Entry): P
   const { client, ledger, world } = stage;
   const known = ledger.stored(topic);
   const found = await answered(world.scene, async (options) => {
-    const [answer] = await client
+    const [response] = await client
       .admin()
       .listOffsets([{ topic, partition: 0, at: { timestampMs } }], {
         ...options,
         isolation: 'read_uncommitted',
       });
-    if (answer!.error !== undefined) throw answer!.error;
-    return answer!;
+    if (response!.error !== undefined) throw response!.error;
+    return response!;
   });
   const start = stage.startOf(topic);
   const wrong = known.find(({ offset, timestampMs: own }) =>

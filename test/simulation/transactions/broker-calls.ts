@@ -1,7 +1,7 @@
 import { deserialize, serialize } from 'node:v8';
 import type { UseCases } from '../../../src/broker/broker-api.ts';
 import type { BrokerServices } from '../../../src/broker/broker-services.ts';
-import { transactionPeerMethods } from '../../../src/broker/peer-services.ts';
+import { transactionPeerMethods } from '../../../src/broker/peers/peer-services.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { nodeCaller } from '../../../src/model/caller.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
@@ -17,7 +17,7 @@ const PEER_CALLS = /TransactionPeerService\/(Enlist|WriteMarkers)$/;
 export type Call<Result> = (api: UseCases, services: BrokerServices) => Result | Promise<Result>;
 
 /** `lost` is a call that may still take effect. */
-export type Answer<Result> = { readonly result: Result } | { readonly error: string };
+export type Response<Result> = { readonly result: Result } | { readonly error: string };
 
 /**
  * Calls the use cases of brokers over the simulated wires, as the Kafka listener would, which has
@@ -46,7 +46,7 @@ export class BrokerCalls {
   }
 
   /** One attempt at one node. */
-  async at<Result>(id: number, call: Call<Result>): Promise<Answer<Result>> {
+  async at<Result>(id: number, call: Call<Result>): Promise<Response<Result>> {
     const { scene } = this.#world;
     const number = this.#calls.size;
     this.#calls.set(number, call);
@@ -74,15 +74,15 @@ export class BrokerCalls {
     route: string,
     call: Call<Result>,
     { onDoubt = () => {}, attempts = Number.POSITIVE_INFINITY } = {},
-  ): Promise<Answer<Result>> {
+  ): Promise<Response<Result>> {
     const { ids, scene } = this.#world;
     for (let attempt = 0; attempt < attempts; attempt++) {
       const known = this.#random.chance(0.2) ? undefined : this.#routes.get(route);
       const id = known ?? this.#random.pick(ids);
-      const answer = await this.at(id, call);
-      if (!('error' in answer) || !isPassing(answer.error)) {
+      const response = await this.at(id, call);
+      if (!('error' in response) || !isPassing(response.error)) {
         this.#routes.set(route, id);
-        return answer;
+        return response;
       }
       onDoubt();
       this.#routes.delete(route);
@@ -144,9 +144,9 @@ export class BrokerCalls {
           timers.after(this.#lateMs(), () => void handle(copy, context).catch(() => {}));
         }
         if (this.#random.chance(0.03)) await delay(this.#lateMs(), timers);
-        const answer = await handle(request, context);
+        const response = await handle(request, context);
         if (this.#random.chance(0.08)) await delay(this.#lateMs(), timers);
-        return answer;
+        return response;
       });
     }
     return { ...service, unary };

@@ -1,5 +1,5 @@
 import type { BrokerServices } from '../../../src/broker/broker-services.ts';
-import type { FetchAnswer } from '../../../src/broker/fetch-once.ts';
+import type { FetchResult } from '../../../src/broker/fetch/fetch-once.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 import type { BatchView } from '../../../src/records/batch-view.ts';
 import { readControlRecord } from '../../../src/records/control-batch.ts';
@@ -42,23 +42,23 @@ const fetching =
   <Item>(
     place: Place,
     isolation: Isolation,
-    itemsOf: (batches: BatchView[], answer: FetchAnswer) => Iterable<Item>,
+    itemsOf: (batches: BatchView[], response: FetchResult) => Iterable<Item>,
   ): Call<Fetched<Item>> =>
   async (api) => {
-    const question = { ...place, topicId: new Uint8Array(0), leaderEpoch: -1 };
-    const [answer] = await api.fetchOnce([question], {
+    const request = { ...place, topicId: new Uint8Array(0), leaderEpoch: -1 };
+    const [response] = await api.fetchOnce([request], {
       minBytes: 1,
       maxBytes: place.maxBytes,
       maxWaitMs: 500,
       isolation,
     }).answered;
-    check(answer!.error);
-    const batches = answer!.batches.flatMap(splitBatches);
+    check(response!.error);
+    const batches = response!.batches.flatMap(splitBatches);
     const next = batches.at(-1)?.nextOffset ?? place.offset;
     return {
-      items: [...itemsOf(batches, answer!)],
+      items: [...itemsOf(batches, response!)],
       next,
-      highWatermark: answer!.offsets!.highWatermark,
+      highWatermark: response!.offsets!.highWatermark,
     };
   };
 

@@ -267,11 +267,11 @@ export class TransactionLoad implements ClusterLoad {
       await sleep(this.#scene, 3);
       const id = random.pick(Object.keys(IDS));
       const least = toldInputs.get(id) ?? 0;
-      const answer = await this.#calls.at(nodeId, stableInput(id));
-      if ('result' in answer && answer.result < least)
+      const response = await this.#calls.at(nodeId, stableInput(id));
+      if ('result' in response && response.result < least)
         findings.push({
           checker: 'stable offsets are current',
-          problem: `node ${nodeId} gives ${answer.result} for ${id} after ${least}`,
+          problem: `node ${nodeId} gives ${response.result} for ${id} after ${least}`,
         });
     }
   }
@@ -298,12 +298,12 @@ export class TransactionLoad implements ClusterLoad {
     await sleep(this.#scene, 100);
     for (const id of this.#stage.world.ids) {
       for (;;) {
-        const answer = await this.#calls.at(id, async (api) => [
+        const response = await this.#calls.at(id, async (api) => [
           ...(await api.listTransactions(true)),
           ...api.listOpenTransactions(),
         ]);
-        if ('result' in answer && answer.result.length === 0) break;
-        this.#stage.world.note(() => `node ${id} still has ${JSON.stringify(answer)}`);
+        if ('result' in response && response.result.length === 0) break;
+        this.#stage.world.note(() => `node ${id} still has ${JSON.stringify(response)}`);
         await sleep(this.#scene, 20);
       }
     }
@@ -362,10 +362,10 @@ export class TransactionLoad implements ClusterLoad {
     for (const [topic, partition] of places) {
       const read = () =>
         this.#calls.at(id, (_, services) => readReplica(services, topic, partition));
-      let answer = await read();
-      for (; 'error' in answer; answer = await read()) await sleep(this.#scene, 10);
-      if (answer.result === null) continue;
-      const { items, next, highWatermark } = answer.result;
+      let response = await read();
+      for (; 'error' in response; response = await read()) await sleep(this.#scene, 10);
+      if (response.result === null) continue;
+      const { items, next, highWatermark } = response.result;
       const reader = `${topic}-${partition} on node ${id}`;
       if (next < highWatermark)
         history.findings.push({
@@ -393,9 +393,9 @@ export class TransactionLoad implements ClusterLoad {
 
   /** For a call that must succeed in the end. */
   async #sure<Result>(route: string, call: Call<Result>): Promise<Result> {
-    const answer = await this.#calls.ask(route, call);
-    if ('error' in answer) throw new Error(`${route} answers ${answer.error}`);
-    return answer.result;
+    const response = await this.#calls.ask(route, call);
+    if ('error' in response) throw new Error(`${route} answers ${response.error}`);
+    return response.result;
   }
 
   async #until<T>(name: string, work: Promise<T>): Promise<T> {

@@ -5,7 +5,7 @@ import type { ProducerEpoch } from '../../../src/transaction/transaction-state.t
 import { sleep } from '../actors/scene.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
-import type { Answer, BrokerCalls, Call } from './broker-calls.ts';
+import type { BrokerCalls, Call, Response } from './broker-calls.ts';
 import {
   LEDGER,
   LEDGER_PARTITIONS,
@@ -97,11 +97,11 @@ export class Transactor {
 
   async #init(): Promise<boolean> {
     const claim = this.#producer;
-    const answer = await this.#ask(`id ${this.#id}`, (api) =>
+    const response = await this.#ask(`id ${this.#id}`, (api) =>
       api.initTransactions(this.#id, claim, this.#timeoutMs),
     );
-    if ('error' in answer) return false;
-    this.#begin(answer.result);
+    if ('error' in response) return false;
+    this.#begin(response.result);
     this.#input = undefined;
     return true;
   }
@@ -136,16 +136,16 @@ export class Transactor {
         world.scene.env.timers,
       );
     sent.isCommitAsked = isWritten && this.#random.chance(0.75);
-    let answer = await this.#end(sent.isCommitAsked);
-    if ('result' in answer) sent.told = sent.isCommitAsked ? 'commit' : 'abort';
-    else if (answer.error === 'TRANSACTION_ABORTABLE') {
+    let response = await this.#end(sent.isCommitAsked);
+    if ('result' in response) sent.told = sent.isCommitAsked ? 'commit' : 'abort';
+    else if (response.error === 'TRANSACTION_ABORTABLE') {
       calls.count('commits after the time-out');
       sent.told = 'abort';
-      answer = await this.#end(false);
+      response = await this.#end(false);
     }
     world.note(
       () =>
-        `${tag} of input ${input} as ${JSON.stringify(this.#producer)}: ${sent.told} ${JSON.stringify(answer)}`,
+        `${tag} of input ${input} as ${JSON.stringify(this.#producer)}: ${sent.told} ${JSON.stringify(response)}`,
     );
     if (sent.told === 'commit')
       history.toldInputs.set(this.#id, Math.max(history.toldInputs.get(this.#id) ?? 0, input + 1));
@@ -153,12 +153,12 @@ export class Transactor {
       calls.count(`${sent.told}s in the ${this.#isModern ? 'second' : 'first'} protocol`);
     // Half the time it asks again, right after the decision.
     this.#input = this.#random.chance(0.5) ? undefined : input + (sent.told === 'commit' ? 1 : 0);
-    if ('error' in answer || (!this.#isModern && (this.#isInDoubt || !isWritten))) {
+    if ('error' in response || (!this.#isModern && (this.#isInDoubt || !isWritten))) {
       // Until then only the coordinator's word keeps a late batch out.
       if (this.#random.chance(0.5)) await sleep(world.scene, this.#random.between(0, 6));
       return await this.#init();
     }
-    if (this.#isModern) this.#begin(answer.result);
+    if (this.#isModern) this.#begin(response.result);
     return true;
   }
 
@@ -191,7 +191,7 @@ export class Transactor {
     const request = { memberId: '', instanceId: null, generation: -1, offsets };
     const claim = { transactionalId: id, adds: this.#isModern, ...producer };
     const byPartition = Map.groupBy(writes, ({ topic, partition }) => `${topic}-${partition}`);
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       ...[...byPartition].map(([route, own]) => this.#send(route, own)),
       this.#ask(
         `group ${id}`,
@@ -199,16 +199,20 @@ export class Transactor {
         { echoes: this.#isModern },
       ),
     ]);
-    if (answers.some((answer) => 'error' in answer && answer.error === 'TRANSACTION_ABORTABLE'))
+    if (
+      responses.some(
+        (response) => 'error' in response && response.error === 'TRANSACTION_ABORTABLE',
+      )
+    )
       this.#stage.history.findings.push({
         checker: 'no transaction hangs',
         problem: `${this.#name} meets an older one`,
       });
-    return answers.every((answer) => 'result' in answer);
+    return responses.every((response) => 'result' in response);
   }
 
   /** A batch for each write, all on their way at once. It may give up while they still are. */
-  #send(route: string, writes: readonly Write[]): Promise<Answer<void>> {
+  #send(route: string, writes: readonly Write[]): Promise<Response<void>> {
     const { producerId: id, producerEpoch: epoch } = this.#producer!;
     const first = this.#sequences.get(route) ?? 0;
     this.#sequences.set(route, first + writes.length);
@@ -245,7 +249,7 @@ export class Transactor {
     }));
   }
 
-  #end(commits: boolean): Promise<Answer<ProducerEpoch>> {
+  #end(commits: boolean): Promise<Response<ProducerEpoch>> {
     const request = { ...this.#producer!, commits, raisesEpoch: this.#isModern };
     // In the first protocol there is nothing to abort if no partition was added.
     const mayBeEmpty = !this.#isModern && !commits;
@@ -273,22 +277,25 @@ export class Transactor {
     route: string,
     call: Call<Result>,
     { echoes = false, attempts = Number.POSITIVE_INFINITY, mayBeEmpty = false } = {},
-  ): Promise<Answer<Result>> {
+  ): Promise<Response<Result>> {
     const { calls, history } = this.#stage;
     const own = this.#producer;
     const onDoubt = (): void => {
       this.#isInDoubt = true;
     };
-    const answer = await calls.ask(route, call, { onDoubt, attempts });
+    const response = await calls.ask(route, call, { onDoubt, attempts });
     if (echoes) calls.echo(route, call);
-    if ('result' in answer) return answer;
-    calls.count(`answers with ${answer.error}`);
-    if (answer.error === 'PRODUCER_FENCED') await this.#checkFenced(own);
-    if (!EXPECTED.includes(answer.error) && !(mayBeEmpty && answer.error === 'INVALID_TXN_STATE'))
+    if ('result' in response) return response;
+    calls.count(`answers with ${response.error}`);
+    if (response.error === 'PRODUCER_FENCED') await this.#checkFenced(own);
+    if (
+      !EXPECTED.includes(response.error) &&
+      !(mayBeEmpty && response.error === 'INVALID_TXN_STATE')
+    )
       history.findings.push({
         checker: 'errors are those of the protocol',
-        problem: `${this.#name} gets ${answer.error} from ${route}`,
+        problem: `${this.#name} gets ${response.error} from ${route}`,
       });
-    return answer;
+    return response;
   }
 }

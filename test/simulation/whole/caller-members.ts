@@ -61,9 +61,9 @@ function startCaller(company: Company, member: CallingMember): Running {
       member.onAsk?.();
       const terms = { limit: callers.pick([1, 3, 100]), waitMs: callers.pick([20, 500]) };
       const request = { ...subject, ...last, ...terms, leaseMs: LEASE_MS };
-      const answer = await caller.ask(call, request, ...refusals);
-      if (answer === undefined) break;
-      const { cursor, warnings, jobs, records = jobs } = answer;
+      const response = await caller.ask(call, request, ...refusals);
+      if (response === undefined) break;
+      const { cursor, warnings, jobs, records = jobs } = response;
       for (const warning of warnings) company.note(`call ${call} warns: ${warning}`);
       if (records.length > 0 && callers.chance(0.06))
         return company.count(`call ${call}: vanished`);

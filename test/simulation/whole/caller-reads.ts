@@ -9,10 +9,11 @@ async function readOn(company: Company, fields: object, from = '') {
   const records: Record[] = [];
   for (let cursor = from; ; ) {
     const limit = company.callers.pick([1, 3, 0]);
-    const answer = await caller.ask('read', { ...fields, cursor, limit });
-    ({ cursor } = answer);
-    records.push(...answer.records);
-    if (answer.records.length === 0 || !checkOffsets(company, records)) return { records, cursor };
+    const response = await caller.ask('read', { ...fields, cursor, limit });
+    ({ cursor } = response);
+    records.push(...response.records);
+    if (response.records.length === 0 || !checkOffsets(company, records))
+      return { records, cursor };
   }
 }
 

@@ -1,6 +1,6 @@
 import type { RecordMethods } from '../../../src/rpc/api/record-service.ts';
 import { errorOfRpcStatus } from '../../../src/rpc/error-message.ts';
-import { MAX_ANSWER_BYTES, RpcCode, RpcError } from '../../../src/rpc/transport.ts';
+import { MAX_RESPONSE_BYTES, RpcCode, RpcError } from '../../../src/rpc/transport.ts';
 import { callRecords } from '../../support/record-calls.ts';
 import { type Company, passwordOf, type User, Violated } from './company.ts';
 
@@ -38,7 +38,7 @@ export class Caller {
    */
   async ask(name: CallName, fields: object, ...refusals: string[]) {
     const company = this.#company;
-    let answer: Awaited<ReturnType<typeof callRecords>>;
+    let response: Awaited<ReturnType<typeof callRecords>>;
     const again = (fate: string, detail = '') => {
       company.count(`call ${name}: ${fate}`);
       company.note(`call ${name}: ${fate} ${detail}`);
@@ -50,7 +50,7 @@ export class Caller {
         const got = await this.#call(name, fields);
         if (company.callers.chance(0.1)) return again('answer lost');
         company.count(`call ${name}: answered`);
-        answer = got;
+        response = got;
       } catch (error) {
         if (!(error instanceof RpcError)) throw error;
         if (this.isEnded) return [];
@@ -66,7 +66,7 @@ export class Caller {
       }
       return [];
     });
-    return answer;
+    return response;
   }
 
   /** Hangs up, and calls no more. */
@@ -81,7 +81,7 @@ export class Caller {
     const address = callers.pick(brokers);
     this.#company.note(`call ${name} at ${address}`);
     const channel = transport.connect(address, {
-      maxMessageBytes: MAX_ANSWER_BYTES,
+      maxMessageBytes: MAX_RESPONSE_BYTES,
       headers: () => ({
         authorization: `Basic ${btoa(`${this.#user}:${passwordOf(this.#user)}`)}`,
       }),

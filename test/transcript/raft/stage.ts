@@ -182,9 +182,9 @@ export class Stage {
     this.#ask(id, (machine) => this.#cluster.ask(machine, (node) => node.changeMembership(change)));
   }
 
-  #ask(id: string | undefined, question: (machine: RaftMachine) => Outcome): void {
+  #ask(id: string | undefined, request: (machine: RaftMachine) => Outcome): void {
     const machine = this.#machine(id);
-    const outcome = question(machine);
+    const outcome = request(machine);
     if (outcome.refused === null) {
       this.#settle(machine);
       return;

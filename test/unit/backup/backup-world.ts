@@ -6,7 +6,7 @@ import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import type { Client } from '../../../src/client/api/client.ts';
-import type { GetOptions, Store, StoredObject } from '../../../src/store/store.ts';
+import type { GetOptions, Store, StoredObject } from '../../../src/object-store/store.ts';
 import { anotherClient, type ClusterOptions, clientWorld } from '../../support/client-world.ts';
 
 export class MemoryStore implements Store {
@@ -79,7 +79,7 @@ export async function backupWorld(options: ClusterOptions = {}, store = new Memo
   const warnings: string[] = [];
   const producer = client.producer(strings);
   const warn = (text: string) => void warnings.push(text);
-  const partsOf = (own: Client, rate?: number) => ({
+  const depsOf = (own: Client, rate?: number) => ({
     archive,
     warn,
     transfer: new Transfer(env, rate),
@@ -100,17 +100,17 @@ export async function backupWorld(options: ClusterOptions = {}, store = new Memo
     archive,
     warnings,
     producer,
-    partsOf,
+    depsOf,
     admin: client.admin(),
     backUp: ({ full, rate, auth }: { full?: boolean; rate?: number; auth?: object } = {}) =>
       command(async (own) => {
-        const parts = partsOf(own, rate);
-        return { ...(await createBackup(parts, full)), copied: parts.transfer.doneBytes };
+        const deps = depsOf(own, rate);
+        return { ...(await createBackup(deps, full)), copied: deps.transfer.doneBytes };
       }, auth),
     restore: ({ auth, ...wanted }: RestoreOptions & { auth?: object } = {}) =>
       command(async (own) => {
-        const parts = partsOf(own);
-        return { ...(await restoreBackup(parts, wanted)), copied: parts.transfer.doneBytes };
+        const deps = depsOf(own);
+        return { ...(await restoreBackup(deps, wanted)), copied: deps.transfer.doneBytes };
       }, auth),
     prune: ({ keep = 1, keepMs = 0, isDryRun = false } = {}) =>
       run(

@@ -11,7 +11,7 @@ import { verifyBackups } from '../../../src/backup/upkeep.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { NodeRandom } from '../../../src/env/node-random.ts';
 import { FileError } from '../../../src/env/ports.ts';
-import { RefusedError } from '../../../src/store/store.ts';
+import { RefusedError } from '../../../src/object-store/store.ts';
 import { type BackupWorld, backupWorld, large, MemoryStore } from './backup-world.ts';
 
 const EVERY_MS = 30_000;
@@ -22,11 +22,11 @@ async function running(partitions = 1, everyMs = EVERY_MS) {
   await world.cluster.addTopic('t', partitions);
   world.store.nowMs = () => world.env.clock.wallMs();
   const stopper = new AbortController();
-  const parts = world.partsOf(world.client);
-  const cluster = new Cluster(world.client, world.env, stopper.signal, parts.warn);
+  const deps = world.depsOf(world.client);
+  const cluster = new Cluster(world.client, world.env, stopper.signal, deps.warn);
   const made: Manifest[] = [];
   const ending = backUpContinuously(
-    { ...parts, cluster, archive: new Archive(world.store) },
+    { ...deps, cluster, archive: new Archive(world.store) },
     everyMs,
     async (each) => void made.push(each),
   );
@@ -315,8 +315,8 @@ test.for(['before', 'after'])('making room spares a backup that begins %s it', a
   };
   await world.send('t', ['a=1']);
   await world.pass(when === 'before' ? 32_000 : 25_000);
-  const parts = { ...world.partsOf(world.client), env };
-  await world.run(pruneBackups(parts, { stays: () => true, makesRoom: true }));
+  const deps = { ...world.depsOf(world.client), env };
+  await world.run(pruneBackups(deps, { stays: () => true, freesSpace: true }));
   store.list = list;
   store.heal();
   await world.rounds(2);
@@ -331,7 +331,7 @@ test.for([new RefusedError('no such bucket'), new FileError('EACCES', 'leases', 
     world.store.before = () => Promise.reject(error);
     await world.rounds(1);
     await world.stop();
-    const again = backUpContinuously(world.partsOf(world.client), EVERY_MS, async () => {});
+    const again = backUpContinuously(world.depsOf(world.client), EVERY_MS, async () => {});
     await expect(world.run(again)).rejects.toBe(error);
   },
 );

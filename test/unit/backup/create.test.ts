@@ -121,7 +121,7 @@ test('a backup outlives a leader, and records that are deleted under it', async 
   await world.cluster.addTopic('t');
   await world.cluster.move('t', 0, 2, 3, 1);
   await world.send('t', large(30));
-  const backingUp = createBackup(world.partsOf(world.client, RATE));
+  const backingUp = createBackup(world.depsOf(world.client, RATE));
   await world.pass(1_500);
   await world.cluster.deleteRecords('t', 0, 17);
   await world.pass(2_000);

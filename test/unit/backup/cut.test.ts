@@ -6,7 +6,7 @@ import { delay } from '../../../src/env/abortable.ts';
 import { decodeGroupRecord } from '../../../src/group/group-record-codec.ts';
 import { backupMethods } from '../../../src/rpc/api/services.ts';
 import { effort } from '../../support/effort.ts';
-import { lostAnswer } from '../../support/schedule-world.ts';
+import { lostResponse } from '../../support/schedule-world.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { type BackupWorld, backupWorld, strings } from './backup-world.ts';
 
@@ -79,7 +79,7 @@ test.for(['exact', 'loose'])(
     const manifests = [];
     for (let n = 0; n < count; n++) {
       await world.pass(env.random.uint32() % 200);
-      manifests.push(await run(createBackup(partsOf(world, kind))));
+      manifests.push(await run(createBackup(depsOf(world, kind))));
     }
     isOver = true;
     await run(Promise.all([writing, pipeline.stop(), pipeline, member.close(), reading]));
@@ -108,14 +108,14 @@ test.for(['exact', 'loose'])(
 );
 
 /** For a loose cut the command sees the level of the last release. */
-function partsOf(world: BackupWorld, kind: string) {
-  const parts = world.partsOf(world.client);
-  const snapshot = parts.cluster.snapshot.bind(parts.cluster);
+function depsOf(world: BackupWorld, kind: string) {
+  const deps = world.depsOf(world.client);
+  const snapshot = deps.cluster.snapshot.bind(deps.cluster);
   const features = new Map([['metadata.version', 5]]);
   if (kind === 'loose')
-    parts.cluster.snapshot = () =>
+    deps.cluster.snapshot = () =>
       snapshot().then((real) => ({ ...real, image: { ...real.image, features } }));
-  return parts;
+  return deps;
 }
 
 /** Repeats a step, until the result is called. That gives the longest step in virtual time. */
@@ -141,7 +141,7 @@ const sendInTurn = (world: BackupWorld) =>
   repeat(world, (n) => world.producer.send({ topic: 'in', partition: n % 3, value: `${n}` }));
 
 async function cutOf(world: BackupWorld) {
-  const { cluster } = world.partsOf(world.client);
+  const { cluster } = world.depsOf(world.client);
   const cut = await world.run(cluster.retry(() => takeCut(cluster, () => 0)));
   expect(cut.whyLoose).toBeUndefined();
   return (name: string) => cut.partitions.find((each) => each.name === name)!;
@@ -209,7 +209,7 @@ test('a leader that was deposed without knowing voids the cut', async () => {
   const world = await slowWorld();
   const { servers } = world.cluster;
   await world.cluster.move('in', 2, 3, 1, 2);
-  const { cluster } = world.partsOf(world.client);
+  const { cluster } = world.depsOf(world.client);
   const { image } = await world.run(cluster.snapshot());
   const { topicId } = [...image.topics.values()].find(({ name }) => name === 'in')!;
   const partitions = [{ place: { topicId, partition: 2, leaderEpoch: -1 }, copiedTo: 0 }];
@@ -249,7 +249,7 @@ test('holds end by themselves, and after five void cuts a backup is loose and sa
 test('a void cut is taken again, and no producer waits for the link of the command', async () => {
   let failures = 2;
   const world: BackupWorld = await slowWorld(async (call) => {
-    if (call === 'HoldEnds' && failures-- > 0) throw lostAnswer();
+    if (call === 'HoldEnds' && failures-- > 0) throw lostResponse();
     if (call === 'TakeCut' || call === 'FindEnds') await delay(1_000, world.env.timers);
   });
   const stop = sendInTurn(world);
@@ -277,7 +277,7 @@ test('a marker that cannot be written holds the commits of others only once', as
   // The marker never becomes safe, as in a partition with too few replicas.
   commit('stuck')(() => leader!.holdHighWatermark()).catch(() => {});
   await world.pass(1_000);
-  const backingUp = createBackup(world.partsOf(world.client));
+  const backingUp = createBackup(world.depsOf(world.client));
   await world.pass(4_000);
   const stop = repeat(world, () => free().then(() => delay(200, world.env.timers)));
   await world.pass(10_000);

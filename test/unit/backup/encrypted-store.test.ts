@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { Archive } from '../../../src/backup/archive.ts';
 import { EncryptedStore } from '../../../src/backup/encrypted-store.ts';
 import { NodeTimers } from '../../../src/env/node-timers.ts';
-import { newKey } from '../../../src/store/age-key.ts';
-import { DamageError } from '../../../src/store/store.ts';
+import { newKey } from '../../../src/object-store/age-key.ts';
+import { DamageError } from '../../../src/object-store/store.ts';
 import { MemoryStore } from './backup-world.ts';
 
 const MANIFEST = 'backups/20260131T120000.000Z.json';

@@ -24,15 +24,15 @@ async function destination(skewMs = 0) {
   return {
     ...world,
     ids,
-    parts: { archive, env, warn: (text: string) => void world.warnings.push(text) },
+    deps: { archive, env, warn: (text: string) => void world.warnings.push(text) },
   };
 }
 
 test.for([-DAY_MS, DAY_MS])(
   'a lease holds while it is renewed, and then expires, with clocks %i ms apart',
   async (skewMs) => {
-    const { parts, pass, prune, ids, archive } = await destination(skewMs);
-    const lease = new Lease(parts, { kind: 'read' });
+    const { deps, pass, prune, ids, archive } = await destination(skewMs);
+    const lease = new Lease(deps, { kind: 'read' });
     await lease.take();
     await pass(200_000);
     expect(await prune()).toMatchObject({ kept: ids, heldBy: [expect.stringContaining('read')] });
@@ -56,20 +56,20 @@ test('an interrupted restore keeps its backup until it has succeeded', async () 
 });
 
 test('a reader waits for a prune that has not seen it', async () => {
-  const { parts, pass, run, store, env, archive, ids } = await destination();
+  const { deps, pass, run, store, env, archive, ids } = await destination();
   store.before = (action) => action === 'get' && delay(500, env.timers);
-  const pruning = pruneBackups(parts, { stays: keeping(1, Number.MAX_VALUE) });
+  const pruning = pruneBackups(deps, { stays: keeping(1, Number.MAX_VALUE) });
   await pass(100);
-  expect(await run(whileReading(parts, () => archive.ids()))).toEqual([ids[2]]);
+  expect(await run(whileReading(deps, () => archive.ids()))).toEqual([ids[2]]);
   await pruning;
 });
 
 test('a read-only source is read without a lease', async () => {
-  const { parts, store, archive, ids, warnings } = await destination();
+  const { deps, store, archive, ids, warnings } = await destination();
   store.before = (action, name) =>
     action === 'put' && Promise.reject(new FileError('EROFS', name, 'write'));
   expect(
-    await whileReading(parts, (keepOnly) => keepOnly(ids, 't').then(() => archive.ids())),
+    await whileReading(deps, (keepOnly) => keepOnly(ids, 't').then(() => archive.ids())),
   ).toEqual(ids);
   expect(warnings).toEqual([expect.stringMatching(/without a lease.*read-only/)]);
 });
@@ -86,9 +86,9 @@ test('a prune that was paused removes nothing', async () => {
 });
 
 test('a prune removes no file that a running backup may write again', async () => {
-  const { parts, store, prune, ids } = await destination();
+  const { deps, store, prune, ids } = await destination();
   const files = store.dataFiles;
-  const lease = new Lease(parts, { kind: 'full', backup: ids[1] });
+  const lease = new Lease(deps, { kind: 'full', backup: ids[1] });
   await lease.take();
   expect((await prune()).removed).toEqual([ids[0]]);
   expect(store.dataFiles).toEqual(files);
@@ -104,7 +104,7 @@ test.for(['!', '~'])(
     store.objects.clear();
     const rival = new Lease({ archive, env, warn() {} }, { kind: 'create', clusterId });
     await rival.take();
-    const ending = createBackup(world.partsOf(world.client)).catch((error) => error.message);
+    const ending = createBackup(world.depsOf(world.client)).catch((error) => error.message);
     await world.pass(5_000);
     await archive.complete(manifest);
     await rival.release();

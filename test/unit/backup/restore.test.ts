@@ -161,8 +161,8 @@ test('a restore outlives a leader', async () => {
   for (const partition of [0, 1, 2]) await world.send('t', large(8), { partition });
   await world.backUp();
   const other = await world.another({ nodes: 3 });
-  const parts = other.partsOf(other.client, 256 * 1024);
-  const restoring = restoreBackup(parts, { replicationFactor: 3 });
+  const deps = other.depsOf(other.client, 256 * 1024);
+  const restoring = restoreBackup(deps, { replicationFactor: 3 });
   await other.pass(3_000);
   await other.cluster.killNode(2);
   await other.run(restoring);
@@ -176,7 +176,7 @@ test('a restore stops when its topic is deleted, and retention waits for its end
   await world.send('t', large(20));
   await world.backUp();
   const options = { topic: 't', as: 'u', configs: { 'retention.ms': '1' } };
-  const restoring = restoreBackup(world.partsOf(world.client, 256 * 1024), options);
+  const restoring = restoreBackup(world.depsOf(world.client, 256 * 1024), options);
   restoring.catch(() => {});
   await world.pass(4_000);
   expect(world.log('u').logEndOffset).toBeGreaterThan(0);
@@ -192,7 +192,7 @@ test('the metadata of backups and restores survive a snapshot', async () => {
   const { timeMs } = await world.backUp();
   await world.restore({ topic: 't', as: 'u' });
   // A dump is a snapshot, encoded and replayed.
-  const { image } = await world.run(world.partsOf(world.client).cluster.snapshot());
+  const { image } = await world.run(world.depsOf(world.client).cluster.snapshot());
   expect(image.backupMs).toBe(timeMs);
   expect(topicByName(image, 'u')!.restore).toMatchObject({
     isRunning: false,
@@ -272,7 +272,7 @@ test('a restored cluster counts the age of its last backup from the one that has
   const { timeMs } = await world.backUp();
   const other = await world.another();
   await other.restore();
-  expect((await other.run(other.partsOf(other.client).cluster.snapshot())).image.backupMs).toBe(
+  expect((await other.run(other.depsOf(other.client).cluster.snapshot())).image.backupMs).toBe(
     timeMs,
   );
 });

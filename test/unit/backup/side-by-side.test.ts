@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { idOf } from '../../../src/backup/archive.ts';
-import { continueSeries, createBackup, leaseParts } from '../../../src/backup/create.ts';
+import { continueSeries, createBackup, leaseDeps } from '../../../src/backup/create.ts';
 import { Lease } from '../../../src/backup/lease.ts';
 import { filesOf, type Manifest, packName } from '../../../src/backup/manifest.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
@@ -12,8 +12,8 @@ import { backupWorld } from './backup-world.ts';
 const series = () => ({ everyMs: 30_000, trusted: undefined, damaged: new Set<string>() });
 const kinds = {
   create: createBackup,
-  full: (parts) => createBackup(parts, true),
-  continuous: (parts) => continueSeries(parts, series()),
+  full: (deps) => createBackup(deps, true),
+  continuous: (deps) => continueSeries(deps, series()),
 } satisfies Record<string, typeof createBackup>;
 type Kind = keyof typeof kinds;
 
@@ -30,12 +30,12 @@ async function race(slow: Kind, fast: Kind, everyMs: number, roundsMs: number[])
   const end = (outcome: Manifest | Error) => {
     result = outcome;
   };
-  void kinds[slow]({ ...world.partsOf(client), transfer }).then(end, end);
+  void kinds[slow]({ ...world.depsOf(client), transfer }).then(end, end);
   let longestMs = 0;
   while (result === undefined) {
     await world.pass(everyMs);
     const beganMs = env.clock.wallMs();
-    await world.run(kinds[fast](world.partsOf(client)));
+    await world.run(kinds[fast](world.depsOf(client)));
     longestMs = Math.max(longestMs, env.clock.wallMs() - beganMs);
     await world.run(producer.send({ topic: 't', key: 'k', value: 'v' }));
   }
@@ -83,7 +83,7 @@ test.for([0, 60_000])(
       if (action !== 'put' || !/^backups\/\d/.test(name)) return;
       world.store.heal();
       await delay(500, world.env.timers);
-      rival = (await createBackup(world.partsOf(world.client))).id;
+      rival = (await createBackup(world.depsOf(world.client))).id;
     };
     const { id } = await world.backUp();
     expect(world.warnings).toEqual([expect.stringContaining(`${id} and ${rival} ended together`)]);
@@ -93,10 +93,10 @@ test.for([0, 60_000])(
 test('thinning spares the packs of a continuous backup that another has overtaken', async () => {
   const world = await backupWorld();
   const { env, client, archive, store } = world;
-  const parts = world.partsOf(client);
+  const deps = world.depsOf(client);
   store.nowMs = () => env.clock.wallMs();
   await world.cluster.addTopic('t');
-  await world.run(kinds.continuous(parts));
+  await world.run(kinds.continuous(deps));
   await world.send('t', ['k=v']);
   // The slow one takes long enough to save its list, and the fast one builds on that.
   store.before = async (action, name) => {
@@ -107,44 +107,44 @@ test('thinning spares the packs of a continuous backup that another has overtake
   const held = Promise.withResolvers<void>();
   const transfer = new Transfer(env);
   transfer.moved = () => held.promise;
-  const slow = kinds.continuous({ ...parts, transfer });
+  const slow = kinds.continuous({ ...deps, transfer });
   await world.pass(22_000);
   const packs = store.dataFiles;
-  await world.run(kinds.continuous(parts));
+  await world.run(kinds.continuous(deps));
   await world.pass(240_000);
-  await world.run(kinds.continuous(parts));
+  await world.run(kinds.continuous(deps));
   const stays = thinning(env.clock.wallMs() + 7_200_000);
-  await world.run(pruneBackups(leaseParts(parts), { stays }));
+  await world.run(pruneBackups(leaseDeps(deps), { stays }));
   expect(store.dataFiles).toEqual(expect.arrayContaining(packs));
   held.resolve();
   await archive.checkSizes(filesOf((await world.run(slow)).topics));
-  expect((await world.run(pruneBackups(leaseParts(parts), { stays }))).removed).not.toEqual([]);
+  expect((await world.run(pruneBackups(leaseDeps(deps), { stays }))).removed).not.toEqual([]);
 });
 
 test('a prune spares the day-old packs with which a continuous backup has gone on', async () => {
   const world = await backupWorld();
   const { env, client, archive, store } = world;
-  const parts = world.partsOf(client);
+  const deps = world.depsOf(client);
   store.nowMs = () => env.clock.wallMs() - 25 * 3_600_000;
   await world.cluster.addTopic('t');
-  await world.run(kinds.continuous(parts));
+  await world.run(kinds.continuous(deps));
   await world.send('t', ['k=v']);
   store.before = async (action, name) => {
     if (action === 'put' && /^backups\/\d/.test(name)) throw new Error('down');
   };
-  await expect(world.run(kinds.continuous(parts))).rejects.toThrow('down');
+  await expect(world.run(kinds.continuous(deps))).rejects.toThrow('down');
   store.heal();
   store.nowMs = () => env.clock.wallMs();
   await world.send('t', ['k=w']);
   const held = Promise.withResolvers<void>();
   const transfer = new Transfer(env);
   transfer.moved = () => held.promise;
-  const slow = kinds.continuous({ ...parts, transfer });
+  const slow = kinds.continuous({ ...deps, transfer });
   await world.pass(1_000);
   // The second of these removes the list of the interrupted backup, without building on it.
-  await world.run(kinds.create(parts));
-  await world.run(kinds.continuous(parts));
-  await world.run(pruneBackups(leaseParts(parts), { stays: () => true }));
+  await world.run(kinds.create(deps));
+  await world.run(kinds.continuous(deps));
+  await world.run(pruneBackups(leaseDeps(deps), { stays: () => true }));
   held.resolve();
   await archive.checkSizes(filesOf((await world.run(slow)).topics));
 });
@@ -152,26 +152,26 @@ test('a prune spares the day-old packs with which a continuous backup has gone o
 test('a continuous backup that never rests keeps no stray pack for good', async () => {
   const world = await backupWorld();
   const { env, client, store } = world;
-  const parts = leaseParts(world.partsOf(client));
+  const deps = leaseDeps(world.depsOf(client));
   const stray = packName('x'.repeat(22));
   store.nowMs = () => env.clock.wallMs() - 25 * 3_600_000;
   await world.run(store.put(stray, new Uint8Array(1)));
   store.nowMs = () => env.clock.wallMs();
   const { id } = await world.backUp();
-  await world.run(new Lease(parts, { kind: 'continuous', backup: id }).take());
+  await world.run(new Lease(deps, { kind: 'continuous', backup: id }).take());
   expect(store.dataFiles).toContain(stray);
-  await world.run(pruneBackups(parts, { stays: () => true }));
+  await world.run(pruneBackups(deps, { stays: () => true }));
   expect(store.dataFiles).not.toContain(stray);
 });
 
 test('the clock catches up with an id in the future, also with three backups a second', async () => {
   const world = await backupWorld();
-  const parts = world.partsOf(world.client);
+  const deps = world.depsOf(world.client);
   let last = await world.backUp();
   await world.archive.complete({ ...last, id: idOf(last.timeMs + 3_000) });
   for (let made = 0; made < 40; made++) {
     await world.pass(333);
-    last = await world.run(continueSeries(parts, { ...series(), everyMs: 1_000 }));
+    last = await world.run(continueSeries(deps, { ...series(), everyMs: 1_000 }));
   }
   expect(last.id).toBe(idOf(last.timeMs));
 });

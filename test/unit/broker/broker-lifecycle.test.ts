@@ -2,17 +2,17 @@ import { expect, test } from 'vitest';
 import { BrokerLifecycle } from '../../../src/broker/broker-lifecycle.ts';
 import type {
   BrokerHeartbeat,
-  HeartbeatAnswer,
+  HeartbeatResponse,
 } from '../../../src/controller/brokers/heartbeat.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
 import { brokerEpoch, nodeId } from '../../../src/model/ids.ts';
 import { silentLogger } from '../../../src/telemetry/logger.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 
-const SERVING: HeartbeatAnswer = { isFenced: false, isCaughtUp: true, shouldShutdown: false };
-const FENCED: HeartbeatAnswer = { isFenced: true, isCaughtUp: true, shouldShutdown: false };
+const SERVING: HeartbeatResponse = { isFenced: false, isCaughtUp: true, shouldShutdown: false };
+const FENCED: HeartbeatResponse = { isFenced: true, isCaughtUp: true, shouldShutdown: false };
 
-function lifecycle(answer: (beat: BrokerHeartbeat, count: number) => HeartbeatAnswer | Error) {
+function lifecycle(respond: (beat: BrokerHeartbeat, count: number) => HeartbeatResponse | Error) {
   const { scheduler, env } = simulatedEnv({ seed: 1 });
   const beats: BrokerHeartbeat[] = [];
   const replaced: string[] = [];
@@ -21,7 +21,7 @@ function lifecycle(answer: (beat: BrokerHeartbeat, count: number) => HeartbeatAn
     logger: silentLogger,
     heartbeat: async (beat) => {
       beats.push(beat);
-      const outcome = answer(beat, beats.length);
+      const outcome = respond(beat, beats.length);
       if (outcome instanceof Error) throw outcome;
       return outcome;
     },

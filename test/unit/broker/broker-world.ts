@@ -2,9 +2,9 @@ import { accessSettings } from '../../../src/access/access-config.ts';
 import { Broker } from '../../../src/broker/broker.ts';
 import type { UseCases } from '../../../src/broker/broker-api.ts';
 import { brokerSettings } from '../../../src/broker/broker-config.ts';
-import type { BrokerParts } from '../../../src/broker/broker-services.ts';
+import type { BrokerDeps } from '../../../src/broker/broker-services.ts';
 import { groupSettings } from '../../../src/broker/groups/group-config.ts';
-import type { ProduceItem, ProduceResult } from '../../../src/broker/produce.ts';
+import type { ProduceItem, ProduceResult } from '../../../src/broker/produce/produce.ts';
 import type { Need } from '../../../src/broker/use-cases/rights.ts';
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { settingValues } from '../../../src/config/setting-values.ts';
@@ -52,7 +52,7 @@ export class BrokerWorld {
   /** The lines of the audit log. */
   readonly audited: AuditEvent[] = [];
   /** How the broker sees the metadata; may be set before `load`. */
-  metadataOf: (replica: MetadataReplica) => BrokerParts['metadata'] = (replica) => replica;
+  metadataOf: (replica: MetadataReplica) => BrokerDeps['metadata'] = (replica) => replica;
 
   /** A broker that is registered. */
   static async open(settings: { [key: string]: string } = {}): Promise<BrokerWorld> {
@@ -103,7 +103,7 @@ export class BrokerWorld {
       ),
     );
     const background = makeBackground(logger, noMetrics);
-    const parts = {
+    const deps = {
       controller,
       metadata: this.metadataOf(controller.replica),
       quorum: new QuorumAdmin(NODE, quorum, env.timers),
@@ -123,7 +123,7 @@ export class BrokerWorld {
       audit: { record: (event) => this.audited.push(event) },
     };
     const own = { config: parseSettings(brokerSettings, settings), nodeId: NODE, topicDefaults };
-    this.broker = new Broker(own, parts);
+    this.broker = new Broker(own, deps);
     const { access } = this.broker.services;
     const has = access.has.bind(access);
     access.has = (...asked) => (this.authorizer ?? has)(...asked);

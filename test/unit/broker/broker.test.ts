@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { FetchedRecords } from '../../../src/broker/fetch-session.ts';
+import type { FetchedRecords } from '../../../src/broker/fetch/fetch-session.ts';
 import type { CommitListener } from '../../../src/coordinator/coordinator-runtime.ts';
 import { orAbort } from '../../../src/env/abortable.ts';
 import { type MetadataImage, topicByName } from '../../../src/metadata/image.ts';
@@ -23,11 +23,11 @@ async function fetchOne(
   world: BrokerWorld,
   claim: { topic?: string; partition?: number; topicId?: Uint8Array; leaderEpoch?: number },
 ): Promise<FetchedRecords> {
-  const answers: FetchedRecords[] = [];
+  const responses: FetchedRecords[] = [];
   const session = world.useCases.openFetch(
     { creditBytes: MIB, messageBytes: MIB },
     {
-      send: (fetched) => answers.push(...fetched) > 0,
+      send: (fetched) => responses.push(...fetched) > 0,
       end: () => {},
       failed: () => {},
     },
@@ -43,9 +43,9 @@ async function fetchOne(
     maxBytes: MIB,
     ...claim,
   });
-  await world.until(() => answers.length > 0);
+  await world.until(() => responses.length > 0);
   session.close();
-  return answers[0]!;
+  return responses[0]!;
 }
 
 const topicIdOf = (world: BrokerWorld, name: string): Uint8Array =>
@@ -140,9 +140,9 @@ test.for(['all', 'leader'] as const)(
     const batch = () =>
       item('t', 0, makeBatch({ producer: { id: producerId(5), epoch: 0, baseSequence: 0 } }));
     const send = () => world.useCases.produce([batch()], { acks, timeoutMs: 60_000 });
-    const answers = Promise.all([send(), send()]);
+    const responses = Promise.all([send(), send()]);
     await world.run(world.useCases.deleteTopics([{ name: 't' }]));
-    const [first, repeated] = await world.run(answers);
+    const [first, repeated] = await world.run(responses);
     expect(told([...first!, ...repeated!])).toEqual([
       '-1 NOT_LEADER_OR_FOLLOWER',
       '-1 NOT_LEADER_OR_FOLLOWER',

@@ -1,6 +1,6 @@
 import { PassThrough, Readable, Writable } from 'node:stream';
 import type { CommandContext } from '../../../src/cli/command-context.ts';
-import { Output } from '../../../src/cli/output.ts';
+import { Output } from '../../../src/cli/output/output.ts';
 import { runCommandLine } from '../../../src/cli/run.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 

@@ -96,7 +96,7 @@ test('a follower tells a reader of lost records, if it has others in their place
   await cluster.pass(1_000);
   const now = await partition();
   const follower = others.find((id) => id !== now.leaderId);
-  const firstAnswer = async (lastEpoch) => {
+  const firstResponse = async (lastEpoch) => {
     const reader = new Recorder();
     const channel = cluster.transport.connect(`${hostOf(follower)}:9095`, { maxMessageBytes: 1e6 });
     const empty = fetchMethod.request.decode(new Uint8Array());
@@ -108,8 +108,8 @@ test('a follower tells a reader of lost records, if it has others in their place
     return fetchMethod.response.decode(reader.messages[0]).partitions[0];
   };
   // This reader claims three records of the first leader, of which the log has kept one.
-  expect(await firstAnswer(0)).toMatchObject({ resumeOffset: 1 });
-  expect((await firstAnswer(now.leaderEpoch)).error).toBeUndefined();
+  expect(await firstResponse(0)).toMatchObject({ resumeOffset: 1 });
+  expect((await firstResponse(now.leaderEpoch)).error).toBeUndefined();
 });
 
 test('without the setting, or without a rack, the leader serves', async () => {

@@ -36,7 +36,7 @@ async function started() {
       headers,
       socket: {},
     });
-    return web.answer(request as IncomingMessage, `/console/api/${name}`, route, context.signal);
+    return web.respond(request as IncomingMessage, `/console/api/${name}`, route, context.signal);
   }
   const ask = (...args: Parameters<typeof begin>) => cluster.run(begin(...args));
   return { begin, ask, connect, cluster, pass };
@@ -57,9 +57,9 @@ test('answers only its own page, under a name that no other site can have', asyn
     [{ 'sec-fetch-site': 'same-site' }, 403],
     [{ 'content-type': 'text/plain; application/json' }, 415],
   ] as const) {
-    const answer = await ask('topics', '{}', headers);
-    expect(answer.status, JSON.stringify(headers)).toBe(status);
-    expect(answer.headers!['content-security-policy']).toContain("default-src 'none'");
+    const response = await ask('topics', '{}', headers);
+    expect(response.status, JSON.stringify(headers)).toBe(status);
+    expect(response.headers!['content-security-policy']).toContain("default-src 'none'");
   }
 });
 

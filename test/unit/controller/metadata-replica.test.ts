@@ -87,10 +87,10 @@ test('a leader that finds no cluster in a log with entries names it before all e
   lead(2);
   expect(entries).toHaveLength(2);
   applyTo(2);
-  const answer = allocate(replica, 9);
+  const response = allocate(replica, 9);
   expect(entries).toHaveLength(4);
   applyTo(4);
-  expect(await answer).toBe(9);
+  expect(await response).toBe(9);
   expect(replica.image).toMatchObject({ cluster: identity, nextProducerId: 9 });
 });
 

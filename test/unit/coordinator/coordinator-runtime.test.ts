@@ -51,28 +51,28 @@ function started(maxWaiting = 10) {
   log.runtime = runtime;
   const told: string[] = [];
   runtime.onCommitted((before, after) => told.push(`${before}=> ${after}`));
-  const answers: string[] = [];
+  const responses: string[] = [];
   const write = (name: string, ...records: string[]) => {
-    const answer = runtime.write((state) => ({ records, response: `${name} saw ${state}` }));
-    answer.then(
-      (response) => answers.push(response.trim()),
-      (error) => answers.push(`${name} failed: ${error.message}`),
+    const result = runtime.write((state) => ({ records, response: `${name} saw ${state}` }));
+    result.then(
+      (response) => responses.push(response.trim()),
+      (error) => responses.push(`${name} failed: ${error.message}`),
     );
-    return answer;
+    return result;
   };
-  return { log, runtime, told, answers, write };
+  return { log, runtime, told, responses, write };
 }
 
 test('a write sees the records of the one before it, which is not committed yet', async () => {
-  const { runtime, answers, write, log } = started();
+  const { runtime, responses, write, log } = started();
   void write('first', 'a');
   void write('second', 'b', 'c');
   expect(runtime.latest).toBe('a@0 b@1 c@1 ');
   expect(runtime.committed).toBe('');
   await settled();
-  expect(answers).toEqual([]);
+  expect(responses).toEqual([]);
   await log.commit(2);
-  expect(answers).toEqual(['first saw', 'second saw a@0']);
+  expect(responses).toEqual(['first saw', 'second saw a@0']);
   expect(runtime.committed).toBe('a@0 b@1 c@1 ');
 });
 
@@ -93,22 +93,22 @@ test('one write is one entry of the log', () => {
 });
 
 test('an answer that wrote nothing waits until what it has read is committed', async () => {
-  const { log, answers, write } = started();
+  const { log, responses, write } = started();
   void write('writer', 'a');
   void write('reader');
   await settled();
-  expect(answers).toEqual([]);
+  expect(responses).toEqual([]);
   await log.commit(1);
-  expect(answers).toEqual(['writer saw', 'reader saw a@0']);
+  expect(responses).toEqual(['writer saw', 'reader saw a@0']);
   void write('late reader');
   await settled();
-  expect(answers.at(-1)).toBe('late reader saw a@0');
+  expect(responses.at(-1)).toBe('late reader saw a@0');
 });
 
 test('listeners hear of a commit before those who waited for it', async () => {
-  const { log, runtime, answers, write } = started();
+  const { log, runtime, responses, write } = started();
   const order: string[] = [];
-  runtime.onCommitted(() => order.push(`listener, ${answers.length} answered`));
+  runtime.onCommitted(() => order.push(`listener, ${responses.length} answered`));
   void write('first', 'a').then(() => order.push('answer'));
   await log.commit(1);
   expect(order).toEqual(['listener, 0 answered', 'answer']);
@@ -182,7 +182,7 @@ test('an append that throws changes nothing and leaves the runtime in service', 
 });
 
 test('a failed commit drops what is not committed and rejects all who wait for it', async () => {
-  const { log, runtime, answers, write } = started();
+  const { log, runtime, responses, write } = started();
   void write('first', 'a');
   await log.commit(1);
   void write('second', 'b');
@@ -191,7 +191,7 @@ test('a failed commit drops what is not committed and rejects all who wait for i
   expect(runtime.latest).toBe('a@0 b@1 c@2 ');
   await log.fail(new Error('disk'));
   expect(runtime.latest).toBe('a@0 ');
-  expect(answers.slice(1)).toEqual([
+  expect(responses.slice(1)).toEqual([
     'second failed: lost',
     'third failed: lost',
     'reader failed: lost',
@@ -214,14 +214,14 @@ test('a retired runtime refuses everything and shows what was committed', async 
 });
 
 test('as many may wait as the limit says, and a write beyond it leaves no trace', async () => {
-  const { log, runtime, answers, write } = started(2);
+  const { log, runtime, responses, write } = started(2);
   void write('first', 'a');
   void write('second', 'b');
   await expect(write('third', 'c')).rejects.toMatchObject({ error: Errors.BROKER_OVERLOADED });
   await expect(runtime.whenCommitted(2)).rejects.toMatchObject({ error: Errors.BROKER_OVERLOADED });
   expect(log.entries).toEqual([['a'], ['b']]);
   await log.commit(2);
-  expect(answers).toHaveLength(3);
+  expect(responses).toHaveLength(3);
   void write('fourth', 'd');
   await log.commit(3);
   expect(runtime.committed).toBe('a@0 b@1 d@2 ');
@@ -251,8 +251,8 @@ test('a runtime goes on from where another one ended', async () => {
   );
   log.runtime = next;
   expect([next.committed, next.latest]).toEqual(['a@0 b@0 ', 'a@0 b@0 ']);
-  const answer = next.write((state) => ({ records: ['c'], response: state }));
+  const response = next.write((state) => ({ records: ['c'], response: state }));
   await log.commit(2);
-  expect(await answer).toBe('a@0 b@0 ');
+  expect(await response).toBe('a@0 b@0 ');
   expect(next.committed).toBe('a@0 b@0 c@1 ');
 });

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, vi } from 'vitest';
-import { LargeAnswers } from '../../../src/gateway/large-answers.ts';
+import { LargeResponses } from '../../../src/gateway/large-responses.ts';
 import { memberCursor } from '../../../src/gateway/tokens.ts';
 import { RpcCode } from '../../../src/rpc/transport.ts';
 import type { ClusterOptions } from '../../support/client-world.ts';
@@ -16,9 +16,9 @@ export const valuesOf = ({ jobs, records = jobs }): string[] =>
 
 /** The turns of the next calls last until their time is up. */
 export function withSlowCallers() {
-  const { turnOf } = LargeAnswers.prototype;
-  return vi.spyOn(LargeAnswers.prototype, 'turnOf').mockImplementation(function (...call) {
-    return { ...turnOf.apply(this, call), end() {} };
+  const { permitOf } = LargeResponses.prototype;
+  return vi.spyOn(LargeResponses.prototype, 'permitOf').mockImplementation(function (...call) {
+    return { ...permitOf.apply(this, call), end() {} };
   });
 }
 
@@ -38,11 +38,11 @@ export async function gatewayWorld(partitionCount = 1, options: ClusterOptions =
     const logged = [...cluster.servers.nodes.values()].flatMap(({ log }) => log);
     expect([...cluster.errors, ...logged.filter(({ level }) => level === 'error')]).toEqual([]);
   });
-  let turn = 0;
+  let permit = 0;
   function begin(
     name,
     {
-      node = (turn++ % cluster.addresses.length) + 1,
+      node = (permit++ % cluster.addresses.length) + 1,
       user = 'root',
       signal = undefined,
       ...fields
@@ -59,13 +59,13 @@ export async function gatewayWorld(partitionCount = 1, options: ClusterOptions =
   }
   /** An answer with which a member of a group only joins is followed by the next one. */
   async function ask(name, fields = {}) {
-    const answer = await run(begin(name, fields));
+    const response = await run(begin(name, fields));
     const { cursor, leave } = fields;
-    if (name !== 'consume' || leave) return answer;
-    if (cursor && memberCursor.read(cursor).node === memberCursor.read(answer.cursor).node)
-      return answer;
-    const next = await run(begin(name, { ...fields, cursor: answer.cursor }));
-    return { ...next, warnings: [...answer.warnings, ...next.warnings] };
+    if (name !== 'consume' || leave) return response;
+    if (cursor && memberCursor.read(cursor).node === memberCursor.read(response.cursor).node)
+      return response;
+    const next = await run(begin(name, { ...fields, cursor: response.cursor }));
+    return { ...next, warnings: [...response.warnings, ...next.warnings] };
   }
   return {
     ...world,
@@ -80,10 +80,10 @@ export async function gatewayWorld(partitionCount = 1, options: ClusterOptions =
     async drain(name, fields = {}) {
       const values: string[] = [];
       for (let { cursor = '' } = fields; ; ) {
-        const answer = await ask(name, { ...fields, cursor });
-        ({ cursor } = answer);
-        if (valuesOf(answer).length === 0) return { values, cursor };
-        values.push(...valuesOf(answer));
+        const response = await ask(name, { ...fields, cursor });
+        ({ cursor } = response);
+        if (valuesOf(response).length === 0) return { values, cursor };
+        values.push(...valuesOf(response));
       }
     },
   };

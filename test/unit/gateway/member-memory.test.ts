@@ -58,14 +58,14 @@ test.for([
   await fill(12, 6);
   using touch = vi.spyOn(Sessions.prototype, 'touch');
   const places = [];
-  let answers = first;
+  let responses = first;
   for (let round = 0; places.length < 72; round++) {
     expect(round).toBeLessThan(40);
-    answers = await run(
-      Promise.all(answers.map(({ cursor }) => begin(name, { ...request, cursor }))),
+    responses = await run(
+      Promise.all(responses.map(({ cursor }) => begin(name, { ...request, cursor }))),
     );
-    expect(answers.map(memberOf)).toEqual(first.map(memberOf));
-    places.push(...answers.flatMap(placesOf));
+    expect(responses.map(memberOf)).toEqual(first.map(memberOf));
+    places.push(...responses.flatMap(placesOf));
     await pass(1_500);
     const members = [...new Set(touch.mock.calls.flat())];
     expect(members.reduce((sum, each) => sum + each.recordBytes, 0)).toBeLessThan(2 * MIB);
@@ -79,9 +79,9 @@ test.for([1, 3])('partitions on %i nodes take turns, also between drops', async 
   const partitions = [];
   let cursor = '';
   for (const _ of numbers(6)) {
-    const answer = await ask('consume', { node: 1, cursor, limit: 1 });
-    ({ cursor } = answer);
-    partitions.push(answer.records[0].partition);
+    const response = await ask('consume', { node: 1, cursor, limit: 1 });
+    ({ cursor } = response);
+    partitions.push(response.records[0].partition);
     await pass(1_500);
   }
   expect(partitions.sort()).toEqual([0, 0, 1, 1, 2, 2]);
@@ -107,9 +107,9 @@ test.for([false, true])(
     const places = [];
     for (const _ of numbers(6)) {
       await pass(1_500);
-      const answer = await ask('consume', { ...request, cursor });
-      ({ cursor } = answer);
-      places.push(...placesOf(answer));
+      const response = await ask('consume', { ...request, cursor });
+      ({ cursor } = response);
+      places.push(...placesOf(response));
     }
     expect(places.sort()).toEqual(numbers(6).map((partition) => `${partition}.0`));
   },
@@ -122,9 +122,9 @@ test('partitions of one leader take turns under a quota', async () => {
   const partitions = [];
   let cursor = '';
   for (const _ of numbers(6)) {
-    const answer = await ask('consume', { cursor, limit: 1, waitMs: 20_000 });
-    ({ cursor } = answer);
-    partitions.push(answer.records[0].partition);
+    const response = await ask('consume', { cursor, limit: 1, waitMs: 20_000 });
+    ({ cursor } = response);
+    partitions.push(response.records[0].partition);
     await pass(1_100);
   }
   expect(partitions.sort()).toEqual([0, 0, 0, 1, 1, 1]);
@@ -184,16 +184,16 @@ describe.each(['consume', 'take'])('%s', (name) => {
     const world = await smallNode();
     await world.fill(7);
     const requests = numbers(6).map((group) => ({ group, limit: 1 }));
-    const answers = [];
-    for (const request of requests) answers.push(await world.ask(name, request));
+    const responses = [];
+    for (const request of requests) responses.push(await world.ask(name, request));
     await world.pass(10_000);
-    return { ...world, requests, answers };
+    return { ...world, requests, responses };
   }
 
   test('callers in long work keep their large records, and hold up nobody', async () => {
-    const { ask, requests, answers } = await busyCallers();
+    const { ask, requests, responses } = await busyCallers();
     expect(placesOf(await ask(name, { limit: 1 }))).toHaveLength(1);
-    for (const [at, { cursor }] of answers.entries())
+    for (const [at, { cursor }] of responses.entries())
       await ask(name, { ...requests[at], cursor, leave: true });
   });
 
@@ -243,7 +243,8 @@ describe.each(['consume', 'take'])('%s', (name) => {
     );
     await pass(500);
     expect([answered, pushes.mock.calls.length]).toEqual([2, name === 'take' ? 0 : 2]);
-    for (const answer of await run(Promise.all(polls))) expect(placesOf(answer)).toHaveLength(1);
+    for (const response of await run(Promise.all(polls)))
+      expect(placesOf(response)).toHaveLength(1);
   });
 });
 

@@ -51,12 +51,12 @@ describe.each(['consume', 'take'])('%s', (name) => {
   test('a caller whose answers outlast its lease is warned, and still gets through', async () => {
     const { ask, pass } = await filled(12);
     const warnings = [];
-    let answer = await ask(name, { limit: 10, leaseMs: 2_000 });
-    for (let calls = 0; valuesOf(answer).length > 0; calls++) {
+    let response = await ask(name, { limit: 10, leaseMs: 2_000 });
+    for (let calls = 0; valuesOf(response).length > 0; calls++) {
       expect(calls).toBeLessThan(20);
-      await pass(400 * valuesOf(answer).length);
-      answer = await ask(name, { limit: 10, leaseMs: 2_000, cursor: answer.cursor });
-      warnings.push(...answer.warnings);
+      await pass(400 * valuesOf(response).length);
+      response = await ask(name, { limit: 10, leaseMs: 2_000, cursor: response.cursor });
+      warnings.push(...response.warnings);
     }
     expect(warnings).toEqual([expect.stringContaining('raise lease_ms')]);
   });
@@ -241,9 +241,9 @@ test('a caller gets jobs although its wait_ms is shorter than the way to their l
   });
   let cursor = '';
   for (const value of numbers(3)) {
-    const answer = await ask('take', { cursor, waitMs: 1 });
-    expect(valuesOf(answer)).toEqual([value]);
-    ({ cursor } = answer);
+    const response = await ask('take', { cursor, waitMs: 1 });
+    expect(valuesOf(response)).toEqual([value]);
+    ({ cursor } = response);
     await pass(1_000);
   }
 });

@@ -25,13 +25,13 @@ test('all partitions advance for a caller that gets a new reader each time', asy
   await send(2);
   // Leaders without records hold up nobody.
   const startMs = elapsedMs();
-  const answers = [];
-  for (const _ of numbers(8)) answers.push(await ask('read', { node: 1, limit: 1 }));
+  const responses = [];
+  for (const _ of numbers(8)) responses.push(await ask('read', { node: 1, limit: 1 }));
   expect(elapsedMs() - startMs).toBeLessThan(250);
   for (const partition of [0, 1]) await send(partition);
   await pass(100);
   // The first calls move the kept readers away from this cursor.
-  const { cursor } = answers[0];
+  const { cursor } = responses[0];
   const partitions = new Set();
   for (const _ of numbers(24))
     partitions.add((await ask('read', { node: 1, limit: 1, cursor })).records[0].partition);
@@ -183,10 +183,10 @@ test('idle polls at one cursor share a reader, also when its caller goes, and al
   gone.abort();
   expect(await run(Promise.all(idle))).toMatchObject(Array(100).fill({ records: [], cursor }));
   await ask('send', { records: keyed(['a']) });
-  const answers = [];
-  for (const answer of patient) void answer.then((each) => answers.push(valuesOf(each)));
+  const responses = [];
+  for (const response of patient) void response.then((each) => responses.push(valuesOf(each)));
   await pass(1_000);
-  expect(answers).toEqual(Array(5).fill(['a']));
+  expect(responses).toEqual(Array(5).fill(['a']));
 });
 
 test('a read behind an open transaction is at the end', async () => {
@@ -233,14 +233,14 @@ test('reads of a key get their quota, although their callers repeat them at thei
   await ask('append', { ...of, values: [Buffer.alloc(10_000)] });
   await user('ann', { consumer: 'prices', group: 'g' });
   await run(admin.setQuota({ user: 'ann' }, { consumerByteRate: 100_000 }));
-  let answers = 0;
+  let responses = 0;
   let isOver = false;
   const repeat = async () => {
     while (!isOver) {
       const late = new AbortController();
       env.timers.after(2_000, () => late.abort());
       await begin('read', { ...of, user: 'ann', signal: late.signal }).then(
-        () => answers++,
+        () => responses++,
         () => {},
       );
     }
@@ -251,10 +251,10 @@ test('reads of a key get their quota, although their callers repeat them at thei
     await pass(50);
   }
   await pass(8_000);
-  const before = answers;
+  const before = responses;
   await pass(5_000);
-  expect(answers - before).toBeGreaterThan(35);
-  expect(answers - before).toBeLessThan(55);
+  expect(responses - before).toBeGreaterThan(35);
+  expect(responses - before).toBeLessThan(55);
   isOver = true;
   await run(Promise.all(threads));
 });

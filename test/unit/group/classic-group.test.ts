@@ -27,7 +27,7 @@ class GroupWorld {
 
   /** The answer is null while the member waits. */
   join(more = {}) {
-    const answer = { is: null };
+    const response = { is: null };
     const { protocols = ['range'], ...others } = more;
     const request = {
       memberId: '',
@@ -44,13 +44,13 @@ class GroupWorld {
       ...others,
     };
     this.group.join(request, this.nowMs, (told) => {
-      answer.is = { ...told, error: told.error.name };
+      response.is = { ...told, error: told.error.name };
     });
-    return answer;
+    return response;
   }
 
   sync(memberId, generation, assignments = {}, more = {}) {
-    const answer = { is: null };
+    const response = { is: null };
     const shares = Object.entries(assignments).map(([id, text]) => [id, Buffer.from(text)]);
     const request = {
       memberId,
@@ -62,9 +62,9 @@ class GroupWorld {
       ...more,
     };
     this.group.sync(request, this.nowMs, ({ error, assignment }) => {
-      answer.is = `${error.name} ${Buffer.from(assignment)}`.trim();
+      response.is = `${error.name} ${Buffer.from(assignment)}`.trim();
     });
-    return answer;
+    return response;
   }
 
   heartbeat(memberId, generation, instanceId = null) {

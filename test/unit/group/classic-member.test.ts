@@ -22,16 +22,16 @@ const protocolsAre = (...protocols) => ({
 test('a member that waits has no session to lose; each word from it begins a new one', () => {
   const member = new ClassicMember('m', facts);
   const told = [];
-  expect(member.awaitJoin((answer) => told.push(answer), 5)).toBeNull();
+  expect(member.awaitJoin((response) => told.push(response), 5)).toBeNull();
   // Nobody has told it yet that it is a member, so it may be gone for good.
   expect(member.deadlineMs).toBe(300_005);
-  member.answerJoin('joined', 50);
+  member.respondToJoin('joined', 50);
   expect([told, member.isJoining, member.deadlineMs]).toEqual([['joined'], false, 60]);
-  member.awaitSync((answer) => told.push(answer));
+  member.awaitSync((response) => told.push(response));
   member.heardAt(55);
   expect(member.deadlineMs).toBe(Number.POSITIVE_INFINITY);
-  member.answerSync('part', 70);
-  member.answerSync('again', 75);
+  member.respondToSync('part', 70);
+  member.respondToSync('again', 75);
   expect([told, member.deadlineMs]).toEqual([['joined', 'part'], 80]);
   member.heardAt(90);
   expect(member.deadlineMs).toBe(100);

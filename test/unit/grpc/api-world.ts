@@ -149,7 +149,7 @@ export class ProduceClient extends StreamClient<ProduceRequest, ProduceResponse>
   }
 
   /** The answers, as `2: t-0 5 NONE`, without grants. */
-  get answers(): string[] {
+  get responses(): string[] {
     return this.messages
       .filter(({ correlationId }) => correlationId > 0)
       .map(({ correlationId, partitions }) => `${correlationId}: ${partitions.map(toldOf)}`);

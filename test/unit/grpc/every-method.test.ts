@@ -306,9 +306,9 @@ async function ask([method, , fields]: Row, word: string, authorization: string 
     ...(method.request.decode(NONE) as object),
     ...fields?.(namesWith(word)),
   } as never);
-  const answers: unknown[] = [];
+  const responses: unknown[] = [];
   let status: RpcStatus | undefined;
-  const onMessage = (bytes: Uint8Array) => void answers.push(method.response.decode(bytes));
+  const onMessage = (bytes: Uint8Array) => void responses.push(method.response.decode(bytes));
   const onClose = (told: RpcStatus): void => {
     status = told;
   };
@@ -321,9 +321,9 @@ async function ask([method, , fields]: Row, word: string, authorization: string 
   await world.pass(1000);
   const error = status && errorOfRpcStatus(status).name;
   const told = {
-    answers,
+    responses,
     code: status?.code,
-    text: JSON.stringify([answers, error, status?.message]),
+    text: JSON.stringify([responses, error, status?.message]),
   };
   await world.run(channel.close());
   return told;
@@ -340,8 +340,8 @@ const titled = rows.map((row) => [row[0].path.split('/')[2]!, row] as const);
 test.for(titled)('%s refuses a stranger, with or without a wrong login', async ([, row]) => {
   const before = await state();
   for (const authorization of [undefined, basic('root', 'wrong'), 'Bearer x']) {
-    const { answers, code, text } = await ask(row, 'secret', authorization);
-    expect({ answers, code }).toEqual({ answers: [], code: RpcCode.UNAUTHENTICATED });
+    const { responses, code, text } = await ask(row, 'secret', authorization);
+    expect({ responses, code }).toEqual({ responses: [], code: RpcCode.UNAUTHENTICATED });
     expect(text).not.toContain('secret');
   }
   expect(await state()).toEqual(before);

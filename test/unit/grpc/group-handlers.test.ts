@@ -29,8 +29,8 @@ async function openGroups() {
       offset,
       metadata: 'by hand',
     }));
-    const answer = await call('resetOffsets', { groupId, offsets: commits });
-    return answer.offsets.map(({ error }) => error?.name ?? 'ok');
+    const response = await call('resetOffsets', { groupId, offsets: commits });
+    return response.offsets.map(({ error }) => error?.name ?? 'ok');
   };
   const { groups } = grpc.world.broker.services;
   /** A member by the classic protocol. */

@@ -54,8 +54,11 @@ test('offsets are committed in the stream, each with its outcome', async () => {
   send({ correlationId: 1, membership });
   const offset = (partition, at) => ({ topic: 't', partition, offset: at, metadata: 'm' });
   send({ correlationId: 2, commits: [offset(0, 5), offset(7, 5)] });
-  const answer = (await client.received(2))[1];
-  expect(answer.commits.map(({ error }) => error?.name)).toEqual([undefined, 'STALE_MEMBER_EPOCH']);
+  const response = (await client.received(2))[1];
+  expect(response.commits.map(({ error }) => error?.name)).toEqual([
+    undefined,
+    'STALE_MEMBER_EPOCH',
+  ]);
   const group = await grpc.call(groupMethods.describeGroup, { groupId: 'g' });
   expect(group).toMatchObject({
     state: 'Stable',

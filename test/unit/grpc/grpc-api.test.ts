@@ -34,7 +34,7 @@ test('streams that come before the broker is in service are told to try again', 
   const producer = grpc.produce();
   producer.send({ 0: makeBatch() });
   await producer.received(2);
-  expect(producer.answers).toEqual(['1: t-0 -1 LEADER_NOT_AVAILABLE']);
+  expect(producer.responses).toEqual(['1: t-0 -1 LEADER_NOT_AVAILABLE']);
   const reader = grpc.fetch();
   reader.send({ 0: 0 });
   await reader.received(1);

@@ -9,14 +9,14 @@ test('a large request begins 64 items in each turn, and answers each once', asyn
     bytesOf: () => 1,
     sizeOf: () => 1,
     itemsOf: (items) => items,
-    responseOf: (answers) => answers,
+    responseOf: (responses) => responses,
     run: async (item) => begun.push(item) - 1,
   };
-  const stream = { send: (answers) => answered.push(...answers) > 0 };
+  const stream = { send: (responses) => answered.push(...responses) > 0 };
   const broker = { quotas: { charge: () => 0 } };
-  const parts = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
+  const deps = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
   const items = Array.from({ length: 150 }, (_, item) => item);
-  new ItemStream(service, stream, parts).onMessage(items);
+  new ItemStream(service, stream, deps).onMessage(items);
   for (const count of [64, 128, 150]) {
     await new Promise(setImmediate);
     expect(begun).toHaveLength(count);
@@ -32,19 +32,19 @@ test('an item that has not begun when its login ends is refused', async () => {
     bytesOf: () => 1,
     sizeOf: () => 1,
     itemsOf: (items) => items,
-    responseOf: (answers) => answers,
+    responseOf: (responses) => responses,
     run: async () => 'done',
     refused: () => 'refused',
   };
   const stream = {
-    send: (answers) => answered.push(...answers) > 0,
+    send: (responses) => answered.push(...responses) > 0,
     end() {},
     fail() {},
     pause() {},
   };
   const broker = { quotas: { charge: () => 0 } };
-  const parts = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
-  const items = new ItemStream(service, stream, parts);
+  const deps = { broker, timers: { nextTurn: (fn) => turns.push(fn) }, maxUnansweredBytes: 1_000 };
+  const items = new ItemStream(service, stream, deps);
   items.onMessage([1, 2, 3]);
   items.shutdown(new ApiError(Errors.SASL_AUTHENTICATION_FAILED));
   await new Promise(setImmediate);

@@ -21,7 +21,7 @@ test('each request is answered once, under its correlation id, with its partitio
   client.send({});
   await client.received(4);
   await grpc.world.pass(1000);
-  expect(client.answers.sort()).toEqual([
+  expect(client.responses.sort()).toEqual([
     '1: t-0 0 NONE,t-1 0 NONE,t-7 -1 UNKNOWN_TOPIC_OR_PARTITION',
     '3: ',
     '77: t-0 2 NONE',
@@ -49,7 +49,7 @@ test('a fast partition is answered before a slow one that was asked for earlier'
   client.send({ 0: makeBatch() });
   client.send({ 1: makeBatch() });
   await client.received(3);
-  expect(client.answers).toEqual(['2: t-1 0 NONE', '1: t-0 0 NONE']);
+  expect(client.responses).toEqual(['2: t-1 0 NONE', '1: t-0 0 NONE']);
 });
 
 test.for([
@@ -63,7 +63,7 @@ test.for([
   const client = grpc.produce();
   client.send({ 0: makeBatch() }, broken);
   expect(await client.closed()).toContain(told);
-  expect(client.answers).toEqual([]);
+  expect(client.responses).toEqual([]);
 });
 
 test('a stalled disk is told when the time of the request is over', async () => {
@@ -72,7 +72,7 @@ test('a stalled disk is told when the time of the request is over', async () => 
   grpc.world.stallDisk(60_000);
   client.send({ 0: makeBatch() }, { timeoutMs: 100 });
   await client.received(2);
-  expect(client.answers).toEqual(['1: t-0 -1 REQUEST_TIMED_OUT']);
+  expect(client.responses).toEqual(['1: t-0 -1 REQUEST_TIMED_OUT']);
 });
 
 test('plain records become one batch with times of the broker where they have none', async () => {
@@ -84,7 +84,7 @@ test('plain records become one batch with times of the broker where they have no
     { value: text.encode('v'), timestampMs: 5 },
   ]);
   await client.received(2);
-  expect(client.answers).toEqual(['1: t-0 0 NONE']);
+  expect(client.responses).toEqual(['1: t-0 0 NONE']);
   const reader = grpc.fetch();
   reader.send({ 0: 0 }, { plainRecords: true });
   await reader.received(1);
@@ -167,7 +167,7 @@ test('after a half-close everything is answered before the end', async () => {
   client.send({ 1: makeBatch() });
   client.stream.end();
   expect(await client.closed()).toBe('OK');
-  expect(client.answers.sort()).toEqual(['1: t-0 0 NONE', '2: t-1 0 NONE']);
+  expect(client.responses.sort()).toEqual(['1: t-0 0 NONE', '2: t-1 0 NONE']);
 });
 
 test('a half-close without requests ends the stream at once', async () => {
@@ -188,7 +188,7 @@ test('reading pauses while more than the credit is unanswered, and goes on when 
   const taken = log.logEndOffset;
   expect(taken).toBeLessThan(10);
   await client.received(11);
-  expect(client.answers.at(-1)).toBe('10: t-0 9 NONE');
+  expect(client.responses.at(-1)).toBe('10: t-0 9 NONE');
 });
 
 test('many small requests pause the reading, too', async () => {
@@ -215,7 +215,7 @@ test('a client that was refused is not read before there is room', async () => {
   grpc.world.stallDisk(500);
   for (let i = 0; i < 3; i++) client.send({ 0: makeBatch(KIB_400) });
   await client.received(2);
-  expect(client.answers).toEqual(['3: t-0 -1 BROKER_OVERLOADED']);
+  expect(client.responses).toEqual(['3: t-0 -1 BROKER_OVERLOADED']);
   for (let i = 0; i < 20; i++) client.send({ 1: makeBatch() });
   await grpc.world.pass(400);
   // One or two may have arrived before the pause; the rest stays with the client.
@@ -234,7 +234,7 @@ test('a client that was refused is read again, even if there is never room', asy
   await client.received(2);
   for (let i = 0; i < 5; i++) client.send({ 1: makeBatch(KIB_400) });
   await grpc.world.pass(10_000);
-  expect(client.answers).toHaveLength(6);
+  expect(client.responses).toHaveLength(6);
 });
 
 /** A request whose answer is large, as it names what is wrong with each partition. */

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { MemoryBudget } from '../../../src/broker/memory-budget.ts';
+import { MemoryBudget } from '../../../src/broker/limits/memory-budget.ts';
 import { memoryEnv } from '../../../src/env/memory-env.ts';
 import { ANONYMOUS } from '../../../src/model/caller.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
@@ -245,14 +245,14 @@ test('a stream whose client does not read stops reading, and is cut', async () =
 });
 
 test('a stop ends streams and idle connections, and lets calls finish', async () => {
-  const answer = Promise.withResolvers<ReadResponse>();
-  const { url, listener, signals, raw } = await serve(() => answer.promise);
+  const response = Promise.withResolvers<ReadResponse>();
+  const { url, listener, signals, raw } = await serve(() => response.promise);
   await once(raw(''), 'connect');
   const [call, events] = [text(raw(`${head(2)}{}`)), open(url, 'Read').then(text)];
   await eventually(() => signals.length).toBe(2);
   const closed = listener.close(600_000);
   expect(await events).toContain('shutting down');
-  answer.resolve(EMPTY);
+  response.resolve(EMPTY);
   expect(await call).toMatch(/200 OK.*Connection: close/s);
   await closed;
   expect(signals.filter(({ aborted }) => aborted)).toHaveLength(1);

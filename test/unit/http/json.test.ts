@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { formatAnswer } from '../../../src/http/json-answers.ts';
 import { JsonReader } from '../../../src/http/json-reader.ts';
 import { MAX_ENTRIES, parseRequest } from '../../../src/http/json-requests.ts';
+import { formatResponse } from '../../../src/http/json-responses.ts';
 import type { Format } from '../../../src/http/json-schema.ts';
 import { jsonMethod, parsed } from '../../support/http-api.ts';
 
@@ -83,8 +83,8 @@ test.each<[Format, string | number[], string]>([
   ['json', '', '"valueBase64":"","offset":0'],
   ['base64', 'a', '"value":"YQ==","offset":"0"'],
 ])('with %s, the stored %j is %s', (format, value, members) => {
-  const answer = { records: [{ value: Buffer.from(value), offset: 0 }], warnings: [] };
-  expect(formatAnswer(jsonMethod('Read').response, answer, format)).toBe(
+  const response = { records: [{ value: Buffer.from(value), offset: 0 }], warnings: [] };
+  expect(formatResponse(jsonMethod('Read').response, response, format)).toBe(
     `{"records":[{${members}}],"warnings":[]}`,
   );
 });

@@ -6,7 +6,7 @@ import { int8, string } from '../../../src/kafka/fields.ts';
 import { FrameWriter } from '../../../src/kafka/frame-writer.ts';
 import type { RequestContext } from '../../../src/kafka/request-context.ts';
 
-const context = { refusals: { noteAnswer() {} } } as RequestContext;
+const context = { refusals: { noteResponse() {} } } as RequestContext;
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, 'hex'));
 
 const echo = api(
@@ -21,7 +21,7 @@ const echo = api(
   async ({ a, text }) => (a === 0 ? null : { a, text }),
 );
 
-async function answer(hex: string, version: number): Promise<string | null> {
+async function respond(hex: string, version: number): Promise<string | null> {
   const written = await echo.open(bytesOf(hex), version).decode()(context);
   if (written === null) return null;
   const writer = new FrameWriter();
@@ -30,10 +30,10 @@ async function answer(hex: string, version: number): Promise<string | null> {
 }
 
 test('a request is decoded and its answer written in the version it came in', async () => {
-  expect(await answer('05', 1)).toBe('00000001' + '05');
-  expect(await answer('05027800', 2)).toBe('00000002' + '05' + '00');
-  expect(await answer('05027800', 3)).toBe('00000004' + '05' + '0278' + '00');
-  expect(await answer('00', 1)).toBeNull();
+  expect(await respond('05', 1)).toBe('00000001' + '05');
+  expect(await respond('05027800', 2)).toBe('00000002' + '05' + '00');
+  expect(await respond('05027800', 3)).toBe('00000004' + '05' + '0278' + '00');
+  expect(await respond('00', 1)).toBeNull();
 });
 
 test('a request says what it will take before it is decoded', () => {

@@ -18,7 +18,7 @@ test('resources are answered in order, whether they are topics, brokers or nothi
   const world = await open();
   const own = String(world.world.broker.nodeId);
   for (let version = 0; version <= 2; version++) {
-    const answer = await world.ask('AlterConfigs', version, {
+    const response = await world.ask('AlterConfigs', version, {
       resources: [
         resource(16, 'client'),
         resource(2, 'a'),
@@ -29,7 +29,7 @@ test('resources are answered in order, whether they are topics, brokers or nothi
       ],
       validateOnly: false,
     });
-    expect(answer['responses']).toMatchObject([
+    expect(response['responses']).toMatchObject([
       { resourceType: 16, resourceName: 'client', errorCode: 42 },
       { resourceType: 2, resourceName: 'a', errorCode: 0, errorMessage: null },
       { resourceName: own, errorCode: 42, errorMessage: expect.stringContaining('need a restart') },

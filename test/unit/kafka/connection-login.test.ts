@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { answerOf, apiNamed, framed, requestFrame } from '../../support/kafka-requests.ts';
+import { apiNamed, framed, requestFrame, responseOf } from '../../support/kafka-requests.ts';
 import { codesIn, logIn, PASSWORD, requestOf } from '../../support/kafka-rights.ts';
 import { scramClient } from '../../support/scram-client.ts';
 import { tokenIssuer } from '../../support/token-issuer.ts';
@@ -51,7 +51,7 @@ test.each([SCRAM, 'SCRAM-SHA-512'])(
 
 test('a request that comes in one packet with the login waits for its outcome', async () => {
   const { connect } = await open();
-  for (const [password, answers] of [
+  for (const [password, responses] of [
     [PASSWORD, 3],
     ['wrong', 2],
   ] as const) {
@@ -62,7 +62,7 @@ test('a request that comes in one packet with the login waits for its outcome', 
       frameOf('Metadata', 12, { topics: null }),
     );
     await kafka.world.until(() => kafka.wire.frames.length === 3 || kafka.closed > 0);
-    expect(kafka.wire.frames).toHaveLength(answers);
+    expect(kafka.wire.frames).toHaveLength(responses);
   }
 });
 
@@ -103,7 +103,7 @@ test.each([
   await kafka.world.pass(90);
   expect(kafka.wire.frames).toHaveLength(1);
   await kafka.world.until(() => kafka.wire.frames.length === 2);
-  expect(answerOf(apiNamed('SaslAuthenticate'), 1, kafka.wire.frames[1]).errorCode).toBe(58);
+  expect(responseOf(apiNamed('SaslAuthenticate'), 1, kafka.wire.frames[1]).errorCode).toBe(58);
   await kafka.turn();
   expect(kafka.wire).toMatchObject({ end: 'open', isPaused: true });
   await kafka.world.until(() => kafka.wire.end === 'cut');
@@ -171,8 +171,8 @@ test.each([
 ])('%s in the middle of a login ends the connection', async (api, version, given, codes) => {
   const kafka = (await open()).connect();
   await once(kafka, SCRAM, scramClient(SCRAM, 'alice', PASSWORD).first);
-  const answer = await kafka.call(api, version, given);
-  expect(answer && codesIn(answer)).toEqual(codes);
+  const response = await kafka.call(api, version, given);
+  expect(response && codesIn(response)).toEqual(codes);
   expect(kafka.wire.end).toBe('cut');
 });
 
@@ -350,8 +350,8 @@ async function withTokens(hasKeys = true) {
     await kafka.call('SaslHandshake', 1, { mechanism: 'OAUTHBEARER' });
     const { audited } = secured.world;
     const before = audited.length;
-    const answer = () =>
-      kafka.wire.frames[1] && answerOf(apiNamed('SaslAuthenticate'), 1, kafka.wire.frames[1]);
+    const respond = () =>
+      kafka.wire.frames[1] && responseOf(apiNamed('SaslAuthenticate'), 1, kafka.wire.frames[1]);
     await kafka.send(frameOf('SaslAuthenticate', 1, { authBytes: Buffer.from(bearer(token)) }));
     await vi.waitUntil(
       async () => {
@@ -361,15 +361,15 @@ async function withTokens(hasKeys = true) {
       { timeout: 20_000, interval: 10 },
     );
     await secured.world.pass(300);
-    return { kafka, answer: answer() };
+    return { kafka, response: respond() };
   };
   return { logInWith, nowMs: clock.wallMs() };
 }
 
 test('a token opens a connection until it expires', async () => {
   const { logInWith, nowMs } = await withTokens();
-  const { kafka, answer } = await logInWith(issuer.token('alice', nowMs + 60_000));
-  expect(answer.sessionLifetimeMs / 60_000).toBeCloseTo(1, 1);
+  const { kafka, response } = await logInWith(issuer.token('alice', nowMs + 60_000));
+  expect(response.sessionLifetimeMs / 60_000).toBeCloseTo(1, 1);
   expect(await mayDescribe(kafka)).toBe(true);
   await kafka.world.pass(61_000);
   expect(await kafka.call('Metadata', 12, { name: 't' })).toBeNull();
@@ -381,14 +381,14 @@ test.each([
   ['another key has signed', tokenIssuer(), 60_000],
 ])('a token that %s fails', async (_, signer, lifeMs) => {
   const { logInWith, nowMs } = await withTokens();
-  const { kafka, answer } = await logInWith(signer.token('alice', nowMs + lifeMs));
-  expect([answer.errorCode, kafka.wire.end]).toEqual([58, 'cut']);
+  const { kafka, response } = await logInWith(signer.token('alice', nowMs + lifeMs));
+  expect([response.errorCode, kafka.wire.end]).toEqual([58, 'cut']);
 });
 
 test('keys that cannot be read do not look like a wrong token', async () => {
   const { logInWith, nowMs } = await withTokens(false);
-  const { kafka, answer } = await logInWith(issuer.token('alice', nowMs + 60_000));
-  expect([answer, kafka.wire.end]).toEqual([undefined, 'cut']);
+  const { kafka, response } = await logInWith(issuer.token('alice', nowMs + 60_000));
+  expect([response, kafka.wire.end]).toEqual([undefined, 'cut']);
 });
 
 const certificate = new X509Certificate(

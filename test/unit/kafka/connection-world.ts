@@ -1,20 +1,20 @@
 import { parseSettings } from '../../../src/config/parse-settings.ts';
 import { type Api, type ApiSchema, api } from '../../../src/kafka/api.ts';
 import { servedApis } from '../../../src/kafka/api-table.ts';
-import { type ApiTable, Connection, type ConnectionParts } from '../../../src/kafka/connection.ts';
+import { type ApiTable, Connection, type ConnectionDeps } from '../../../src/kafka/connection.ts';
 import { int32, type MessageOf, string } from '../../../src/kafka/fields.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
 import type { RequestContext } from '../../../src/kafka/request-context.ts';
 import { Speakers } from '../../../src/kafka/speakers.ts';
 import type { Message } from '../../support/kafka-messages.ts';
-import { answerOf, apiNamed, requestFrame } from '../../support/kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from '../../support/kafka-requests.ts';
 import { BrokerWorld } from '../broker/broker-world.ts';
 import { TwinWire } from './twin-wire.ts';
 
 /** Names of two APIs that do what the test says: one whose requests overlap, and one other. */
 export type ScriptedName = 'Overlap' | 'Alone';
 
-export type ScriptedAnswer = 'answer' | 'nothing' | 'close' | Error;
+export type ScriptedResponse = 'answer' | 'nothing' | 'close' | Error;
 
 /** A request that has begun and waits for the test to say how it ends. */
 export interface Begun {
@@ -22,7 +22,7 @@ export interface Begun {
   readonly id: number;
   readonly text: string;
   readonly context: RequestContext;
-  end(how?: ScriptedAnswer): void;
+  end(how?: ScriptedResponse): void;
 }
 
 const request = { id: int32('0+'), text: string('0+') };
@@ -39,7 +39,7 @@ export class ConnectionWorld {
   closed = 0;
   /** The brokers that clients of the listener can reach. */
   reachable: readonly number[] = [1];
-  #areAnswersBroken = false;
+  #areResponsesBroken = false;
   readonly scripted: { readonly [Name in ScriptedName]: Api };
 
   static async open(
@@ -51,7 +51,7 @@ export class ConnectionWorld {
     return new ConnectionWorld(world);
   }
 
-  constructor(world: BrokerWorld, wire = new TwinWire(), more: Partial<ConnectionParts> = {}) {
+  constructor(world: BrokerWorld, wire = new TwinWire(), more: Partial<ConnectionDeps> = {}) {
     this.world = world;
     this.wire = wire;
     this.scripted = { Overlap: this.#scripted('Overlap'), Alone: this.#scripted('Alone') };
@@ -101,7 +101,7 @@ export class ConnectionWorld {
           if (how instanceof Error) reject(how);
           else if (how === 'close') context.close('acks=0 and not stored');
           // What an int16 cannot say is the length of no string.
-          const text = this.#areAnswersBroken ? 'x'.repeat(40_000) : message.text;
+          const text = this.#areResponsesBroken ? 'x'.repeat(40_000) : message.text;
           resolve(how === 'answer' ? { ...message, text } : null);
         },
       });
@@ -137,7 +137,7 @@ export class ConnectionWorld {
     const sentBefore = this.wire.frames.length;
     await this.send(requestFrame(known, version, 77, message));
     await this.world.until(() => this.wire.frames.length > sentBefore || this.wire.end !== 'open');
-    return answerOf(known, version, this.wire.frames[sentBefore]!);
+    return responseOf(known, version, this.wire.frames[sentBefore]!);
   }
 
   /** Lets everything happen that needs no time but a turn of its own. */
@@ -146,15 +146,15 @@ export class ConnectionWorld {
   }
 
   /** From now on no scripted answer can be written. */
-  breakAnswers(): void {
-    this.#areAnswersBroken = true;
+  breakResponses(): void {
+    this.#areResponsesBroken = true;
   }
 
   begunIds(): number[] {
     return this.begun.map(({ id }) => id);
   }
 
-  async end(id: number, how?: ScriptedAnswer): Promise<void> {
+  async end(id: number, how?: ScriptedResponse): Promise<void> {
     this.begun.find((each) => each.id === id)!.end(how);
     await this.turn();
   }

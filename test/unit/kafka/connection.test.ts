@@ -290,7 +290,7 @@ test('an error that nobody expected is reported and ends its connection', async 
 
 test('an answer that cannot be written is reported and ends its connection', async () => {
   const world = await ConnectionWorld.open();
-  world.breakAnswers();
+  world.breakResponses();
   await world.send(world.frame('Alone', 1));
   await world.end(1);
   expect([world.unexpected, world.wire.end]).toEqual([['Alone'], 'cut']);

@@ -5,12 +5,12 @@ import { framed } from '../../support/kafka-requests.ts';
 
 class Memory {
   used = 0;
-  room = Number.POSITIVE_INFINITY;
+  freeCapacity = Number.POSITIVE_INFINITY;
   readonly asked: number[] = [];
 
   tryHold(bytes: number): boolean {
     this.asked.push(bytes);
-    if (this.used + bytes > this.room) return false;
+    if (this.used + bytes > this.freeCapacity) return false;
     this.used += bytes;
     return true;
   }
@@ -22,7 +22,7 @@ function framesOf(intake: FrameIntake, bytes: Uint8Array, pieceBytes: number): s
   for (let at = 0; at < bytes.length; at += pieceBytes) {
     intake.push(bytes.subarray(at, at + pieceBytes));
     for (let next = intake.next(); next !== 'more'; next = intake.next()) {
-      if (next === 'no-room') throw new Error('there is room');
+      if (next === 'no-memory') throw new Error('there is room');
       frames.push(Buffer.from(next.bytes).toString());
     }
   }
@@ -78,13 +78,13 @@ test('nothing is taken for bytes that are only announced', () => {
 
 test('while there is no room the bytes wait, and are taken in when there is', () => {
   const memory = new Memory();
-  memory.room = 2000;
+  memory.freeCapacity = 2000;
   const intake = new FrameIntake(100_000, memory);
   intake.push(framed(new Uint8Array(3000).fill(7), new Uint8Array(0)));
-  expect(intake.next()).toBe('no-room');
-  expect(intake.next()).toBe('no-room');
+  expect(intake.next()).toBe('no-memory');
+  expect(intake.next()).toBe('no-memory');
   expect([intake.isInFrame, intake.heldBytes]).toEqual([true, 0]);
-  memory.room = 3000;
+  memory.freeCapacity = 3000;
   expect(intake.next()).toMatchObject({ bytes: new Uint8Array(3000).fill(7) });
   expect(intake.next()).toBe('more');
 });

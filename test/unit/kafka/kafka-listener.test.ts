@@ -8,7 +8,7 @@ import { memoryEnv } from '../../../src/env/memory-env.ts';
 import { kafkaSettings } from '../../../src/kafka/kafka-config.ts';
 import { KafkaConnections } from '../../../src/kafka/kafka-connections.ts';
 import { KafkaListener, type ListenerTls } from '../../../src/kafka/kafka-listener.ts';
-import { answerOf, apiNamed, requestFrame } from '../../support/kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from '../../support/kafka-requests.ts';
 import { RawKafkaClient } from '../../support/raw-kafka.ts';
 import { BrokerWorld } from '../broker/broker-world.ts';
 
@@ -21,7 +21,7 @@ const opened: Opened[] = [];
 afterEach(async () => {
   for (const { listener, clients } of opened.splice(0)) {
     for (const { socket } of clients) socket.destroy();
-    listener.cut();
+    listener.destroy();
     await listener.close();
   }
 });
@@ -82,16 +82,16 @@ async function open(settings: { [key: string]: string } = {}, tls?: ListenerTls)
   return one;
 }
 
-const question = requestFrame(apiNamed('Metadata'), 1, 3, {
+const request = requestFrame(apiNamed('Metadata'), 1, 3, {
   topics: null,
   allowAutoTopicCreation: false,
 });
 
 const isServed = async (client: RawKafkaClient, port: number): Promise<void> =>
-  isAnswer(await client.ask(question), port);
+  isResponse(await client.ask(request), port);
 
-function isAnswer(frame: Buffer | null, port: number): void {
-  expect(answerOf(apiNamed('Metadata'), 1, frame!)).toMatchObject({
+function isResponse(frame: Buffer | null, port: number): void {
+  expect(responseOf(apiNamed('Metadata'), 1, frame!)).toMatchObject({
     brokers: [{ host: '127.0.0.1', port }],
   });
 }
@@ -101,9 +101,9 @@ test('clients are answered in frames of their own, however they cut theirs', asy
   const { listener } = self;
   const client = self.plain();
   await isServed(client, listener.address.port);
-  for (const byte of question) client.socket.write(Buffer.of(byte));
+  for (const byte of request) client.socket.write(Buffer.of(byte));
   expect(await client.next()).not.toBeNull();
-  client.socket.write(Buffer.concat([question, question, question]));
+  client.socket.write(Buffer.concat([request, request, request]));
   for (let at = 0; at < 3; at++) expect((await client.next())?.readInt32BE(4)).toBe(3);
   expect(listener.text).toBe(`127.0.0.1:${listener.address.port}`);
 });
@@ -113,7 +113,7 @@ test('a client that has gone is forgotten, and gives its memory back', async () 
   const { connections } = self;
   const client = self.plain();
   await isServed(client, self.listener.address.port);
-  client.socket.write(question.subarray(0, 10));
+  client.socket.write(request.subarray(0, 10));
   expect(connections.size).toBe(1);
   client.socket.resetAndDestroy();
   await expect.poll(() => connections.size).toBe(0);
@@ -160,7 +160,7 @@ test('with a certificate it speaks TLS, and nothing else', async () => {
   const self = await open({}, serverTls);
   await isServed(self.secure(), self.listener.address.port);
   const plain = self.plain();
-  expect((await plain.ask(question)) ?? Buffer.alloc(0)).not.toContain('127.0.0.1');
+  expect((await plain.ask(request)) ?? Buffer.alloc(0)).not.toContain('127.0.0.1');
   await plain.closed();
   await isServed(self.secure(), self.listener.address.port);
 });
@@ -169,8 +169,8 @@ test('with an authority every client shows a certificate of it', async () => {
   const self = await open({}, { ...serverTls, ca });
   const { port } = self.listener.address;
   await isServed(self.secure('client'), port);
-  expect(await self.secure().ask(question)).toBeNull();
-  expect(await self.secure('stranger').ask(question)).toBeNull();
+  expect(await self.secure().ask(request)).toBeNull();
+  expect(await self.secure('stranger').ask(request)).toBeNull();
   expect(self.connections.size).toBe(1);
   // An operator is told why they could not come in.
   await expect
@@ -190,7 +190,7 @@ test('connections are limited also while they shake hands', async () => {
   expect(refused).toHaveLength(1);
   silent.socket.destroy();
   await expect
-    .poll(async () => (await self.secure().ask(question)) !== null, { timeout: 10_000 })
+    .poll(async () => (await self.secure().ask(request)) !== null, { timeout: 10_000 })
     .toBe(true);
 });
 
@@ -223,16 +223,16 @@ test('closing lets no one in, and lets those that are there finish', async () =>
       },
     ],
   });
-  client.socket.write(Buffer.concat([fetch, question]));
+  client.socket.write(Buffer.concat([fetch, request]));
   // It has begun: what comes behind it waits.
   await expect.poll(() => self.world.broker.api.memory.usedBytes).toBeGreaterThan(0);
   connections.stop();
   const closing = listener.close();
-  expect(await self.plain().ask(question)).toBeNull();
+  expect(await self.plain().ask(request)).toBeNull();
   await self.world.pass(2000);
   expect((await client.next())?.readInt32BE(4)).toBe(8);
   // Behind it, brokers are still told where they listen.
-  isAnswer(await client.next(), port);
+  isResponse(await client.next(), port);
   await closing;
   expect([client.isClosed || (await client.next()) === null, connections.size]).toEqual([true, 0]);
 });
@@ -242,13 +242,13 @@ test('a SASL listener asks for no certificate, although there is an authority', 
   await self.listen({ ...serverTls, ca }, undefined, true);
   const handshake = requestFrame(apiNamed('SaslHandshake'), 1, 1, { mechanism: 'PLAIN' });
   expect(await self.secure().ask(handshake)).not.toBeNull();
-  expect(await self.secure('client').ask(question)).toBeNull();
+  expect(await self.secure('client').ask(request)).toBeNull();
 });
 
 test('a client certificate gives its principal', async () => {
   const self = await open({}, { ...serverTls, ca });
   const as = vi.spyOn(self.world.broker.api, 'as');
-  await self.secure('client').ask(question);
+  await self.secure('client').ask(request);
   expect(as.mock.calls).toMatchObject([[{ principal: 'User:CN=varve test client' }]]);
 });
 

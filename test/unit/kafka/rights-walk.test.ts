@@ -43,12 +43,12 @@ const bytesOf = (row: Row, version: number, names: Names): Buffer =>
   requestFrame(apiNamed(row.api), version, 1, requestOf(row.api, row.given(names)));
 
 /** The secrets that an answer has, and its request had not. */
-function leaks(request: Buffer, answer: Buffer, { topicId }: Names): string[] {
-  const words = answer
+function leaks(request: Buffer, response: Buffer, { topicId }: Names): string[] {
+  const words = response
     .toString('latin1')
     .match(/secret-(topic|group|modern|share|user|id)|secret/g);
   const told = (words ?? []).filter((word) => word === 'secret' || !request.includes(word));
-  return answer.includes(topicId) && !request.includes(topicId) ? [...told, 'the id'] : told;
+  return response.includes(topicId) && !request.includes(topicId) ? [...told, 'the id'] : told;
 }
 
 test('every served API has a row', () => {
@@ -83,14 +83,14 @@ test.each(walks)(
     for (const version of versionsIn(row)) {
       const ask = async (about: Names) => {
         const kafka = await connectAs(walker);
-        const answer = await kafka.call(row.api, version, row.given(about));
+        const response = await kafka.call(row.api, version, row.given(about));
         expect(kafka.wire.end).toBe(row.api === 'SaslAuthenticate' ? 'cut' : 'open');
-        return { answer, bytes: kafka.wire.frames.at(-1)! };
+        return { response, bytes: kafka.wire.frames.at(-1)! };
       };
-      const { answer, bytes } = await ask(names);
+      const { response, bytes } = await ask(names);
       // Before version 3 the answer has no field for the error, and lists nothing.
       const isMute = row.api === 'DescribeLogDirs' && version < 3;
-      expect(codesIn(answer), `version ${version}`).toEqual(code === 0 || isMute ? [] : [code]);
+      expect(codesIn(response), `version ${version}`).toEqual(code === 0 || isMute ? [] : [code]);
       if (walker === 'viewer') continue;
       const request = bytesOf(row, version, names);
       // The topic `__redrive.NAME` is a part of its queue.

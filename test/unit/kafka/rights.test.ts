@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { idBytes } from '../../../src/kafka/topics.ts';
 import { batchOf } from '../../support/kafka-caller.ts';
-import { answerOf, apiNamed, requestFrame } from '../../support/kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from '../../support/kafka-requests.ts';
 import { codesIn, errorsIn, requestOf } from '../../support/kafka-rights.ts';
 import { item } from '../broker/broker-world.ts';
 import { joinShareGroup, securedWorld } from './secured-world.ts';
@@ -110,7 +110,7 @@ test.each([
     await world.produce([item('t', 0, batchOf('secret', 1))]);
     await world.until(() => kafka.wire.frames.length > before);
     const frame = kafka.wire.frames[before];
-    expect(errorsIn(answerOf(apiNamed(api), version, frame))).toEqual([error]);
+    expect(errorsIn(responseOf(apiNamed(api), version, frame))).toEqual([error]);
     expect(frame.includes('secret')).toBe(false);
     // The job is not locked for the member that may not have it.
     const next = await admin.call('ShareFetch', 2, { ...given, memberId: 'other' });

@@ -1,9 +1,9 @@
 import { expect } from 'vitest';
-import type { ConnectionParts } from '../../../src/kafka/connection.ts';
+import type { ConnectionDeps } from '../../../src/kafka/connection.ts';
 import type { Grant } from '../../../src/model/grants.ts';
 import { accessWorld } from '../../support/access-world.ts';
 import type { Message } from '../../support/kafka-messages.ts';
-import { answerOf, apiNamed, requestFrame } from '../../support/kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from '../../support/kafka-requests.ts';
 import { type Ask, logIn, PASSWORD, requestOf } from '../../support/kafka-rights.ts';
 import { ConnectionWorld } from './connection-world.ts';
 import { TwinWire } from './twin-wire.ts';
@@ -11,7 +11,7 @@ import { TwinWire } from './twin-wire.ts';
 /** A broker that enforces rights, and connections to its SASL listener. */
 export async function securedWorld(settings: Record<string, string> = {}) {
   const access = await accessWorld(settings);
-  const connect = (more: Partial<ConnectionParts> = {}) => {
+  const connect = (more: Partial<ConnectionDeps> = {}) => {
     const kafka = new ConnectionWorld(access.world, new TwinWire(), { needsSasl: true, ...more });
     /** Null if the connection is closed in place of an answer. */
     const call: Ask = async (name, version, given: Message) => {
@@ -21,13 +21,13 @@ export async function securedWorld(settings: Record<string, string> = {}) {
       await world.until(() => wire.frames.length > before || wire.end !== 'open');
       await kafka.turn();
       const frame = wire.frames[before];
-      const answer = frame === undefined ? null : answerOf(apiNamed(name), version, frame);
+      const response = frame === undefined ? null : responseOf(apiNamed(name), version, frame);
       // A failed login closes its connection a little later.
-      if (name.startsWith('Sasl') && answer?.errorCode && more.needsSasl !== false) {
+      if (name.startsWith('Sasl') && response?.errorCode && more.needsSasl !== false) {
         await world.until(() => wire.end !== 'open');
         expect(kafka.refused).toEqual([expect.stringContaining('login failed')]);
       }
-      return answer;
+      return response;
     };
     return Object.assign(kafka, { call });
   };

@@ -102,7 +102,7 @@ test('requests that wait for a quota leave memory to the other clients', async (
   for (let i = 0; i < 12; i++)
     await (await connectAs('alice')).send(frameOf('Produce', 9, produced(100_000)));
   expect(kafka.memory.usedBytes).toBeGreaterThan(300_000);
-  expect(kafka.memory.hasRoom).toBe(true);
+  expect(kafka.memory.hasCapacity).toBe(true);
   const bob = await user('bob', { producer: 't' });
   expect(codesIn(await bob.call('Produce', 9, produced(200_000)))).toEqual([]);
 });
@@ -163,10 +163,10 @@ test.each(CHANGES)(
       const { kafka, world, nowMs } = await open('controller_mutation_rate', 1);
       for (const name of ['a', 'b']) await world.createTopic(name, 5);
       const beganMs = nowMs();
-      const answer = await kafka.call(api, isOld ? version - 1 : version, given);
-      expect(codesIn(answer)).toEqual(isOld ? [] : [89]);
+      const response = await kafka.call(api, isOld ? version - 1 : version, given);
+      expect(codesIn(response)).toEqual(isOld ? [] : [89]);
       expect(nowMs() - beganMs >= 4_000).toBe(isOld);
-      expect(answer.throttleTimeMs).toBeGreaterThan(3_000);
+      expect(response.throttleTimeMs).toBeGreaterThan(3_000);
     }
   },
 );

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Damage } from '../../../src/log/format/segment-survey.ts';
+import type { Damage } from '../../../src/log/format/segment-inspection.ts';
 import { LogReports } from '../../../src/log/log-reports.ts';
 import { offset } from '../../../src/model/ids.ts';
 import { PrometheusMetrics } from '../../../src/telemetry/prometheus-metrics.ts';

@@ -50,18 +50,18 @@ function open(config: Partial<LoginConfig> = {}) {
     due.set(ms, fire);
     return { cancel: () => due.delete(ms) };
   };
-  const parts = { clock, timers: { after }, files: { readFile }, logger: recordingLogger(log) };
-  const tokens = new Tokens({ ...CONFIG, ...config }, parts, new CheckQueue({ clock, timers }));
+  const deps = { clock, timers: { after }, files: { readFile }, logger: recordingLogger(log) };
+  const tokens = new Tokens({ ...CONFIG, ...config }, deps, new CheckQueue({ clock, timers }));
   return { state, log, due, check: (text: string) => tokens.check('10.0.0.1', text) };
 }
 
 /** A provider on this machine, which counts its requests. */
-async function provider(answer: () => object | 'hangs' | undefined) {
+async function provider(respond: () => object | 'hangs' | undefined) {
   const asked: string[] = [];
   const server = createServer(({ url }, response) => {
     asked.push(url!);
-    if (answer() === 'hangs') return;
-    response.writeHead(answer() === undefined ? 503 : 200).end(JSON.stringify(answer()));
+    if (respond() === 'hangs') return;
+    response.writeHead(respond() === undefined ? 503 : 200).end(JSON.stringify(respond()));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
@@ -201,11 +201,11 @@ test.for<[string, object | undefined]>([
   ['no key set', { message: 'maintenance' }],
   ['too many bytes', { keys: [], more: 'x'.repeat(1024 * 1024) }],
 ])('while the provider answers with %s, its keys count for a day', async ([, failure]) => {
-  let answer: object | undefined = KEYS;
-  const { state, check, log } = open({ jwksUrl: (await provider(() => answer)).url });
+  let response: object | undefined = KEYS;
+  const { state, check, log } = open({ jwksUrl: (await provider(() => response)).url });
   const text = token({ exp: NOW + 1e6 });
   await check(text);
-  [answer, state.passedMs] = [failure, DAY_MS - 5_000];
+  [response, state.passedMs] = [failure, DAY_MS - 5_000];
   await check(text);
   expect(log).toHaveLength(1);
   state.passedMs = DAY_MS;
@@ -213,19 +213,19 @@ test.for<[string, object | undefined]>([
 });
 
 test('a known key does not wait for a provider that hangs, and can be withdrawn afterwards', async () => {
-  let answer: object | 'hangs' = KEYS;
-  const { url, asked } = await provider(() => answer);
+  let response: object | 'hangs' = KEYS;
+  const { url, asked } = await provider(() => response);
   const { state, check, due } = open({ jwksUrl: url });
   const text = token();
   await check(text);
-  [answer, state.passedMs] = ['hangs', 600_000];
+  [response, state.passedMs] = ['hangs', 600_000];
   const [known, unknown] = [check(text), check(token({}, { kid: '2' }))];
   await expect.poll(() => asked.length, { timeout: 30_000 }).toBe(2);
   due.get(1_000)!();
   await known;
   due.get(5_000)!();
   await expect(unknown).rejects.toThrow('cannot get the keys');
-  [answer, state.passedMs] = [{ keys: [] }, 605_000];
+  [response, state.passedMs] = [{ keys: [] }, 605_000];
   await expect(check(text)).rejects.toThrow('names no key');
   expect(asked).toHaveLength(3);
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { memberOf } from '../../simulation/raft/raft-cluster.ts';
 import { at, DrivenRaftNode, e } from '../../support/driven-raft-node.ts';
 
-const answer = (epoch: number, isPreVote: boolean, isGranted: boolean) => ({
+const respond = (epoch: number, isPreVote: boolean, isGranted: boolean) => ({
   kind: 'vote-answer' as const,
   epoch: e(epoch),
   isPreVote,
@@ -13,8 +13,8 @@ const answer = (epoch: number, isPreVote: boolean, isGranted: boolean) => ({
 function candidate(): DrivenRaftNode {
   const one = new DrivenRaftNode({ voters: 5, epoch: 2, log: [1, 2] });
   one.tick(10);
-  one.receive(2, answer(3, true, true));
-  one.receive(3, answer(3, true, true));
+  one.receive(2, respond(3, true, true));
+  one.receive(3, respond(3, true, true));
   return one;
 }
 
@@ -43,7 +43,7 @@ test('nobody is asked before its own vote is durable', () => {
   one.tick(10);
   one.isSlow = true;
   one.take();
-  one.receive(2, answer(3, true, true));
+  one.receive(2, respond(3, true, true));
   expect(one.node.status.role).toBe('candidate');
   expect(one.sent('vote')).toEqual([]);
   // However long that takes: another election would not be faster.
@@ -57,7 +57,7 @@ test('a vote that becomes durable when another leads is of no use', () => {
   const one = new DrivenRaftNode();
   one.tick(10);
   one.isSlow = true;
-  one.receive(2, answer(1, true, true));
+  one.receive(2, respond(1, true, true));
   one.receive(3, { kind: 'heartbeat', epoch: e(1), commitIndex: 0, round: 0 });
   one.take();
   one.persist();
@@ -67,19 +67,19 @@ test('a vote that becomes durable when another leads is of no use', () => {
 
 test('the votes of a majority make a leader (paper 5.2)', () => {
   const one = candidate();
-  one.receive(2, answer(3, false, true));
-  one.receive(2, answer(3, false, true));
+  one.receive(2, respond(3, false, true));
+  one.receive(2, respond(3, false, true));
   expect(one.node.status.role).toBe('candidate');
-  one.receive(4, answer(3, false, true));
+  one.receive(4, respond(3, false, true));
   expect(one.node.status.role).toBe('leader');
 });
 
 test('who is refused by a majority follows', () => {
   const one = candidate();
-  one.receive(2, answer(3, false, false));
-  one.receive(3, answer(3, false, false));
+  one.receive(2, respond(3, false, false));
+  one.receive(3, respond(3, false, false));
   expect(one.node.status.role).toBe('candidate');
-  one.receive(4, answer(3, false, false));
+  one.receive(4, respond(3, false, false));
   expect(one.node.status).toMatchObject({ role: 'follower', epoch: 3, leader: null });
 });
 
@@ -108,10 +108,10 @@ test('answers of another round, of learners and of strangers do not count', () =
   const learners = [memberOf(4)];
   const one = new DrivenRaftNode({ learners });
   one.tick(10);
-  one.receive(4, answer(1, true, true));
-  one.receive(9, answer(1, true, true));
-  one.receive(2, answer(1, false, true));
-  one.run(one.node.step(memberOf(2, 'other'), memberOf(1), answer(1, true, true)));
+  one.receive(4, respond(1, true, true));
+  one.receive(9, respond(1, true, true));
+  one.receive(2, respond(1, false, true));
+  one.run(one.node.step(memberOf(2, 'other'), memberOf(1), respond(1, true, true)));
   expect(one.node.status).toMatchObject({ role: 'follower', epoch: 1 });
 });
 
@@ -121,8 +121,8 @@ test('a split vote after the death of the leader is repeated soon, but only once
   one.node.gone(memberOf(3));
   one.tick();
   const ticksOfVote = (epoch: number): number => {
-    one.receive(2, answer(epoch, true, true));
-    one.receive(2, answer(epoch, false, false));
+    one.receive(2, respond(epoch, true, true));
+    one.receive(2, respond(epoch, false, false));
     expect(one.node.status).toMatchObject({ role: 'candidate', epoch });
     let ticks = 0;
     for (; one.node.status.role === 'candidate'; ticks++) one.tick();

@@ -11,7 +11,7 @@ test('a round sees what was committed when it began', () => {
   reads.add(2);
   expect(reads.begin(5)).toBe(true);
   expect(reads.finish(one)).toBeNull();
-  reads.answered(memberOf(2), 1);
+  reads.handleResponse(memberOf(2), 1);
   expect(reads.finish(one)).toMatchObject({ index: 5, requestIds: [1, 2] });
   expect(reads.finish(one)).toBeNull();
 });
@@ -23,14 +23,14 @@ test('reads that come during a round share the next one', () => {
   reads.add(2);
   reads.add(3);
   expect(reads.begin(6)).toBe(false);
-  reads.answered(memberOf(2), 1);
+  reads.handleResponse(memberOf(2), 1);
   expect(reads.finish(one)).toMatchObject({ requestIds: [1] });
   expect(reads.begin(7)).toBe(true);
   expect(reads.number).toBe(2);
   // An answer to the round before says nothing.
-  reads.answered(memberOf(3), 1);
+  reads.handleResponse(memberOf(3), 1);
   expect(reads.finish(one)).toBeNull();
-  reads.answered(memberOf(3), 2);
+  reads.handleResponse(memberOf(3), 2);
   expect(reads.finish(one)).toMatchObject({ index: 7, requestIds: [2, 3] });
 });
 
@@ -38,8 +38,8 @@ test('who answers twice counts once, and another directory is another one', () =
   const reads = new ReadRounds();
   reads.add(1);
   reads.begin(0);
-  reads.answered(memberOf(2), 1);
-  reads.answered(memberOf(2), 1);
+  reads.handleResponse(memberOf(2), 1);
+  reads.handleResponse(memberOf(2), 1);
   expect(reads.finish((heardOf) => heardOf.length === 1)).not.toBeNull();
 });
 

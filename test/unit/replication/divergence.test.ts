@@ -15,13 +15,13 @@ const log = (end: number, ...epochs: [epoch: number, start: number][]) => ({
 type EpochLog = ReturnType<typeof log>;
 
 /** Where a follower ends after it has asked as often as it takes, and how often that was. */
-function settle(leader: EpochLog, follower: EpochLog): { end: number | 'anew'; questions: number } {
+function settle(leader: EpochLog, follower: EpochLog): { end: number | 'anew'; requests: number } {
   let own = follower;
-  for (let questions = 1; ; questions++) {
+  for (let requests = 1; ; requests++) {
     const parting = divergence(leader, endOf(own));
-    if (parting === undefined) return { end: own.logEndOffset, questions };
+    if (parting === undefined) return { end: own.logEndOffset, requests };
     const cut = truncationOffset(own, parting);
-    if (cut === undefined) return { end: 'anew', questions };
+    if (cut === undefined) return { end: 'anew', requests };
     expect(cut, 'each answer takes something away').toBeLessThan(own.logEndOffset);
     const left = own.leaderEpochs.entries.filter(({ startOffset }) => startOffset < cut);
     own = { ...own, leaderEpochs: new LeaderEpochs(left), logEndOffset: cut };
@@ -74,9 +74,9 @@ test('one question a leader epoch is enough, however many there were', () => {
     Array.from({ length: 10 }, (_, at) => [first + 2 * at, 10 + 5 * at] as [number, number]);
   const leader = log(100, [1, 0], ...epochs(2), [30, 100]);
   const follower = log(100, [1, 0], ...epochs(3));
-  const { end, questions } = settle(leader, follower);
+  const { end, requests } = settle(leader, follower);
   expect(end).toBe(10);
-  expect(questions).toBeLessThan(13);
+  expect(requests).toBeLessThan(13);
 });
 
 test('the end of a log has the epoch of its last record, not of a leader that wrote nothing', () => {

@@ -12,7 +12,7 @@ async function fed(minInSync = 2, isr = [1, 2]) {
   world.elect(1, 1, { told: [1], minInSync, isr });
   const { partition, logs } = world.replica(1);
   const messages: (readonly ReplicaPush[])[] = [];
-  const state = { hasRoom: true };
+  const state = { hasCapacity: true };
   const feed = new FollowerFeed(nodeId(2), brokerEpoch(1), {
     timers: logs.env.timers,
     find: ({ leaderEpoch: epoch }) =>
@@ -23,7 +23,7 @@ async function fed(minInSync = 2, isr = [1, 2]) {
     },
     send: (pushes) => {
       messages.push(pushes);
-      return state.hasRoom;
+      return state.hasCapacity;
     },
   });
   const begin = (session: number, next = 0, more: object = {}) =>
@@ -108,14 +108,14 @@ test('no more is sent than the follower takes, by a batch at most', async () => 
 test('nothing is sent while the connection is full, and all of it after that', async () => {
   const { world, partition, feed, state, begin, messages } = await fed();
   feed.grant(1_000_000);
-  state.hasRoom = false;
+  state.hasCapacity = false;
   begin(1);
   await world.pass(100);
   const { length } = messages;
   world.append(1);
   await world.pass(100);
   expect(messages).toHaveLength(length);
-  state.hasRoom = true;
+  state.hasCapacity = true;
   feed.drained();
   await world.pass(100);
   expect(messages.flat().some(({ records }) => records.length > 0)).toBe(true);

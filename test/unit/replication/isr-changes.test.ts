@@ -15,7 +15,7 @@ async function withReplicaToJoin() {
   await world.replicated(1);
   const { partition, logs, lines } = world.replica(1);
   const asked: string[] = [];
-  const answers: (() => Promise<readonly ProtocolError[]>)[] = [];
+  const responses: (() => Promise<readonly ProtocolError[]>)[] = [];
   const changes = new IsrChanges({
     ...logs.env,
     logger: recordingLogger(lines),
@@ -23,11 +23,11 @@ async function withReplicaToJoin() {
     controller: {
       changeIsr: (wanted) => {
         asked.push(wanted.map(({ followers }) => followers.map(({ nodeId }) => nodeId)).join());
-        return answers.shift()?.() ?? new Promise(() => {});
+        return responses.shift()?.() ?? new Promise(() => {});
       },
     },
   });
-  return { world, partition, changes, asked, answers };
+  return { world, partition, changes, asked, responses };
 }
 
 test('a replica that has caught up is proposed, once', async () => {
@@ -41,8 +41,8 @@ test('a replica that has caught up is proposed, once', async () => {
 });
 
 test('a change that the controller has made is not asked for again before the metadata tell of it', async () => {
-  const { world, partition, changes, asked, answers } = await withReplicaToJoin();
-  answers.push(async () => [Errors.NONE]);
+  const { world, partition, changes, asked, responses } = await withReplicaToJoin();
+  responses.push(async () => [Errors.NONE]);
   changes.check(partition);
   await world.pass(5_000);
   changes.check(partition);
@@ -51,17 +51,17 @@ test('a change that the controller has made is not asked for again before the me
 });
 
 test('a refused change is asked for again after a while', async () => {
-  const { world, partition, changes, asked, answers } = await withReplicaToJoin();
-  answers.push(async () => [Errors.INELIGIBLE_REPLICA]);
-  answers.push(async () => [Errors.NONE]);
+  const { world, partition, changes, asked, responses } = await withReplicaToJoin();
+  responses.push(async () => [Errors.INELIGIBLE_REPLICA]);
+  responses.push(async () => [Errors.NONE]);
   changes.check(partition);
   await world.pass(5_000);
   expect(asked).toEqual(['2,3', '2,3']);
 });
 
 test('while it is not known what became of a change its new member holds up the high watermark', async () => {
-  const { world, partition, changes, answers } = await withReplicaToJoin();
-  answers.push(() => Promise.reject(new Error('the answer was lost')));
+  const { world, partition, changes, responses } = await withReplicaToJoin();
+  responses.push(() => Promise.reject(new Error('the answer was lost')));
   changes.check(partition);
   await world.pass(10);
   world.crash(3);

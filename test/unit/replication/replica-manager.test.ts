@@ -93,7 +93,7 @@ test('a follower is served by the leader of the very epoch that it follows', asy
   world.metadata.topic('t', [1, 2, 3]);
   world.metadata.register(1, 'b');
   world.follow();
-  const answers: unknown[] = [];
+  const responses: unknown[] = [];
   const stream = {
     send: () => true,
     end() {},
@@ -101,7 +101,7 @@ test('a follower is served by the leader of the very epoch that it follows', asy
     pause() {},
     resume() {},
     sendShared: ({ pushes }: { pushes: readonly { errorCode: number }[] }) => {
-      answers.push(...pushes.map(({ errorCode }) => errorCode));
+      responses.push(...pushes.map(({ errorCode }) => errorCode));
       return true;
     },
   };
@@ -126,7 +126,7 @@ test('a follower is served by the leader of the very epoch that it follows', asy
     progress: [],
   });
   await world.logs.settle(1_000);
-  expect(answers).toEqual([
+  expect(responses).toEqual([
     Errors.FENCED_LEADER_EPOCH.code,
     Errors.UNKNOWN_LEADER_EPOCH.code,
     Errors.UNKNOWN_TOPIC_ID.code,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { askLogEnds } from '../../../src/broker/end-offsets.ts';
+import { askLogEnds } from '../../../src/broker/offsets/end-offsets.ts';
 import { openClient } from '../../../src/client/client.ts';
 import { replaceFile } from '../../../src/env/replace-file.ts';
 import { rotFile } from '../../simulation/env/bit-rot.ts';
@@ -21,9 +21,9 @@ async function written(minimum, more = {}) {
   const cluster = new ServerCluster(1, IDS);
   const start = (ids) => cluster.run(Promise.all(ids.map((id) => cluster.start(id, settings))));
   await start(IDS);
-  const parts = { env: cluster.clients.env, transport: cluster.transport };
+  const deps = { env: cluster.clients.env, transport: cluster.transport };
   const client = await cluster.run(
-    openClient({ brokers: IDS.map((id) => `${hostOf(id)}:9095`) }, parts),
+    openClient({ brokers: IDS.map((id) => `${hostOf(id)}:9095`) }, deps),
   );
   await cluster.run(
     client.admin().createTopic({ name: 't', configs: { 'min.insync.replicas': minimum } }),
@@ -108,7 +108,7 @@ test('a broker tells where its log ends only in the leader epoch of the question
     const channel = cluster.transport.connect(`${hostOf(others[0])}:9093`, {
       maxMessageBytes: 1e6,
     });
-    const questions = epochsAhead.map((ahead) => {
+    const requests = epochsAhead.map((ahead) => {
       const leaderEpoch = partitions[0].leaderEpoch + ahead;
       return {
         topic: 't',
@@ -116,7 +116,7 @@ test('a broker tells where its log ends only in the leader epoch of the question
         end: { topicId, leaderEpoch, nextOffset: 0, lastEpoch: -1 },
       };
     });
-    return cluster.run(askLogEnds(() => channel, others[0], questions));
+    return cluster.run(askLogEnds(() => channel, others[0], requests));
   };
   expect(await ask(0)).toMatchObject([{ nextOffset: 3, continues: true }]);
   expect(await ask(1)).toEqual([]);

@@ -36,8 +36,8 @@ export function callContract(makeTransport: MakeTransport): void {
   describe('a unary call', () => {
     test('is answered by its handler', async () => {
       const { channel, contexts } = await open();
-      const answer = await channel.unary(unaryPath('Echo'), bytes(1, 2, 3), options);
-      expect(answer).toEqual(bytes(1, 2, 3));
+      const response = await channel.unary(unaryPath('Echo'), bytes(1, 2, 3), options);
+      expect(response).toEqual(bytes(1, 2, 3));
       expect(contexts[0]!.signal.aborted).toBe(false);
       expect(contexts[0]!.peer).toMatch(/^in-process$|^127\.0\.0\.1:\d+$/);
     });
@@ -164,13 +164,13 @@ export function callContract(makeTransport: MakeTransport): void {
   describe('closing a listener', () => {
     test('waits for open calls to be answered', async () => {
       const world = await open();
-      const answer = world.channel.unary(unaryPath('Wait'), bytes(5), options);
+      const response = world.channel.unary(unaryPath('Wait'), bytes(5), options);
       await until(() => world.contexts.length > 0);
       const closing = world.listener.close(20_000);
       for (let i = 0; i < 20; i++) await nextTurn();
       expect(world.contexts[0]!.signal.aborted).toBe(false);
       world.release();
-      expect(await answer).toEqual(bytes(5));
+      expect(await response).toEqual(bytes(5));
       await closing;
     });
 

@@ -16,7 +16,7 @@ function openWindow() {
   let offset = 0;
   const add = (topic: number, body: string): void => {
     const value = writeEntry(new ByteWriter(), offset, targetOf(topicOf(topic), 0), body);
-    window.stretches.addBatch(offset, offset + 1, value.length);
+    window.ranges.addBatch(offset, offset + 1, value.length);
     window.apply(bytesOf(`t/${offset}`), value, offset++);
   };
   return { window, add };
@@ -45,13 +45,13 @@ test('a scan loses no entry if compaction joins batches that it has read with la
   const window = new Window(limits, [1, 2]);
   const entry = (dueMs: number) =>
     writeEntry(new ByteWriter(), dueMs, targetOf(topicOf(0), 0), 'x');
-  window.stretches.addBatch(0, 1, 1_000_000);
+  window.ranges.addBatch(0, 1, 1_000_000);
   window.apply(bytesOf('t/gone'), entry(1), 0);
   // The empty batch that now stands for the first two.
-  window.stretches.addBatch(0, 2, 61);
-  window.stretches.addBatch(2, 4, 200);
+  window.ranges.addBatch(0, 2, 61);
+  window.ranges.addBatch(2, 4, 200);
   window.apply(bytesOf('t/kept'), entry(2), 2);
   window.apply(bytesOf('t/gone'), null, 3);
-  expect(window.stretches.at(2)!.weight).toBe(window.live.totals.weight);
+  expect(window.ranges.at(2)!.weight).toBe(window.live.totals.weight);
   expect(window.refill(1).next().value).toMatchObject({ from: 1 });
 });

@@ -89,8 +89,10 @@ test('a node is ready only while it hears of the active controller, and that of 
 test('a broker that is down is told of as such', async () => {
   const cluster = await ServerCluster.started(12);
   const brokers = async () => {
-    const answer = await cluster.call(1, adminMethods.describeCluster, {});
-    return [answer.brokers, answer.fencedBrokers].map((some) => some.map(({ nodeId }) => nodeId));
+    const response = await cluster.call(1, adminMethods.describeCluster, {});
+    return [response.brokers, response.fencedBrokers].map((some) =>
+      some.map(({ nodeId }) => nodeId),
+    );
   };
   await cluster.pass(1_000);
   expect(await brokers()).toEqual([[1, 2, 3], []]);

@@ -89,9 +89,9 @@ export class ServerWorld {
   async beginProduce(topic: string): Promise<string> {
     const outcome = Promise.withResolvers<string>();
     const stream = openStream(this.connect(), produceMethod, {
-      onMessage: ({ partitions: [answer] }) => {
-        if (answer !== undefined)
-          outcome.resolve(`${answer.baseOffset} ${answer.error?.name ?? 'ok'}`);
+      onMessage: ({ partitions: [response] }) => {
+        if (response !== undefined)
+          outcome.resolve(`${response.baseOffset} ${response.error?.name ?? 'ok'}`);
       },
       onDrain() {},
       onEnd() {},

@@ -5,9 +5,9 @@ import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 
 function open() {
   const machine = simulatedEnv({ seed: 1 });
-  const sink = { lines: [], hasRoom: true };
+  const sink = { lines: [], hasCapacity: true };
   const audit = new AuditLog(
-    ({ time: _, ...line }) => sink.hasRoom && sink.lines.push(line) > 0,
+    ({ time: _, ...line }) => sink.hasCapacity && sink.lines.push(line) > 0,
     machine.env,
     noMetrics,
   );
@@ -51,10 +51,10 @@ test('the denials of one caller hide none of another', () => {
 
 test('lines for which the sink has no room are told when it has', async () => {
   const { audit, sink, minute } = open();
-  sink.hasRoom = false;
+  sink.hasCapacity = false;
   audit.record(denial);
   await minute();
-  sink.hasRoom = true;
+  sink.hasCapacity = true;
   await minute();
   expect(sink.lines).toEqual([{ event: 'dropped', count: 1 }]);
 });

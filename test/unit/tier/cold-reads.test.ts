@@ -3,7 +3,7 @@ import { Archive } from '../../../src/backup/archive.ts';
 import { Cluster } from '../../../src/backup/cluster.ts';
 import { createBackup } from '../../../src/backup/create.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
-import { FetchOnce } from '../../../src/broker/fetch-once.ts';
+import { FetchOnce } from '../../../src/broker/fetch/fetch-once.ts';
 import { numbers, padded, TIERED, tierWorld } from '../../support/tier-world.ts';
 import { MemoryStore } from '../backup/backup-world.ts';
 
@@ -184,11 +184,11 @@ test('a Kafka reader that fetches once a minute gets old records beside recent o
   let bytes = 0;
   for (let offset = 0; offset < 5; offset++) {
     await run(producer.send({ topic: 'hot', value: 'x' }));
-    const questions = [
+    const requests = [
       { topic: 't', offset: 0, maxBytes: 1e6 },
       { topic: 'hot', offset, maxBytes: 1e6 },
     ];
-    bytes += (await run(new FetchOnce(timers, clock, lookup, questions, terms).answered))[0].bytes;
+    bytes += (await run(new FetchOnce(timers, clock, lookup, requests, terms).answered))[0].bytes;
     await pass(60_000);
   }
   expect(bytes).toBeGreaterThan(0);
@@ -249,12 +249,12 @@ test('a Kafka reader crosses more aborted batches than the cache keeps', async (
   const { timers, clock } = servers.node(1).machine.env;
   const lookup = () => ({ partition: replica() });
   const terms = { minBytes: 1, maxBytes: 1e7, maxWaitMs: 500, isolation: 'read_committed' };
-  const questions = [{ topic: 't', offset: 0, maxBytes: 1e6 }];
+  const requests = [{ topic: 't', offset: 0, maxBytes: 1e6 }];
   const sizes = [];
   // The cache empties between two fetches.
   for (; sizes.length < 4; await pass(340_000))
     sizes.push(
-      (await run(new FetchOnce(timers, clock, lookup, questions, terms).answered))[0].bytes,
+      (await run(new FetchOnce(timers, clock, lookup, requests, terms).answered))[0].bytes,
     );
   expect([sizes[0], sizes.at(-1) > 0]).toEqual([0, true]);
 });

@@ -13,12 +13,12 @@ import { type Ailment, ailments } from '../../../model/ailments.ts';
 import { printable } from '../../../model/printable.ts';
 import { adviceText, isWarning, type Problem } from '../../../model/problems.ts';
 import { counted } from '../../../model/quantities.ts';
-import { formatColumns } from '../../columns.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
+import { brokersOf, withClient } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { brokersOf, withClient } from '../../connection.ts';
-import { addAdminOptions } from '../../declare.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { formatAge } from '../../progress.ts';
+import { formatColumns } from '../../output/columns.ts';
+import { formatAge } from '../../output/progress.ts';
 import { tellWhyUnreachable } from './unreachable.ts';
 
 const HIDDEN = `you would see only some partitions, which says nothing about the cluster; to see all, run: varve acl grant NAME --operation Describe --topic '*' --group '*'`;

@@ -13,14 +13,14 @@ import {
   MOVE_RATE_KEY,
   moveRows,
 } from '../../../operations/rebalance-text.ts';
-import { formatColumns } from '../../columns.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
+import { awaiting, type Move, untilMoved } from '../../cluster/until-moved.ts';
+import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { addAdminOptions } from '../../declare.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { throwIfAnyFailed } from '../../outcomes.ts';
-import { awaiting, type Move, untilMoved } from '../../until-moved.ts';
-import { pauseForCtrlC } from '../../warn-of-harm.ts';
-import { type CommandResult, withAdmin } from '../../with-admin.ts';
+import { formatColumns } from '../../output/columns.ts';
+import { throwIfAnyFailed } from '../../output/outcomes.ts';
+import { pauseForCtrlC } from '../../warnings/warn-of-impact.ts';
 
 /** `--json` has all. */
 const MAX_SHOWN_MOVES = 100;

@@ -1,10 +1,10 @@
 import { isUtf8 } from 'node:buffer';
-import { withoutMark } from '../../byte-order-mark.ts';
+import { wholeInput } from '../../cluster/keyed-topics.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { readChunks } from '../../input.ts';
-import { wholeInput } from '../../keyed-topics.ts';
-import { LineReader } from '../../line-reader.ts';
+import { withoutMark } from '../../input/byte-order-mark.ts';
+import { readChunks } from '../../input/input.ts';
+import { LineReader } from '../../input/line-reader.ts';
 
 /** Other line ends and encodings leave these in a line, and so do files that were joined. */
 const STRAY = /^\ufeff|[^\t\P{Cc}]/u;

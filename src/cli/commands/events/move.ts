@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
+import { addAdminOptions, addConnection } from '../../arguments/declare.ts';
+import { addKeyValue, anyNumber, wholeNumber } from '../../arguments/option-values.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { addAdminOptions, addConnection } from '../../declare.ts';
-import { addKeyValue, anyNumber, wholeNumber } from '../../option-values.ts';
 
 const COPY_HELP = `
 It copies while programs write to OLD. Then it closes OLD, copies the rest, and opens NEW.

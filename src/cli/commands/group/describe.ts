@@ -2,13 +2,13 @@ import type { Command } from 'commander';
 import { describesAll } from '../../../client/admin/describes-all.ts';
 import type { GroupDescription, GroupMember } from '../../../client/main.ts';
 import { printable } from '../../../model/printable.ts';
-import { formatColumns } from '../../columns.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
+import { withClient } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { withClient } from '../../connection.ts';
-import { addAdminOptions } from '../../declare.ts';
-import { formatCount } from '../../progress.ts';
-import { tellOpenTransactions } from '../../transaction-notice.ts';
-import { showOrWatch } from '../../watch.ts';
+import { formatColumns } from '../../output/columns.ts';
+import { formatCount } from '../../output/progress.ts';
+import { showOrWatch } from '../../output/watch.ts';
+import { tellOpenTransactions } from '../../warnings/transaction-notice.ts';
 
 export function addDescribe(noun: Command, context: CommandContext): void {
   const describe = noun

@@ -1,19 +1,23 @@
 import { type Command, Option } from 'commander';
 import type { Admin, OffsetReset } from '../../../client/main.ts';
 import { printable } from '../../../model/printable.ts';
-import { formatColumns } from '../../columns.ts';
-import type { CommandContext } from '../../command-context.ts';
-import { addAdminOptions } from '../../declare.ts';
-import { CommandError, ExitCode } from '../../exit-code.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
 import {
   addPartitions,
   type PartitionChoice,
   someText,
   startPosition,
-} from '../../option-values.ts';
-import { successes } from '../../outcomes.ts';
-import { clientPosition, START_POSITION_FORMS, type StartPosition } from '../../start-position.ts';
-import { withAdmin } from '../../with-admin.ts';
+} from '../../arguments/option-values.ts';
+import {
+  clientPosition,
+  START_POSITION_FORMS,
+  type StartPosition,
+} from '../../arguments/start-position.ts';
+import { withAdmin } from '../../cluster/with-admin.ts';
+import type { CommandContext } from '../../command-context.ts';
+import { CommandError, ExitCode } from '../../exit-code.ts';
+import { formatColumns } from '../../output/columns.ts';
+import { successes } from '../../output/outcomes.ts';
 
 const RESET_HELP = `
 Stop the members of the group first. Without --topic it is all topics that the group has read.

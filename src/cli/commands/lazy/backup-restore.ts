@@ -1,11 +1,11 @@
 import { type Plan, restoreBackup } from '../../../backup/restore.ts';
 import { counted } from '../../../model/quantities.ts';
-import { DamageError } from '../../../store/store.ts';
+import { DamageError } from '../../../object-store/store.ts';
+import type { KeyValues } from '../../arguments/option-values.ts';
+import type { ConnectionOptions } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';
-import type { ConnectionOptions } from '../../connection.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import type { KeyValues } from '../../option-values.ts';
-import { formatBytes } from '../../progress.ts';
+import { formatBytes } from '../../output/progress.ts';
 import { type Options, withCluster } from './backup.ts';
 import { planText } from './restore-plan-text.ts';
 
@@ -43,26 +43,26 @@ export function restore(
     keepsProgress: options.keepProgress,
     isDryRun: dryRun,
   };
-  return withCluster(place, options, context, async (parts) => {
+  return withCluster(place, options, context, async (deps) => {
     let hasBegun = false;
     const show = async (plan: Plan): Promise<void> => {
       hasBegun = !dryRun;
       if (context.errors.isTerminal) context.errors.tell('\r\u001b[K');
       if (!options.json) await context.output.write(planText(plan, context.env.clock.wallMs()));
     };
-    const { manifest, topics, plan } = await restoreBackup(parts, wanted, show).catch(
+    const { manifest, topics, plan } = await restoreBackup(deps, wanted, show).catch(
       (error: unknown) => {
-        if (hasBegun && context.signal.aborted) parts.warn(INTERRUPTED);
+        if (hasBegun && context.signal.aborted) deps.warn(INTERRUPTED);
         return explainDamage(error);
       },
     );
     const { id, timeMs } = manifest;
-    const copiedBytes = parts.transfer.doneBytes;
+    const copiedBytes = deps.transfer.doneBytes;
     const json = { id, timeMs, topics, copiedBytes, dryRun, plan };
     if (dryRun) return { json, text: 'this was a dry run, and nothing is changed\n' };
     const what = topic === undefined ? 'the cluster' : `topic ${as ?? topic}`;
     if (topic === undefined)
-      parts.warn(`this is a new cluster, so its backups need another destination than ${place}`);
+      deps.warn(`this is a new cluster, so its backups need another destination than ${place}`);
     const asOf = new Date(plan.asOfMs).toISOString();
     return {
       json,

@@ -2,8 +2,8 @@ import { writeFile } from 'node:fs/promises';
 import { Archive } from '../../../backup/archive.ts';
 import { Cluster, isPassing } from '../../../backup/cluster.ts';
 import { backUpContinuously, RETRY_MS } from '../../../backup/continuous.ts';
-import { type BackupParts, createBackup } from '../../../backup/create.ts';
-import { type LeaseParts, whileReading } from '../../../backup/lease.ts';
+import { type BackupDeps, createBackup } from '../../../backup/create.ts';
+import { type LeaseDeps, whileReading } from '../../../backup/lease.ts';
 import type { Manifest } from '../../../backup/manifest.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { keeping } from '../../../backup/prune-rules.ts';
@@ -14,13 +14,13 @@ import { FileError } from '../../../env/ports.ts';
 import { nameList } from '../../../model/name-list.ts';
 import { printable } from '../../../model/printable.ts';
 import { counted } from '../../../model/quantities.ts';
-import { storeAt } from '../../../store/open-store.ts';
-import { formatColumns } from '../../columns.ts';
+import { storeAt } from '../../../object-store/open-store.ts';
+import { type ConnectionOptions, withClient } from '../../cluster/connection.ts';
+import { type CommandResult, printResult } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { type ConnectionOptions, withClient } from '../../connection.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { formatAge, formatBar, formatBytes, Progress } from '../../progress.ts';
-import { type CommandResult, printResult } from '../../with-admin.ts';
+import { formatColumns } from '../../output/columns.ts';
+import { formatAge, formatBar, formatBytes, Progress } from '../../output/progress.ts';
 
 export interface Options {
   readonly json?: boolean;
@@ -54,8 +54,8 @@ export function create(
   context: CommandContext,
 ): Promise<void> {
   if (options.every !== undefined) return createEvery(options.every, place, options, context);
-  return withCluster(place, options, context, async (parts) =>
-    created(await createBackup(parts, options.full), parts.transfer.doneBytes),
+  return withCluster(place, options, context, async (deps) =>
+    created(await createBackup(deps, options.full), deps.transfer.doneBytes),
   );
 }
 
@@ -97,7 +97,7 @@ async function createEvery(
 
 /** `varve backup keygen` */
 export async function keygen(file: string, context: CommandContext): Promise<void> {
-  const { newKey } = await import('../../../store/age-key.ts');
+  const { newKey } = await import('../../../object-store/age-key.ts');
   const key = await newKey();
   await writeFile(file, key, { flag: 'wx', mode: 0o600, flush: true }).catch((cause) => {
     if (cause.code !== 'EEXIST') throw new FileError(cause.code, file, 'write', { cause });
@@ -146,11 +146,11 @@ export async function verify(
   options: VerifyOptions,
   context: CommandContext,
 ): Promise<void> {
-  const parts = await open(place, options, context);
+  const deps = await open(place, options, context);
   const transfer = new Transfer(context.env, options.rate);
-  const { ids, damage } = await whileReading(parts, async () => {
-    const ids = await parts.archive.someIds(options.backup);
-    const read = () => verifyBackups(parts.archive, ids, transfer, context.signal);
+  const { ids, damage } = await whileReading(deps, async () => {
+    const ids = await deps.archive.someIds(options.backup);
+    const read = () => verifyBackups(deps.archive, ids, transfer, context.signal);
     return { ids, damage: await showing(transfer, context, read) };
   });
   const whole = ids.filter((id) => !damage.some(({ backups }) => backups.includes(id)));
@@ -201,7 +201,7 @@ export async function prune(
   });
 }
 
-async function open(place: string, options: Options, context: CommandContext): Promise<LeaseParts> {
+async function open(place: string, options: Options, context: CommandContext): Promise<LeaseDeps> {
   const { env, errors, signal, variables } = context;
   const { keyFile = variables['VARVE_BACKUP_KEY_FILE'] || undefined } = options;
   // On a terminal a warning takes the place of the line of progress.
@@ -223,14 +223,14 @@ export async function withCluster(
   place: string,
   options: Options & ConnectionOptions,
   context: CommandContext,
-  work: (parts: BackupParts) => Promise<CommandResult>,
+  work: (deps: BackupDeps) => Promise<CommandResult>,
 ): Promise<void> {
   const { env, signal } = context;
   const { archive, warn } = await open(place, options, context);
   const transfer = new Transfer(env, options.rate);
   await withClient(context, options, async (client) => {
-    const parts = { cluster: new Cluster(client, env, signal, warn), archive, transfer, warn };
-    await printResult(context, options, await showing(transfer, context, () => work(parts)));
+    const deps = { cluster: new Cluster(client, env, signal, warn), archive, transfer, warn };
+    await printResult(context, options, await showing(transfer, context, () => work(deps)));
   });
 }
 

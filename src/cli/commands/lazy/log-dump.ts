@@ -6,10 +6,10 @@ import { type InspectedBatch, readBatches } from '../../../log/recovery/inspect.
 import type { BatchView } from '../../../records/batch-view.ts';
 import { readMarker } from '../../../records/control-batch.ts';
 import { RecordCursor } from '../../../records/record-cursor.ts';
-import { ChunkedOutput } from '../../chunked-output.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { findJournal, findPartitionFolders } from '../../partition-folders.ts';
+import { findJournal, findPartitionFolders } from '../../input/partition-folders.ts';
+import { ChunkedOutput } from '../../output/chunked-output.ts';
 
 export interface LogDumpOptions {
   readonly records?: boolean;

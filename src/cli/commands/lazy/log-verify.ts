@@ -1,10 +1,10 @@
 import { EVICTED_FILE } from '../../../log/format/evicted-part.ts';
 import { verifyFolder } from '../../../log/recovery/inspect.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { countReads } from '../../counted-files.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { findJournal, findPartitionFolders } from '../../partition-folders.ts';
-import { formatBar, formatBytes, formatCount, Progress } from '../../progress.ts';
+import { countReads } from '../../input/counted-files.ts';
+import { findJournal, findPartitionFolders } from '../../input/partition-folders.ts';
+import { formatBar, formatBytes, formatCount, Progress } from '../../output/progress.ts';
 
 export interface LogVerifyOptions {
   readonly json?: boolean;

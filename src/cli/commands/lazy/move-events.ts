@@ -13,17 +13,17 @@ import {
 } from '../../../operations/stores/copy-store.ts';
 import type { Filling, Target } from '../../../operations/stores/filling.ts';
 import { beginImport } from '../../../operations/stores/import-events.ts';
-import type { Store, StoreParts } from '../../../operations/stores/store.ts';
-import { withoutMark } from '../../byte-order-mark.ts';
+import type { Store, StoreDeps } from '../../../operations/stores/store.ts';
+import { type ConnectionOptions, withClient } from '../../cluster/connection.ts';
+import type { AdminOptions } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { type ConnectionOptions, withClient } from '../../connection.ts';
-import { EventLines, linesOf, MarkedLines, versionIn } from '../../event-lines.ts';
 import { CommandError, ExitCode, exitCodeOf } from '../../exit-code.ts';
-import { openInput, readChunks } from '../../input.ts';
-import { LineError } from '../../keyed-line.ts';
-import { isBlank, LineReader } from '../../line-reader.ts';
-import { formatCount, formatRate, Progress } from '../../progress.ts';
-import type { AdminOptions } from '../../with-admin.ts';
+import { withoutMark } from '../../input/byte-order-mark.ts';
+import { EventLines, linesOf, MarkedLines, versionIn } from '../../input/event-lines.ts';
+import { openInput, readChunks } from '../../input/input.ts';
+import { LineError } from '../../input/keyed-line.ts';
+import { isBlank, LineReader } from '../../input/line-reader.ts';
+import { formatCount, formatRate, Progress } from '../../output/progress.ts';
 
 interface TargetOptions extends AdminOptions {
   readonly partitions?: number;
@@ -58,7 +58,7 @@ const events = (count: number): string => `${formatCount(count)} event${count ==
 function withStores(
   context: CommandContext,
   options: ConnectionOptions,
-  work: (parts: StoreParts) => Promise<void>,
+  work: (deps: StoreDeps) => Promise<void>,
 ): Promise<void> {
   const { signal, errors } = context;
   const warn = (text: string): void => errors.tell(`warning: ${printable(text)}\n`);
@@ -88,8 +88,8 @@ export function copyEvents(
   context: CommandContext,
 ): Promise<void> {
   const { output, errors } = context;
-  return withStores(context, options, async (parts) => {
-    const plan = await planCopy(parts, from, targetOf(to, options));
+  return withStores(context, options, async (deps) => {
+    const plan = await planCopy(deps, from, targetOf(to, options));
     const { partitionCount } = plan.target;
     const print = (text: string, json: object): Promise<void> =>
       options.json
@@ -97,9 +97,9 @@ export function copyEvents(
         : output.write(`${text}\n`);
     if (plan.isDone) return await print(`${from} is copied to ${to} already`, { isDone: true });
     const intent = `copy ${from} (partitions: ${plan.old.topic.partitionCount}) to ${to} (partitions: ${partitionCount})`;
-    for (const warning of warningsOf(plan)) parts.warn(warning);
+    for (const warning of warningsOf(plan)) deps.warn(warning);
     if (options.dryRun) return await print(`would ${intent}`, { isDone: false });
-    const copy = new StoreCopy(parts, plan);
+    const copy = new StoreCopy(deps, plan);
     const describe = (): string =>
       `${copy.step}: ${to} has ${events(copy.count)}, about ${formatCount(copy.left)} to go`;
     try {
@@ -112,9 +112,9 @@ export function copyEvents(
       throw error;
     }
     const { count, splitAppends, firstOffset: firstVersion } = copy;
-    warnOfSplits(parts, splitAppends);
+    warnOfSplits(deps, splitAppends);
     const isDone = copy.step === 'done';
-    if (isDone) await warnOfLeftovers(parts, from, to);
+    if (isDone) await warnOfLeftovers(deps, from, to);
     const state = isDone
       ? `${from} is closed; switch your programs to ${to}`
       : `run the command without --keep-open to close ${from} and open ${to}`;
@@ -128,16 +128,14 @@ export function copyEvents(
 }
 
 /** The operator must still act on these once the old store is closed. */
-async function warnOfLeftovers(parts: StoreParts, from: string, to: string): Promise<void> {
-  const admin = parts.client.admin();
-  parts.warn(
-    `an erasure in ${to} does not reach ${from}; purge ${from} when you no longer need it`,
-  );
+async function warnOfLeftovers(deps: StoreDeps, from: string, to: string): Promise<void> {
+  const admin = deps.client.admin();
+  deps.warn(`an erasure in ${to} does not reach ${from}; purge ${from} when you no longer need it`);
   // The operator may lack the right to see queues.
   for (const { name, topics } of (await orNothing(admin.listQueues(BRIEFLY))) ?? []) {
     const queue = topics.includes(from) && (await orNothing(admin.describeQueue(name, BRIEFLY)));
     if (queue && queue.waiting + queue.running + queue.retrying > 0)
-      parts.warn(
+      deps.warn(
         `queue ${name} may have unfinished jobs in ${from}; keep its workers running, and let them write to ${to}`,
       );
   }
@@ -155,7 +153,7 @@ function* warningsOf({ old, target, existing, hasGrown }: CopyPlan): Generator<s
     yield `${target.name} exists, and keeps its own settings`;
 }
 
-function warnOfSplits({ warn }: StoreParts, count: number): void {
+function warnOfSplits({ warn }: StoreDeps, count: number): void {
   if (count > 0) warn(`appends across keys that this run has split: ${formatCount(count)}`);
 }
 
@@ -164,11 +162,11 @@ export function exportEvents(
   options: ExportOptions,
   context: CommandContext,
 ): Promise<void> {
-  return withStores(context, options, async (parts) => {
-    const store = await openWholeStore(parts, name);
+  return withStores(context, options, async (deps) => {
+    const store = await openWholeStore(deps, name);
     const ends = await (options.close ? closeStore(store) : endsOf(store));
     if (!options.close && !isClosed(store))
-      parts.warn(`${name} is open, and the export lacks later events; --close closes it first`);
+      deps.warn(`${name} is open, and the export lacks later events; --close closes it first`);
     await printEvents(store, ends, context);
   });
 }
@@ -219,12 +217,12 @@ export async function importEvents(
   const { output, signal } = context;
   const input = await openInput(options.file, context);
   const { above = 0, snapshots = false } = options;
-  await withStores(context, options, async (parts) => {
+  await withStores(context, options, async (deps) => {
     const begin = async (version: number): Promise<Filling> => {
       const settings = { above: Math.max(above, version), snapshots };
-      const filling = await beginImport(parts, targetOf(name, options), settings);
+      const filling = await beginImport(deps, targetOf(name, options), settings);
       if (filling.count > 0)
-        parts.warn(`${name} has ${events(filling.count)} already, which keep their timestamps`);
+        deps.warn(`${name} has ${events(filling.count)} already, which keep their timestamps`);
       return filling;
     };
     const intake = new Intake(begin, context);
@@ -242,9 +240,9 @@ export async function importEvents(
       }
     });
     const { count, splitAppends, firstOffset: firstVersion } = intake.filling!;
-    warnOfSplits(parts, splitAppends);
+    warnOfSplits(deps, splitAppends);
     if (intake.blanks > 0)
-      parts.warn(`${events(intake.blanks)} without a value, which a reader of JSON refuses`);
+      deps.warn(`${events(intake.blanks)} without a value, which a reader of JSON refuses`);
     if (options.json) await output.writeJson({ name, events: count, splitAppends, firstVersion });
     else await output.write(`${name} has ${events(count)}, from version ${firstVersion} on\n`);
   }).finally(() => input.destroy());

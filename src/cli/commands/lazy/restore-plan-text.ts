@@ -1,8 +1,8 @@
 import type { Plan } from '../../../backup/restore.ts';
 import { aclText } from '../../../model/acl.ts';
 import { counted } from '../../../model/quantities.ts';
-import { formatColumns } from '../../columns.ts';
-import { formatAge, formatBytes } from '../../progress.ts';
+import { formatColumns } from '../../output/columns.ts';
+import { formatAge, formatBytes } from '../../output/progress.ts';
 
 const PROGRESS = {
   backup: 'as in the backup',

@@ -6,9 +6,9 @@ import { decodeRecords } from '../../../quorum/quorum-entry.ts';
 import type { LoadedMetadata } from '../../../quorum/storage/metadata-store.ts';
 import { MetadataStore } from '../../../quorum/storage/metadata-store.ts';
 import type { Configuration, Member } from '../../../raft/configuration.ts';
-import { ChunkedOutput } from '../../chunked-output.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
+import { ChunkedOutput } from '../../output/chunked-output.ts';
 
 export interface SnapshotDumpOptions {
   readonly log?: boolean;

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
-import { moveHarms, topicSettingHarms } from '../../../operations/harm-survey.ts';
+import { moveImpacts, topicSettingImpacts } from '../../../operations/assess-impact.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
+import { addItem, addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
+import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { addAdminOptions } from '../../declare.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { addItem, addKeyValue, wholeNumber } from '../../option-values.ts';
-import { throwIfAnyFailed } from '../../outcomes.ts';
-import { askingOf, warnOfHarm } from '../../warn-of-harm.ts';
-import { withAdmin } from '../../with-admin.ts';
+import { throwIfAnyFailed } from '../../output/outcomes.ts';
+import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 export function addAlter(noun: Command, context: CommandContext): void {
   const alter = noun
@@ -36,11 +36,11 @@ export function addAlter(noun: Command, context: CommandContext): void {
       const planned = await changeReplicas(true);
       await changeSettings(true);
       const asking = askingOf(admin, context);
-      const harms = [
-        ...(await topicSettingHarms(asking, name, { set: config, unset })),
-        ...(await moveHarms(asking, planned)),
+      const impacts = [
+        ...(await topicSettingImpacts(asking, name, { set: config, unset })),
+        ...(await moveImpacts(asking, planned)),
       ];
-      const warned = await warnOfHarm(harms, options, context);
+      const warned = await warnOfImpact(impacts, options, context);
       if (!dryRun) {
         await changeSettings(false);
         await addPartitions(false);

@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import type { Admin, CreatedTopic } from '../../../client/main.ts';
-import { tierHarms } from '../../../operations/harm-survey.ts';
+import { tierImpacts } from '../../../operations/assess-impact.ts';
+import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
+import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
+import type { KeyIndex } from '../../cluster/keyed-topics.ts';
+import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { addAdminOptions, type OptionsOf } from '../../declare.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import type { KeyIndex } from '../../keyed-topics.ts';
-import { addKeyValue, wholeNumber } from '../../option-values.ts';
-import { askingOf, warnOfHarm } from '../../warn-of-harm.ts';
-import { type CommandResult, withAdmin } from '../../with-admin.ts';
+import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 const createCommand = (noun: Command, description: string, partitionsHelp: string) =>
   noun
@@ -70,9 +70,9 @@ async function warnOfTiers(
   { config }: CreateOptions,
   context: CommandContext,
 ): Promise<void> {
-  const harms = await tierHarms(askingOf(admin, context), name, { set: config });
-  await warnOfHarm(
-    harms.filter(({ deletes }) => !deletes),
+  const impacts = await tierImpacts(askingOf(admin, context), name, { set: config });
+  await warnOfImpact(
+    impacts.filter(({ deletes }) => !deletes),
     { yes: true },
     context,
   );

@@ -5,17 +5,17 @@ import { GROUPS_TOPIC, SCHEDULED_TOPIC, TRANSACTIONS_TOPIC } from '../../../meta
 import { QUEUE_STATE_TOPIC, redriveTopicOf } from '../../../metadata/queues.ts';
 import { printable } from '../../../model/printable.ts';
 import { counted, utcText } from '../../../model/quantities.ts';
-import { harmsOfUndeleting } from '../../../operations/harm.ts';
-import { deletionHarms } from '../../../operations/harm-survey.ts';
+import { deletionImpacts } from '../../../operations/assess-impact.ts';
+import { impactsOfUndeleting } from '../../../operations/impact.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
+import { addKeyValue, someText } from '../../arguments/option-values.ts';
+import { withClient } from '../../cluster/connection.ts';
+import { printResult, withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { withClient } from '../../connection.ts';
-import { addAdminOptions } from '../../declare.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
-import { isMeant, noteKept } from '../../kept-topics.ts';
-import { addKeyValue, someText } from '../../option-values.ts';
-import { successes, throwIfAnyFailed } from '../../outcomes.ts';
-import { askingOf, warnOfHarm } from '../../warn-of-harm.ts';
-import { printResult, withAdmin } from '../../with-admin.ts';
+import { successes, throwIfAnyFailed } from '../../output/outcomes.ts';
+import { isMeant, noteKept } from '../../warnings/kept-topics.ts';
+import { askingOf, warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 export function addDeletion(noun: Command, context: CommandContext): void {
   const remove = noun
@@ -34,8 +34,8 @@ export function addDeletion(noun: Command, context: CommandContext): void {
     }
     await withClient(context, options, async (client) => {
       const { purge = false } = options;
-      const harms = await deletionHarms(askingOf(client.admin(), context), names, purge);
-      const warned = await warnOfHarm(harms, options, context);
+      const impacts = await deletionImpacts(askingOf(client.admin(), context), names, purge);
+      const warned = await warnOfImpact(impacts, options, context);
       const topics = await client.admin().deleteTopics(names, { signal, purge });
       const deleted = successes(topics);
       const shown = [
@@ -80,8 +80,8 @@ export function addDeletion(noun: Command, context: CommandContext): void {
       const { env } = context;
       const deleted = (await admin.listDeletedTopics({ signal })).findLast(isMeant(name, topicId));
       const isAtRisk = deleted !== undefined && configs['retention.ms'] === undefined;
-      const harms = isAtRisk ? harmsOfUndeleting(deleted, env.clock.wallMs()) : [];
-      const warned = await warnOfHarm(harms, options, context);
+      const impacts = isAtRisk ? impactsOfUndeleting(deleted, env.clock.wallMs()) : [];
+      const warned = await warnOfImpact(impacts, options, context);
       const topic = await admin
         .undeleteTopic(name, {
           signal,
@@ -110,13 +110,13 @@ export function addDeletion(noun: Command, context: CommandContext): void {
   addAdminOptions(purge).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       const { id } = options;
-      const harms = (await admin.listDeletedTopics(call))
+      const impacts = (await admin.listDeletedTopics(call))
         .filter(isMeant(name, id))
         .map(({ partitionCount, deletedAtMs, snapshots }) => ({
           text: `the ${name} that was deleted at ${utcText(deletedAtMs)} loses all records of its ${counted(partitionCount, 'partition')} for good${snapshots ? `, and ${snapshots} goes with it` : ''}`,
           deletes: true,
         }));
-      const warned = await warnOfHarm(harms, options, context);
+      const warned = await warnOfImpact(impacts, options, context);
       const ids = await admin.purgeTopic(name, { ...call, ...(id && { topicId: id }) });
       return {
         json: ids.map((topicId) => ({ name, topicId, ...warned })),

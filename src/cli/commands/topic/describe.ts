@@ -10,12 +10,12 @@ import type {
 import { hasNoEffect } from '../../../log/inert-settings.ts';
 import { printable } from '../../../model/printable.ts';
 import { sizeText } from '../../../model/quantities.ts';
-import { formatColumns } from '../../columns.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
+import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { addAdminOptions } from '../../declare.ts';
-import { successes } from '../../outcomes.ts';
-import { tellIfStale } from '../../stale-notice.ts';
-import { withAdmin } from '../../with-admin.ts';
+import { formatColumns } from '../../output/columns.ts';
+import { successes } from '../../output/outcomes.ts';
+import { tellIfStale } from '../../warnings/stale-notice.ts';
 
 export function addDescribe(noun: Command, context: CommandContext): void {
   const describe = noun
@@ -85,8 +85,8 @@ async function withReadableSettings(
   if (caller?.mode !== 'enforce') return topics;
   const readable: string[] = [];
   for (const topic of topics) {
-    const question = { operation: 'DescribeConfigs', topic } as const;
-    if ((await admin.explainAccess(question, { signal })).allowed) readable.push(topic);
+    const request = { operation: 'DescribeConfigs', topic } as const;
+    if ((await admin.explainAccess(request, { signal })).allowed) readable.push(topic);
   }
   return readable;
 }

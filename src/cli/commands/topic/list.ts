@@ -3,11 +3,11 @@ import { VarveError } from '../../../client/errors.ts';
 import type { Admin } from '../../../client/main.ts';
 import { nameList } from '../../../model/name-list.ts';
 import { utcText } from '../../../model/quantities.ts';
-import { formatColumns } from '../../columns.ts';
+import { addAdminOptions } from '../../arguments/declare.ts';
+import { offsetsOf } from '../../cluster/topic-offsets.ts';
+import { type CommandResult, withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
-import { addAdminOptions } from '../../declare.ts';
-import { offsetsOf } from '../../topic-offsets.ts';
-import { type CommandResult, withAdmin } from '../../with-admin.ts';
+import { formatColumns } from '../../output/columns.ts';
 
 /** A broker that hangs must not hold up the list. */
 const COUNT_TIMEOUT_MS = 3_000;

@@ -170,8 +170,8 @@ async function createTopic(server: string, name: string): Promise<void> {
 }
 
 /** The fields of authorized operations in an answer. */
-const operationsIn = (answer: object): string[] =>
-  JSON.stringify(answer).match(/\w*authorizedOperations":\d+/gi) ?? [];
+const operationsIn = (response: object): string[] =>
+  JSON.stringify(response).match(/\w*authorizedOperations":\d+/gi) ?? [];
 
 /** What each walker gets for each row, for names that exist and for some that do not. */
 async function walk({ open, sasl }: Secured): Promise<Map<string, string>> {
@@ -187,12 +187,15 @@ async function walk({ open, sasl }: Secured): Promise<Map<string, string>> {
             : absent;
         // What a user who has the right gets for a missing name is no matter of rights.
         for (const names of code === 0 ? [secret] : [secret, missing]) {
-          const answer = await calling(sasl, async (ask) => {
+          const response = await calling(sasl, async (ask) => {
             await logIn(ask, walker);
             return await ask(row.api, version, requestOf(row.api, row.given(names)));
           });
           const title = `${titleOf(row)} ${version} as ${walker}${names === secret ? '' : ', missing'}`;
-          outcomes.set(title, [...errorsIn(answer), ...new Set(operationsIn(answer))].join(', '));
+          outcomes.set(
+            title,
+            [...errorsIn(response), ...new Set(operationsIn(response))].join(', '),
+          );
         }
       }
   return outcomes;
@@ -213,14 +216,14 @@ const DIFFERENCES = [
 async function startTools({ workspace }: Prepared) {
   const { file, args } = await javaProgram('ToolRunner');
   const child = spawn(file, args, { stdio: ['pipe', 'pipe', 'ignore'], timeout: 180_000 });
-  const answers = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const responses = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const as = (credentials: Credentials) => {
     const settings = join(workspace.makeFolder('tools'), 'client.properties');
     writeFileSync(settings, javaProperties(credentials).join('\n'));
     const where = `--bootstrap-server ${credentials.server} --command-config ${settings}`;
     return async (tool: keyof typeof TOOLS, line: string): Promise<string> => {
       child.stdin.write(`${TOOLS[tool]} ${where} ${line}\n`);
-      const [code, output = ''] = `${(await answers.next()).value}`.split(' ');
+      const [code, output = ''] = `${(await responses.next()).value}`.split(' ');
       const said = Buffer.from(output, 'base64').toString();
       if (code !== '0') throw new Error(`${tool} ${line} ended with ${code}: ${said}`);
       return said;

@@ -49,7 +49,7 @@ export class JavaClient implements AsyncDisposable {
     const end = (): void => {
       this.#hasEnded = true;
       const error = JSON.stringify({ error: 'the program ended' });
-      for (const answer of this.#answers.splice(0)) answer(error);
+      for (const respond of this.#answers.splice(0)) respond(error);
     };
     this.#child.on('close', end);
     this.#child.on('error', end);
@@ -90,17 +90,17 @@ export class JavaClient implements AsyncDisposable {
     return (await this.#ask<{ readonly offset: number }>(request)).offset;
   }
 
-  async #ask<Answer>(request: object): Promise<Answer> {
+  async #ask<Response>(request: object): Promise<Response> {
     if (this.#hasEnded) throw new Error(`the program ended:\n${this.#complaints.join('\n')}`);
     const { promise, resolve } = Promise.withResolvers<string>();
     this.#answers.push(resolve);
     const limit = setTimeout(() => this.#child.kill('SIGKILL'), LIMIT_MS);
     this.#child.stdin.write(`${JSON.stringify({ ...request, server: this.server })}\n`);
-    const answer = JSON.parse(await promise) as Answer & { readonly error?: string };
+    const response = JSON.parse(await promise) as Response & { readonly error?: string };
     clearTimeout(limit);
-    if (answer.error === undefined) return answer;
+    if (response.error === undefined) return response;
     const what = JSON.stringify(request).slice(0, 200);
-    throw new Error(`${answer.error} (${what})\n${this.#complaints.join('\n')}`);
+    throw new Error(`${response.error} (${what})\n${this.#complaints.join('\n')}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -223,7 +223,7 @@ const produceAt =
             'Produce',
             9,
             request,
-          )) as unknown as ProduceAnswer;
+          )) as unknown as ProduceResponse;
           const { errorCode, baseOffset } = responses[0]!.partitionResponses[0]!;
           if (errorCode === Errors.NOT_LEADER_OR_FOLLOWER.code) return false;
           deepStrictEqual([errorCode, baseOffset], [0, from], 'the outcome of a produce');
@@ -235,7 +235,7 @@ const produceAt =
     }
   };
 
-interface ProduceAnswer {
+interface ProduceResponse {
   readonly responses: readonly {
     readonly partitionResponses: readonly { errorCode: number; baseOffset: number }[];
   }[];

@@ -74,10 +74,10 @@ export class GroupProgram implements Disposable {
   async ask(command: string, args: object = {}): Promise<unknown> {
     this.#child.stdin.write(`${JSON.stringify({ command, ...args })}\n`);
     await this.until(`an answer to ${command}`, () => this.#answers.length > 0);
-    const answer = this.#answers.shift()!;
-    if ('unsupported' in answer) throw new UnsupportedCommand(answer.unsupported);
-    if ('error' in answer) throw new Error(`${command}: ${answer.error}`);
-    return 'answer' in answer ? answer.answer : null;
+    const response = this.#answers.shift()!;
+    if ('unsupported' in response) throw new UnsupportedCommand(response.unsupported);
+    if ('error' in response) throw new Error(`${command}: ${response.error}`);
+    return 'answer' in response ? response.answer : null;
   }
 
   /** Fails with what the program said if it does not come true. */

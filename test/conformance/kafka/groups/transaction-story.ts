@@ -83,8 +83,13 @@ async function stableOffsets({
   const { host, port } = await askOnce(server, 'FindCoordinator', 0, { key: groupId });
   const topics = [{ name: topic, partitionIndexes: PARTITIONS }];
   const asked = { groupId, topics, requireStable: true };
-  const answer = (await askOnce(`${host}:${port}`, 'OffsetFetch', 7, asked)) as unknown as Offsets;
-  const { partitions } = answer.topics[0]!;
+  const response = (await askOnce(
+    `${host}:${port}`,
+    'OffsetFetch',
+    7,
+    asked,
+  )) as unknown as Offsets;
+  const { partitions } = response.topics[0]!;
   if (partitions.some(({ errorCode }) => errorCode === Errors.UNSTABLE_OFFSET_COMMIT.code)) return;
   return partitions.map(({ committedOffset }) => committedOffset);
 }

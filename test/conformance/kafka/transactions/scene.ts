@@ -96,10 +96,10 @@ export class TransactionScene implements AsyncDisposable {
   /** Whether a transaction has records in the topic, and no marker yet. */
   async isOpenIn(name: string): Promise<boolean> {
     const topics = [{ name, partitionIndexes: PARTITIONS }];
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       this.servers.split(',').map((server) => askOnce(server, 'DescribeProducers', 0, { topics })),
     );
-    return /"currentTxnStartOffset":\d/.test(JSON.stringify(answers));
+    return /"currentTxnStartOffset":\d/.test(JSON.stringify(responses));
   }
 
   /** Freezes a program at a moment when its transaction has records in the topic. */
@@ -130,10 +130,10 @@ export class TransactionScene implements AsyncDisposable {
   /** The first transactional id that begins so. */
   async idOf(prefix: string): Promise<string> {
     const all = { stateFilters: [], producerIdFilters: [] };
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       this.servers.split(',').map((server) => askOnce(server, 'ListTransactions', 0, all)),
     );
-    return new RegExp(`"transactionalId":"(${prefix}[^"]*)`).exec(JSON.stringify(answers))![1]!;
+    return new RegExp(`"transactionalId":"(${prefix}[^"]*)`).exec(JSON.stringify(responses))![1]!;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

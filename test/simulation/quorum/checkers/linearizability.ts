@@ -87,9 +87,9 @@ export const topicsComeAndGoOnce: HistoryChecker = ({ creations, deletions, read
   }
   const isDeletedBefore = (topicId: string, moment: number) =>
     (deletionsOf.get(topicId) ?? []).some(({ from }) => from < moment);
-  const byAnswer = reads.toSorted((a, b) => a.to - b.to);
+  const byResponse = reads.toSorted((a, b) => a.to - b.to);
   // What an earlier read has seen, a later one sees too.
-  for (const { topicIds, to } of byAnswer) {
+  for (const { topicIds, to } of byResponse) {
     for (const topicId of topicIds) {
       const life = lives.get(topicId);
       if (life !== undefined) life.seen = Math.min(life.seen, to);
@@ -106,7 +106,7 @@ export const topicsComeAndGoOnce: HistoryChecker = ({ creations, deletions, read
       }
     }
   }
-  return [...problems, ...reappearances(byAnswer, lives)];
+  return [...problems, ...reappearances(byResponse, lives)];
 };
 
 /** A topic that a read has missed after it was there is not seen by a later one. */

@@ -76,8 +76,8 @@ test('the backup wins over the access file, but not over the login or what peopl
   ]);
   expect(await whoWrites(other)).toEqual([false, false, false, true]);
   expect(other.warnings).toContainEqual(expect.stringMatching(/^user root .* logs in with it/));
-  const question = { user: 'rescuer', operation: 'Alter', cluster: true };
-  expect(await other.run(root.explainAccess(question))).toMatchObject({ allowed: true });
+  const request = { user: 'rescuer', operation: 'Alter', cluster: true };
+  expect(await other.run(root.explainAccess(request))).toMatchObject({ allowed: true });
 });
 
 test('a password that was set in the new cluster stays', async () => {

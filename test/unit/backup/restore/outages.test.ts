@@ -4,8 +4,8 @@ import { pruneBackups } from '../../../../src/backup/prune.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { delay } from '../../../../src/env/abortable.ts';
 import { NodeRandom } from '../../../../src/env/node-random.ts';
-import { S3Store } from '../../../../src/store/s3-store.ts';
-import { StoreError } from '../../../../src/store/store.ts';
+import { S3Store } from '../../../../src/object-store/s3-store.ts';
+import { StoreError } from '../../../../src/object-store/store.ts';
 import { backupWorld } from '../backup-world.ts';
 
 /** The error of a read to which S3 always gives this answer. */
@@ -101,7 +101,7 @@ test('a restore changes nothing if its backup was pruned during an outage', asyn
     await pruneBackups({ archive, env, warn() {} }, { stays: () => false });
   };
   const options = { topic: 't', as: 'u', backup: ids[0]! };
-  const restoring = restoreBackup(world.partsOf(world.client), options, outage);
+  const restoring = restoreBackup(world.depsOf(world.client), options, outage);
   const error = await world.run(restoring.catch(String));
   expect(await world.run(world.admin.listTopics())).toHaveLength(1);
   expect(error).toMatch(`has no backup ${ids[0]}`);

@@ -21,7 +21,7 @@ async function overtake(change: (world: BackupWorld) => Promise<unknown>) {
     await pause();
     await change(world);
     await pause();
-    fast = await createBackup(world.partsOf(world.client));
+    fast = await createBackup(world.depsOf(world.client));
   };
   const slow = await world.backUp({ full: true });
   await world.run(pause());

@@ -4,7 +4,7 @@ import { type BackupWorld, backupWorld, large } from '../backup-world.ts';
 import { drain, offsetsOf } from './readers.ts';
 
 const positionOf = async (world: BackupWorld) =>
-  (await world.run(world.partsOf(world.client).cluster.snapshot())).image.position;
+  (await world.run(world.depsOf(world.client).cluster.snapshot())).image.position;
 
 /** Queue q and group g were behind `a` at the backup, and have finished `b` since. */
 async function aheadOfTheBackup() {

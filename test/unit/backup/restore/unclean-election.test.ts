@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { manifestName } from '../../../../src/backup/archive.ts';
 import { FileError } from '../../../../src/env/ports.ts';
-import { StoreError } from '../../../../src/store/store.ts';
+import { StoreError } from '../../../../src/object-store/store.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
 import { drain, moment, offsetsOf } from './readers.ts';
 

@@ -13,7 +13,7 @@ function batchAt(offset: number, more: object = {}): Uint8Array {
 
 async function setUp() {
   const world = await backupWorld();
-  const { cluster } = world.partsOf(world.client);
+  const { cluster } = world.depsOf(world.client);
   await world.run(cluster.snapshot());
   const call = (name: keyof typeof backupMethods, fields: object) => {
     const { request } = backupMethods[name];

@@ -6,8 +6,8 @@ test('a dependant hears of each event in the life of a topic once', async () => 
   const world = await BrokerWorld.open();
   const { useCases } = world;
   const heard = [];
-  const answers = new Proxy({}, { get: (_, kind) => () => heard.push(kind) });
-  const dependants = new Dependants([{ answers, follow() {} }], world.machine.env);
+  const responses = new Proxy({}, { get: (_, kind) => () => heard.push(kind) });
+  const dependants = new Dependants([{ responses, follow() {} }], world.machine.env);
   dependants.follow(world.broker.image);
   world.broker.services.metadata.onImage((_, image) => dependants.follow(image));
   const topic = { name: 't', partitionCount: 1, replicationFactor: 1, configs: {} };

@@ -147,16 +147,16 @@ test.each(['copy', 'original'])(
     const world = await erasureWorld();
     const { run, admin, client, env } = world;
     const warn = () => {};
-    const parts = {
+    const deps = {
       warn,
       archive: new Archive(new MemoryStore()),
       transfer: new Transfer(env),
       cluster: new Cluster(client, env, undefined, warn),
     };
     await world.append('a', 'SECRET');
-    await run(createBackup(parts));
+    await run(createBackup(deps));
     await run(admin.deleteTopic('s', { purge: kept === 'copy' }));
-    await run(restoreBackup(parts, { topic: 's' }));
+    await run(restoreBackup(deps, { topic: 's' }));
     await world.rejectAll();
     expect(await world.letters()).toEqual(['SECRET']);
     if (kept === 'original') {

@@ -4,7 +4,7 @@ import { Cluster } from '../../../../src/backup/cluster.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
-import { LetterLog } from '../../../../src/broker/dead-letters/letter-log.ts';
+import { DeadLetterLog } from '../../../../src/broker/dead-letters/dead-letter-log.ts';
 import { Producer } from '../../../../src/client/producer/producer.ts';
 import { delay } from '../../../../src/env/abortable.ts';
 import { redriveInClient } from '../../../support/queue-world.ts';
@@ -16,8 +16,10 @@ type World = Awaited<ReturnType<typeof erasureWorld>>;
 /** Begins a redrive that stalls with letters in a broker's memory, until the result is called. */
 async function stalledInBroker(world: World): Promise<() => Promise<number>> {
   const stalled = Promise.withResolvers<void>();
-  const { find } = LetterLog.prototype;
-  using spy = vi.spyOn(LetterLog.prototype, 'find').mockImplementation(async function (...args) {
+  const { find } = DeadLetterLog.prototype;
+  using spy = vi.spyOn(DeadLetterLog.prototype, 'find').mockImplementation(async function (
+    ...args
+  ) {
     const found = await find.apply(this, args);
     await stalled.promise;
     return found;
@@ -95,7 +97,7 @@ test('the same holds for the purge of a restored store whose original is still t
   const world = await erasureWorld();
   const { run, admin, client, env } = world;
   const warn = () => {};
-  const parts = {
+  const deps = {
     warn,
     archive: new Archive(new MemoryStore()),
     transfer: new Transfer(env),
@@ -103,9 +105,9 @@ test('the same holds for the purge of a restored store whose original is still t
   };
   await world.append('b', 'b');
   await world.append('a', 'SECRET');
-  await run(createBackup(parts));
+  await run(createBackup(deps));
   await run(admin.deleteTopic('s'));
-  await run(restoreBackup(parts, { topic: 's' }));
+  await run(restoreBackup(deps, { topic: 's' }));
   await world.rejectAll();
   await world.erase('a');
   const goOn = await stalledRedrive(world);

@@ -13,7 +13,7 @@ async function members(settings = {}) {
   await world.createTopic('t', 2);
   await world.run(world.useCases.findCoordinator('g'));
   const beat = async (memberId, memberEpoch, owned = null, joins = memberEpoch === 0) => {
-    const answer = await world.run(
+    const response = await world.run(
       world.useCases.heartbeatModern({
         groupId: 'g',
         memberId,
@@ -29,8 +29,8 @@ async function members(settings = {}) {
         ownedPartitions: joins ? [] : owned,
       }),
     );
-    const parts = answer.assignment === null ? null : [...answer.assignment.values()].flat();
-    return [answer.memberEpoch, parts];
+    const parts = response.assignment === null ? null : [...response.assignment.values()].flat();
+    return [response.memberEpoch, parts];
   };
   return { world, beat };
 }

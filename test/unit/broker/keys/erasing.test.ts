@@ -38,7 +38,7 @@ test('an erased key has no events at once, keeps a version, and may begin again'
   await keys.append(['a=1', 'b=1', 'a=2']);
   const waiting = keys.sendRead('a', { after: 2, maxWaitMs: 20_000 });
   expect(await keys.erase('a')).toBe('a@3');
-  expect(await keys.answer(waiting)).toMatchObject({ records: [], version: 3, erasedVersion: 3 });
+  expect(await keys.respond(waiting)).toMatchObject({ records: [], version: 3, erasedVersion: 3 });
   expect(await keys.read('a', { backwards: true })).toBe('@3');
   expect(await keys.append(['a=late'], { a: 2 })).toBe('VERSION_CONFLICT a@3');
   // An event without a value is no marker.
@@ -125,7 +125,7 @@ test.each([
     expect(await ofErased()).toBe('duplicate a@0');
     await world.pass(ms);
     if (rebuilds) world.broker.services.replicas.partition('k', 0).log.keyIndex.tables.misled(0);
-    const read = await keys.answer(keys.sendRead('a', { appendId: 'one' }));
+    const read = await keys.respond(keys.sendRead('a', { appendId: 'one' }));
     expect([read.version, read.appendVersion]).toEqual([3, undefined]);
     expect(await ofBoth()).toBe('duplicate b@1 a@2');
     expect([await ofErased(), await ofErased()]).toEqual(['a@4', 'duplicate a@4']);

@@ -63,21 +63,21 @@ export class KeysWorld {
     return read.correlationId;
   }
 
-  answerTo(id: number) {
+  responseTo(id: number) {
     const messages = [...this.appends.messages, ...this.reads.messages];
     return messages
       .flatMap(({ appends, reads }) => appends ?? reads)
       .find(({ correlationId }) => correlationId === id);
   }
 
-  async answer(id: number) {
-    await this.grpc.world.until(() => this.answerTo(id) !== undefined);
-    return this.answerTo(id);
+  async respond(id: number) {
+    await this.grpc.world.until(() => this.responseTo(id) !== undefined);
+    return this.responseTo(id);
   }
 
   /** `a@3 b@4`, `duplicate a@3`, `VERSION_CONFLICT a@none`, or another error with its message. */
   async appended(id: number): Promise<string> {
-    const { error, versions, conflicts, duplicate } = await this.answer(id);
+    const { error, versions, conflicts, duplicate } = await this.respond(id);
     const listed = [...versions, ...conflicts].map(
       ({ key, version }) => `${text(key)}@${version ?? 'none'}`,
     );
@@ -96,7 +96,7 @@ export class KeysWorld {
 
   /** `0:a 2:b @2`, with `…` if there are more. */
   async found(id: number): Promise<string> {
-    const { error, records, version, more } = await this.answer(id);
+    const { error, records, version, more } = await this.respond(id);
     if (error !== undefined) return `${error.name} ${error.message}`;
     const listed = records.map(({ offset, value }) => `${offset}:${text(value)}`);
     return [...listed, ...(more ? ['…'] : []), `@${version ?? 'none'}`].join(' ');

@@ -31,7 +31,7 @@ describe('an append', () => {
         keys.sendAppend([`a=${writer}`, 'x=3', 'y=3', 'z=3'], { a: version }),
       );
       const outcomes = [];
-      for (const id of racing) outcomes.push(await keys.answer(id));
+      for (const id of racing) outcomes.push(await keys.respond(id));
       const winners = outcomes.filter(({ error }) => error === undefined);
       expect(winners).toHaveLength(1);
       version = winners[0].versions[0].version;
@@ -93,7 +93,7 @@ describe('an append', () => {
     ];
     expect(await keys.read('a')).toBe('@none');
     await keys.grpc.world.pass(500);
-    expect(waiting.map((id) => keys.answerTo(id))).toEqual([undefined, undefined, undefined]);
+    expect(waiting.map((id) => keys.responseTo(id))).toEqual([undefined, undefined, undefined]);
     expect(await keys.appended(waiting[1])).toBe('VERSION_CONFLICT a@1');
     expect(await keys.appended(waiting[2])).toBe('duplicate a@1');
   });
@@ -122,9 +122,9 @@ describe('a read', () => {
     expect(await keys.read('a', { backwards: true, limit: 2 })).toBe('10:5 8:4 … @10');
     expect(await keys.read('a', { backwards: true, before: 4, limit: 2 })).toBe('2:1 0:0 @10');
     expect(await keys.read('a', { after: 10 })).toBe('@10');
-    expect((await keys.answer(keys.sendRead('a', { appendId: '2' }))).appendVersion).toBe(4);
+    expect((await keys.respond(keys.sendRead('a', { appendId: '2' }))).appendVersion).toBe(4);
     expect(
-      (await keys.answer(keys.sendRead('a', { appendId: '6' }))).appendVersion,
+      (await keys.respond(keys.sendRead('a', { appendId: '6' }))).appendVersion,
     ).toBeUndefined();
     expect(await keys.read('a', { after: -1 })).toContain('must not be below 0');
   });
@@ -132,7 +132,7 @@ describe('a read', () => {
   test('ends after about a megabyte', async () => {
     const keys = await KeysWorld.open();
     for (let at = 0; at < 3; at++) await keys.append([`a=${'x'.repeat(600_000)}`]);
-    const { records, more, version } = await keys.answer(keys.sendRead('a'));
+    const { records, more, version } = await keys.respond(keys.sendRead('a'));
     expect([records.length, more, version]).toEqual([2, true, 2]);
   });
 
@@ -142,15 +142,15 @@ describe('a read', () => {
     const waiting = keys.sendRead('a', { after: 0, maxWaitMs: 20_000 });
     await keys.append(['b=1']);
     expect(await keys.read('a', { after: 0, maxWaitMs: 500 })).toBe('@0');
-    expect(keys.answerTo(waiting)).toBeUndefined();
+    expect(keys.responseTo(waiting)).toBeUndefined();
     await keys.append(['a=2']);
     await keys.grpc.world.pass(20);
-    expect(keys.answerTo(waiting)).toMatchObject({ records: [{ offset: 2 }] });
+    expect(keys.responseTo(waiting)).toMatchObject({ records: [{ offset: 2 }] });
     const last = keys.sendRead('a', { after: 2, maxWaitMs: 20_000 });
     await keys.grpc.world.pass(20);
     keys.grpc.world.broker.stop();
     await keys.grpc.world.pass(20);
-    expect(keys.answerTo(last).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
+    expect(keys.responseTo(last).error.name).toBe('NOT_LEADER_OR_FOLLOWER');
   });
 });
 
@@ -163,7 +163,7 @@ test('a table has the newest value of a key, and a deleted key has no version', 
   const watching = keys.sendRead('a', { after: 1, maxWaitMs: 20_000 });
   expect(await keys.append(['a'], { a: 1 })).toBe('a@none');
   await keys.grpc.world.pass(20);
-  expect(keys.answerTo(watching)).toMatchObject({ records: [], version: undefined });
+  expect(keys.responseTo(watching)).toMatchObject({ records: [], version: undefined });
   expect(await keys.append(['a=3'], { a: 2 })).toBe('VERSION_CONFLICT a@none');
   expect(await keys.append(['a=3'], { a: null })).toBe('a@3');
 });

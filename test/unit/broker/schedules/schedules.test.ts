@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { METADATA_VERSION } from '../../../../src/model/features.ts';
 import { clientWorld } from '../../../support/client-world.ts';
-import { lostAnswer, named, scheduleWorld } from '../../../support/schedule-world.ts';
+import { lostResponse, named, scheduleWorld } from '../../../support/schedule-world.ts';
 import { BrokerWorld } from '../broker-world.ts';
 
 const SMALL_WINDOW = { 'schedule.memory.bytes': '32768' };
@@ -165,8 +165,8 @@ test('a successor repeats the batch that its predecessor has delivered, and the 
   await cluster.move('__scheduled', 0, 2);
   let attempts = 0;
   peers.deliver = async (handle) => {
-    const answer = await handle();
-    return ++attempts === 1 ? new Promise(() => {}) : answer;
+    const response = await handle();
+    return ++attempts === 1 ? new Promise(() => {}) : response;
   };
   await schedule(['a'], { delayMs: 1 });
   await pass(500);
@@ -291,7 +291,7 @@ test('a refusal after an unanswered attempt leaves the outcome unknown', async (
   const another = () => failure(producer.schedule({ topic: 't', value: 'z', delayMs: 1 }));
   expect((await another()).code).toBe('SCHEDULES_FULL');
   let attempts = 0;
-  wire.aroundCall = (_, send) => (attempts++ === 0 ? Promise.reject(lostAnswer()) : send());
+  wire.aroundCall = (_, send) => (attempts++ === 0 ? Promise.reject(lostResponse()) : send());
   expect(await another()).toMatchObject({
     code: 'OUTCOME_UNKNOWN',
     cause: { code: 'SCHEDULES_FULL' },

@@ -25,7 +25,7 @@ async function firstPage(changed: string, value: Uint8Array | null) {
   const records: { key: Uint8Array; value: Uint8Array | null }[] = [];
   const append = (id: string, value: Uint8Array | null): void => {
     const key = bytesOf(`t/${id}`);
-    window.stretches.addBatch(records.length, records.length + 1, 100);
+    window.ranges.addBatch(records.length, records.length + 1, 100);
     window.apply(key, value, records.push({ key, value }) - 1);
   };
   for (const id of 'abcd') append(id, ENTRY);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { idText } from '../../../../src/kafka/topics.ts';
 import { RecordCursor } from '../../../../src/records/record-cursor.ts';
 import { splitBatches } from '../../../../src/records/validate-batch.ts';
-import { answerOf, apiNamed, requestFrame } from '../../../support/kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from '../../../support/kafka-requests.ts';
 import { TransactionWorld } from '../transactions/transaction-world.ts';
 import {
   ACCEPT,
@@ -24,7 +24,7 @@ const SHORT_LOCK = { ...EARLIEST, 'share.record.lock.duration.ms': '2000' };
 async function begin({ own }, name: string, request) {
   const at = own.wire.frames.length;
   await own.send(requestFrame(apiNamed(name), 2, 1, request));
-  return () => own.wire.frames[at] && answerOf(apiNamed(name), 2, own.wire.frames[at]);
+  return () => own.wire.frames[at] && responseOf(apiNamed(name), 2, own.wire.frames[at]);
 }
 
 test('members get different records, and each outcome has its effect', async () => {
@@ -46,9 +46,9 @@ test('a record keeps its key, headers and time, in a batch that ends at its last
   await send(['a'], { key: Buffer.from('k'), timestampMs: 9 });
   await send(['hidden']);
   await send(['c'], { key: Buffer.from('k'), timestampMs: 7, headers });
-  const answer = await (await member('m')).ask({ minBytes: 1_000 });
-  expect(acquiredIn(answer)).toEqual(['0:a#1', '2:c#1']);
-  const [batch] = splitBatches(new Uint8Array(answer.responses[0].partitions[0].records[0]));
+  const response = await (await member('m')).ask({ minBytes: 1_000 });
+  expect(acquiredIn(response)).toEqual(['0:a#1', '2:c#1']);
+  const [batch] = splitBatches(new Uint8Array(response.responses[0].partitions[0].records[0]));
   expect([batch.lastOffset, batch.maxTimestamp]).toEqual([2, 9]);
   const cursor = new RecordCursor(batch, { maxDecompressedBytes: 0 });
   cursor.advance();
@@ -82,11 +82,11 @@ test('an acknowledgement is answered only when it is stored', async () => {
   const m = await member('m');
   await m.fetch();
   world.stallDisk(3_000);
-  const answer = await begin(m, 'ShareAcknowledge', m.acknowledgeRequest([range(0, 0, ACCEPT)]));
+  const respond = await begin(m, 'ShareAcknowledge', m.acknowledgeRequest([range(0, 0, ACCEPT)]));
   await world.pass(2_000);
-  expect(answer()).toBeUndefined();
+  expect(respond()).toBeUndefined();
   await world.pass(2_000);
-  expect(answer().responses[0].partitions[0].errorCode).toBe(0);
+  expect(respond().responses[0].partitions[0].errorCode).toBe(0);
 });
 
 test('one that is not stored in time, or whose partition is reset meanwhile, is not confirmed', async () => {
@@ -101,11 +101,11 @@ test('one that is not stored in time, or whose partition is reset meanwhile, is 
     times: 1,
   });
   expect(await m.acknowledge([range(0, 0, ACCEPT)])).toBe('REQUEST_TIMED_OUT');
-  const answer = await begin(m, 'ShareAcknowledge', m.acknowledgeRequest([range(1, 1, ACCEPT)]));
+  const respond = await begin(m, 'ShareAcknowledge', m.acknowledgeRequest([range(1, 1, ACCEPT)]));
   const starts = [{ topic: 't', partition: 0, offset: 0 }];
   await world.run(world.useCases.resetQueue({ name: 'g', starts, validateOnly: false }));
   await world.pass(10);
-  expect(nameOf(answer().responses[0].partitions[0].errorCode)).toBe('NOT_LEADER_OR_FOLLOWER');
+  expect(nameOf(respond().responses[0].partitions[0].errorCode)).toBe('NOT_LEADER_OR_FOLLOWER');
 });
 
 test('a lock does not outlast the state that it was taken from', async () => {
@@ -185,9 +185,9 @@ test('records that were lost twice go out one at a time, and their holder does n
   }
   const m = await member('m');
   expect(await m.fetch()).toEqual(['0:a#3']);
-  const answer = await begin(m, 'ShareFetch', m.fetchRequest({ maxWaitMs: 9_000 }));
+  const respond = await begin(m, 'ShareFetch', m.fetchRequest({ maxWaitMs: 9_000 }));
   await world.pass(1_000);
-  expect(acquiredIn(answer())).toEqual([]);
+  expect(acquiredIn(respond())).toEqual([]);
   expect(await m.fetch({}, [range(0, 0, ACCEPT)])).toEqual(['1:b#3']);
 });
 

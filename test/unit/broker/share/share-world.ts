@@ -38,11 +38,11 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
       configOperation: value === null ? 1 : 0,
     }));
     const resources = [{ resourceType: 32, resourceName: 'g', configs }];
-    const answer = await kafka.ask('IncrementalAlterConfigs', 1, {
+    const response = await kafka.ask('IncrementalAlterConfigs', 1, {
       resources,
       validateOnly: false,
     });
-    return answer.responses[0].errorMessage;
+    return response.responses[0].errorMessage;
   }
   await configure(settings);
 
@@ -97,8 +97,8 @@ export async function shareWorld(settings: Record<string, string> = EARLIEST, of
       acknowledgeRequest,
       fetch: async (more = {}, ranges = []) => acquiredIn(await ask(more, ranges)),
       async acknowledge(ranges, more = {}): Promise<string> {
-        const answer = await own.ask('ShareAcknowledge', 2, acknowledgeRequest(ranges, more));
-        return nameOf(answer.errorCode || answer.responses[0].partitions[0].errorCode);
+        const response = await own.ask('ShareAcknowledge', 2, acknowledgeRequest(ranges, more));
+        return nameOf(response.errorCode || response.responses[0].partitions[0].errorCode);
       },
     };
   }

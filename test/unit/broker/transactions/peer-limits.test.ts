@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { transactionPeerMethods } from '../../../../src/broker/peer-services.ts';
+import { transactionPeerMethods } from '../../../../src/broker/peers/peer-services.ts';
 import { MARKERS_A_CALL } from '../../../../src/broker/transactions/marker-sender.ts';
 import { MAX_PARTITIONS } from '../../../../src/transaction/transaction-rules.ts';
 

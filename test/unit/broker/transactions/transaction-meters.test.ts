@@ -10,8 +10,8 @@ test('the metrics follow open, ending and ended transactions', async () => {
     id === 1 ? metrics : new PrometheusMetrics({ processMetrics: false });
   const settings = { 'offsets.topic.num.partitions': '1' };
   await cluster.run(cluster.start(1, settings));
-  const parts = { env: cluster.clients.env, transport: cluster.transport };
-  const client = await cluster.run(openClient({ brokers: [`${hostOf(1)}:9095`] }, parts));
+  const deps = { env: cluster.clients.env, transport: cluster.transport };
+  const client = await cluster.run(openClient({ brokers: [`${hostOf(1)}:9095`] }, deps));
   const admin = client.admin();
   await cluster.run(admin.createTopic({ name: 't' }));
   const read = async () => {

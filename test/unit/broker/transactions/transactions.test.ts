@@ -39,7 +39,7 @@ describe('a transaction', () => {
     await run(first.send('a'));
     await run(second.send('b'));
     await second.finish(true);
-    const question = {
+    const request = {
       topic: 'orders',
       partition: 0,
       topicId: new Uint8Array(0),
@@ -53,14 +53,14 @@ describe('a transaction', () => {
       maxWaitMs: 50_000,
       isolation: 'read_committed',
     } as const;
-    let answers: Awaited<ReturnType<typeof t.api.fetchOnce>['answered']> | undefined;
-    void t.api.fetchOnce([question], terms).answered.then((got) => {
-      answers = got;
+    let responses: Awaited<ReturnType<typeof t.api.fetchOnce>['answered']> | undefined;
+    void t.api.fetchOnce([request], terms).answered.then((got) => {
+      responses = got;
     });
     await world.pass(1000);
-    expect(answers).toBe(undefined);
+    expect(responses).toBe(undefined);
     await first.finish(false);
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       {
         aborts: [{ producerId: first.epoch.producerId, firstOffset: 0 }],
         offsets: { lastStableOffset: 4 },
@@ -174,8 +174,8 @@ describe('a partition refuses', () => {
       await producer.finish(true);
     }
     await run(producer.send('c'));
-    const answers = await run(Promise.all(requests.map(writeMarkers)));
-    expect(answers.map(({ markers }) => markers[0]!.error?.code)).toEqual([52, undefined]);
+    const responses = await run(Promise.all(requests.map(writeMarkers)));
+    expect(responses.map(({ markers }) => markers[0]!.error?.code)).toEqual([52, undefined]);
     await producer.finish(false);
     expect(await t.values()).toEqual(['a', 'b']);
   });

@@ -12,12 +12,12 @@ import { simulatedEnv } from '../../../simulation/env/simulated-env.ts';
 import { clientWorld } from '../../../support/client-world.ts';
 
 /** An admin whose calls are written down and answered with `answer`. */
-function setUp(answer: unknown) {
+function setUp(response: unknown) {
   const calls: { method: string; request: unknown; options: unknown }[] = [];
   const channels = {
     callAny: async (method: { path: string }, request: unknown, options: unknown) => {
       calls.push({ method: method.path.split('/').at(-1)!, request, options });
-      return answer;
+      return response;
     },
     channelOf: () => undefined,
   } as unknown as BrokerChannels;
@@ -119,8 +119,8 @@ test('changes of settings and the place a value comes from', async () => {
 
 test('offsets are asked for by end or time', async () => {
   const error = toErrorMessage(Errors.UNKNOWN_TOPIC_OR_PARTITION);
-  const answer = { topic: 'orders', partition: 0, offset: 7, timestampMs: -1, leaderEpoch: 2 };
-  const { admin, calls } = setUp({ partitions: [answer, { ...answer, error }] });
+  const response = { topic: 'orders', partition: 0, offset: 7, timestampMs: -1, leaderEpoch: 2 };
+  const { admin, calls } = setUp({ partitions: [response, { ...response, error }] });
   const place = { topic: 'orders', partition: 0 };
   const outcomes = await admin.listOffsets(
     [

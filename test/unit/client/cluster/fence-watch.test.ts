@@ -17,8 +17,8 @@ test.each(Object.keys(faults).flatMap((fault) => [1, 2, 3].map((id) => [id, faul
   'producers, consumers and groups go on within seconds of virtual time when broker %i %s',
   async (id, fault) => {
     const cluster = await ServerCluster.started(7);
-    const parts = { env: cluster.clients.env, transport: cluster.transport };
-    const open = () => cluster.run(openClient({ brokers: [`${hostOf(id)}:9095`] }, parts));
+    const deps = { env: cluster.clients.env, transport: cluster.transport };
+    const open = () => cluster.run(openClient({ brokers: [`${hostOf(id)}:9095`] }, deps));
     const client = await open();
     await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 3 }));
     const producer = client.producer();
@@ -79,8 +79,8 @@ test('idle consumers share their questions', async () => {
 /** A client that is connected to broker `id`. */
 async function clientAt(id: number) {
   const cluster = await ServerCluster.started(7);
-  const parts = { env: cluster.clients.env, transport: cluster.transport };
-  const client = await cluster.run(openClient({ brokers: [`${hostOf(id)}:9095`] }, parts));
+  const deps = { env: cluster.clients.env, transport: cluster.transport };
+  const client = await cluster.run(openClient({ brokers: [`${hostOf(id)}:9095`] }, deps));
   await cluster.run(client.admin().createTopic({ name: 't', partitionCount: 3 }));
   /** Whether `call` succeeds within 4 s of virtual time after the broker has stopped. */
   const goesOn = async (call: () => Promise<unknown>) => {

@@ -5,8 +5,8 @@ import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 test('a producer learns of a new leader from the old one, if it knows no other broker that runs', async () => {
   const cluster = await ServerCluster.started(1, [1]);
   await cluster.run(cluster.start(2));
-  const parts = { env: cluster.clients.env, transport: cluster.transport };
-  const connect = () => cluster.run(openClient({ brokers: [`${hostOf(1)}:9095`] }, parts));
+  const deps = { env: cluster.clients.env, transport: cluster.transport };
+  const connect = () => cluster.run(openClient({ brokers: [`${hostOf(1)}:9095`] }, deps));
   const admin = (await connect()).admin();
   const moveTo = async (id) => {
     const partitions = [{ topic: 't', partition: 0, replicaIds: [id] }];

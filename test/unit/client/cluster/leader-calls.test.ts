@@ -23,7 +23,7 @@ async function setUp() {
     if (method === 'ListOffsets') asked.push(nodeId);
   };
   const ends = async (timeoutMs = 20_000, items = three): Promise<number[]> => {
-    const answers = await leaders.call(
+    const responses = await leaders.call(
       adminMethods.listOffsets,
       items,
       (some) => ({
@@ -33,7 +33,7 @@ async function setUp() {
       ({ error }: OffsetAnswer, { isLate }) => isLate || error === undefined,
       { timeoutMs },
     );
-    return answers.map(({ error, offset }) => (error === undefined ? offset : -7));
+    return responses.map(({ error, offset }) => (error === undefined ? offset : -7));
   };
   return { ...world, metadata, asked, ends };
 }

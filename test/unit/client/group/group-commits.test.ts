@@ -5,19 +5,19 @@ function committing() {
   const held = { topic: 't', partition: 0, isStarted: true, end: 1 };
   held.progress = () => ({ end: held.end, pending: [] });
   const sent = [];
-  let answer;
+  let response;
   const commits = new GroupCommits(
     () => [held],
     ([{ offset }]) => {
       sent.push(offset);
-      answer = Promise.withResolvers();
-      return answer.promise;
+      response = Promise.withResolvers();
+      return response.promise;
     },
   );
   const settle = async (error) => {
     await new Promise(setImmediate);
-    if (error === undefined) answer.resolve();
-    else answer.reject(error);
+    if (error === undefined) response.resolve();
+    else response.reject(error);
   };
   return { held, sent, commits, settle };
 }

@@ -15,7 +15,7 @@ class Coordinator {
     const received = [];
     const one = {
       received,
-      answer: (message) => events.onMessage(groupMethods.join.response.encode(message)),
+      respond: (message) => events.onMessage(groupMethods.join.response.encode(message)),
       close: (row, detail) => events.onClose(rpcStatusOfError(row, detail)),
     };
     this.streams.push(one);
@@ -53,7 +53,7 @@ async function end() {
 async function begin(sessionTimeoutMs) {
   coordinator = new Coordinator();
   told = [];
-  const parts = {
+  const deps = {
     channels: { callAny: async () => ({ nodeId: 1 }), channelOf: () => coordinator },
     metadata: { refresh: async () => {} },
     logger: silentLogger,
@@ -70,7 +70,7 @@ async function begin(sessionTimeoutMs) {
     requestTimeoutMs: 60_000,
   };
   const opened = coordinator.next();
-  session = new GroupSession(settings, nodeEnv(), parts, {
+  session = new GroupSession(settings, nodeEnv(), deps, {
     onAssigned: (partitions) => told.push(partitions.map(({ partition }) => partition).join()),
     onExpelled: () => told.push('expelled'),
     onFailed: (error) => told.push(`failed: ${error.message}`),
@@ -94,7 +94,7 @@ const offset = { topic: 't', partition: 0, offset: 5, metadata: '' };
 
 test('a lost stream is followed by another one, with what was not answered', async () => {
   const [first] = coordinator.streams;
-  first.answer(assigned(0, 1));
+  first.respond(assigned(0, 1));
   session.owns([{ topicId: 'i', partition: 0 }]);
   const committed = session.commit([offset]);
   const next = coordinator.next();
@@ -106,7 +106,7 @@ test('a lost stream is followed by another one, with what was not answered', asy
   });
   const again = second.received.at(-1);
   expect(again.commits).toMatchObject([offset]);
-  second.answer({
+  second.respond({
     ...response,
     correlationId: again.correlationId,
     commits: [{ topic: 't', partition: 0 }],
@@ -117,7 +117,7 @@ test('a lost stream is followed by another one, with what was not answered', asy
 
 test('the session of an expelled member is over, and what it wanted to commit is refused', async () => {
   const [first] = coordinator.streams;
-  first.answer(assigned(0));
+  first.respond(assigned(0));
   const refused = expect(session.commit([offset])).rejects.toMatchObject({
     code: 'UNKNOWN_MEMBER_ID',
   });
@@ -143,10 +143,10 @@ test('a refusal that does not pass ends the membership', async () => {
 });
 
 test('who leaves before it was answered says so: it may be a member all the same', async () => {
-  const [{ received, answer }] = coordinator.streams;
+  const [{ received, response: result }] = coordinator.streams;
   const left = session.leave();
   expect(received.at(-1)).toMatchObject({ leave: true });
-  answer({ ...response, correlationId: received.at(-1).correlationId });
+  result({ ...response, correlationId: received.at(-1).correlationId });
   await left;
 });
 

@@ -20,7 +20,7 @@ test('a stream that the broker does not read lets go of the items whose calls ha
   turns.pop()();
   for (let i = 0; i < 100; i++) {
     stream.withdraw(send('ended'));
-    expect(stream.hasRoom).toBe(true);
+    expect(stream.hasCapacity).toBe(true);
   }
   stream.onDrain();
   stream.onDrain();

@@ -57,8 +57,8 @@ test('the loads that have joined an aborted one share another replay', async () 
 test('a load whose schema hangs holds up others only for its own time', async () => {
   const { client, store, run, pass } = await keysWorld();
   await run(store.append('k', [1], ANY));
-  const answers = [1, new Promise(() => {})];
-  const value = { serialize: () => Buffer.of(), deserialize: () => answers.pop() };
+  const responses = [1, new Promise(() => {})];
+  const value = { serialize: () => Buffer.of(), deserialize: () => responses.pop() };
   const entity = client.eventStore('e', { value }).entity(listing);
   void entity.load('k', { timeoutMs: 500 });
   await pass(100);

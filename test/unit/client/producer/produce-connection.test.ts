@@ -23,7 +23,7 @@ function setUp() {
   const sent: ProduceRequest[] = [];
   const answered: (readonly ProduceEntry[])[] = [];
   const lost: { entries: readonly ProduceEntry[]; status: RpcStatus }[] = [];
-  const state = { room: 0, keepsUp: true, ended: false };
+  const state = { freeCapacity: 0, keepsUp: true, ended: false };
   let events: StreamEvents | undefined;
   const channel = {
     stream: (_path: string, given: StreamEvents) => {
@@ -44,8 +44,8 @@ function setUp() {
   } as unknown as Channel;
   const settings = { acks: 1 as const, maxInFlight: 3, requestTimeoutMs: 1000 };
   const connection = new ProduceConnection(settings, env, channel, {
-    onAnswer: (entries) => answered.push(entries),
-    onWritable: () => state.room++,
+    onResponse: (entries) => answered.push(entries),
+    onWritable: () => state.freeCapacity++,
     onLost: (entries, status) => lost.push({ entries, status }),
   });
   const queue = new PartitionQueue('orders', 0, queueSettings);
@@ -60,7 +60,7 @@ function setUp() {
     batch.append({ key: null, value: new Uint8Array(bytes), timestampMs: 0 });
     return { queue, batch, topicId: new Uint8Array(0) };
   };
-  const answer = (correlationId: number, creditBytes = 0, partitions: ProducedPartition[] = []) =>
+  const respond = (correlationId: number, creditBytes = 0, partitions: ProducedPartition[] = []) =>
     events!.onMessage(produceResponseCodec.encode({ correlationId, creditBytes, partitions }));
   return {
     connection,
@@ -69,7 +69,7 @@ function setUp() {
     lost,
     state,
     entry,
-    answer,
+    respond,
     scheduler,
     events: () => events!,
   };
@@ -87,29 +87,29 @@ const stored: ProducedPartition = {
 };
 
 test('nothing is sent before the broker has granted credit', () => {
-  const { connection, answer, state } = setUp();
+  const { connection, respond, state } = setUp();
   expect(connection.canSend(1, 10)).toBe(false);
-  answer(0, 1000);
+  respond(0, 1000);
   expect(connection.canSend(1, 10)).toBe(true);
-  expect(state.room).toBe(1);
+  expect(state.freeCapacity).toBe(1);
 });
 
 test('credit is spent by sending and comes back with answers', () => {
-  const { connection, sent, answered, entry, answer } = setUp();
-  answer(0, 1000);
+  const { connection, sent, answered, entry, respond } = setUp();
+  respond(0, 1000);
   const first = entry(700);
   connection.send([first]);
   expect(connection.canSend(1, 500)).toBe(false);
   expect(connection.canSend(1, 100)).toBe(true);
   expect(sent[0]).toMatchObject({ correlationId: 1, acks: 1, timeoutMs: 1000 });
-  answer(1, sent[0]!.partitions[0]!.records.length, [stored]);
+  respond(1, sent[0]!.partitions[0]!.records.length, [stored]);
   expect(answered).toEqual([[first]]);
   expect(connection.canSend(1, 1000)).toBe(true);
 });
 
 test('a batch larger than all credit goes alone when nothing is unanswered', () => {
-  const { connection, entry, answer } = setUp();
-  answer(0, 100);
+  const { connection, entry, respond } = setUp();
+  respond(0, 100);
   expect(connection.canSend(1, 5000)).toBe(true);
   expect(connection.canSend(2, 5000)).toBe(false);
   connection.send([entry(5000)]);
@@ -117,12 +117,12 @@ test('a batch larger than all credit goes alone when nothing is unanswered', () 
 });
 
 test('only so many requests are unanswered, and none while the stream does not keep up', () => {
-  const { connection, entry, answer, state, events } = setUp();
-  answer(0, 100_000);
+  const { connection, entry, respond, state, events } = setUp();
+  respond(0, 100_000);
   for (let i = 0; i < 3; i++) connection.send([entry()]);
   expect(connection.canSend(1, 10)).toBe(false);
   state.keepsUp = false;
-  for (const id of [1, 2, 3]) answer(id, 0, [stored]);
+  for (const id of [1, 2, 3]) respond(id, 0, [stored]);
   connection.send([entry()]);
   expect(connection.canSend(1, 10)).toBe(false);
   events().onDrain();
@@ -134,11 +134,11 @@ test.each([
   ['another partition', 1, [{ ...stored, partition: 4 }]],
   ['too few partitions', 1, []],
 ] as const)('an answer with %s ends the stream', async (_name, id, partitions) => {
-  const { connection, answered, lost, entry, answer, scheduler } = setUp();
-  answer(0, 1000);
+  const { connection, answered, lost, entry, respond, scheduler } = setUp();
+  respond(0, 1000);
   const one = entry();
   connection.send([one]);
-  answer(id, 0, [...partitions]);
+  respond(id, 0, [...partitions]);
   await scheduler.run(10);
   expect(answered).toEqual([]);
   expect(lost.map(({ entries, status }) => [entries, status.code])).toEqual([
@@ -147,8 +147,8 @@ test.each([
 });
 
 test('an answer that does not come ends the stream, and all that is unanswered is told', async () => {
-  const { connection, lost, entry, answer, scheduler } = setUp();
-  answer(0, 10_000);
+  const { connection, lost, entry, respond, scheduler } = setUp();
+  respond(0, 10_000);
   const [first, second] = [entry(), entry()];
   connection.send([first]);
   await scheduler.run(3000);
@@ -166,22 +166,22 @@ test('a broker that never speaks is given up, one that answers is not', async ()
   await silent.scheduler.run(7000);
   expect(silent.lost).toHaveLength(1);
   const lively = setUp();
-  lively.answer(0, 10_000);
+  lively.respond(0, 10_000);
   lively.connection.send([lively.entry()]);
   await lively.scheduler.run(5000);
-  lively.answer(1, 0, [stored]);
+  lively.respond(1, 0, [stored]);
   await lively.scheduler.run(60_000);
   expect(lively.lost).toEqual([]);
 });
 
 test('the close waits for answers', async () => {
-  const { connection, entry, answer, state, events } = setUp();
-  answer(0, 1000);
+  const { connection, entry, respond, state, events } = setUp();
+  respond(0, 1000);
   connection.send([entry()]);
   const closed = connection.close();
   expect(connection.canSend(1, 1)).toBe(false);
   expect(state.ended).toBe(false);
-  answer(1, 0, [stored]);
+  respond(1, 0, [stored]);
   expect(state.ended).toBe(true);
   events().onClose({ code: RpcCode.OK, message: '' });
   await closed;

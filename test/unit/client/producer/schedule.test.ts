@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { partitionForKey } from '../../../../src/client/main.ts';
-import { lostAnswer, named, scheduleWorld } from '../../../support/schedule-world.ts';
+import { lostResponse, named, scheduleWorld } from '../../../support/schedule-world.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -85,10 +85,10 @@ test('a call whose answer is lost until its record has arrived delivers it once'
   const { wire, schedule, cluster, pass, env } = await scheduleWorld();
   let losses = 1;
   wire.aroundCall = async (_, send) => {
-    const answer = await send();
-    if (losses-- <= 0) return answer;
+    const response = await send();
+    if (losses-- <= 0) return response;
     await new Promise((resolve) => env.timers.after(500, resolve));
-    throw lostAnswer();
+    throw lostResponse();
   };
   await schedule(['a'], { delayMs: 1 });
   await pass(500);
@@ -101,7 +101,7 @@ test('an attempt that arrives after the cancellation does not bring the record b
   wire.aroundCall = (_, send) => {
     if (late !== undefined) return send();
     late = send;
-    return Promise.reject(lostAnswer());
+    return Promise.reject(lostResponse());
   };
   await schedule(['a'], { delayMs: 1_000 });
   await run(producer.cancel({ topic: 't', id: 'a' }));
@@ -181,10 +181,10 @@ test('without an answer in time, the error says whether the record may be stored
   const producer = client.producer({ value: 'string', deliveryTimeoutMs: 2_000 });
   const schedule = () =>
     failure(producer.schedule({ topic: 't', id: 'a', value: 'v', delayMs: 1 }));
-  wire.aroundCall = () => Promise.reject(lostAnswer());
+  wire.aroundCall = () => Promise.reject(lostResponse());
   expect((await schedule()).code).toBe('DELIVERY_TIMEOUT');
   wire.aroundCall = (method, send) =>
-    method === 'Schedule' ? Promise.reject(lostAnswer()) : send();
+    method === 'Schedule' ? Promise.reject(lostResponse()) : send();
   await pass(1_000);
   expect(await schedule()).toMatchObject({
     code: 'OUTCOME_UNKNOWN',

@@ -14,8 +14,8 @@ async function processOf({ cluster, env, run }) {
       return channels[channels.push(real.connect(isDead ? 'nowhere:1' : address, options)) - 1];
     },
   };
-  const parts = { env: { ...env, uncaughtErrors: { watch } }, transport };
-  const client = await run(openClient({ brokers: cluster.addresses }, parts));
+  const deps = { env: { ...env, uncaughtErrors: { watch } }, transport };
+  const client = await run(openClient({ brokers: cluster.addresses }, deps));
   return {
     client,
     uncaught(error: unknown) {

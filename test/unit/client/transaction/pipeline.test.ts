@@ -276,9 +276,9 @@ test.each([1, 2, 3, 4].slice(0, effort(4)))(
     wire.aroundCall = async (method, call) => {
       if (!method.includes('Transaction')) return await call();
       if (chance(5)) await sleep(700 * seed);
-      const answer = await call();
+      const response = await call();
       if (chance(10)) throw failedCall();
-      return answer;
+      return response;
     };
     const join = () =>
       start({ transactionTimeoutMs: 1_500, rebalanceTimeoutMs: 2_000 }, (record, out) =>

@@ -206,17 +206,17 @@ test('a send without an answer is aborted, which keeps its late batch out', asyn
   wire.onProduce = () => 'ignore';
   expect((await failure(one.transaction(sending(1)))).code).toBe('DELIVERY_TIMEOUT');
   wire.onProduce = () => 'answer';
-  const answer = Promise.withResolvers();
+  const response = Promise.withResolvers();
   const channel = cluster.servers.transport.connect(cluster.addresses[0], { maxMessageBytes: 1e6 });
   const stream = openStream(channel, produceMethod, {
     onMessage: ({ partitions }) =>
-      partitions.length > 0 && answer.resolve(partitions[0].error?.name),
+      partitions.length > 0 && response.resolve(partitions[0].error?.name),
     onDrain() {},
     onEnd() {},
     onClose() {},
   });
   stream.send(wire.produced[0]);
-  expect(await run(answer.promise)).toBe('INVALID_PRODUCER_EPOCH');
+  expect(await run(response.promise)).toBe('INVALID_PRODUCER_EPOCH');
   await run(one.transaction(sending(2)));
   expect(await values('out', ALL)).toEqual([2]);
 });
@@ -344,8 +344,8 @@ test('the producer takes the id that the end of a transaction gives', async () =
   const request = { transactionalId: 'other', timeoutMs: 1_000 };
   const other = await cluster.servers.call(1, initTransactions, request);
   wire.aroundCall = (method, send) =>
-    send().then((answer) =>
-      method === 'EndTransaction' ? endTransaction.response.encode(other) : answer,
+    send().then((response) =>
+      method === 'EndTransaction' ? endTransaction.response.encode(other) : response,
     );
   await run(one.transaction(sending(2)));
   await run(one.transaction(sending(3)).catch(() => {}));

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseJsonRecord } from '../../../../src/cli/json-record.ts';
+import { parseJsonRecord } from '../../../../src/cli/input/json-record.ts';
 import type { MessagePage } from '../../../../src/console/api.ts';
 import { consoleWorld } from '../console-world.ts';
 

@@ -1,12 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { PartitionScan, type ScanParts } from '../../../../src/console/records/partition-scan.ts';
+import { PartitionScan, type ScanDeps } from '../../../../src/console/records/partition-scan.ts';
 
-function logOf(
-  offsets: readonly number[],
-  value: Uint8Array,
-  onRead = () => {},
-): ScanParts['open'] {
+function logOf(offsets: readonly number[], value: Uint8Array, onRead = () => {}): ScanDeps['open'] {
   return (partition, from) => ({
     close: async () => {},
     async *[Symbol.asyncIterator]() {
@@ -30,7 +26,7 @@ test('finds each match once and in order, whatever the gaps and wherever a page 
     small,
     async (offsets, isBackward, limit, firstWindow, every, taken) => {
       offsets.sort((a, b) => a - b);
-      const parts: ScanParts = {
+      const deps: ScanDeps = {
         isBackward,
         limit,
         firstWindow,
@@ -39,13 +35,13 @@ test('finds each match once and in order, whatever the gaps and wherever a page 
         pause: async () => {},
       };
       const found: number[] = [];
-      let scan = new PartitionScan(0, 10, 110, parts);
+      let scan = new PartitionScan(0, 10, 110, deps);
       while (scan.remaining > 0) {
         await scan.read();
         found.push(...scan.found.splice(0, taken).map(({ offset }) => offset));
         if (scan.found.length === 0) continue;
         const [low, high] = isBackward ? [10, scan.cursor] : [scan.cursor, 110];
-        scan = new PartitionScan(0, low, high, parts);
+        scan = new PartitionScan(0, low, high, deps);
       }
       const expected = offsets.filter((each) => each >= 10 && each < 110 && each % every === 0);
       expect(found).toEqual(isBackward ? expected.reverse() : expected);

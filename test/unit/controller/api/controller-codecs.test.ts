@@ -122,8 +122,8 @@ test('a registration comes across', () => {
     damaged: [{ topicId: id, partition: 2, isReadable: true }],
   };
   expect(across(methods.heartbeat.request, [beat])).toEqual([beat]);
-  const answer = { isFenced: true, isCaughtUp: false, shouldShutdown: true };
-  expect(across(methods.heartbeat.response, answer)).toEqual(answer);
+  const response = { isFenced: true, isCaughtUp: false, shouldShutdown: true };
+  expect(across(methods.heartbeat.response, response)).toEqual(response);
 });
 
 test('members of the quorum are named by their ids', () => {
@@ -135,11 +135,11 @@ test('members of the quorum are named by their ids', () => {
 test('an operation without messages of its own travels with the public ones', () => {
   const { path, request, response } = methods.beginPartitionAnew;
   const asked = { topic: 't', partition: 2, validateOnly: true };
-  const answer = { replicaIds: [1, 2], lostIds: [3] };
+  const result = { replicaIds: [1, 2], lostIds: [3] };
   expect(path).toBe('/varve.internal.v1.ControllerService/BeginPartitionAnew');
   expect(request.decode(adminMethods.beginPartitionAnew.request.encode(asked))).toEqual([asked]);
   expect(across(request, [asked])).toEqual([asked]);
-  expect(adminMethods.beginPartitionAnew.response.decode(response.encode(answer))).toEqual(answer);
+  expect(adminMethods.beginPartitionAnew.response.decode(response.encode(result))).toEqual(result);
 });
 
 test('a signal does not travel', () => {

@@ -83,8 +83,8 @@ test.each([
   expect(world.useCases.listAcls({}).acls).toHaveLength(1);
 });
 
-const entityOf = (parts: object) =>
-  Object.entries(parts).map(([entityType, entityName]) => ({ entityType, entityName }));
+const entityOf = (deps: object) =>
+  Object.entries(deps).map(([entityType, entityName]) => ({ entityType, entityName }));
 const RATE = { key: 'producer_byte_rate', value: 1.5 };
 
 test('quotas are set, found by their parts, and removed', async () => {
@@ -95,8 +95,8 @@ test('quotas are set, found by their parts, and removed', async () => {
     { user: 'a', 'client-id': null },
     { 'client-id': 'c' },
   ];
-  for (const parts of entities)
-    await call('AlterClientQuotas', 1, { entity: entityOf(parts), ...RATE });
+  for (const deps of entities)
+    await call('AlterClientQuotas', 1, { entity: entityOf(deps), ...RATE });
   const found = async (matchType: number, match: string | null, strict: boolean) =>
     (await call('DescribeClientQuotas', 1, { entityType: 'user', matchType, match, strict }))
       .entries;

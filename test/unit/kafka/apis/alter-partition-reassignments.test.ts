@@ -5,15 +5,15 @@ import { ConnectionWorld } from '../connection-world.ts';
 test('it is said of each partition whether it moves', async () => {
   const world = await ConnectionWorld.open({}, (broker) => broker.createTopic('a'));
   const move = (partitionIndex, replicas) => ({ partitionIndex, replicas });
-  const answer = await world.ask('AlterPartitionReassignments', 0, {
+  const response = await world.ask('AlterPartitionReassignments', 0, {
     topics: [
       { name: 'a', partitions: [move(0, [1]), move(0, null), move(0, []), move(0, [9])] },
       { name: 'b', partitions: [move(0, [1])] },
     ],
     timeoutMs: 1000,
   });
-  expect(answer).toMatchObject({ errorCode: 0, errorMessage: null });
-  const codes = answer.responses.map(({ name, partitions }) => [
+  expect(response).toMatchObject({ errorCode: 0, errorMessage: null });
+  const codes = response.responses.map(({ name, partitions }) => [
     name,
     ...partitions.map(({ errorCode }) => errorCode),
   ]);

@@ -5,12 +5,12 @@ import { framed, requestHeader } from '../../../support/kafka-requests.ts';
 import { ConnectionWorld } from '../connection-world.ts';
 
 const KEY = 18;
-const question = { clientSoftwareName: 'apache-kafka-java', clientSoftwareVersion: '4.3.1' };
+const request = { clientSoftwareName: 'apache-kafka-java', clientSoftwareVersion: '4.3.1' };
 
 test('every version names every API with the versions that are said to be served', async () => {
   const world = await ConnectionWorld.open();
   for (const version of [0, 1, 2, 3, 4]) {
-    expect(await world.ask('ApiVersions', version, question)).toMatchObject({
+    expect(await world.ask('ApiVersions', version, request)).toMatchObject({
       errorCode: 0,
       apiKeys: servedApis.map(({ key, advertised: { first, last } }) => ({
         apiKey: key,
@@ -25,8 +25,8 @@ test('from version 3 on it tells the levels of the metadata, by a name that no K
   const world = await ConnectionWorld.open();
   const name = 'varve.metadata.version';
   for (const version of [3, 4]) {
-    const answer = await world.ask('ApiVersions', version, question);
-    expect(answer).toMatchObject({
+    const response = await world.ask('ApiVersions', version, request);
+    expect(response).toMatchObject({
       supportedFeatures: [
         { name, minVersion: 2, maxVersion: NEWEST_LEVEL },
         { name: 'share.version', minVersion: version === 3 ? 1 : 0, maxVersion: 1 },
@@ -38,7 +38,7 @@ test('from version 3 on it tells the levels of the metadata, by a name that no K
         { name: 'transaction.version', maxVersionLevel: 2 },
       ],
     });
-    expect(answer['finalizedFeaturesEpoch']).toBe(world.world.broker.image.position - 1);
+    expect(response['finalizedFeaturesEpoch']).toBe(world.world.broker.image.position - 1);
   }
 });
 
@@ -58,7 +58,7 @@ test('an unknown version is answered in version 0, with what there is of it', as
 
 test('the header of its answer is never flexible', async () => {
   const world = await ConnectionWorld.open();
-  await world.ask('ApiVersions', 4, question);
+  await world.ask('ApiVersions', 4, request);
   const frame = world.wire.frames[0]!;
   expect(frame.subarray(4, 10).toString('hex')).toBe('0000004d' + '0000');
   // A compact array: one more than there are.

@@ -22,12 +22,12 @@ test('every version gives topics more partitions, and says why it cannot', async
       validateOnly: true,
     });
     expect(partitions()).toBe(more - 1);
-    const answer = await world.ask('CreatePartitions', version, {
+    const response = await world.ask('CreatePartitions', version, {
       ...request,
       validateOnly: false,
     });
-    expect(answer).toEqual(checked);
-    expect(answer['results']).toMatchObject([
+    expect(response).toEqual(checked);
+    expect(response['results']).toMatchObject([
       { name: 'a', errorCode: 0, errorMessage: null },
       { name: 'nowhere', errorCode: 3 },
     ]);

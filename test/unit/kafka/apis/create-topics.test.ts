@@ -26,8 +26,8 @@ interface Created {
   readonly configs: readonly { readonly name: string; readonly value: string }[];
 }
 
-const createdBy = (answer: Message) => answer['topics'] as readonly Created[];
-const codes = (answer: Message) => createdBy(answer).map(({ errorCode }) => errorCode);
+const createdBy = (response: Message) => response['topics'] as readonly Created[];
+const codes = (response: Message) => createdBy(response).map(({ errorCode }) => errorCode);
 
 test('every version makes topics, with settings, and tells the newer clients what they have become', async () => {
   const world = await ConnectionWorld.open();
@@ -50,7 +50,7 @@ test('every version makes topics, with settings, and tells the newer clients wha
 test('a topic that cannot be made is refused by Kafka’s code, the others are made', async () => {
   const world = await ConnectionWorld.open();
   await world.ask('CreateTopics', 7, requestOf([topic('there')]));
-  const answer = await world.ask(
+  const response = await world.ask(
     'CreateTopics',
     7,
     requestOf([
@@ -64,16 +64,20 @@ test('a topic that cannot be made is refused by Kafka’s code, the others are m
       topic('good', { assignments: [{ partitionIndex: 0, brokerIds: [1] }] }),
     ]),
   );
-  expect(codes(answer)).toEqual([36, 17, 37, 38, 40, 40, 39, 0]);
-  expect(createdBy(answer)[4]!.errorMessage).toContain('no.such');
+  expect(codes(response)).toEqual([36, 17, 37, 38, 40, 40, 39, 0]);
+  expect(createdBy(response)[4]!.errorMessage).toContain('no.such');
   expect(world.world.broker.image.topics.size).toBe(2);
 });
 
 test('who only asks whether it could be done changes nothing', async () => {
   const world = await ConnectionWorld.open();
-  const answer = await world.ask('CreateTopics', 7, requestOf([topic('maybe'), topic('..')], true));
-  expect(codes(answer)).toEqual([0, 17]);
-  expect(createdBy(answer)[0]!.configs).toEqual([]);
+  const response = await world.ask(
+    'CreateTopics',
+    7,
+    requestOf([topic('maybe'), topic('..')], true),
+  );
+  expect(codes(response)).toEqual([0, 17]);
+  expect(createdBy(response)[0]!.configs).toEqual([]);
   expect(world.world.broker.image.topics.size).toBe(0);
 });
 

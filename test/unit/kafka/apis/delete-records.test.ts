@@ -11,8 +11,8 @@ test('records before an offset go; -1 stands for all of them, and beyond the end
   const ask = async (version: number, ...offsets: number[]) => {
     const partitions = offsets.map((offset, partitionIndex) => ({ partitionIndex, offset }));
     const request = { topics: [{ name: 'a', partitions }], timeoutMs: 1000 };
-    const answer = await world.ask('DeleteRecords', version, request);
-    return (answer['topics'] as { partitions: object[] }[])[0]!.partitions;
+    const response = await world.ask('DeleteRecords', version, request);
+    return (response['topics'] as { partitions: object[] }[])[0]!.partitions;
   };
   expect(await ask(0, 2, 0, 0)).toEqual([
     { partitionIndex: 0, lowWatermark: 2, errorCode: 0 },

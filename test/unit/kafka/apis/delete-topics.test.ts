@@ -13,12 +13,12 @@ test('every version deletes by name', async () => {
   const world = await open();
   for (let version = 1; version <= 6; version++) {
     const name = 'abcdef'[version - 1]!;
-    const answer = await world.ask('DeleteTopics', version, {
+    const response = await world.ask('DeleteTopics', version, {
       topics: [{ name, topicId: NO_ID }],
       topicNames: [name],
       timeoutMs: 1000,
     });
-    expect(answer['responses']).toMatchObject([{ name, errorCode: 0 }]);
+    expect(response['responses']).toMatchObject([{ name, errorCode: 0 }]);
     expect(topicByName(world.world.broker.image, name)).toBeUndefined();
   }
 });
@@ -28,7 +28,7 @@ test('an id deletes the topic that has it, and an unknown one is told again with
   const { topicId } = topicByName(world.world.broker.image, 'a')!;
   const id = new Uint8Array(Buffer.from(topicId, 'base64url'));
   const unknown = new Uint8Array(16).fill(7);
-  const answer = await world.ask('DeleteTopics', 6, {
+  const response = await world.ask('DeleteTopics', 6, {
     topics: [
       { name: null, topicId: id },
       { name: null, topicId: unknown },
@@ -37,7 +37,7 @@ test('an id deletes the topic that has it, and an unknown one is told again with
     topicNames: [],
     timeoutMs: 1000,
   });
-  expect(answer['responses']).toMatchObject([
+  expect(response['responses']).toMatchObject([
     { name: 'a', topicId: id, errorCode: 0, errorMessage: null },
     { name: null, topicId: unknown, errorCode: 100 },
     { name: 'nowhere', errorCode: 3 },
@@ -55,16 +55,16 @@ test('a name beside an id deletes nothing: they may be of two topics', async () 
     { name: 'a', topicId: id('b') },
     { name: 'c', topicId: id('c') },
   ];
-  const answer = await world.ask('DeleteTopics', 6, { topics, topicNames: [], timeoutMs: 1000 });
-  expect(answer['responses']).toMatchObject(topics.map((each) => ({ ...each, errorCode: 42 })));
+  const response = await world.ask('DeleteTopics', 6, { topics, topicNames: [], timeoutMs: 1000 });
+  expect(response['responses']).toMatchObject(topics.map((each) => ({ ...each, errorCode: 42 })));
   expect(world.world.broker.image.topics.size).toBe(6);
 });
 
 test('where topics cannot be deleted each is refused by name', async () => {
   const world = await open({ 'delete.topic.enable': 'false' });
   const request = { topics: [], topicNames: ['a', 'b'], timeoutMs: 1000 };
-  const answer = await world.ask('DeleteTopics', 5, request);
-  expect(answer['responses']).toMatchObject([
+  const response = await world.ask('DeleteTopics', 5, request);
+  expect(response['responses']).toMatchObject([
     { name: 'a', errorCode: 73, errorMessage: expect.stringContaining('delete.topic.enable') },
     { name: 'b', errorCode: 73 },
   ]);

@@ -22,7 +22,7 @@ interface Result {
   readonly configs: readonly { readonly name: string }[];
 }
 
-const resultsOf = (answer: Message) => answer['results'] as readonly Result[];
+const resultsOf = (response: Message) => response['results'] as readonly Result[];
 
 test('every version tells the settings of a topic with their types and sources', async () => {
   const world = await open();
@@ -48,12 +48,12 @@ test('every version tells the settings of a topic with their types and sources',
 test('synonyms and documentation come if they are asked for, and only the settings that are', async () => {
   const world = await open();
   const more = { includeSynonyms: true, includeDocumentation: true };
-  const answer = await world.ask(
+  const response = await world.ask(
     'DescribeConfigs',
     4,
     requestOf([resource(2, 'a', ['retention.ms', 'no.such'])], more),
   );
-  expect(resultsOf(answer)[0]!.configs).toEqual([
+  expect(resultsOf(response)[0]!.configs).toEqual([
     expect.objectContaining({
       name: 'retention.ms',
       synonyms: [expect.objectContaining({ name: 'log.retention.ms', source: 5 })],
@@ -65,7 +65,7 @@ test('synonyms and documentation come if they are asked for, and only the settin
 test('a broker tells of itself alone, what is not there is refused, and what stands twice is told once', async () => {
   const world = await open();
   const own = String(world.world.broker.nodeId);
-  const answer = await world.ask(
+  const response = await world.ask(
     'DescribeConfigs',
     4,
     requestOf([
@@ -79,6 +79,6 @@ test('a broker tells of itself alone, what is not there is refused, and what sta
       resource(2, 'a'),
     ]),
   );
-  expect(resultsOf(answer).map(({ errorCode }) => errorCode)).toEqual([0, 42, 0, 42, 3, 17, 0]);
-  expect(resultsOf(answer)[2]!.configs).toEqual([]);
+  expect(resultsOf(response).map(({ errorCode }) => errorCode)).toEqual([0, 42, 0, 42, 3, 17, 0]);
+  expect(resultsOf(response)[2]!.configs).toEqual([]);
 });

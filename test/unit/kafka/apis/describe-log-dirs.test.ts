@@ -23,8 +23,8 @@ test('every version tells how large each partition is', async () => {
   const given = { transactionalId: null, acks: -1, timeoutMs: 1000, topicData };
   await world.ask('Produce', 8, given);
   for (let version = 1; version <= 4; version++) {
-    const answer = await world.ask('DescribeLogDirs', version, { topics: null });
-    const [dir] = answer['results'] as LogDir[];
+    const response = await world.ask('DescribeLogDirs', version, { topics: null });
+    const [dir] = response['results'] as LogDir[];
     expect(dir!.topics.toSorted((one, other) => (one.name < other.name ? -1 : 1))).toMatchObject([
       {
         name: 'a',
@@ -45,7 +45,7 @@ test('only what is asked for is told', async () => {
     { topic: 'nowhere', partitions: [0] },
     { topic: 'a', partitions: [] },
   ];
-  const answer = await world.ask('DescribeLogDirs', 4, { topics });
-  const [dir] = answer['results'] as LogDir[];
+  const response = await world.ask('DescribeLogDirs', 4, { topics });
+  const [dir] = response['results'] as LogDir[];
   expect(dir!.topics).toMatchObject([{ name: 'a', partitions: [{ partitionIndex: 1 }] }]);
 });

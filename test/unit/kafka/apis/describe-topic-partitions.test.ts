@@ -21,8 +21,8 @@ async function ask(
 ) {
   const topics = names.map((name) => ({ name }));
   const request = { topics, responsePartitionLimit, cursor };
-  const answer = await world.ask('DescribeTopicPartitions', 0, request);
-  const told = answer['topics'] as readonly {
+  const response = await world.ask('DescribeTopicPartitions', 0, request);
+  const told = response['topics'] as readonly {
     readonly name: string;
     readonly errorCode: number;
     readonly partitions: readonly { readonly partitionIndex: number }[];
@@ -32,7 +32,7 @@ async function ask(
       ({ name, errorCode, partitions }) =>
         `${name} ${errorCode}: ${partitions.map(({ partitionIndex }) => partitionIndex)}`,
     ),
-    next: answer['nextCursor'] as Cursor | null,
+    next: response['nextCursor'] as Cursor | null,
   };
 }
 

@@ -56,7 +56,7 @@ function requestOf(
   };
 }
 
-interface Answer {
+interface Response {
   readonly errorCode: number;
   readonly sessionId: number;
   readonly responses: readonly { readonly partitions: readonly Partition[] }[];
@@ -69,10 +69,10 @@ interface Partition {
   readonly abortedTransactions: readonly unknown[] | null;
 }
 
-const fetch = async (world: ConnectionWorld, version: number, request: object): Promise<Answer> =>
-  (await world.ask('Fetch', version, request as never)) as unknown as Answer;
+const fetch = async (world: ConnectionWorld, version: number, request: object): Promise<Response> =>
+  (await world.ask('Fetch', version, request as never)) as unknown as Response;
 
-const first = (answer: Answer): Partition => answer.responses[0]!.partitions[0]!;
+const first = (response: Response): Partition => response.responses[0]!.partitions[0]!;
 
 function offsetsIn({ records }: Partition): number[] {
   const bytes = new Uint8Array(Buffer.concat(records));
@@ -89,10 +89,10 @@ test('every version reads whole batches, by name or by id', async () => {
   const world = await open();
   const topic = { topicId: idOf(world, 't') };
   for (let version = 4; version <= 17; version++) {
-    const answer = await fetch(world, version, requestOf([{}], {}, version < 13 ? {} : topic));
-    expect(first(answer)).toMatchObject({ errorCode: 0, highWatermark: 3 });
-    expect(offsetsIn(first(answer))).toEqual([0, 1, 2]);
-    expect(answer.sessionId).toBe(0);
+    const response = await fetch(world, version, requestOf([{}], {}, version < 13 ? {} : topic));
+    expect(first(response)).toMatchObject({ errorCode: 0, highWatermark: 3 });
+    expect(offsetsIn(first(response))).toEqual([0, 1, 2]);
+    expect(response.sessionId).toBe(0);
   }
   expect(world.memory.usedBytes).toBe(0);
 });
@@ -100,8 +100,8 @@ test('every version reads whole batches, by name or by id', async () => {
 test('what an answer may carry is bounded by its client and by the broker, but for the first batch', async () => {
   const world = await open({ 'fetch.max.bytes': '1024', 'log.journal.commit.max.bytes': '0' });
   const read = async (partitionMaxBytes: number, maxBytes: number) => {
-    const answer = await fetch(world, 12, requestOf([{ partitionMaxBytes }], { maxBytes }));
-    return offsetsIn(first(answer)).length;
+    const response = await fetch(world, 12, requestOf([{ partitionMaxBytes }], { maxBytes }));
+    return offsetsIn(first(response)).length;
   };
   expect(await read(1, 1)).toBe(1);
   expect(await read(2 * BATCH_BYTES, 1_000_000)).toBe(2);

@@ -44,8 +44,8 @@ test('an operation that there is not, and one that makes no sense, are refused',
     [[['no.such', 0, '1']], 40],
     [[['retention.ms', 0, 'soon']], 40],
   ] as const) {
-    const answer = await world.ask('IncrementalAlterConfigs', 1, requestOf(configs));
-    expect(answer['responses']).toMatchObject([
+    const response = await world.ask('IncrementalAlterConfigs', 1, requestOf(configs));
+    expect(response['responses']).toMatchObject([
       { errorCode: code, errorMessage: expect.stringContaining(configs[0][0]) },
     ]);
   }

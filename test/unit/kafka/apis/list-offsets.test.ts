@@ -14,19 +14,19 @@ async function open(): Promise<ConnectionWorld> {
   });
 }
 
-interface Answer {
+interface Response {
   readonly topics: readonly { readonly partitions: readonly { errorCode: number }[] }[];
 }
 
 async function ask(world: ConnectionWorld, version: number, more: object) {
   const partition = { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1, ...more };
-  const answer = (await world.ask('ListOffsets', version, {
+  const response = (await world.ask('ListOffsets', version, {
     replicaId: -1,
     isolationLevel: 0,
     topics: [{ name: 't', partitions: [partition] }],
     timeoutMs: 0,
-  })) as unknown as Answer;
-  return answer.topics[0]!.partitions[0]!;
+  })) as unknown as Response;
+  return response.topics[0]!.partitions[0]!;
 }
 
 test.each([
@@ -41,8 +41,10 @@ test.each([
 ])('%s is found in every version that knows it', async (_, timestamp, since, found) => {
   const world = await open();
   for (let version = 1; version <= 10; version++) {
-    const answer = await ask(world, version, { timestamp });
-    expect(answer).toMatchObject(version < since ? { errorCode: 35 } : { errorCode: 0, ...found });
+    const response = await ask(world, version, { timestamp });
+    expect(response).toMatchObject(
+      version < since ? { errorCode: 35 } : { errorCode: 0, ...found },
+    );
   }
 });
 
@@ -67,7 +69,7 @@ test('many partitions are answered in the order in which they were asked for', a
     currentLeaderEpoch: -1,
     timestamp: 5,
   }));
-  const answer = await world.ask('ListOffsets', 5, {
+  const response = await world.ask('ListOffsets', 5, {
     replicaId: -1,
     isolationLevel: 0,
     topics: [
@@ -76,7 +78,7 @@ test('many partitions are answered in the order in which they were asked for', a
     ],
     timeoutMs: 0,
   });
-  const { topics } = answer as unknown as {
+  const { topics } = response as unknown as {
     topics: { name: string; partitions: { partitionIndex: number }[] }[];
   };
   expect(topics.map(({ name }) => name)).toEqual(['t', 'u']);

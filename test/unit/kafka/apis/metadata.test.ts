@@ -28,16 +28,16 @@ interface Topic {
   readonly partitions: readonly object[];
 }
 
-const topicsOf = (answer: Message) => answer['topics'] as readonly Topic[];
-const told = (answer: Message) =>
-  topicsOf(answer).map(({ name, errorCode }) => `${name} ${errorCode}`);
+const topicsOf = (response: Message) => response['topics'] as readonly Topic[];
+const told = (response: Message) =>
+  topicsOf(response).map(({ name, errorCode }) => `${name} ${errorCode}`);
 
 test('every version tells of the brokers, and of the topics that are asked for', async () => {
   const world = await open();
   for (let version = 0; version <= 12; version++) {
-    const answer = await world.ask('Metadata', version, requestOf([named('b')]));
-    expect(answer['brokers']).toMatchObject([{ nodeId: 1, host: 'broker.example', port: 9092 }]);
-    expect(topicsOf(answer)).toMatchObject([
+    const response = await world.ask('Metadata', version, requestOf([named('b')]));
+    expect(response['brokers']).toMatchObject([{ nodeId: 1, host: 'broker.example', port: 9092 }]);
+    expect(topicsOf(response)).toMatchObject([
       {
         name: 'b',
         errorCode: 0,
@@ -67,13 +67,13 @@ test('topics are found by their ids', async () => {
   const { topicId } = topicByName(world.world.broker.image, 'a')!;
   const id = new Uint8Array(Buffer.from(topicId as string, 'base64url'));
   const unknown = new Uint8Array(16).fill(3);
-  const answer = await world.ask(
+  const response = await world.ask(
     'Metadata',
     12,
     requestOf([named(null, id), named(null, unknown)]),
   );
-  expect(told(answer)).toEqual(['a 0', 'null 100']);
-  expect(topicsOf(answer).map((topic) => topic.topicId)).toEqual([id, unknown]);
+  expect(told(response)).toEqual(['a 0', 'null 100']);
+  expect(topicsOf(response).map((topic) => topic.topicId)).toEqual([id, unknown]);
   // Before version 12 a name is never null.
   const older = await world.ask('Metadata', 11, requestOf([named('', unknown)]));
   expect(told(older)).toEqual([' 100']);
@@ -93,8 +93,8 @@ test('a topic that is not there is not made, unless the broker is set to', async
 test('a partition without a leader, or whose leader the client cannot reach, has none', async () => {
   const world = await open();
   const partition = async (version: number) => {
-    const answer = await world.ask('Metadata', version, requestOf([named('a')]));
-    return { brokers: answer['brokers'], partition: topicsOf(answer)[0]!.partitions[0] };
+    const response = await world.ask('Metadata', version, requestOf([named('a')]));
+    return { brokers: response['brokers'], partition: topicsOf(response)[0]!.partitions[0] };
   };
   const none = { leaderId: -1, replicaNodes: [1] };
   world.reachable = [];

@@ -28,8 +28,8 @@ async function withOffsets() {
   const fetch = async (version, topics, groupId = 'g') => {
     const group = { groupId, memberId: null, memberEpoch: -1, topics };
     const asked = { groupId, topics, groups: [group], requireStable: false };
-    const answer = await world.ask('OffsetFetch', version, asked);
-    return version >= 8 ? answer.groups[0] : answer;
+    const response = await world.ask('OffsetFetch', version, asked);
+    return version >= 8 ? response.groups[0] : response;
   };
   return { world, commit, fetch };
 }

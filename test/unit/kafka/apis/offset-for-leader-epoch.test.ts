@@ -7,20 +7,15 @@ test('every version says where an epoch ends, and refuses who is of another one'
   const topicData = [{ name: 'a', partitionData: [{ index: 0, records: [makeBatch()] }] }];
   await world.ask('Produce', 9, { transactionalId: null, acks: -1, timeoutMs: 1000, topicData });
   for (let version = 2; version <= 4; version++) {
-    const question = (partition: number, currentLeaderEpoch: number, leaderEpoch: number) => ({
+    const request = (partition: number, currentLeaderEpoch: number, leaderEpoch: number) => ({
       partition,
       currentLeaderEpoch,
       leaderEpoch,
     });
-    const partitions = [
-      question(0, -1, 0),
-      question(0, 0, 7),
-      question(0, 9, 0),
-      question(3, -1, 0),
-    ];
+    const partitions = [request(0, -1, 0), request(0, 0, 7), request(0, 9, 0), request(3, -1, 0)];
     const topics = [{ topic: 'a', partitions }];
-    const answer = await world.ask('OffsetForLeaderEpoch', version, { replicaId: -1, topics });
-    expect(answer['topics']).toMatchObject([
+    const response = await world.ask('OffsetForLeaderEpoch', version, { replicaId: -1, topics });
+    expect(response['topics']).toMatchObject([
       {
         topic: 'a',
         partitions: [

@@ -18,7 +18,7 @@ const requestOf = (records: Records, more: object = {}, name = 't', index = 0) =
   ...more,
 });
 
-interface Answer {
+interface Response {
   readonly responses: readonly { readonly partitionResponses: readonly Partition[] }[];
 }
 
@@ -33,15 +33,15 @@ async function produce(
   version: number,
   ...of: Parameters<typeof requestOf>
 ): Promise<Partition> {
-  const answer = (await world.ask('Produce', version, requestOf(...of))) as unknown as Answer;
-  return answer.responses[0]!.partitionResponses[0]!;
+  const response = (await world.ask('Produce', version, requestOf(...of))) as unknown as Response;
+  return response.responses[0]!.partitionResponses[0]!;
 }
 
 test('every version appends, and tells where', async () => {
   const world = await open();
   for (let version = 3; version <= 11; version++) {
-    const answer = await produce(world, version, makeBatch({ count: 2 }));
-    expect(answer).toMatchObject({ errorCode: 0, baseOffset: 2 * (version - 3) });
+    const response = await produce(world, version, makeBatch({ count: 2 }));
+    expect(response).toMatchObject({ errorCode: 0, baseOffset: 2 * (version - 3) });
   }
   expect(world.memory.usedBytes).toBe(0);
 });
@@ -89,14 +89,14 @@ test('partitions that are not there are refused beside one that is', async () =>
     expect(await produce(world, 9, makeBatch(), {}, 't', index)).toMatchObject({ errorCode: 3 });
   }
   const partition = (index: number) => ({ index, records: [makeBatch()] });
-  const answer = await world.ask('Produce', 9, {
+  const response = await world.ask('Produce', 9, {
     ...requestOf(null),
     topicData: [
       { name: 't', partitionData: [partition(1), { index: 0, records: null }, partition(7)] },
       { name: 'none', partitionData: [partition(0)] },
     ],
   });
-  const { responses } = answer as unknown as Answer;
+  const { responses } = response as unknown as Response;
   const codes = responses.map((each) => each.partitionResponses.map(({ errorCode }) => errorCode));
   expect(codes).toEqual([[0, 87, 3], [3]]);
 });

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MisledError } from '../../../../src/log/disk/disk-health.ts';
 import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
-import { DamagedError } from '../../../../src/log/format/segment-survey.ts';
+import { DamagedError } from '../../../../src/log/format/segment-inspection.ts';
 import { ReadEnds } from '../../../../src/log/segment/read-ends.ts';
 import { findBatch, readSegment } from '../../../../src/log/segment/segment-read.ts';
 import { leaderEpoch, offset } from '../../../../src/model/ids.ts';

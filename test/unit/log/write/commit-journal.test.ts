@@ -43,8 +43,8 @@ function world(maxBytes = 1_000_000) {
   const stalls: number[] = [];
   const shortages: boolean[] = [];
   const watch = new StallWatch(env.timers, 100, (ms) => stalls.push(ms));
-  const parts = { ...env, health, stalls: watch };
-  const journal = new CommitJournal({ directory: '.', maxBytes }, parts, {
+  const deps = { ...env, health, stalls: watch };
+  const journal = new CommitJournal({ directory: '.', maxBytes }, deps, {
     onCommit: () => commits++,
     savePoint: () => hooks.savePoint(),
     onShortDisk: (isShort) => shortages.push(isShort),
@@ -106,12 +106,12 @@ describe('the commit journal', () => {
     const [a, b] = [new User(), new User()];
     await run(journal.append(a, entry(1, 600)));
     await wait();
-    expect(journal.hasRoom).toBe(true);
+    expect(journal.hasCapacity).toBe(true);
     await run(journal.append(b, entry(2, 600)));
-    expect(journal.hasRoom).toBe(false);
+    expect(journal.hasCapacity).toBe(false);
     a.settle();
     await machine.scheduler.run(machine.scheduler.nowMs + 100);
-    expect(journal.hasRoom).toBe(true);
+    expect(journal.hasCapacity).toBe(true);
   });
 
   it('never lets a log be forgotten that comes while the part before ends', async () => {

@@ -23,7 +23,7 @@ function fourOf(limit: number): { handles: WriteHandles; holders: Holder[]; gone
 /** What a holder does, who is at work meanwhile. */
 async function open(handles: WriteHandles, holder: Holder): Promise<void> {
   holder.isBusy = true;
-  await handles.makeRoom();
+  await handles.reserveHandle();
   handles.used(holder);
   holder.isBusy = false;
 }

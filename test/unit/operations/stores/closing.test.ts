@@ -15,8 +15,8 @@ async function storeOn(...replicaIds: number[]) {
   await servers.run(client.admin().createEventStore('s', { replicationFactor: 1 }));
   await cluster.move('s', 0, 2);
   await cluster.move('s', 0, ...replicaIds);
-  const parts = { client, signal: new AbortController().signal, warn() {} };
-  const store = await servers.run(openStore(parts, 's'));
+  const deps = { client, signal: new AbortController().signal, warn() {} };
+  const store = await servers.run(openStore(deps, 's'));
   const append = () => client.eventStore('s').append('k', [new Uint8Array(1)], { expected: 'any' });
   await servers.run(append());
   return { servers, store, append };

@@ -15,7 +15,7 @@ test('the cleaner, consumers and queues work in a store that begins beyond 2^32'
   const settings = { 'log.cleaner.backoff.ms': '50ms', 'log.cleaner.dedupe.buffer.size': '1MiB' };
   await using broker = await startBroker({ settings });
   await using client = await broker.connect();
-  const parts = { client, signal: new AbortController().signal, warn() {} };
+  const deps = { client, signal: new AbortController().signal, warn() {} };
   const events = [event(0, 'a', 'erased'), event(1, 'b', 'kept'), event(2, 'a', null)];
   const values = async () => {
     await using reader = client.consumer({
@@ -28,7 +28,7 @@ test('the cleaner, consumers and queues work in a store that begins beyond 2^32'
   };
   // The second import finds that the cleaner has removed an event of the first.
   for (const _ of [0, 1]) {
-    const filling = await beginImport(parts, { name: 's' }, { above: 6e9, snapshots: false });
+    const filling = await beginImport(deps, { name: 's' }, { above: 6e9, snapshots: false });
     for (const each of events) filling.add(0, [each]);
     await filling.finish();
     await expect.poll(values, { timeout: 30_000 }).toEqual(['kept', null]);

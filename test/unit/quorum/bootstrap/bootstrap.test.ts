@@ -30,8 +30,8 @@ const cluster = (more: Partial<FormedCluster> = {}): FormedCluster => ({
 const formed = (id: number, more: Partial<FormedCluster> = {}): Introduction =>
   empty(id, { formed: cluster(more) });
 
-const from = (...answers: Introduction[]) =>
-  new Map(answers.map((answer) => [answer.self.id, answer]));
+const from = (...responses: Introduction[]) =>
+  new Map(responses.map((response) => [response.self.id, response]));
 const reasonOf = (...args: Parameters<typeof decide>): string => {
   const decision = decide(...args);
   return `${decision.kind}: ${'reason' in decision ? decision.reason : ''}`;
@@ -133,8 +133,8 @@ describe('a cluster that is formed', () => {
     const following = formed(4, { ...without, leader });
     const leading = formed(3, { ...without, leader });
     const joiner = empty(2, { self: member(2, 'new') });
-    for (const answers of [from(old, leading), from(leading, old), from(old, following)]) {
-      expect(decide(joiner, answers).kind).toBe('join');
+    for (const responses of [from(old, leading), from(leading, old), from(old, following)]) {
+      expect(decide(joiner, responses).kind).toBe('join');
     }
   });
 

@@ -40,12 +40,12 @@ const goodHello: Hello = {
 
 /** A stream as a server has it. */
 class ServerStream implements MessageStream {
-  readonly answers: ExchangeResponse[] = [];
+  readonly responses: ExchangeResponse[] = [];
   status: RpcStatus | undefined;
   events: StreamEvents | undefined;
 
   send(message: Uint8Array): boolean {
-    this.answers.push(exchangeMethod.response.decode(message));
+    this.responses.push(exchangeMethod.response.decode(message));
     return true;
   }
 
@@ -120,7 +120,7 @@ test('messages count after a hello that fits', () => {
   stream.frame({ kind: 'raft', message: heartbeat });
   expect(got).toEqual(['2 heartbeat']);
   expect(hellos).toEqual([goodHello]);
-  expect(stream.answers).toMatchObject([{ refusal: Refusal.NONE }]);
+  expect(stream.responses).toMatchObject([{ refusal: Refusal.NONE }]);
   expect(lines).toEqual([]);
 });
 
@@ -156,7 +156,7 @@ for (const [what, hello, refusal, detail] of refused) {
     const { greet, got, hellos, lines } = openIntake();
     for (let i = 0; i < 3; i++) {
       const stream = greet(hello);
-      expect(stream.answers).toEqual([
+      expect(stream.responses).toEqual([
         { refusal, detail: expect.stringContaining(detail), receivedBytes: 0 },
       ]);
       expect(stream.status?.code).toBe(RpcCode.OK);
@@ -187,7 +187,7 @@ test('a node that knows no cluster yet sends everybody away, without a word in t
   const stream = new ServerStream();
   stream.events = none.opened(stream, 'somewhere:1');
   stream.frame({ kind: 'hello', hello: goodHello });
-  expect(stream.answers).toMatchObject([{ refusal: Refusal.NOT_READY }]);
+  expect(stream.responses).toMatchObject([{ refusal: Refusal.NOT_READY }]);
   expect(lines).toEqual([]);
 });
 
@@ -195,7 +195,7 @@ test('pings are answered at once, bulk when there is enough of it', () => {
   const { greet } = openIntake();
   const stream = greet();
   stream.frame({ kind: 'ping' });
-  expect(stream.answers).toHaveLength(2);
+  expect(stream.responses).toHaveLength(2);
   const bytes = new Uint8Array(200 * 1024);
   const message: RaftMessage = {
     kind: 'append',
@@ -205,8 +205,8 @@ test('pings are answered at once, bulk when there is enough of it', () => {
     entries: [{ kind: 'command', index: 1, epoch, bytes }],
   };
   for (let i = 0; i < 3; i++) stream.frame({ kind: 'raft', message });
-  expect(stream.answers).toHaveLength(3);
-  expect(stream.answers.at(-1)!.receivedBytes).toBeGreaterThan(600 * 1024);
+  expect(stream.responses).toHaveLength(3);
+  expect(stream.responses.at(-1)!.receivedBytes).toBeGreaterThan(600 * 1024);
 });
 
 test('a newer stream of a member takes the place of the older', () => {
@@ -227,7 +227,7 @@ test('the number of streams is bounded', () => {
   const { greet } = openIntake();
   const from = (n: number) => ({ from: { id: nodeId(2), directoryId: `d${n}` } });
   for (let n = 0; n < 1_024; n++) expect(greet(from(n)).status).toBeUndefined();
-  expect(greet(from(5000)).answers).toMatchObject([{ refusal: Refusal.NOT_READY }]);
+  expect(greet(from(5000)).responses).toMatchObject([{ refusal: Refusal.NOT_READY }]);
   // One that is there already may come anew, and one that ends makes room.
   const again = greet(from(7));
   expect(again.status).toBeUndefined();
@@ -306,8 +306,8 @@ test('a stream that never says hello is ended', async () => {
 
 test('a sender that has lost what it acknowledged is refused', () => {
   const { greet, hellos } = openIntake();
-  const { answers } = greet({ log: { epoch, lastIndex: 0 } });
-  expect(answers).toMatchObject([
+  const { responses } = greet({ log: { epoch, lastIndex: 0 } });
+  expect(responses).toMatchObject([
     { refusal: Refusal.OLDER_COPY, detail: expect.stringContaining('is an older copy') },
   ]);
   expect(hellos).toEqual([]);
@@ -316,7 +316,7 @@ test('a sender that has lost what it acknowledged is refused', () => {
 test('a second process with the same directory is refused while the first one speaks', async () => {
   const { greet, scheduler, lines } = openIntake();
   const first = greet();
-  const refusalOf = (stream: ServerStream) => stream.answers.at(-1)!.refusal;
+  const refusalOf = (stream: ServerStream) => stream.responses.at(-1)!.refusal;
   expect(refusalOf(greet({ processId: 'second' }))).toBe(Refusal.COPY_IN_USE);
   first.frame({ kind: 'ping' });
   expect(refusalOf(greet({ processId: 'second' }))).toBe(Refusal.COPY_IN_USE);
@@ -331,8 +331,8 @@ test('a second process with the same directory is refused while the first one sp
 test('the process that the cluster has in service takes the place of a copy', () => {
   const { greet } = openIntake();
   const copy = greet();
-  const { answers } = greet({ processId: 'in service' });
-  expect(answers).toMatchObject([{ refusal: Refusal.NONE }]);
+  const { responses } = greet({ processId: 'in service' });
+  expect(responses).toMatchObject([{ refusal: Refusal.NONE }]);
   expect(copy.status).toMatchObject({ code: RpcCode.CANCELLED });
 });
 

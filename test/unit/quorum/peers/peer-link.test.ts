@@ -103,7 +103,7 @@ async function openWorld({ isListening = true } = {}) {
 async function openAccepted() {
   const world = await openWorld();
   await world.pass(50);
-  world.scripted.stream.answer();
+  world.scripted.stream.respond();
   await world.pass(50);
   expect(world.told).toEqual(['reachable']);
   return world;
@@ -116,7 +116,7 @@ test('a hello comes first, and nothing else until it is accepted', async () => {
   await world.pass(50);
   expect(world.scripted.stream.kinds).toEqual(['hello']);
   expect(world.told).toEqual([]);
-  world.scripted.stream.answer();
+  world.scripted.stream.respond();
   await world.pass(50);
   // The newest heartbeat has waited, and no entries.
   expect(world.scripted.stream.kinds).toEqual(['hello', 'heartbeat']);
@@ -138,7 +138,7 @@ test('what tells a peer to campaign at once does not wait for it', async () => {
   await world.listen();
   await world.scheduler.run(() => world.scripted.streams.length > 0);
   await world.pass(50);
-  world.scripted.stream.answer();
+  world.scripted.stream.respond();
   await world.pass(50);
   expect(world.told).toEqual(['reachable']);
   expect(world.scripted.stream.kinds).toEqual(['hello']);
@@ -151,10 +151,10 @@ test('bulk waits for the window of the peer, heartbeats do not', async () => {
   await world.pass(50);
   const { stream } = world.scripted;
   expect(stream.kinds).toEqual(['hello', 'append', 'append', 'heartbeat']);
-  stream.answer();
+  stream.respond();
   await world.pass(50);
   expect(stream.kinds).toEqual(['hello', 'append', 'append', 'heartbeat', 'append', 'append']);
-  stream.answer();
+  stream.respond();
   await world.pass(50);
   expect(stream.kinds.filter((kind) => kind === 'append')).toHaveLength(5);
 });
@@ -168,7 +168,7 @@ test('what waits is bounded; beyond it all is dropped, and that is told once', a
   const { stream } = world.scripted;
   stream.isAlive = true;
   for (let i = 0; i < 30; i++) {
-    stream.answer();
+    stream.respond();
     await world.pass(10);
   }
   expect(stream.kinds.filter((kind) => kind === 'append').length).toBeLessThan(20);
@@ -180,7 +180,7 @@ test('an entry larger than all that may wait is sent', async () => {
   world.link.send(append(2 * MIB));
   world.link.send(append(15 * MIB + MIB));
   await world.pass(50);
-  world.scripted.stream.answer();
+  world.scripted.stream.respond();
   await world.pass(50);
   expect(world.scripted.stream.kinds).toEqual(['hello', 'append', 'append']);
   expect(world.told).toEqual(['reachable']);
@@ -199,7 +199,7 @@ test('a wire that goes dead without a word is noticed, and the peer is found aga
   const before = world.scripted.streams.length;
   await world.scheduler.run(() => world.scripted.streams.length > before);
   await world.pass(10);
-  world.scripted.stream.answer();
+  world.scripted.stream.respond();
   await world.pass(10);
   expect(world.told).toEqual(['reachable', 'unreachable', 'reachable']);
 });
@@ -209,7 +209,7 @@ test('a slow peer with much on the way to it is not taken for dead', async () =>
   world.link.send(append(2 * MIB));
   await world.pass(2_500);
   expect(world.told).toEqual(['reachable']);
-  world.scripted.stream.answer();
+  world.scripted.stream.respond();
   world.scripted.stream.isAlive = true;
   await world.pass(10_000);
   expect(world.told).toEqual(['reachable']);
@@ -219,7 +219,7 @@ test('a peer that claims to have received what was never sent gains nothing', as
   const world = await openAccepted();
   const { stream } = world.scripted;
   stream.receivedBytes = 10 ** 9;
-  stream.answer();
+  stream.respond();
   await world.pass(50);
   stream.receivedBytes = 0;
   for (let i = 0; i < 5; i++) world.link.send(append(MIB));
@@ -240,7 +240,7 @@ test('a dead peer costs an attempt now and then, two seconds apart at most', asy
   await world.listen();
   await world.scheduler.run(() => world.scripted.streams.length > 0);
   await world.pass(10);
-  world.scripted.stream.answer();
+  world.scripted.stream.respond();
   await world.pass(10);
   expect(world.scripted.stream.kinds).toEqual(['hello', 'heartbeat']);
 });
@@ -259,11 +259,11 @@ test('a refusal is logged once, not at each attempt, and again when it is anothe
     const before = world.scripted.streams.length;
     await world.scheduler.run(() => world.scripted.streams.length > before);
     await world.pass(5);
-    world.scripted.stream.answer(refusal, detail);
+    world.scripted.stream.respond(refusal, detail);
     world.scripted.stream.stream.end();
   };
   await world.pass(5);
-  world.scripted.stream.answer(Refusal.NOT_READY, 'starting');
+  world.scripted.stream.respond(Refusal.NOT_READY, 'starting');
   world.scripted.stream.stream.end();
   for (let i = 0; i < 5; i++) await refuse(Refusal.OTHER_CLUSTER, 'of another cluster');
   for (let i = 0; i < 5; i++) await refuse(99, 'of a later version');
@@ -313,7 +313,7 @@ test('a peer that ends right after a long absence is tried again without a long 
     const before = world.scripted.streams.length;
     await world.scheduler.run(() => world.scripted.streams.length > before);
     await world.pass(10);
-    world.scripted.stream.answer();
+    world.scripted.stream.respond();
     await world.pass(10);
     world.scripted.stream.stream.end();
     return world.scheduler.nowMs;

@@ -62,12 +62,12 @@ function openStream() {
       ended: ({ message }) => told.push(`ended: ${message}`),
     },
   });
-  const answer = (refusal = 0, detail = ''): void => {
+  const respond = (refusal = 0, detail = ''): void => {
     const receivedBytes = sent.reduce((sum, bytes) => sum + bytes, 0);
     events!.onMessage(exchangeMethod.response.encode({ refusal, detail, receivedBytes }));
   };
   const closed = (): boolean => isClosed;
-  return { scheduler, peerStream, sent, told, answer, closed, events: events! };
+  return { scheduler, peerStream, sent, told, respond, closed, events: events! };
 }
 
 test('a peer that does not answer the hello is given up', async () => {
@@ -78,12 +78,12 @@ test('a peer that does not answer the hello is given up', async () => {
 });
 
 test('a quiet stream costs one ping in three checks, and stays', async () => {
-  const { scheduler, told, answer, sent } = openStream();
-  answer();
+  const { scheduler, told, respond, sent } = openStream();
+  respond();
   for (let look = 0; look < 20; look++) {
     const before = sent.length;
     await scheduler.run(() => sent.length > before);
-    answer();
+    respond();
   }
   expect(scheduler.nowMs).toBeGreaterThanOrEqual(20 * 300);
   // The peer lets another process take the place of one that is silent for four checks.
@@ -93,11 +93,11 @@ test('a quiet stream costs one ping in three checks, and stays', async () => {
 });
 
 test('after the end it tells nothing more, whatever comes', async () => {
-  const { scheduler, told, answer, events, peerStream, sent } = openStream();
-  answer();
+  const { scheduler, told, respond, events, peerStream, sent } = openStream();
+  respond();
   events.onClose({ code: RpcCode.UNAVAILABLE, message: 'gone' });
-  answer();
-  answer(2, 'late');
+  respond();
+  respond(2, 'late');
   events.onEnd();
   events.onClose({ code: RpcCode.OK, message: '' });
   peerStream.send(Uint8Array.of(1));
@@ -107,8 +107,8 @@ test('after the end it tells nothing more, whatever comes', async () => {
 });
 
 test('a refusal ends it without an end', () => {
-  const { told, answer, events, closed } = openStream();
-  answer(3, 'not me');
+  const { told, respond, events, closed } = openStream();
+  respond(3, 'not me');
   events.onEnd();
   expect(told).toEqual(['refused not me']);
   expect(closed()).toBe(true);

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { leaderEpoch } from '../../../../src/model/ids.ts';
 import {
-  fromRaftParts,
-  NO_RAFT_PARTS,
-  toRaftParts,
+  fromRaftFields,
+  NO_RAFT_FIELDS,
+  toRaftFields,
 } from '../../../../src/quorum/peers/raft-message-codec.ts';
 import type { RaftMessage } from '../../../../src/raft/messages.ts';
 
@@ -22,17 +22,17 @@ const append: RaftMessage = {
 };
 
 test('entries travel without their index and have it again', () => {
-  const parts = { ...NO_RAFT_PARTS, ...toRaftParts(append) };
-  expect(parts.append!.entries[1]).not.toHaveProperty('index');
-  expect(fromRaftParts(parts)).toEqual(append);
+  const fields = { ...NO_RAFT_FIELDS, ...toRaftFields(append) };
+  expect(fields.append!.entries[1]).not.toHaveProperty('index');
+  expect(fromRaftFields(fields)).toEqual(append);
 });
 
 test('no part is no message', () => {
-  expect(fromRaftParts(NO_RAFT_PARTS)).toBeUndefined();
+  expect(fromRaftFields(NO_RAFT_FIELDS)).toBeUndefined();
 });
 
 test('an entry of a kind that is not known is refused, not passed over', () => {
   const entry = { kind: 3, epoch, command: new Uint8Array(0), configuration: undefined };
-  const parts = { ...NO_RAFT_PARTS, append: { ...append, entries: [entry] } };
-  expect(() => fromRaftParts(parts)).toThrow('entry 5 is of kind 3, which is not known');
+  const fields = { ...NO_RAFT_FIELDS, append: { ...append, entries: [entry] } };
+  expect(() => fromRaftFields(fields)).toThrow('entry 5 is of kind 3, which is not known');
 });

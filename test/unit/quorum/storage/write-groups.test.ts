@@ -3,13 +3,13 @@ import { groupWrites, type WaitingWrite } from '../../../../src/quorum/storage/w
 import { arrived, command, vote } from '../../../support/storage-story.ts';
 
 let sequence = 0;
-const write = (parts: Partial<WaitingWrite>): WaitingWrite => ({
+const write = (deps: Partial<WaitingWrite>): WaitingWrite => ({
   sequence: ++sequence,
   hardState: null,
   truncateFrom: null,
   entries: [],
   snapshot: null,
-  ...parts,
+  ...deps,
 });
 const names = (writes: readonly WaitingWrite[]) =>
   groupWrites(writes).batch?.entries.map(({ index, epoch }) => `${index}@${epoch}`);

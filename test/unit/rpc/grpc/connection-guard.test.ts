@@ -53,11 +53,11 @@ test.each([
     expect(refused).toEqual([given.limit]);
     first.destroy();
     await closed(first);
-    let answer: unknown;
-    while (answer !== undefined ? String(answer) !== String(bytes(1)) : true) {
-      answer = await echo(connect());
+    let response: unknown;
+    while (response !== undefined ? String(response) !== String(bytes(1)) : true) {
+      response = await echo(connect());
     }
-    expect(answer).toEqual(bytes(1));
+    expect(response).toEqual(bytes(1));
   },
 );
 

@@ -77,9 +77,9 @@ test('a connection that breaks closes its streams on both sides, and is made ane
   expect(streams[0]!.context.signal.aborted).toBe(true);
   // The same channel finds its way again.
   await until(() => sockets.every((socket) => socket.destroyed));
-  let answer: unknown = RpcCode.UNAVAILABLE;
-  while (answer === RpcCode.UNAVAILABLE) answer = await echo(channel);
-  expect(answer).toEqual(bytes(1));
+  let response: unknown = RpcCode.UNAVAILABLE;
+  while (response === RpcCode.UNAVAILABLE) response = await echo(channel);
+  expect(response).toEqual(bytes(1));
   await channel.close();
   proxy.close();
 });
@@ -102,18 +102,18 @@ test('an address where nobody listens is refused in plain words, in calls and st
 test('a peer that never answers, and one that is not of our kind, are told apart', async () => {
   const { transport } = await openGrpc();
   const messages: string[] = [];
-  for (const answer of ['', 'HTTP/1.1 400 Bad Request\r\n\r\n']) {
+  for (const response of ['', 'HTTP/1.1 400 Bad Request\r\n\r\n']) {
     const sockets: net.Socket[] = [];
     const server = net.createServer((socket) => {
       sockets.push(socket);
       socket.on('error', () => {});
-      if (answer !== '') socket.end(answer);
+      if (response !== '') socket.end(response);
     });
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     const { port } = server.address() as net.AddressInfo;
     const channel = transport.connect(`127.0.0.1:${port}`, connectOptions);
-    const timeoutMs = answer === '' ? 50 : 20_000;
+    const timeoutMs = response === '' ? 50 : 20_000;
     const called = channel.unary('/test.Service/Echo', bytes(1), { timeoutMs });
     messages.push(await called.then(String, (error: Error) => error.message));
     await channel.close();

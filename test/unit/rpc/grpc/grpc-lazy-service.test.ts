@@ -51,8 +51,8 @@ async function serve(load: (server: Server) => void): Promise<(value: number) =>
   });
   return (value) =>
     new Promise((resolve, reject) => {
-      client.makeUnaryRequest(PATH, text, number, value, (error, answer) =>
-        error === null ? resolve(answer!) : reject(error),
+      client.makeUnaryRequest(PATH, text, number, value, (error, response) =>
+        error === null ? resolve(response!) : reject(error),
       );
     });
 }

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import * as net from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/memory-budget.ts';
+import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { bytes, handlers, listenOptions, STREAM, unaryPath, until } from '../transport-world.ts';
 import { closeOpened, echo, openGrpc, pem } from './grpc-world.ts';
 

@@ -25,8 +25,8 @@ describe('the standard services', () => {
 
   const health = (client: AnyClient, service: string): Promise<unknown> =>
     new Promise((resolve) => {
-      client.check({ service }, (error: grpc.ServiceError | null, answer: { status: unknown }) =>
-        resolve(error === null ? answer.status : error.code),
+      client.check({ service }, (error: grpc.ServiceError | null, response: { status: unknown }) =>
+        resolve(error === null ? response.status : error.code),
       );
     });
 
@@ -55,8 +55,8 @@ describe('the standard services', () => {
     const client = clientOf(listener.address, healthProto, 'grpc.health.v1.Health');
     expect(Object.keys(healthService)).toEqual(['Check', 'Watch', 'List']);
     const { statuses } = await new Promise<AnyClient>((resolve, reject) => {
-      client.list({}, (error: unknown, answer: unknown) =>
-        error === null ? resolve(answer) : reject(error),
+      client.list({}, (error: unknown, response: unknown) =>
+        error === null ? resolve(response) : reject(error),
       );
     });
     expect(statuses).toEqual({ '': { status: SERVING }, 'test.Service': { status: SERVING } });
@@ -67,7 +67,7 @@ describe('the standard services', () => {
     const client = clientOf(listener.address, healthProto, 'grpc.health.v1.Health');
     const watch = client.watch({ service: '' });
     const told: unknown[] = [];
-    watch.on('data', (answer: { status: unknown }) => told.push(answer.status));
+    watch.on('data', (response: { status: unknown }) => told.push(response.status));
     watch.on('error', (error: grpc.ServiceError) => told.push(error.code));
     await until(() => told.length === 1);
     // The grace is longer than this test may take.
@@ -90,14 +90,14 @@ describe('the standard services', () => {
         `grpc.reflection.${version}.ServerReflection`,
       );
       const call = client.serverReflectionInfo();
-      const answers: AnyClient[] = [];
-      call.on('data', (answer: AnyClient) => answers.push(answer));
+      const responses: AnyClient[] = [];
+      call.on('data', (response: AnyClient) => responses.push(response));
       call.write({ listServices: '*' });
       call.write({ fileContainingSymbol: 'varve.v1.LogService' });
-      await until(() => answers.length === 2);
+      await until(() => responses.length === 2);
       call.end();
       await once(call, 'end');
-      const names = answers[0].listServicesResponse.service.map((one: AnyClient) => one.name);
+      const names = responses[0].listServicesResponse.service.map((one: AnyClient) => one.name);
       expect(names).toEqual(
         expect.arrayContaining([
           'varve.v1.LogService',
@@ -105,7 +105,7 @@ describe('the standard services', () => {
           'grpc.health.v1.Health',
         ]),
       );
-      expect(answers[1].fileDescriptorResponse.fileDescriptorProto.length).toBeGreaterThan(0);
+      expect(responses[1].fileDescriptorResponse.fileDescriptorProto.length).toBeGreaterThan(0);
     });
   }
 });

@@ -53,8 +53,8 @@ test('the stream that is one too many is refused for good, and calls go on', asy
   const status = await all[60].events.closed();
   expect(errorOfRpcStatus(status)).toMatchObject({ name: 'TOO_MANY_STREAMS', retriable: false });
   expect(status.message).toContain('at most 60 streams');
-  const answers = await Promise.all([1, 2, 3, 4, 5].map(() => echo(channel)));
-  expect(answers).toEqual([...Array(4).fill(bytes(1)), RpcCode.RESOURCE_EXHAUSTED]);
+  const responses = await Promise.all([1, 2, 3, 4, 5].map(() => echo(channel)));
+  expect(responses).toEqual([...Array(4).fill(bytes(1)), RpcCode.RESOURCE_EXHAUSTED]);
   await until(() => streams.length === 60);
   all[0].stream.fail({ code: RpcCode.CANCELLED, message: '' });
   await all[0].events.closed();

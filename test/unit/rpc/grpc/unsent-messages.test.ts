@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import * as http2 from 'node:http2';
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/memory-budget.ts';
+import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { SendQueue, UnsentMessages } from '../../../../src/rpc/grpc/unsent-messages.ts';
 import type { ListenOptions } from '../../../../src/rpc/transport.ts';
@@ -125,7 +125,10 @@ describe('what waits to be sent', () => {
 
   test('is reported once, when it has left or its call has ended', () => {
     const limits = { memory: new MemoryBudget(MIB), stalledReaderMs: 100, onRefused() {} };
-    const sendQueue = new SendQueue({ peer: '', fail() {}, cut() {} }, new UnsentMessages(limits));
+    const sendQueue = new SendQueue(
+      { peer: '', fail() {}, destroy() {} },
+      new UnsentMessages(limits),
+    );
     const told: string[] = [];
     sendQueue.whenLeft(() => told.push('left'));
     sendQueue.send(1, (left) => {
@@ -142,7 +145,7 @@ describe('what waits to be sent', () => {
   test('is not charged any more when its call has ended', () => {
     const memory = new MemoryBudget(MIB);
     const unsent = new UnsentMessages({ memory, stalledReaderMs: 100, onRefused: () => {} });
-    const call = { peer: '', fail() {}, cut() {} };
+    const call = { peer: '', fail() {}, destroy() {} };
     const sendQueue = new SendQueue(call, unsent);
     const left: (() => void)[] = [];
     const keep = (callback: () => void): unknown => left.push(callback);

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/memory-budget.ts';
+import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import type { Timers } from '../../../../src/env/ports.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { GrpcChannel } from '../../../../src/rpc/grpc/grpc-channel.ts';
@@ -43,7 +43,7 @@ async function open(limits: Partial<ListenOptions> = {}) {
     unexpected: [] as unknown[],
     /** What the channel below was asked for. */
     unaryCalls: 0,
-    streams: [] as { isReady: boolean; isClosed: boolean; answers: number }[],
+    streams: [] as { isReady: boolean; isClosed: boolean; responses: number }[],
     token: 'first',
     revoked: '',
     /** The streams are refused, as by a released node. */
@@ -79,13 +79,13 @@ async function open(limits: Partial<ListenOptions> = {}) {
       return plain.unary(...call);
     },
     stream(path, events, routing) {
-      const state = { isReady: false, isClosed: false, answers: -1 };
+      const state = { isReady: false, isClosed: false, responses: -1 };
       world.streams.push(state);
       const noting = {
         ...events,
         onMessage(message: Uint8Array) {
           state.isReady = true;
-          state.answers++;
+          state.responses++;
           events.onMessage(message);
         },
         onClose(status: Parameters<typeof events.onClose>[0]) {
@@ -148,10 +148,10 @@ describe('a frequent call', () => {
     const slow = world.ask(WAIT);
     const refused = failure(world.ask(REFUSE));
     const requests = Array.from({ length: 100 }, (_, n) => bytes(ECHO, n));
-    const answers = requests.map((request) => world.channel.unary(PATH, request, options));
-    expect(await Promise.all(answers)).toEqual(requests);
+    const responses = requests.map((request) => world.channel.unary(PATH, request, options));
+    expect(await Promise.all(responses)).toEqual(requests);
     expect((await refused).errorCode).toBe(Errors.PRODUCER_FENCED.code);
-    expect([world.unaryCalls, world.streams[0]!.answers < 5]).toEqual([0, true]);
+    expect([world.unaryCalls, world.streams[0]!.responses < 5]).toEqual([0, true]);
     world.release();
     expect(await slow).toEqual(bytes(WAIT));
   });
@@ -159,8 +159,8 @@ describe('a frequent call', () => {
   test('shares none that the lowest limit of a listener would refuse', async () => {
     const world = await ready({ maxMessageBytes: 64 * 1024 });
     const request = new Uint8Array(15_000);
-    const answers = Array.from({ length: 9 }, () => world.channel.unary(PATH, request, options));
-    expect([(await Promise.all(answers)).length, world.unaryCalls]).toEqual([9, 0]);
+    const responses = Array.from({ length: 9 }, () => world.channel.unary(PATH, request, options));
+    expect([(await Promise.all(responses)).length, world.unaryCalls]).toEqual([9, 0]);
   });
 
   test('stays unary if it is large, and so does a rare one', async () => {
@@ -270,7 +270,7 @@ describe('a frequent call', () => {
 
   test('beyond the limit of its connection becomes a unary call, which its caller can end', async () => {
     const world = await ready({ maxStreamsPerConnection: 10 });
-    const answers = Array.from({ length: 12 }, () => world.ask(WAIT));
+    const responses = Array.from({ length: 12 }, () => world.ask(WAIT));
     const late = failure(world.ask(WAIT, { timeoutMs: 19_000 }));
     await until(() => world.contexts.length === 13);
     expect(world.unaryCalls).toBe(3);
@@ -278,7 +278,7 @@ describe('a frequent call', () => {
     expect((await late).code).toBe(RpcCode.DEADLINE_EXCEEDED);
     await until(() => world.contexts.some(({ signal }) => signal.aborted));
     world.release();
-    await Promise.all(answers);
+    await Promise.all(responses);
     expect(world.contexts).toHaveLength(13);
   });
 

@@ -26,18 +26,18 @@ const multiplexing =
   (reportUnexpected) => {
     const options = { onUnexpectedError: reportUnexpected };
     const transport = new Transport(options, Transport === GrpcTransport ? env : env.timers);
-    const parts = { timers: env.timers, reportUnexpected, maxMessageBytes: MAX_MESSAGE_BYTES };
+    const deps = { timers: env.timers, reportUnexpected, maxMessageBytes: MAX_MESSAGE_BYTES };
     return {
       listen(address, { unary, streams }, limits) {
         const carry = (wire, context) => {
           wires.push({ wire, context });
-          return demultiplex(wire, context, streams, parts);
+          return demultiplex(wire, context, streams, deps);
         };
         return transport.listen(address, { unary, streams: new Map([[CARRIER, carry]]) }, limits);
       },
       connect(address, limits) {
         const channel = transport.connect(address, limits);
-        const multiplexer = new Multiplexer(channel, CARRIER, parts);
+        const multiplexer = new Multiplexer(channel, CARRIER, deps);
         return { stream: (...given) => multiplexer.stream(...given), close: () => channel.close() };
       },
     };

@@ -54,7 +54,7 @@ async function heard(settings: Settings, remoteAddress: string, headers = {}, na
     toArray: async () => [Buffer.from(name === 'login' ? '{"name":"a","password":"b"}' : '{}')],
   } as IncomingMessage;
   const { signal } = new AbortController();
-  const { body } = await handler.answer(request, `/console/api/${name}`, signal);
+  const { body } = await handler.respond(request, `/console/api/${name}`, signal);
   await handler.close();
   return body;
 }
@@ -139,10 +139,10 @@ test('a node serves the page and its calls by default', async () => {
     async ([path]) => (await fetch(server.consoleUrl + path)).status,
   );
   expect(await Promise.all(files)).toEqual([200, 200, 200]);
-  const answer = await fetch(`${server.consoleUrl}console/api/cluster`, {
+  const response = await fetch(`${server.consoleUrl}console/api/cluster`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: '{}',
   });
-  expect(await answer.json()).toMatchObject({ clusterId: server.clusterId });
+  expect(await response.json()).toMatchObject({ clusterId: server.clusterId });
 });

@@ -9,7 +9,7 @@ import { kafkaSettings } from '../../../../src/kafka/kafka-config.ts';
 import type { KafkaListenerPlan } from '../../../../src/server/listeners/kafka-listeners.ts';
 import { KafkaServer } from '../../../../src/server/listeners/kafka-server.ts';
 import { HeldTimers } from '../../../support/held-timers.ts';
-import { answerOf, apiNamed, requestFrame } from '../../../support/kafka-requests.ts';
+import { apiNamed, requestFrame, responseOf } from '../../../support/kafka-requests.ts';
 import { RawKafkaClient } from '../../../support/raw-kafka.ts';
 import { BrokerWorld } from '../../broker/broker-world.ts';
 
@@ -32,8 +32,8 @@ async function open(
 ): Promise<KafkaServer> {
   await world.load();
   const config = parseSettings(kafkaSettings, world.settings);
-  const parts = { env: { ...memoryEnv(), ...env }, broker: world.broker.api, config };
-  const server = await KafkaServer.open(plans, tls, { ...parts, onRefused: () => {} });
+  const deps = { env: { ...memoryEnv(), ...env }, broker: world.broker.api, config };
+  const server = await KafkaServer.open(plans, tls, { ...deps, onRefused: () => {} });
   await world.run(world.register('only', { listeners: server.advertised, rack: 'r1' }));
   server.begin();
   return server;
@@ -41,15 +41,15 @@ async function open(
 
 const portOf = (address: string): number => Number(address.split(':')[1]);
 
-const question = requestFrame(apiNamed('Metadata'), 1, 3, {
+const request = requestFrame(apiNamed('Metadata'), 1, 3, {
   topics: null,
   allowAutoTopicCreation: false,
 });
 
 async function brokersSeenBy(client: RawKafkaClient): Promise<unknown> {
-  const frame = await client.ask(question);
+  const frame = await client.ask(request);
   client.socket.destroy();
-  return answerOf(apiNamed('Metadata'), 1, frame!)['brokers'];
+  return responseOf(apiNamed('Metadata'), 1, frame!)['brokers'];
 }
 
 test('clients of each listener are told the address of that listener', async () => {
@@ -85,7 +85,7 @@ test('one listener that cannot be opened leaves none open', async () => {
     / is in use by another process; choose another one, such as .*, by --set kafka.listeners=/,
   );
   const client = new RawKafkaClient(connect(port, '127.0.0.1'));
-  expect(await client.ask(question)).toBeNull();
+  expect(await client.ask(request)).toBeNull();
   server.close();
 });
 
@@ -95,7 +95,7 @@ test('closing ends what does nothing at once, and cuts what takes too long', asy
   const server = await open([planOf('A')], { timers }, world);
   const port = portOf(server.addresses[0]!);
   const idle = new RawKafkaClient(connect(port, '127.0.0.1'));
-  expect(await idle.ask(question)).not.toBeNull();
+  expect(await idle.ask(request)).not.toBeNull();
   const { memory } = world.broker.api;
   expect(memory.usedBytes).toBe(0);
   const waiting = new RawKafkaClient(connect(port, '127.0.0.1'));
@@ -118,8 +118,8 @@ test('who connects before the broker is in service waits, and is told of it then
   const world = new BrokerWorld();
   await world.load();
   const config = parseSettings(kafkaSettings, world.settings);
-  const parts = { env: memoryEnv(), broker: world.broker.api, config, onRefused: () => {} };
-  const server = await KafkaServer.open([planOf('A')], undefined, parts);
+  const deps = { env: memoryEnv(), broker: world.broker.api, config, onRefused: () => {} };
+  const server = await KafkaServer.open([planOf('A')], undefined, deps);
   const port = portOf(server.addresses[0]!);
   expect(server.advertised).toEqual([
     { name: 'A', host: '127.0.0.1', port, securityProtocol: 'PLAINTEXT' },

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { MemoryBudget } from '../../../../src/broker/memory-budget.ts';
+import { MemoryBudget } from '../../../../src/broker/limits/memory-budget.ts';
 import { ApiError, Errors } from '../../../../src/model/errors.ts';
 import { InProcessTransport } from '../../../../src/rpc/in-process/in-process-transport.ts';
 import { HandlerTable } from '../../../../src/rpc/method.ts';

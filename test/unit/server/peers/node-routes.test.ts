@@ -54,8 +54,8 @@ test('calls and streams end when their node hangs and drops out of service', asy
   expect(stream.closes).toEqual([]);
   for (const other of [1, 2]) cluster.wires.cut(hostOf(3), hostOf(other));
   const gone = { code: 14, message: 'node 3 is not in service' };
-  const answer = call(route, adminMethods.listTopics, {}, { timeoutMs: 3_600_000 });
-  await expect(cluster.run(answer)).rejects.toMatchObject({ status: gone });
+  const response = call(route, adminMethods.listTopics, {}, { timeoutMs: 3_600_000 });
+  await expect(cluster.run(response)).rejects.toMatchObject({ status: gone });
   await cluster.pass(10);
   expect(stream.closes).toMatchObject([gone]);
 });

@@ -46,8 +46,8 @@ async function open(leftMs: number) {
     nextTurn() {},
   };
   const metrics = new PrometheusMetrics({ processMetrics: false });
-  const parts = { clock, timers, metrics, logger: recordingLogger(lines) };
-  const watch = new CertificateWatch([certificates], parts);
+  const deps = { clock, timers, metrics, logger: recordingLogger(lines) };
+  const watch = new CertificateWatch([certificates], deps);
   const messages = () => lines.map(({ level, message }) => `${level}: ${message}`);
   return { certificates, watch, lines, messages, time, metrics, look: () => look!() };
 }

@@ -10,8 +10,8 @@ import { tokenIssuer } from '../../../support/token-issuer.ts';
 
 function open(settings) {
   const lines = [];
-  const parts = { env: memoryEnv(), logger: recordingLogger(lines), metrics: noMetrics };
-  return { lines, access: new NodeAccess(new Map(Object.entries(settings)), parts) };
+  const deps = { env: memoryEnv(), logger: recordingLogger(lines), metrics: noMetrics };
+  return { lines, access: new NodeAccess(new Map(Object.entries(settings)), deps) };
 }
 
 const enforce = { 'access.mode': 'enforce' };

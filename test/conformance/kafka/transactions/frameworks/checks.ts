@@ -128,9 +128,9 @@ async function connectReads(scene: TransactionScene): Promise<void> {
   const create = async (): Promise<boolean> => {
     const headers = { 'content-type': 'application/json' };
     const request = { method: 'PUT', headers, body: JSON.stringify(connector) };
-    const answer = await fetch(`${url}/connectors/lines/config`, request).catch(() => undefined);
-    ok(answer?.status !== 400, await answer?.text());
-    return answer?.ok === true;
+    const response = await fetch(`${url}/connectors/lines/config`, request).catch(() => undefined);
+    ok(response?.status !== 400, await response?.text());
+    return response?.ok === true;
   };
   await survives(scene, {
     output: topic,

@@ -1,0 +1,168 @@
+import type { Subject } from '../../access/decision.ts';
+import { COORDINATOR_TOPICS, topicByName } from '../../metadata/image.ts';
+import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
+import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { jobTopicsOf } from '../../metadata/queues.ts';
+import type { Archive } from '../archive.ts';
+import type { Cluster, Snapshot } from '../cluster.ts';
+import type { BackupDeps } from '../create.ts';
+import { filesOf, type Manifest } from '../manifest.ts';
+import { topicsLeft } from './capacity.ts';
+import { type ErasedKeys, findErased } from './erased-keys.ts';
+import { topicsOnceNamed } from './live-topics.ts';
+import { findLosses, type Loss } from './lost-earlier.ts';
+import { hasState, keepsName, type RestoreOptions } from './options.ts';
+import { inBackup, inCluster, type Progress, readProgress } from './progress.ts';
+import { divergenceWarnings, staleProgressWarnings } from './reused-offsets.ts';
+import { WaitingRecords } from './schedules.ts';
+import { selectTime } from './select-time.ts';
+import { readableIds, type Selection, selectNewest } from './selection.ts';
+import { deadLetterWarnings } from './unerased-dead-letters.ts';
+import { UnreadFiles } from './unread-files.ts';
+
+export interface Login extends Subject {
+  readonly isSuperUser: boolean;
+}
+
+export interface ScheduleCount {
+  records: number;
+  /** They arrive at once. */
+  overdue: number;
+  /** The backups cannot tell if these waited at that time, or with which content. */
+  uncertain: number;
+}
+
+/** All that the plan of a restore is decided from. */
+export interface Facts {
+  readonly options: RestoreOptions;
+  readonly nowMs: number;
+  readonly cluster: Snapshot;
+  readonly login: Login;
+  /** Without the topics that an earlier run has completed. */
+  readonly selection: Selection;
+  readonly metadata: readonly MetadataRecord[];
+  /** That of the newest backup, if a whole cluster is restored from an older one. */
+  readonly newerMetadata: readonly MetadataRecord[] | undefined;
+  /** Undefined if its files cannot be read. */
+  readonly saved: Progress | undefined;
+  readonly live: Progress;
+  /** By the new name of the topic, here and below. */
+  readonly schedules: ReadonlyMap<string, ScheduleCount>;
+  readonly erased: ReadonlyMap<string, ErasedKeys>;
+  readonly lostEarlier: readonly Loss[];
+  /** The warnings of offsets that have meant more than one record. */
+  readonly reusedOffsets: readonly string[];
+  /** The warning of files that the plan had to do without. */
+  readonly unreadFiles: readonly string[];
+}
+
+/** Adds a loss, a repeat or a doubt to the plan. */
+export type Warn = (text: string) => void;
+
+/** Reads the backups and the cluster, and changes nothing. */
+export async function inspect(deps: BackupDeps, options: RestoreOptions): Promise<Facts> {
+  const { cluster, archive } = deps;
+  const { topic, as = topic, untilMs } = options;
+  const { image } = await cluster.snapshot();
+  const ids = await readableIds(archive, options, image);
+  const all =
+    topic === undefined || untilMs === undefined
+      ? await selectNewest(archive, ids, options)
+      : await selectTime(archive, ids, { ...options, topic, untilMs });
+  const selection = { ...all, topics: topicsLeft(image, all, options) };
+  const { manifest, topics } = selection;
+  const state = manifest.topics.filter(
+    ({ name }) => hasState(options) && COORDINATOR_TOPICS.has(name),
+  );
+  const data = topics.map(({ backup, histories }) => ({ ...backup, partitions: histories }));
+  await archive.checkSizes(filesOf([...data, ...state]));
+
+  const isQueued =
+    as !== undefined && [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(as));
+  const unread = new UnreadFiles(() => archive.manifest(manifest.id));
+  // Unreadable state must not stand between the operator and the records.
+  const unlessNeeded = async (error: unknown): Promise<undefined> => {
+    if (hasState(options)) throw error;
+    const reason = await unread.reasonOf(error);
+    deps.warn(`${reason}, so the plan lacks groups, queues or scheduled records`);
+  };
+  const saved = await readProgress(inBackup(archive, manifest), {
+    groups: keepsName(options),
+    queues: isQueued || (topic === undefined && hasState(options)),
+  }).catch(unlessNeeded);
+  const isResumed = topics.some(({ name }) => topicByName(image, name) !== undefined);
+  const live = await readProgress(inCluster(cluster), {
+    groups: topicsOnceNamed(image, as).length > 0,
+    queues: isQueued || (isResumed && topic === undefined),
+  });
+  const isNewest = options.backup === undefined && untilMs === undefined;
+  const nowMs = cluster.env.clock.wallMs();
+  const schedules = keepsName(options)
+    ? await countSchedules(deps, selection, untilMs, nowMs).catch(unlessNeeded)
+    : undefined;
+  const metadata = metadataOf(manifest);
+  return {
+    options,
+    nowMs,
+    selection,
+    saved,
+    live,
+    // A purge during the read may have taken a part of the progress. Then this lacks the topic.
+    cluster: await cluster.snapshot(),
+    login: await loginOf(cluster),
+    metadata,
+    newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : undefined,
+    schedules: schedules ?? new Map(),
+    erased: await findErased(deps, image, selection, unread),
+    lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic, unread) : [],
+    reusedOffsets: [
+      ...(await divergenceWarnings(archive, selection, options, unread)),
+      ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
+      ...((await deadLetterWarnings(archive, selection).catch(unread.note)) ?? []),
+    ],
+    unreadFiles: unread.warnings(),
+  };
+}
+
+const metadataOf = ({ metadata }: Manifest): MetadataRecord[] =>
+  metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64')));
+
+async function metadataAfter(
+  archive: Archive,
+  chosen: Manifest,
+  unread: UnreadFiles,
+): Promise<Facts['newerMetadata']> {
+  for (const id of (await archive.someIds()).filter((each) => each > chosen.id).reverse()) {
+    const manifest = await archive.manifest(id).catch(unread.note);
+    if (manifest !== undefined) return metadataOf(manifest);
+  }
+  return undefined;
+}
+
+async function loginOf({ client }: Cluster): Promise<Login> {
+  const admin = client.admin();
+  const { principal, host } = await admin.describeCaller();
+  const { allowed, acl } = await admin.explainAccess({ operation: 'Alter', cluster: true });
+  return { principal, host, isSuperUser: allowed && acl === undefined };
+}
+
+async function countSchedules(
+  deps: BackupDeps,
+  selection: Selection,
+  untilMs: number | undefined,
+  nowMs: number,
+): Promise<Map<string, ScheduleCount>> {
+  const counts = new Map(
+    selection.topics.map(({ name }) => [name, { records: 0, overdue: 0, uncertain: 0 }]),
+  );
+  const uncertain = await new WaitingRecords(deps, selection, untilMs).visit(
+    async ({ name }, entries) => {
+      const count = counts.get(name)!;
+      count.records += entries.length;
+      count.overdue += entries.filter(({ atMs }) => atMs! <= nowMs).length;
+    },
+  );
+  // Only a restore to a time has such records, and that has one topic.
+  for (const count of counts.values()) count.uncertain = uncertain;
+  return counts;
+}

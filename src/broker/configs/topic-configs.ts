@@ -1,0 +1,103 @@
+import { readSetting, type Setting } from '../../config/setting.ts';
+import { inertTopicSettings } from '../../log/inert-settings.ts';
+import {
+  settingsWithoutDefault,
+  type TopicDefaults,
+  topicLogDefaultSettings,
+  topicLogSettings,
+} from '../../log/topic-config.ts';
+import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
+import { isTiered } from '../../metadata/tiers.ts';
+import { MIN_IN_SYNC, minInSyncOf } from '../../metadata/topic-safety.ts';
+import { logConfigOf } from '../../replication/dynamic-settings.ts';
+import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
+
+/**
+ * The settings of a topic, sorted by name.
+ *
+ * @param own the defaults that this broker was started with
+ * @param keys empty for all settings
+ */
+export function describeConfigs(
+  image: MetadataImage,
+  topic: TopicImage,
+  own: TopicDefaults,
+  keys: readonly string[] = [],
+): ConfigEntry[] {
+  const isWanted = ({ key }: Setting<unknown>): boolean => keys.length === 0 || keys.includes(key);
+  const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
+  const withoutDefault = [...settingsWithoutDefault, ...Object.values(inertTopicSettings)]
+    .filter(isWanted)
+    .map((setting) => describe(setting, topic, []));
+  return names
+    .filter((name) => isWanted(topicLogSettings[name]))
+    .map((name) => describe(topicLogSettings[name], topic, defaultsOf(name, image, own)))
+    .map((entry) =>
+      entry.name === topicLogSettings.segmentBytes.key && isTiered(topic)
+        ? { ...entry, value: `${logConfigOf(image, topic.configs, own).config.segmentBytes}` }
+        : entry,
+    )
+    .concat(withoutDefault)
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** The defaults of a setting, the strongest first. */
+function defaultsOf<Name extends keyof TopicDefaults>(
+  name: Name,
+  { topicDefaults, brokerConfigs }: MetadataImage,
+  own: TopicDefaults,
+): ConfigSynonym[] {
+  const setting = topicLogDefaultSettings[name];
+  const { key } = setting;
+  const ofProgram = setting.format(setting.default);
+  const ofBroker = topicDefaults.get(topicLogSettings[name].key) ?? setting.format(own[name]);
+  const ofCluster = brokerConfigs.get(null)?.get(key);
+  const synonyms: ConfigSynonym[] = [{ name: key, value: ofProgram, source: 'default' }];
+  if (ofBroker !== ofProgram) synonyms.unshift({ name: key, value: ofBroker, source: 'broker' });
+  if (ofCluster !== undefined) synonyms.unshift({ name: key, value: ofCluster, source: 'cluster' });
+  return synonyms;
+}
+
+function describe(
+  setting: Setting<unknown>,
+  { configs }: TopicImage,
+  defaults: readonly ConfigSynonym[],
+): ConfigEntry {
+  const { key } = setting;
+  const value = configs.get(key);
+  const own: ConfigSynonym[] = value === undefined ? [] : [{ name: key, value, source: 'topic' }];
+  const synonyms = [...own, ...defaults].map((each) => ({
+    ...each,
+    value: shown(setting, each.value!),
+  }));
+  return {
+    name: key,
+    value: synonyms[0]?.value ?? shownValue(setting.format(setting.default)),
+    type: configTypeOf(setting),
+    source: synonyms[0]?.source ?? 'default',
+    synonyms,
+    isReadOnly: false,
+    isSensitive: setting.isSecret,
+    documentation: setting.doc,
+  };
+}
+
+/** A value that cannot be read is shown as it is stored, so that the operator sees what to mend. */
+function shown(setting: Setting<unknown>, text: string): string {
+  const value = readSetting(setting, text);
+  return value === undefined ? text : shownValue(setting.format(value));
+}
+
+/**
+ * Gives the built-in minimum of in-sync replicas as it counts for this topic. Otherwise
+ * `kafka-topics --under-min-isr-partitions` would list every healthy partition with one replica.
+ */
+export function withEffectiveMinimum(
+  image: MetadataImage,
+  topic: TopicImage,
+  entry: ConfigEntry,
+): ConfigEntry {
+  const [first] = topic.partitions;
+  if (entry.name !== MIN_IN_SYNC || entry.source !== 'default' || first === undefined) return entry;
+  return { ...entry, value: `${minInSyncOf(image, topic, first)}` };
+}

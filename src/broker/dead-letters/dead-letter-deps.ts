@@ -1,0 +1,76 @@
+import type { ControllerApi } from '../../controller/api/controller-api.ts';
+import type { MetadataReplica } from '../../controller/metadata-replica.ts';
+import { unknownQueue } from '../../controller/queues/queues.ts';
+import type { Clock, Timers } from '../../env/ports.ts';
+import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
+import { type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
+import type { PartitionLookup } from '../../replication/partition-lookup.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type { Background } from '../../telemetry/background.ts';
+import type { RedriveFence } from '../erasures/redrive-fence.ts';
+import type { PeerDeps } from '../peers/peer-services.ts';
+
+/** A wait ends before the call of the broker that has asked. */
+export const WAIT_MS = 4_000;
+
+export interface DeadLetterDeps extends PeerDeps {
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly background: Background;
+  readonly controller: Pick<ControllerApi, 'noteSettledLetters' | 'currentPosition'>;
+  readonly metadata: Pick<MetadataReplica, 'image' | 'reached'>;
+  readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
+  readonly lookup: PartitionLookup;
+  readonly redriveFence: RedriveFence;
+}
+
+/** @throws ApiError here and below */
+export function queueIn(image: MetadataImage, name: string): QueueImage {
+  requireFeature(image, QUEUE_CONTROLS_LEVEL, 'listing, choosing and discarding dead letters need');
+  const queue = image.queues.get(name);
+  if (queue === undefined) throw unknownQueue(name);
+  return queue;
+}
+
+export const deadLettersOf = (image: MetadataImage, name: string): TopicImage =>
+  topicOf(image, name, queueIn(image, name).deadLetters);
+
+export const redrivenOf = (image: MetadataImage, name: string): TopicImage =>
+  topicOf(image, name, redriveTopicOf(name));
+
+function topicOf(image: MetadataImage, queue: string, name: string): TopicImage {
+  const topic = topicByName(image, name);
+  if (topic === undefined) {
+    const detail = `${name} was deleted; create queue ${queue} again, which creates it and keeps its jobs`;
+    throw new ApiError(Errors.UNKNOWN_TOPIC_OR_PARTITION, detail);
+  }
+  if (!topic.restore?.isRunning) return topic;
+  throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${name} is being restored`);
+}
+
+/**
+ * Waits for the metadata up to a position, by default for all that are committed.
+ *
+ * @throws ApiError
+ */
+export async function awaitMetadata(
+  { timers, metadata, controller }: DeadLetterDeps,
+  position?: number,
+): Promise<MetadataImage> {
+  const late = new AbortController();
+  const timer = timers.after(WAIT_MS, () =>
+    late.abort(new ApiError(Errors.REQUEST_TIMED_OUT, 'the broker cannot get the newest metadata')),
+  );
+  try {
+    await metadata.reached(
+      position ?? (await controller.currentPosition(late.signal)),
+      late.signal,
+    );
+    return metadata.image;
+  } finally {
+    timer.cancel();
+  }
+}

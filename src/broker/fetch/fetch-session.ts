@@ -1,0 +1,544 @@
+import type { Timer, Timers } from '../../env/ports.ts';
+import type { LogRead, LogReadOutcome } from '../../log/read/log-reader.ts';
+import { Errors, type ProtocolError } from '../../model/errors.ts';
+import {
+  type LeaderEpoch,
+  NO_LEADER_EPOCH,
+  type NodeId,
+  type Offset,
+  offset,
+  offsetAfter,
+} from '../../model/ids.ts';
+import type { Refusal } from '../../model/refusal.ts';
+import type { OffsetWaiter } from '../../replication/offset-waiters.ts';
+import type { Isolation, Partition, PartitionOffsets } from '../../replication/partition.ts';
+import type { PartitionClaim, PartitionLookup } from '../../replication/partition-lookup.ts';
+import type { MemoryBudget } from '../limits/memory-budget.ts';
+import { ColdReadPermits } from './cold-read-permits.ts';
+
+/** Records of one partition on their way to a reader, or why there are none. */
+export interface FetchedRecords {
+  readonly topic: string;
+  readonly partition: number;
+  readonly correlationId: number;
+  /** The offset that the client asked for; the first batch may begin before it. */
+  readonly fromOffset: number;
+  /** Where the next read begins; missing on an error. */
+  readonly nextOffset?: Offset;
+  readonly error: ProtocolError;
+  readonly detail: string;
+  /** Null on an error. */
+  readonly offsets: PartitionOffsets | null;
+  readonly batches: readonly Uint8Array[];
+  /** The size of all batches together. */
+  readonly bytes: number;
+  /** As in `LogRead`. */
+  readonly release?: (() => void) | undefined;
+  /**
+   * Set if records that the reader has read were lost: the offset at which other records replace
+   * them.
+   */
+  readonly resumeOffset?: Offset;
+  /** The follower to which the reader is redirected; set with NOT_LEADER_OR_FOLLOWER. */
+  readonly nearbyId?: NodeId;
+  /** The size of records that wait for `FetchSession.sendAnnounced`. */
+  readonly announcedBytes?: number;
+}
+
+/** Where a session sends what it read. It is never called inside a call of the session. */
+export interface FetchSink {
+  /** Returns false to pause the session until `FetchSession.drained`. */
+  send(fetched: readonly FetchedRecords[]): boolean;
+  /** Called once, after `FetchSession.finish`, when nothing more will be sent. */
+  end(): void;
+  /** Called when a read fails with an unexpected error. Its reader is dropped. */
+  failed(error: unknown): void;
+}
+
+/** The position from which to read a partition. */
+export interface FetchStart extends PartitionClaim {
+  readonly offset: number;
+  /**
+   * The leader epoch of the last record that the client has read; missing or negative if not known.
+   */
+  readonly lastEpoch?: number;
+  /** Every answer for this position repeats it. */
+  readonly correlationId: number;
+  /** Most bytes of one read, unless the first batch is larger. */
+  readonly maxBytes: number;
+  readonly isolation: Isolation;
+}
+
+export interface FetchLimits {
+  /** The most credit that a session keeps. */
+  readonly creditBytes: number;
+  /**
+   * The session gathers what it reads in a turn into messages of at most this size, unless one read
+   * is larger.
+   */
+  readonly messageBytes: number;
+  /**
+   * When more is ready at once, the session announces it and waits for `sendAnnounced`. So one write
+   * does not make it send a copy to each of a gateway's many readers at the same time.
+   */
+  readonly announceAboveBytes?: number | undefined;
+}
+
+/** A session that found no memory for a read tries again after this time. */
+const NO_MEMORY_MS = 50;
+
+/** The bytes of a partition in a message beside its batches, so that empty answers count, too. */
+const RESPONSE_OVERHEAD_BYTES = 256;
+
+/** One partition that a session reads. */
+interface Reader {
+  readonly start: FetchStart;
+  readonly partition: Partition;
+  nextOffset: Offset;
+  waiter: OffsetWaiter | null;
+  /** The reader was moved or dropped, so the result of a running read is discarded. */
+  closed: boolean;
+}
+
+/**
+ * A streaming fetch. It reads partitions from their positions and sends the batches while it has
+ * credit. A reader at the end of its partition is parked until that end moves.
+ *
+ * The credit is overdrawn by at most one batch. It bounds the memory of the session, apart from one
+ * refusal for each position that was requested while the sink was full.
+ */
+export class FetchSession {
+  /** Under a quota, reads and messages are no larger than this, unless one batch is. */
+  sliceBytes: number = Number.POSITIVE_INFINITY;
+  readonly #limits: FetchLimits;
+  readonly #timers: Timers;
+  readonly #memory: MemoryBudget;
+  readonly #lookup: PartitionLookup;
+  readonly #sink: FetchSink;
+  #noMemory: Timer | undefined;
+  /** By topic, then by partition. */
+  readonly #readers = new Map<string, Map<number, Reader>>();
+  #size = 0;
+  /** Readers with something to read, served in turn. */
+  readonly #ready = new Set<Reader>();
+  /** Readers before their first answer, which is sent at once, also when it is empty. */
+  readonly #unanswered = new Set<Reader>();
+  readonly #coldReadPermits = new ColdReadPermits<Reader>((reader) => this.#readOnLater(reader));
+  #creditBytes = 0;
+  /** Taken off the credit for the reads that are under way; 0 if none is. */
+  #reservedBytes = 0;
+  /** What it may still send without an announcement, until all readers are parked. */
+  #unannouncedBytes: number;
+  #hasAnnounced = false;
+  #sinkIsFull = false;
+  #pumpIsDue = false;
+  #isFinishing = false;
+  #closed = false;
+  #gathered: FetchedRecords[] = [];
+  #gatheredBytes = 0;
+
+  constructor(
+    limits: FetchLimits,
+    { timers, memory }: { readonly timers: Timers; readonly memory: MemoryBudget },
+    lookup: PartitionLookup,
+    sink: FetchSink,
+  ) {
+    this.#limits = limits;
+    this.#unannouncedBytes = limits.announceAboveBytes ?? Number.POSITIVE_INFINITY;
+    this.#timers = timers;
+    this.#memory = memory;
+    this.#lookup = lookup;
+    this.#sink = sink;
+  }
+
+  /** Number of partitions being read. */
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Allows `bytes` more to be sent; what exceeds the limit of a session is not kept. */
+  grant(bytes: number): void {
+    const limitBytes = this.#limits.creditBytes - this.#reservedBytes;
+    this.#creditBytes = Math.min(this.#creditBytes + bytes, limitBytes);
+    this.#pumpSoon();
+  }
+
+  /** The client has room for the announced records. */
+  sendAnnounced(): void {
+    this.#hasAnnounced = false;
+    this.#unannouncedBytes = Number.POSITIVE_INFINITY;
+    this.#pumpSoon();
+  }
+
+  /** Starts to read a partition, or moves where it is read. */
+  begin(start: FetchStart): void {
+    this.end(start.topic, start.partition);
+    if (!Number.isSafeInteger(start.offset) || start.offset < 0) {
+      const detail = `offset ${start.offset} of ${start.topic}-${start.partition} is not an offset; they begin at 0`;
+      this.refuse(start, { error: Errors.OFFSET_OUT_OF_RANGE, detail });
+      return;
+    }
+    const found = this.#lookup(start);
+    if ('refusal' in found) {
+      this.refuse(start, found.refusal);
+      return;
+    }
+    const resumeOffset = afterLoss(found.partition, start);
+    if (resumeOffset !== undefined) {
+      const detail = `records of ${start.topic}-${start.partition} before offset ${start.offset} are lost that were read; others begin at ${resumeOffset}`;
+      this.#gather({ ...refused(start, Errors.OFFSET_OUT_OF_RANGE, detail), resumeOffset });
+      this.#pumpSoon();
+      return;
+    }
+    const { nearbyId } = found;
+    if (nearbyId !== undefined) {
+      const detail = `node ${nearbyId} has ${start.topic}-${start.partition} in rack ${start.nearby!.rack}`;
+      this.#gather({ ...refused(start, Errors.NOT_LEADER_OR_FOLLOWER, detail), nearbyId });
+      this.#pumpSoon();
+      return;
+    }
+    const reader: Reader = {
+      // The id is a view, which would keep the request in memory, and all that shares its buffer.
+      start: { ...start, topicId: found.partition.topicIdBytes },
+      partition: found.partition,
+      nextOffset: offset(start.offset),
+      waiter: null,
+      closed: false,
+    };
+    const ofTopic = this.#readers.get(start.topic) ?? new Map<number, Reader>();
+    ofTopic.set(start.partition, reader);
+    this.#readers.set(start.topic, ofTopic);
+    this.#size++;
+    this.#unanswered.add(reader);
+    this.#ready.add(reader);
+    this.#pumpSoon();
+  }
+
+  /**
+   * Stops reading a partition. With a correlation id, it does so only if the current position has
+   * that id.
+   */
+  end(topic: string, partition: number, correlationId?: number): void {
+    const reader = this.#readers.get(topic)?.get(partition);
+    if (reader === undefined) return;
+    if (correlationId === undefined || correlationId === reader.start.correlationId) {
+      this.#drop(reader);
+    }
+  }
+
+  /** Stops reading a partition, and tells the client why. */
+  refuse(start: FetchStart, { error, detail }: Refusal): void {
+    this.end(start.topic, start.partition);
+    this.#gather(refused(start, error, detail));
+    this.#pumpSoon();
+  }
+
+  /**
+   * Stops reading the topics for which `check` has a refusal. What is being read of them is not
+   * sent.
+   */
+  refuseTopics(check: (topic: string) => Refusal | undefined): void {
+    for (const [topic, readers] of this.#readers) {
+      const refusal = check(topic);
+      if (refusal !== undefined)
+        for (const { start } of readers.values()) this.refuse(start, refusal);
+    }
+  }
+
+  /** The sink accepts messages again. */
+  drained(): void {
+    this.#sinkIsFull = false;
+    this.#pumpSoon();
+  }
+
+  /**
+   * The client sends no more requests. The session ends when it has sent what it has credit for.
+   */
+  finish(): void {
+    this.#isFinishing = true;
+    this.#pumpSoon();
+  }
+
+  /** Ends the session at once; nothing is sent any more. */
+  close(): void {
+    this.#closed = true;
+    this.#noMemory?.cancel();
+    for (const ofTopic of this.#readers.values()) {
+      for (const reader of ofTopic.values()) this.#drop(reader);
+    }
+    this.#gathered = [];
+  }
+
+  /** Gathers what becomes readable in one turn of the event loop into one message. */
+  #pumpSoon(): void {
+    if (this.#pumpIsDue || this.#closed) return;
+    this.#pumpIsDue = true;
+    this.#timers.nextTurn(() => {
+      this.#pumpIsDue = false;
+      this.#pump();
+    });
+  }
+
+  #pump(): void {
+    // A reader that has more is added again, behind the others.
+    for (const reader of this.#ready) {
+      if (this.#creditBytes <= 0 || this.#sinkIsFull || this.#hasAnnounced || this.#closed) break;
+      const heldBytes = this.#takeMemory(reader);
+      if (heldBytes === undefined) break;
+      this.#ready.delete(reader);
+      this.#read(reader, heldBytes);
+      if (this.#gatheredBytes >= this.#messageBytes) this.#flush();
+    }
+    if (this.#creditBytes <= 0 && this.#reservedBytes === 0 && !this.#sinkIsFull)
+      for (const reader of this.#unanswered)
+        this.#respond(reader, { batches: [], bytes: 0, nextOffset: reader.nextOffset });
+    this.#flush();
+    if (this.#isFinishing && this.#isSpent && !this.#closed) {
+      this.close();
+      this.#sink.end();
+    }
+  }
+
+  get #messageBytes(): number {
+    return Math.min(this.#limits.messageBytes, this.sliceBytes);
+  }
+
+  /** Whether no read or message is pending, and none will be without another request. */
+  get #isSpent(): boolean {
+    if (this.#gathered.length > 0 || this.#reservedBytes > 0) return false;
+    return this.#creditBytes <= 0 || this.#size === 0 || this.#hasAnnounced;
+  }
+
+  /**
+   * Reserves memory before a read; undefined if there is none now. Otherwise many readers of old
+   * records would fill the memory with answers, and the broker would have to end their streams.
+   */
+  #takeMemory({ start }: Reader): number | undefined {
+    const bytes = Math.min(start.maxBytes, this.#creditBytes, this.#memory.limitBytes / 8);
+    if (this.#memory.tryTake(bytes)) return bytes;
+    this.#noMemory ??= this.#timers.after(NO_MEMORY_MS, () => {
+      this.#noMemory = undefined;
+      this.#pumpSoon();
+    });
+    return undefined;
+  }
+
+  /**
+   * @param heldBytes returned when the read is done, as the message that takes the batches reserves
+   *   its own memory
+   */
+  #read(reader: Reader, heldBytes: number): void {
+    const { start, partition } = reader;
+    const maxBytes = Math.min(start.maxBytes, this.#creditBytes, this.sliceBytes);
+    // Credit is reserved before the read, so that concurrent reads do not overdraw it. Even the
+    // smallest read returns a whole batch.
+    const largestBytes = Math.max(maxBytes, partition.log.config.maxMessageBytes);
+    const reservedBytes = Math.min(largestBytes, this.#creditBytes);
+    const isCold = partition.log.isEvicted(reader.nextOffset);
+    if (isCold && !this.#coldReadPermits.take(reader)) {
+      this.#memory.give(heldBytes);
+      return;
+    }
+    const outcome = partition.read(reader.nextOffset, { maxBytes, isolation: start.isolation });
+    if (!(outcome instanceof Promise)) {
+      this.#memory.give(heldBytes);
+      this.#deliver(reader, outcome);
+      return;
+    }
+    if (isCold) {
+      this.#memory.give(heldBytes);
+      this.#awaitBucket(reader, outcome);
+      return;
+    }
+    this.#creditBytes -= reservedBytes;
+    this.#reservedBytes += reservedBytes;
+    const giveBack = (): void => {
+      this.#memory.give(heldBytes);
+      this.#creditBytes += reservedBytes;
+      this.#reservedBytes -= reservedBytes;
+    };
+    outcome.then(
+      (done) => {
+        giveBack();
+        // Meanwhile the reader may have been moved or the session closed.
+        if (!reader.closed) this.#deliver(reader, done);
+        this.#pumpSoon();
+      },
+      (error: unknown) => {
+        giveBack();
+        this.#fail(reader, error);
+      },
+    );
+  }
+
+  /** The bucket may hang, so this wait holds neither credit nor memory that other readers need. */
+  #awaitBucket(reader: Reader, outcome: Promise<LogReadOutcome>): void {
+    outcome.then(
+      (read) => {
+        if (reader.closed) return;
+        // Without credit it reads again later, and then finds the records at hand.
+        if (read.ok && (read.bytes > this.#creditBytes || this.#sinkIsFull))
+          this.#ready.add(reader);
+        else this.#deliver(reader, read);
+        this.#pumpSoon();
+      },
+      (error: unknown) => this.#fail(reader, error),
+    );
+  }
+
+  #fail(reader: Reader, error: unknown): void {
+    if (reader.closed) return;
+    this.#drop(reader);
+    this.#sink.failed(error);
+  }
+
+  #deliver(reader: Reader, outcome: LogReadOutcome): void {
+    this.#coldReadPermits.end(reader);
+    if (!outcome.ok) {
+      this.#drop(reader);
+      this.#gather(refused(reader.start, outcome.error, outcome.detail));
+      return;
+    }
+    const { bytes, nextOffset, release } = outcome;
+    if (bytes > this.#unannouncedBytes) {
+      release?.();
+      this.#announce(reader, bytes);
+      return;
+    }
+    this.#unannouncedBytes -= bytes;
+    if (bytes > 0 || this.#unanswered.has(reader)) this.#respond(reader, outcome);
+    else release?.();
+    const hasAdvanced = nextOffset > reader.nextOffset;
+    reader.nextOffset = nextOffset;
+    if (bytes > 0) this.#ready.add(reader);
+    else if (hasAdvanced) this.#readOnLater(reader);
+    else this.#park(reader);
+  }
+
+  /** The session keeps no records meanwhile, and reads them again. */
+  #announce(reader: Reader, announcedBytes: number): void {
+    const {
+      start,
+      nextOffset,
+      partition: { offsets },
+    } = reader;
+    this.#ready.add(reader);
+    if (this.#hasAnnounced) return;
+    this.#hasAnnounced = true;
+    this.#gather({
+      ...refused(start, Errors.NONE, ''),
+      fromOffset: nextOffset,
+      nextOffset,
+      offsets,
+      announcedBytes,
+    });
+  }
+
+  #respond(reader: Reader, { batches, bytes, nextOffset, release }: Omit<LogRead, 'ok'>): void {
+    this.#unanswered.delete(reader);
+    this.#creditBytes -= bytes;
+    this.#gather({
+      topic: reader.start.topic,
+      partition: reader.start.partition,
+      correlationId: reader.start.correlationId,
+      fromOffset: reader.nextOffset,
+      nextOffset,
+      error: Errors.NONE,
+      detail: '',
+      offsets: reader.partition.offsets,
+      batches,
+      bytes,
+      release,
+    });
+  }
+
+  /** Reads without bytes use no credit, so a long run of them would block the event loop. */
+  #readOnLater(reader: Reader): void {
+    this.#timers.nextTurn(() => {
+      if (reader.closed) return;
+      this.#ready.add(reader);
+      this.#pumpSoon();
+    });
+  }
+
+  /** Waits until the partition has a record at the reader's offset. */
+  #park(reader: Reader): void {
+    if (this.#ready.size === 0 && this.#reservedBytes === 0)
+      this.#unannouncedBytes = this.#limits.announceAboveBytes ?? Number.POSITIVE_INFINITY;
+    const waiter: OffsetWaiter = {
+      offset: offsetAfter(reader.nextOffset, 1),
+      deadlineMs: Number.POSITIVE_INFINITY,
+      settle: (error) => {
+        reader.waiter = null;
+        if (error === null) {
+          this.#ready.add(reader);
+        } else {
+          this.#drop(reader);
+          this.#gather(refused(reader.start, error, error.message));
+        }
+        this.#pumpSoon();
+      },
+    };
+    reader.waiter = waiter;
+    reader.partition.whenReadable(waiter, reader.start.isolation);
+  }
+
+  #drop(reader: Reader): void {
+    reader.closed = true;
+    this.#coldReadPermits.end(reader);
+    this.#unanswered.delete(reader);
+    this.#ready.delete(reader);
+    if (reader.waiter !== null) reader.partition.stopWaiting(reader.waiter);
+    const { topic, partition } = reader.start;
+    const ofTopic = this.#readers.get(topic);
+    if (ofTopic?.delete(partition)) this.#size--;
+    if (ofTopic?.size === 0) this.#readers.delete(topic);
+  }
+
+  #gather(fetched: FetchedRecords): void {
+    this.#gathered.push(fetched);
+    this.#gatheredBytes += sizeOf(fetched);
+  }
+
+  /**
+   * Sends what was gathered, in messages that are not too large, as long as the sink takes them.
+   */
+  #flush(): void {
+    while (this.#gathered.length > 0 && !this.#sinkIsFull && !this.#closed) {
+      let count = 1;
+      let bytes = sizeOf(this.#gathered[0]!);
+      while (count < this.#gathered.length) {
+        const size = sizeOf(this.#gathered[count]!);
+        if (bytes + size > this.#messageBytes) break;
+        bytes += size;
+        count++;
+      }
+      this.#gatheredBytes -= bytes;
+      this.#sinkIsFull = !this.#sink.send(this.#gathered.splice(0, count));
+    }
+  }
+}
+
+/**
+ * Detects that records which a reader has read are lost, because the partition was recreated or an
+ * unclean leader lacked them. Returns the offset at which other records replace them. `undefined`
+ * if none is lost; deleted records do not count.
+ */
+function afterLoss(
+  { log, isLed }: Partition,
+  { offset: position, lastEpoch = NO_LEADER_EPOCH }: FetchStart,
+): Offset | undefined {
+  const end = log.leaderEpochs.endOffsetFor(lastEpoch as LeaderEpoch, log.logEndOffset);
+  if (end === undefined || end.endOffset >= position) return undefined;
+  // A follower may just not have the records yet, unless it has others in their place.
+  if (!isLed && end.endOffset >= log.highWatermark) return undefined;
+  return offset(Math.max(end.endOffset, log.logStartOffset));
+}
+
+const sizeOf = (fetched: FetchedRecords): number => fetched.bytes + RESPONSE_OVERHEAD_BYTES;
+
+function refused(start: FetchStart, error: ProtocolError, detail: string): FetchedRecords {
+  const { topic, partition, correlationId, offset: fromOffset } = start;
+  const nothing = { offsets: null, batches: [], bytes: 0 };
+  return { topic, partition, correlationId, fromOffset, error, detail, ...nothing };
+}

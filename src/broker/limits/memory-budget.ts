@@ -1,0 +1,95 @@
+import { assert } from '../../model/assert.ts';
+import { UnreadResponses } from './unread-responses.ts';
+
+/**
+ * The memory that the requests and answers of all connections may take. The broker accepts requests
+ * up to the limit. Arriving bytes may take a quarter more, so that it can refuse a request with an
+ * answer before it has to end the stream. Outgoing bytes may take another quarter. Only answers
+ * that their clients do not read can exceed that.
+ */
+export class MemoryBudget {
+  readonly limitBytes: number;
+  /** They may take half, so that they never make the broker refuse a request. */
+  readonly unread: UnreadResponses;
+  readonly #arrivingLimitBytes: number;
+  readonly #leavingLimitBytes: number;
+  #usedBytes = 0;
+  /** The bytes that each waiting caller holds meanwhile. */
+  readonly #waiting = new Map<() => void, number>();
+  #waitingBytes = 0;
+
+  constructor(limitBytes: number) {
+    this.limitBytes = limitBytes;
+    this.unread = new UnreadResponses(limitBytes / 2);
+    this.#arrivingLimitBytes = limitBytes + Math.floor(limitBytes / 4);
+    this.#leavingLimitBytes = limitBytes + Math.floor(limitBytes / 2);
+  }
+
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  /** Whether half of the budget is free. */
+  get hasCapacity(): boolean {
+    return this.#usedBytes <= this.limitBytes / 2;
+  }
+
+  /**
+   * Takes memory for a request, or returns false. A request larger than the whole budget fits while
+   * no memory is in use.
+   */
+  tryTake(bytes: number): boolean {
+    if (this.#usedBytes > 0 && this.#usedBytes + bytes > this.limitBytes) return false;
+    this.#usedBytes += bytes;
+    return true;
+  }
+
+  /**
+   * Calls `proceed` once, when half of the budget is free: at once, or inside a `give`. Returns
+   * false instead if the waiting callers would hold half of the budget, as they would then wait for
+   * each other.
+   *
+   * @param heldBytes the memory that the caller keeps while it waits
+   */
+  whenAvailable(proceed: () => void, heldBytes = 0): boolean {
+    if (this.hasCapacity) {
+      proceed();
+      return true;
+    }
+    this.stopWaiting(proceed);
+    if (this.#waitingBytes + heldBytes > this.limitBytes / 2) return false;
+    this.#waiting.set(proceed, heldBytes);
+    this.#waitingBytes += heldBytes;
+    return true;
+  }
+
+  stopWaiting(proceed: () => void): void {
+    this.#waitingBytes -= this.#waiting.get(proceed) ?? 0;
+    this.#waiting.delete(proceed);
+  }
+
+  /** Takes memory for arriving bytes, or returns false. */
+  tryHold(bytes: number): boolean {
+    if (this.#usedBytes + bytes > this.#arrivingLimitBytes) return false;
+    this.#usedBytes += bytes;
+    return true;
+  }
+
+  /**
+   * Takes memory for bytes that exist already. If it returns false, the caller must drop something.
+   */
+  hold(bytes: number): boolean {
+    this.#usedBytes += bytes;
+    return this.#usedBytes <= this.#leavingLimitBytes;
+  }
+
+  give(bytes: number): void {
+    assert(bytes <= this.#usedBytes, 'only what was taken is given back');
+    this.#usedBytes -= bytes;
+    if (this.#waiting.size === 0 || !this.hasCapacity) return;
+    const waiting = [...this.#waiting.keys()];
+    this.#waiting.clear();
+    this.#waitingBytes = 0;
+    for (const proceed of waiting) proceed();
+  }
+}

@@ -1,0 +1,210 @@
+import { partitionName } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
+import {
+  type Advice,
+  nodesText,
+  type Problem,
+  type ProblemKind,
+  partitionArguments,
+  problem,
+} from '../../model/problems.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { WaitingPartition } from '../../rpc/generated/varve/v1/admin.ts';
+import type { BrokerServices } from '../broker-services.ts';
+
+const SLOW_DISK_MS = 1_000;
+
+type Services = Pick<
+  BrokerServices,
+  'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions' | 'patience'
+>;
+
+/** What is wrong with one replica. Replicas with the same cause make one problem. */
+interface Finding extends Advice {
+  readonly kind: ProblemKind;
+  /** The nodes that need attention, if not this one. */
+  readonly nodeIds?: readonly number[];
+}
+
+/**
+ * The problems that only this broker knows, as the metadata do not show them. Every user may read
+ * the texts, so they name no path.
+ */
+export function ownProblems(services: Services, isVisible: (topic: string) => boolean): Problem[] {
+  const found: (Finding & { readonly name: string })[] = [];
+  for (const replica of services.replicas.partitions()) {
+    const finding = examine(services, replica);
+    if (finding !== undefined && isVisible(nameForRights(services, replica)))
+      found.push({ ...finding, name: partitionName(replica.topicPartition) });
+  }
+  const ofReplicas = Array.from(Map.groupBy(found, ({ cause }) => cause).values(), (alike) => {
+    const { kind, cause, nextStep, nodeIds = [services.nodeId] } = alike[0]!;
+    const partitions = alike.map(({ name }) => name);
+    return problem(kind, {
+      cause: `${nameList(partitions)}: ${cause}`,
+      nextStep: nextStep.replaceAll('TOPIC PARTITION', partitionArguments(partitions)),
+      nodeIds,
+      partitions,
+    });
+  });
+  return [...ofDisk(services), ...ofProcess(services), ...ofReplicas];
+}
+
+/** The partitions for which this broker is elected, and waits for other replicas. */
+export function ownWaits(
+  services: Services,
+  isVisible: (topic: string) => boolean,
+): WaitingPartition[] {
+  return [...services.replicas.partitions()].flatMap((replica) => {
+    const awaitedIds = services.replicas.awaitedBy(replica);
+    return awaitedIds.length > 0 && isVisible(nameForRights(services, replica))
+      ? { ...replica.topicPartition, awaitedIds }
+      : [];
+  });
+}
+
+const nameForRights = ({ replicas }: Services, { topicId, topicPartition }: Partition): string =>
+  replicas.image.topics.get(topicId)?.deletion?.name ?? topicPartition.topic;
+
+function* ofProcess({ nodeId, patience }: Services): Iterable<Problem> {
+  if (patience.isStarved)
+    yield problem('broker-starved', {
+      cause: `node ${nodeId} has paused again and again in the last minute, which delays clients and failovers`,
+      nextStep:
+        'give it more CPU: check its CPU quota, other processes on its machine, and swapping',
+      nodeIds: [nodeId],
+    });
+}
+
+function* ofDisk({ nodeId, logs, replicas }: Services): Iterable<Problem> {
+  const flag = replicas.image.degradedBrokers.get(nodeId);
+  if (flag !== undefined) {
+    const [state, repair] =
+      flag === 'slow-disk'
+        ? [
+            `slow, and now takes ${Math.round(logs.probe.latencyMs)} ms for a small write`,
+            'check the device, its I/O limits and its other users',
+          ]
+        : ['full', 'free twice its reserve (log.disk.free.min.bytes)'];
+    yield problem('broker-degraded', {
+      cause: `node ${nodeId} is degraded: its disk was found ${state}`,
+      nextStep: `${repair}; the node then returns after broker.degraded.recovery.ms, or at a restart`,
+      nodeIds: [nodeId],
+    });
+  }
+  // The controller flags one slow broker at most, and none while it cannot commit.
+  if (flag !== 'slow-disk' && logs.probe.latencyMs >= SLOW_DISK_MS)
+    yield problem('disk-slow', {
+      cause: `the disk of node ${nodeId} takes ${Math.round(logs.probe.latencyMs)} ms for a small write`,
+      nextStep: 'check the device, its I/O limits and its other users',
+      nodeIds: [nodeId],
+    });
+  if (logs.isFull)
+    yield problem('disk-full', {
+      cause: `the disk of node ${nodeId} is full, so the node takes no records`,
+      nextStep: 'enlarge the disk, shorten retention, delete a topic, or move partitions away',
+      nodeIds: [nodeId],
+    });
+  else if (logs.probe.isFailing)
+    yield problem('disk-failing', {
+      cause: `the disk of node ${nodeId} refuses writes, so the node will stop at its next record`,
+      nextStep: 'check the device, the mount and the kernel log; stop no other node',
+      nodeIds: [nodeId],
+    });
+  if (logs.isStalled)
+    yield problem('disk-stalled', {
+      cause: `a write to the disk of node ${nodeId} hangs`,
+      nextStep: 'check the device and the kernel log',
+      nodeIds: [nodeId],
+    });
+}
+
+function examine(services: Services, replica: Partition): Finding | undefined {
+  const { nodeId, replicas } = services;
+  const { log, topicId, topicPartition } = replica;
+  const topic = replicas.image.topics.get(topicId);
+  if (topic === undefined || topic.restore?.isRunning) return undefined;
+  if (replica.isDeleted) return examineDeleted(services, replica);
+  const { leader, replicas: replicaIds } = topic.partitions[topicPartition.partition]!;
+  if (replica.follower.conflict !== undefined && !log.isGivenUp)
+    return {
+      kind: 'replica-stopped',
+      cause: `node ${nodeId} has acknowledged records that the leader lacks, and has stopped its replica to keep them`,
+      nextStep: `run "varve partition refill TOPIC PARTITION ${nodeId}", which sets those files aside and copies the leader's log`,
+    };
+  if (log.corruption !== null) {
+    const cause = `node ${nodeId} has stopped its damaged replica`;
+    const giveUp =
+      replicas.image.brokers.size > replicaIds.length
+        ? 'give up the records with "varve partition recreate TOPIC PARTITION"'
+        : 'delete the topic, and restore it from a backup or create it again';
+    return leader === nodeId || leader === null
+      ? {
+          kind: 'partition-stopped',
+          cause: `${cause}, and no other leads`,
+          nextStep: `the log of the node says where; start the nodes of other replicas, if there are any; otherwise save what "varve log dump" reads, and then ${giveUp}`,
+        }
+      : {
+          kind: 'replica-stopped',
+          cause,
+          nextStep: 'it is copied again from the leader; check the disk',
+        };
+  }
+  return (
+    (leader === nodeId ? examineLeader(services, replica) : undefined) ??
+    (log.isDamaged
+      ? {
+          kind: 'replica-damaged',
+          cause: `node ${nodeId} cannot read some records`,
+          nextStep:
+            'its log says which; it copies them again once another replica can take over; check the disk',
+        }
+      : undefined)
+  );
+}
+
+/** No client needs a deleted topic, but it would not serve if it were undeleted. */
+function examineDeleted({ nodeId, replicas }: Services, replica: Partition): Finding | undefined {
+  const nodeIds = replicas.awaitedBy(replica);
+  if (nodeIds.length === 0) return undefined;
+  return {
+    kind: 'deleted-topic-waiting',
+    cause: `the topic is deleted, and node ${nodeId} waits to compare its log with ${nodesText(nodeIds)}`,
+    nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve topic purge NAME", or "varve topic undelete NAME" and check again`,
+    nodeIds,
+  };
+}
+
+function examineLeader(
+  { nodeId, replicas, groups, transactions }: Services,
+  replica: Partition,
+): Finding | undefined {
+  const { isLed, topicPartition } = replica;
+  const reason =
+    replicas.whyUnusable(topicPartition.topic) ??
+    groups.whyStopped(topicPartition) ??
+    transactions.whyStopped(topicPartition);
+  if (reason !== undefined) {
+    // These are the errors that clients get, which end with their advice.
+    const at = reason.lastIndexOf('; ');
+    return {
+      kind: 'partition-stopped',
+      cause: reason.slice(0, at),
+      nextStep: reason.slice(at + 2),
+    };
+  }
+  if (isLed) return undefined;
+  const nodeIds = replicas.awaitedBy(replica);
+  if (nodeIds.length > 0)
+    return {
+      kind: 'partition-waiting',
+      cause: `node ${nodeId} has returned from a crash, and waits to compare its log with ${nodesText(nodeIds)}`,
+      nextStep: `start or reconnect ${nodesText(nodeIds)}; if that is impossible, run "varve partition elect TOPIC PARTITION --unclean" (or without topic and partition, for all that wait), which gives up the records that the new leader lacks`,
+      nodeIds,
+    };
+  return {
+    kind: 'partition-waiting',
+    cause: `node ${nodeId} is elected, and first compares its log with other replicas or the bucket`,
+    nextStep: 'if this lasts, check that it reaches them',
+  };
+}

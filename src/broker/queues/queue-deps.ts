@@ -1,0 +1,47 @@
+import type { Clock, Random, Timers } from '../../env/ports.ts';
+import type { QueueImage } from '../../metadata/queues.ts';
+import type { NodeId } from '../../model/ids.ts';
+import type { ReplicaManager } from '../../replication/replica-manager.ts';
+import type { QueueStateService } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
+import type { Background } from '../../telemetry/background.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { Erasures } from '../erasures/erasures.ts';
+import type { QueueMeters } from './queue-meters.ts';
+
+/** What a partition needs of the queue that it belongs to. */
+export interface PartitionOwner {
+  readonly queue: QueueImage;
+  /** Aborts when the leadership ends. */
+  readonly signal: AbortSignal;
+  /** The partition may have something new to hand out. */
+  wake(): void;
+  /** A worker has given a job back without beginning it. */
+  released(): void;
+  /** Tracks work of the partition. If it fails, the partition is loaded again. */
+  run(work: Promise<void>): void;
+}
+
+/** What a queue works with. */
+export interface QueueDeps {
+  readonly nodeId: NodeId;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly background: Background;
+  readonly meters: QueueMeters;
+  readonly replicas: Pick<ReplicaManager, 'image'>;
+  readonly erasures: Pick<Erasures, 'ofCopies' | 'ofEvents'>;
+  /** The wall clock for due times. It leaves out jumps that are soon taken back. */
+  nowMs(): number;
+  holdsRetention(queue: string, topic: string): boolean;
+  /** Calls `ErasureGate.recall` wherever the queue reads dead letters. Rejects with `ApiError`. */
+  recallCopies(queue: QueueImage, keyHashes: readonly number[]): Promise<number[]>;
+  /** The broker that stores the state of a queue. Rejects with `ApiError`. */
+  coordinatorOf(queueId: number): Promise<QueueStateService>;
+  /**
+   * Appends a batch to the partition that `spread` chooses, and waits for its replicas. Rejects
+   * with `ApiError`.
+   */
+  appendDeadLetters(topic: string, spread: number, records: Uint8Array): Promise<void>;
+}

@@ -1,0 +1,56 @@
+import type { ConnectOptions } from '../../client/main.ts';
+import { SettingError } from '../../config/setting.ts';
+import { readYaml } from '../../config/settings-file.ts';
+import type { CommandContext } from '../command-context.ts';
+import { CommandError, ExitCode } from '../exit-code.ts';
+
+type Given = { readonly [field in 'username' | 'password' | 'token']?: unknown };
+
+/**
+ * The credentials of a file or of the environment. No option takes one, as all users of a machine
+ * see arguments.
+ */
+export async function readCredentials(
+  option: string | undefined,
+  { variables, env }: CommandContext,
+): Promise<ConnectOptions['auth']> {
+  const path = option ?? (variables['VARVE_CREDENTIALS'] || undefined);
+  if (path === undefined) {
+    const { VARVE_USERNAME: username, VARVE_PASSWORD: password, VARVE_TOKEN: token } = variables;
+    if (!username && !password && !token) return undefined;
+    const auth = checked(
+      { username, password, token },
+      'set VARVE_USERNAME and VARVE_PASSWORD, or else VARVE_TOKEN',
+    );
+    return typeof auth === 'string' ? { token: () => auth } : auth;
+  }
+  const read = async () => {
+    const text = new TextDecoder().decode(await env.files.readFile(path));
+    const given = await readYaml('the file of credentials', path, text).catch((error: unknown) => {
+      throw error instanceof SettingError ? new CommandError(ExitCode.usage, error.message) : error;
+    });
+    // Kubernetes and other providers write a file that has only the token.
+    const fields =
+      typeof given === 'string' && /^[\w-]+\.[\w-]+\.[\w-]+$/.test(given)
+        ? { token: given }
+        : given;
+    return checked(
+      fields ?? {},
+      `${path} must have "username: NAME" and "password: PASSWORD", in quotes if they look like numbers, or else a token`,
+    );
+  };
+  const auth = await read();
+  if (typeof auth !== 'string') return auth;
+  // A command that runs for long finds the renewed token there.
+  return { token: () => read().then((again) => (typeof again === 'string' ? again : auth)) };
+}
+
+function checked(
+  { username, password, token }: Given,
+  right: string,
+): string | { username: string; password: string } {
+  const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
+  if (isText(token) && !username && !password) return token;
+  if (isText(username) && isText(password) && !token) return { username, password };
+  throw new CommandError(ExitCode.usage, right);
+}

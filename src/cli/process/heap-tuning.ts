@@ -1,0 +1,117 @@
+import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import type { Timers } from '../../env/ports.ts';
+
+/** V8 frees young buffers after 64 MB. With less headroom it collects the whole heap first. */
+const BUSY_HEADROOM_BYTES = 85e6;
+const QUIET_HEADROOM_BYTES = 8e6;
+const MAX_HEADROOM_BYTES = 500e6;
+/** A larger heap takes too long to collect it often. */
+const SMALL_HEAP_BYTES = 120e6;
+const EVERY_MS = 1000;
+/** A process is busy for this many looks after its buffers have grown by so much in one. */
+const BUSY_LOOKS = 10;
+const BUSY_BUFFER_BYTES = 3e6;
+/** A process has no more before it moves records. */
+const START_BUFFER_BYTES = 8e6;
+/** A full collection that follows the last within so many looks comes too soon. */
+const SOON_LOOKS = 2;
+/** With fewer collections between two looks, a larger young generation saves next to no CPU. */
+const MANY_YOUNG_COLLECTIONS = 8;
+
+/** The heap now, and its collections since the last look. */
+export interface HeapLook {
+  readonly oldBytes: number;
+  readonly bufferBytes: number;
+  readonly youngCollections: number;
+  readonly fullCollections: number;
+}
+
+/** V8 reads these at its next collection. */
+export interface HeapGrowth {
+  /** By how much the old generation may grow from one full collection to the next. */
+  readonly oldPercent: number;
+  /** The same for the buffers that outlive a full collection. */
+  readonly bufferFactor: number;
+  readonly youngFactor: number;
+}
+
+/** The result takes each look, and gives a heap more room only while it is collected often. */
+export function heapPolicy(): (look: HeapLook) => HeapGrowth {
+  let lastBufferBytes = START_BUFFER_BYTES;
+  let busyLooksLeft = 0;
+  let soonLooksLeft = 0;
+  return ({ oldBytes, bufferBytes, youngCollections, fullCollections }) => {
+    const hasGrown = bufferBytes - lastBufferBytes > BUSY_BUFFER_BYTES;
+    lastBufferBytes = bufferBytes;
+    busyLooksLeft = hasGrown ? BUSY_LOOKS : busyLooksLeft - 1;
+    soonLooksLeft = fullCollections > 0 ? SOON_LOOKS : soonLooksLeft - 1;
+    const isBusy = busyLooksLeft > 0;
+    const needsHeadroom = isBusy && soonLooksLeft > 0;
+    const wanted = Math.max(
+      3 * (needsHeadroom ? oldBytes : oldBytes - SMALL_HEAP_BYTES),
+      isBusy ? BUSY_HEADROOM_BYTES : QUIET_HEADROOM_BYTES,
+    );
+    return {
+      oldPercent: 5 * Math.ceil((20 * Math.min(wanted, MAX_HEADROOM_BYTES)) / oldBytes),
+      bufferFactor: needsHeadroom ? 2 : 1.1,
+      youngFactor: youngCollections >= MANY_YOUNG_COLLECTIONS ? 2 : 1,
+    };
+  };
+}
+
+/**
+ * V8 counts the bytes of buffers as growth of its heap, and gigabytes of them pass through a small
+ * heap here. By default it would collect all of it ten times a second. A process with less load,
+ * however, would fill hundreds of megabytes with garbage.
+ *
+ * The flags first change after a second, when most starts are over. From then on V8 refuses the
+ * compiled code that Node carries for its own modules.
+ */
+export function tuneHeap(timers: Timers): void {
+  const [look, growthAfter] = [watchHeap(), heapPolicy()];
+  let current = '';
+  const adjust = (): void => {
+    const flags = flagsOf(growthAfter(look()));
+    if (flags !== current) setFlagsFromString(flags);
+    current = flags;
+    timers.after(EVERY_MS, adjust).unref();
+  };
+  timers.after(EVERY_MS, adjust).unref();
+}
+
+export function watchHeap(): () => HeapLook {
+  let [youngCollections, fullCollections] = [0, 0];
+  new PerformanceObserver((list) => {
+    for (const entry of list.getEntries()) {
+      const { kind } = (entry as unknown as { detail: NodeGCPerformanceDetail }).detail;
+      if (kind === constants.NODE_PERFORMANCE_GC_MINOR) youngCollections++;
+      if (kind === constants.NODE_PERFORMANCE_GC_MAJOR) fullCollections++;
+    }
+  }).observe({ type: 'gc' });
+  return () => {
+    const oldBytes = getHeapSpaceStatistics()
+      .filter((space) => !space.space_name.startsWith('new_'))
+      .reduce((sum, space) => sum + space.space_used_size, 0);
+    const bufferBytes = getHeapStatistics().external_memory;
+    const look = { oldBytes, bufferBytes, youngCollections, fullCollections };
+    [youngCollections, fullCollections] = [0, 0];
+    return look;
+  };
+}
+
+export function flagsOf({ oldPercent, bufferFactor, youngFactor }: HeapGrowth): string {
+  const flags = [
+    `--heap-growing-percent=${oldPercent}`,
+    `--semi-space-growth-factor=${youngFactor}`,
+    // With a small young generation V8 takes short-lived objects for lasting ones, and keeps to that.
+    '--no-allocation-site-pretenuring',
+  ];
+  // Otherwise buffers have a fixed limit of their own. An older Node does not know both flags.
+  if (Number.parseInt(process.versions.node, 10) >= 26)
+    flags.push(
+      '--external-memory-accounted-in-global-limit',
+      `--external-memory-max-growing-factor=${bufferFactor}`,
+    );
+  return flags.join(' ');
+}

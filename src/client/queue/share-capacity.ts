@@ -1,0 +1,41 @@
+/** A broker from which a worker takes jobs. */
+export interface Source {
+  /** 0 if no job waits there, or else 1 plus the highest priority of those that do. */
+  readonly backlog: number;
+  /** False for a broker of a released version, which tells no backlog. */
+  readonly isVersion2: boolean;
+  /** Whether the worker has stopped waiting for that backlog. */
+  readonly isSlow: boolean;
+  /** Higher for a broker whose jobs have begun later. */
+  readonly lastServed: number;
+  /** Whether one of its jobs has gone back since the last one began. */
+  readonly wasTooLate: boolean;
+}
+
+/**
+ * How much of a worker's room each broker gets. If all got the whole room, the nearest would always
+ * fill it. So those with the highest backlog share it, and the one that has waited longest gets
+ * what does not divide. If it has missed its turn, it gets all: a nearer one could again fill the
+ * free slots, and leave it only the room for jobs ahead. A broker that tells no backlog gets all
+ * the room, too, unless one of those has waited longer.
+ *
+ * @param isWhole whether that one always gets all
+ */
+export function shareCapacity(
+  sources: readonly Source[],
+  freeCapacity: number,
+  isWhole = false,
+): number[] {
+  const top = Math.max(0, ...sources.map(({ backlog, isSlow }) => (isSlow ? 0 : backlog)));
+  if (top === 0) return sources.map(() => freeCapacity);
+  const byWait = sources
+    .filter(({ backlog, isSlow }) => backlog === top && !isSlow)
+    .sort((a, b) => a.lastServed - b.lastServed);
+  return sources.map((source) => {
+    const at = byWait.indexOf(source);
+    const mayBeDue = !source.isVersion2 && source.lastServed <= byWait[0]!.lastServed;
+    if (at < 0) return source.backlog >= top || mayBeDue ? freeCapacity : 0;
+    if (isWhole || byWait[0]!.wasTooLate) return at === 0 ? freeCapacity : 0;
+    return Math.floor(freeCapacity / byWait.length) + Number(at < freeCapacity % byWait.length);
+  });
+}

@@ -1,0 +1,90 @@
+/**
+ * Runs asynchronous work one piece at a time, in the order it was given. A failure does not stop
+ * the work after it.
+ */
+export class SerialQueue {
+  #last: Promise<unknown> = Promise.resolve();
+  #pending = 0;
+
+  /** Whether work is running or waiting. */
+  get isBusy(): boolean {
+    return this.#pending > 0;
+  }
+
+  run<T>(work: () => Promise<T>): Promise<T> {
+    this.#pending++;
+    const done = this.#last.then(work, work);
+    const settled = (): void => {
+      this.#pending--;
+    };
+    this.#last = done.then(settled, settled);
+    return done;
+  }
+}
+
+/** Runs at most `limit` pieces of asynchronous work at a time. Further ones begin in their order. */
+export class Semaphore {
+  readonly #waiting = new Set<() => void>();
+  #free: number;
+
+  constructor(limit: number) {
+    this.#free = limit;
+  }
+
+  /** The signal ends only the wait for a lane. */
+  async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    signal?.throwIfAborted();
+    if (this.#free > 0) this.#free--;
+    else await this.#wait(signal);
+    try {
+      return await work();
+    } finally {
+      const [next] = this.#waiting;
+      if (next === undefined) this.#free++;
+      else if (this.#waiting.delete(next)) next();
+    }
+  }
+
+  #wait(signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const leave = (): void => {
+        this.#waiting.delete(begin);
+        reject(signal!.reason);
+      };
+      const begin = (): void => {
+        signal?.removeEventListener('abort', leave);
+        resolve();
+      };
+      this.#waiting.add(begin);
+      signal?.addEventListener('abort', leave, { once: true });
+    });
+  }
+}
+
+/** Runs `work` for every item, at most `limit` at a time. Rejects with the first failure. */
+export async function forEachLimited<T>(
+  items: Iterable<T>,
+  limit: number,
+  work: (item: T) => Promise<void>,
+): Promise<void> {
+  const iterator = items[Symbol.iterator]();
+  const worker = async (): Promise<void> => {
+    for (let next = iterator.next(); next.done !== true; next = iterator.next()) {
+      await work(next.value);
+    }
+  };
+  await Promise.all(Array.from({ length: limit }, worker));
+}
+
+/** The results of `work` for every item, in order, at most `limit` at a time. */
+export async function mapLimited<In, Out>(
+  items: readonly In[],
+  limit: number,
+  work: (item: In) => Promise<Out>,
+): Promise<Out[]> {
+  const results: Out[] = [];
+  await forEachLimited(items.entries(), limit, async ([at, item]) => {
+    results[at] = await work(item);
+  });
+  return results;
+}

@@ -1,0 +1,170 @@
+import type { Timer, Timers } from '../env/ports.ts';
+import type { Caller } from '../model/caller.ts';
+import { ApiError, Errors } from '../model/errors.ts';
+import { onBehalfOf } from '../rpc/callers.ts';
+
+/** An answer up to this size needs no turn. Leaders announce larger ones. */
+export const SMALL_RESPONSE_BYTES: number = 64 * 1024;
+/** Of the node's memory for requests. The node holds a few copies of an answer while it makes it. */
+const ALL_SHARE = 1 / 8;
+/** A leader that hangs, a quota, or a program that does not read holds up the others for so long. */
+const PERMIT_MS = 1_000;
+/** The only answer of a program may leave slowly, or many slow links would fill the memory. */
+const LONE_PERMIT_MS = 5_000;
+const MAX_QUEUED_MS = 20_000;
+
+/** The right of one call to make a large answer. */
+export interface Permit {
+  /** True if the call may take records of this size now. */
+  tryTake(bytes: number): boolean;
+  /** Resolves when it may. Rejects when the caller hangs up, or `signal` aborts. */
+  take(bytes: number, signal?: AbortSignal): Promise<void>;
+  isTaken(): boolean;
+  /** The answer is made, and has this size. */
+  leave(bytes: number): void;
+  /** The answer has left, or the call has failed. */
+  end(): void;
+}
+
+/** The call must first get a turn for records of this size. */
+export interface NeedsPermit {
+  readonly neededBytes: number;
+}
+
+interface Holder {
+  readonly topic: string;
+  readonly program: string;
+  /** What it counts for. That is 0 again when its time is up, but it keeps its right. */
+  bytes: number;
+  hasPermit: boolean;
+  timer?: Timer;
+}
+
+/** Begins the turn of a waiting call, or fails the call. */
+type Waiter = (failure?: { readonly reason: unknown }) => void;
+
+/**
+ * Limits the large answers that are being fetched, made or sent. Otherwise one write that
+ * wakes many calls would take their number times its size. Topics take turns, and so do the programs
+ * that read one topic.
+ */
+export class LargeResponses {
+  readonly #limitBytes: number;
+  readonly #timers: Timers;
+  /** By topic and program. The next in turn comes first. */
+  readonly #waiting = new Map<string, Map<string, Set<Waiter>>>();
+  readonly #programBytes = new Map<string, number>();
+  #bytes = 0;
+
+  /** @param memoryBytes `queued.max.request.bytes` */
+  constructor(memoryBytes: number, timers: Timers) {
+    this.#limitBytes = ALL_SHARE * memoryBytes;
+    this.#timers = timers;
+  }
+
+  permitOf(caller: Caller, topic: string): Permit {
+    const holder: Holder = { topic, program: onBehalfOf(caller), bytes: 0, hasPermit: false };
+    return {
+      tryTake: (bytes) => this.#tryTake(holder, bytes),
+      take: async (bytes, other) => {
+        const signal = other ? AbortSignal.any([caller.signal, other]) : caller.signal;
+        signal.throwIfAborted();
+        if (!this.#tryTake(holder, bytes)) await this.#wait(holder, bytes, signal);
+      },
+      isTaken: () => holder.hasPermit,
+      leave: (bytes) => {
+        if (!holder.hasPermit) return;
+        const isLone = (this.#programBytes.get(holder.program) ?? 0) === holder.bytes;
+        this.#count(holder, bytes, isLone ? LONE_PERMIT_MS : PERMIT_MS);
+        this.#serve();
+      },
+      end: () => this.#end(holder),
+    };
+  }
+
+  close(): void {
+    const reason = new ApiError(Errors.BROKER_STOPPING);
+    const programs = [...this.#waiting.values()].flatMap((each) => [...each.values()]);
+    for (const waiter of programs.flatMap((each) => [...each])) waiter({ reason });
+  }
+
+  #tryTake(holder: Holder, bytes: number): boolean {
+    if (holder.hasPermit || bytes <= SMALL_RESPONSE_BYTES) return true;
+    // While there is room, only programs wait that have their half. So nobody is overtaken.
+    if (this.#bytes >= this.#limitBytes || this.#hasHalf(holder.program)) return false;
+    holder.hasPermit = true;
+    this.#count(holder, bytes, PERMIT_MS);
+    return true;
+  }
+
+  #hasHalf(program: string): boolean {
+    return (this.#programBytes.get(program) ?? 0) >= this.#limitBytes / 2;
+  }
+
+  #wait(holder: Holder, bytes: number, signal: AbortSignal): Promise<void> {
+    const { topic, program } = holder;
+    const programs = this.#waiting.get(topic) ?? new Map<string, Set<Waiter>>();
+    const waiters = programs.get(program) ?? new Set<Waiter>();
+    return new Promise((resolve, reject) => {
+      const waiter: Waiter = (failure) => {
+        timer.cancel();
+        signal.removeEventListener('abort', abort);
+        waiters.delete(waiter);
+        if (waiters.size === 0) programs.delete(program);
+        if (programs.size === 0) this.#waiting.delete(topic);
+        if (failure !== undefined) return reject(failure.reason);
+        moveToEnd(programs, program);
+        moveToEnd(this.#waiting, topic);
+        this.#tryTake(holder, bytes);
+        resolve();
+      };
+      const abort = (): void => waiter({ reason: signal.reason });
+      const timer = this.#timers.after(MAX_QUEUED_MS, () => waiter({ reason: overloaded() }));
+      signal.addEventListener('abort', abort);
+      this.#waiting.set(topic, programs.set(program, waiters.add(waiter)));
+    });
+  }
+
+  #serve(): void {
+    while (this.#bytes < this.#limitBytes) {
+      const waiter = this.#next();
+      if (waiter === undefined) return;
+      waiter();
+    }
+  }
+
+  #next(): Waiter | undefined {
+    for (const programs of this.#waiting.values())
+      for (const [program, [first]] of programs) if (!this.#hasHalf(program)) return first;
+    return undefined;
+  }
+
+  #end(holder: Holder): void {
+    if (!holder.hasPermit) return;
+    this.#count(holder, 0, 0);
+    this.#serve();
+  }
+
+  /** The holder counts for `bytes` during the next `ms`. */
+  #count(holder: Holder, bytes: number, ms: number): void {
+    const growth = bytes - holder.bytes;
+    const programBytes = (this.#programBytes.get(holder.program) ?? 0) + growth;
+    if (programBytes === 0) this.#programBytes.delete(holder.program);
+    else this.#programBytes.set(holder.program, programBytes);
+    this.#bytes += growth;
+    holder.bytes = bytes;
+    holder.timer?.cancel();
+    if (bytes > 0) holder.timer = this.#timers.after(ms, () => this.#end(holder));
+  }
+}
+
+function moveToEnd<Value>(map: Map<string, Value>, key: string): void {
+  const value = map.get(key);
+  if (map.delete(key)) map.set(key, value!);
+}
+
+const overloaded = (): ApiError =>
+  new ApiError(
+    Errors.BROKER_OVERLOADED,
+    `the call has waited ${MAX_QUEUED_MS} ms behind other large answers of this node; repeat it, or raise queued.max.request.bytes`,
+  );

@@ -1,0 +1,345 @@
+import { createHash } from 'node:crypto';
+import { createRequire } from 'node:module';
+import { delay, nextTurn, orAbort } from '../env/abortable.ts';
+import { backoffMs } from '../env/backoff.ts';
+import { mapLimited } from '../env/concurrency.ts';
+import type { Http, HttpResponse } from '../env/http-request.ts';
+import type { Random, Timers } from '../env/ports.ts';
+import { type CredentialSource, credentialSource } from './s3-credentials.ts';
+import {
+  type GetOptions,
+  RefusedError,
+  type Store,
+  type StoredObject,
+  StoreError,
+} from './store.ts';
+
+const ATTEMPTS = 8;
+const BETWEEN_ATTEMPTS = { firstMs: 100, maxMs: 10_000 };
+/** A request that was slow, or was damaged on its way. */
+const PASSING_CODES = ['RequestTimeout', 'BadDigest'];
+const EXPIRED_CODES = ['ExpiredToken', 'TokenRefreshRequired'];
+const REFUSING_CODES = [
+  'NoSuchBucket',
+  'AccessDenied',
+  'InvalidAccessKeyId',
+  'SignatureDoesNotMatch',
+  'PermanentRedirect',
+  'AuthorizationHeaderMalformed',
+];
+/** GLACIER_IR is not among them, as it is read at once. */
+const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
+/** After so long the operator hears of the wait. All attempts may take 8 minutes. */
+const SILENCE_MS = 30_000;
+const DAY_MS = 86_400_000;
+/** Intelligent-Tiering archives no object that is younger. */
+const TIERING_MS = 90 * DAY_MS;
+const HEADS_AT_A_TIME = 16;
+/** About a millisecond of MD5. */
+const HASHED_BYTES_PER_TURN = 512 * 1024;
+/** Each day and each renewal of the credentials brings a new one. */
+const MAX_SIGNING_KEYS = 8;
+
+export interface S3Deps {
+  readonly http: Http;
+  readonly timers: Timers;
+  readonly random: Random;
+  /** The environment variables. */
+  readonly variables: Readonly<Record<string, string | undefined>>;
+  /** Aborts the calls that have no signal of their own. */
+  readonly signal?: AbortSignal | undefined;
+  readonly warn?: (text: string) => void;
+}
+
+interface S3Request {
+  readonly method: string;
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: Uint8Array;
+  readonly signal: AbortSignal | undefined;
+  readonly onData?: GetOptions['onData'];
+}
+
+/** What this file uses of aws4fetch. */
+interface Aws4Fetch {
+  readonly AwsV4Signer: new (
+    request: object,
+  ) => { sign(): Promise<{ url: URL; headers: Headers }> };
+}
+
+/** Keeps objects in a bucket of S3, or of a server that speaks its protocol. */
+export class S3Store implements Store {
+  readonly location: string;
+  readonly #deps: S3Deps;
+  readonly #library = createRequire(import.meta.url)('aws4fetch') as Aws4Fetch;
+  /** The address of the bucket, with a `/` at its end. */
+  readonly #bucket: string;
+  readonly #prefix: string;
+  readonly #region: string;
+  readonly #credentials: CredentialSource;
+  readonly #signingKeys = new Map<string, ArrayBuffer>();
+  /** Which old objects of Intelligent-Tiering are archived. A continuous backup asks once a day. */
+  #tiers = { day: 0, isArchived: new Map<string, boolean>() };
+  #hasWarned = false;
+
+  /** @param location `s3://BUCKET/PREFIX` */
+  constructor(location: string, deps: S3Deps) {
+    const [, bucket, path = ''] = /^s3:\/\/([a-zA-Z0-9][\w.-]+)(?:\/(.*))?$/.exec(location) ?? [];
+    const folders = path.split('/').filter((each) => each !== '');
+    if (bucket === undefined || folders.some((each) => /^\.\.?$/.test(each)))
+      throw new StoreError(`${location} must be s3://BUCKET or s3://BUCKET/PREFIX`);
+    const variable = (name: string): string | undefined => deps.variables[name] || undefined;
+    const region = variable('AWS_REGION') ?? variable('AWS_DEFAULT_REGION') ?? 'us-east-1';
+    const endpoint = variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL');
+    if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
+      throw new StoreError(`AWS_ENDPOINT_URL must begin with https:// or http://, not ${endpoint}`);
+    if (endpoint === undefined && !/^[a-z0-9-]+$/.test(region))
+      throw new StoreError(`AWS_REGION must be a name such as eu-west-1, not ${region}`);
+    this.location = location;
+    this.#deps = deps;
+    this.#prefix = folders.map((each) => `${each}/`).join('');
+    this.#bucket = addressOf(bucket, region, endpoint);
+    this.#region = region;
+    this.#credentials = credentialSource(location, region, variable);
+  }
+
+  async put(name: string, body: Uint8Array, signal?: AbortSignal): Promise<void> {
+    // Object Lock demands a checksum. Other stores know this one better than the newer ones.
+    const headers = { 'content-md5': await md5Of(body, this.#deps.timers) };
+    const path = this.#pathOf(name);
+    this.#check(await this.#send({ method: 'PUT', path, headers, body, signal }), 'write', name);
+  }
+
+  async get(
+    name: string,
+    { range, signal, onData }: GetOptions = {},
+  ): Promise<Uint8Array | undefined> {
+    const { start = 0, length = 0 } = range ?? {};
+    // HTTP has no empty range.
+    const headers: Record<string, string> = range
+      ? { range: `bytes=${start}-${start + Math.max(1, length) - 1}` }
+      : {};
+    const response = await this.#send({
+      method: 'GET',
+      path: this.#pathOf(name),
+      headers,
+      signal,
+      onData,
+    });
+    if (isMissing(response)) return undefined;
+    if (range === undefined) return this.#check(response, 'read', name);
+    if (response.status === 416) return new Uint8Array(0);
+    const body = this.#check(response, 'read', name);
+    // The server has ignored the range. A view would keep the whole object in memory.
+    if (response.status !== 206) return new Uint8Array(body.subarray(start, start + length));
+    if (!response.headers['content-range']?.startsWith(`bytes ${start}-`))
+      throw new StoreError(
+        `cannot read ${name} in ${this.location}: the server sent another range`,
+      );
+    return body.subarray(0, length);
+  }
+
+  async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
+    const query = `?list-type=2&prefix=${encodeURIComponent(this.#prefix + folder)}`;
+    for (let more: string | undefined = ''; more !== undefined; ) {
+      const response = await this.#listPage(query + more, signal);
+      const page = textOf(this.#check(response, 'list', folder));
+      // Any web server answers with 200, and an empty list would say that there are no objects.
+      if (!page.includes('<ListBucketResult'))
+        throw new StoreError(`cannot list ${this.location}: ${this.#bucket} is no bucket of S3`);
+      const nowMs = Date.parse(response.headers.date ?? '');
+      const entries: string[] = page.match(/<Contents>.*?<\/Contents>/gs) ?? [];
+      yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) =>
+        this.#objectOf(entry, nowMs, signal),
+      );
+      const token = field(page, 'NextContinuationToken');
+      // A prune would remove the files of the backups that it has not seen.
+      if (!token && field(page, 'IsTruncated') === 'true')
+        throw new StoreError(
+          `cannot list all of ${this.location}: use a server that supports ListObjectsV2`,
+        );
+      more = token ? `&continuation-token=${encodeURIComponent(token)}` : undefined;
+    }
+  }
+
+  async remove(name: string, signal?: AbortSignal): Promise<void> {
+    const response = await this.#send({ method: 'DELETE', path: this.#pathOf(name), signal });
+    if (!isMissing(response)) this.#check(response, 'remove', name);
+  }
+
+  /** Asks for the status of restores only where there are archives, as not every store knows it. */
+  async #listPage(path: string, signal?: AbortSignal): Promise<HttpResponse> {
+    const response = await this.#send({ method: 'GET', path, signal });
+    const page = textOf(response.body);
+    if (!ARCHIVE_CLASSES.some((each) => page.includes(`<StorageClass>${each}<`))) return response;
+    const headers = { 'x-amz-optional-object-attributes': 'RestoreStatus' };
+    return await this.#send({ method: 'GET', path, headers, signal });
+  }
+
+  async #objectOf(entry: string, nowMs: number, signal?: AbortSignal): Promise<StoredObject> {
+    const name = field(entry, 'Key')!.slice(this.#prefix.length);
+    const modifiedMs = Date.parse(field(entry, 'LastModified')!);
+    const storageClass = field(entry, 'StorageClass') ?? '';
+    const isTemporary = field(entry, 'RestoreExpiryDate') !== undefined;
+    const isArchived =
+      storageClass === 'INTELLIGENT_TIERING' && nowMs - modifiedMs >= TIERING_MS
+        ? await this.#isInArchiveTier(name, Math.floor(nowMs / DAY_MS), signal)
+        : ARCHIVE_CLASSES.includes(storageClass) && !isTemporary;
+    return {
+      name,
+      bytes: Number(field(entry, 'Size')),
+      modifiedMs,
+      ...(isArchived && { isArchived }),
+      ...(isTemporary && { isTemporary }),
+    };
+  }
+
+  /** A list does not tell the tier. */
+  async #isInArchiveTier(name: string, day: number, signal?: AbortSignal): Promise<boolean> {
+    if (this.#tiers.day !== day) this.#tiers = { day, isArchived: new Map() };
+    const { isArchived } = this.#tiers;
+    if (!isArchived.has(name)) {
+      const response = await this.#send({ method: 'HEAD', path: this.#pathOf(name), signal });
+      if (response.status !== 404) this.#check(response, 'read', name);
+      isArchived.set(name, 'x-amz-archive-status' in response.headers);
+    }
+    return isArchived.get(name)!;
+  }
+
+  #pathOf(name: string): string {
+    return (this.#prefix + name).split('/').map(encodeURIComponent).join('/');
+  }
+
+  async #send(request: S3Request): Promise<HttpResponse> {
+    const { timers, warn } = this.#deps;
+    let isLate = false;
+    const timer =
+      warn &&
+      timers.after(SILENCE_MS, () => {
+        if (!this.#hasWarned)
+          warn(`${this.location} has not answered a request for ${SILENCE_MS / 1000} s`);
+        this.#hasWarned = true;
+        isLate = true;
+      });
+    const response = await this.#retry(request).finally(() => timer?.cancel());
+    this.#hasWarned &&= isLate;
+    return response;
+  }
+
+  /** Every request may be repeated: it writes or removes a whole object, or only reads. */
+  async #retry(request: S3Request): Promise<HttpResponse> {
+    const { http, timers, random } = this.#deps;
+    const { method, body, signal = this.#deps.signal } = request;
+    for (let attempt = 1; ; attempt++) {
+      let lastError = `cannot get credentials for ${this.location}`;
+      try {
+        const { url, headers } = await orAbort(this.#sign(request), signal);
+        lastError = `${url.origin} does not answer`;
+        const response = await http({
+          method,
+          url,
+          headers: Object.fromEntries(headers),
+          body,
+          signal,
+          onData: request.onData,
+        });
+        const code = codeOf(response) ?? '';
+        const renews = EXPIRED_CODES.includes(code) && this.#credentials.forget !== undefined;
+        if (renews) this.#credentials.forget?.();
+        const isPassing =
+          renews ||
+          response.status >= 500 ||
+          response.status === 429 ||
+          PASSING_CODES.includes(code);
+        if (!isPassing || attempt === ATTEMPTS) return response;
+      } catch (cause) {
+        signal?.throwIfAborted();
+        if (cause instanceof StoreError) throw cause;
+        const { message, code } = cause as Error & { code?: string };
+        if (attempt === ATTEMPTS)
+          throw new StoreError(`${lastError}: ${message || code}`, { cause });
+      }
+      await delay(backoffMs(BETWEEN_ATTEMPTS, attempt - 1, random), timers, signal);
+    }
+  }
+
+  async #sign({ method, path, headers }: S3Request): Promise<{ url: URL; headers: Headers }> {
+    if (this.#signingKeys.size > MAX_SIGNING_KEYS) this.#signingKeys.clear();
+    return await new this.#library.AwsV4Signer({
+      ...(await this.#credentials.get()),
+      method,
+      url: this.#bucket + path,
+      headers,
+      region: this.#region,
+      service: 's3',
+      cache: this.#signingKeys,
+    }).sign();
+  }
+
+  #check(response: HttpResponse, action: string, name: string): Uint8Array {
+    if (response.status < 300) return response.body;
+    const message = field(textOf(response.body), 'Message') ?? '';
+    const reason = `${codeOf(response) ?? `status ${response.status}`} ${message}`.trim();
+    const Failure = REFUSING_CODES.includes(codeOf(response) ?? '') ? RefusedError : StoreError;
+    throw new Failure(
+      `cannot ${action} ${name} in ${this.location}: ${reason}${adviceOn(response)}`,
+    );
+  }
+}
+
+async function md5Of(bytes: Uint8Array, timers: Timers): Promise<string> {
+  const hash = createHash('md5');
+  for (let at = 0; at < bytes.length; at += HASHED_BYTES_PER_TURN) {
+    if (at > 0) await nextTurn(timers);
+    hash.update(bytes.subarray(at, at + HASHED_BYTES_PER_TURN));
+  }
+  return hash.digest('base64');
+}
+
+function adviceOn(response: HttpResponse): string {
+  const code = codeOf(response) ?? '';
+  if (response.status === 301 || code === 'AuthorizationHeaderMalformed')
+    return '; set AWS_REGION to the region of the bucket';
+  if (code === 'InvalidObjectState')
+    return '; the object is archived, so restore it in S3 first (aws s3api restore-object)';
+  return EXPIRED_CODES.includes(code)
+    ? '; give new keys, or a role or profile, which is renewed'
+    : '';
+}
+
+function domainOf(region: string): string {
+  if (region.startsWith('cn-')) return 'amazonaws.com.cn';
+  return region.startsWith('eusc-') ? 'amazonaws.eu' : 'amazonaws.com';
+}
+
+/**
+ * Amazon's certificate does not cover a bucket with a dot, and a host name has no `_` or capitals.
+ */
+function addressOf(bucket: string, region: string, endpoint: string | undefined): string {
+  if (endpoint !== undefined) return `${endpoint.replace(/\/+$/, '')}/${bucket}/`;
+  const host = `s3.${region}.${domainOf(region)}`;
+  return /[._A-Z]/.test(bucket) ? `https://${host}/${bucket}/` : `https://${bucket}.${host}/`;
+}
+
+const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+
+const codeOf = ({ status, body }: HttpResponse): string | undefined =>
+  status < 300 ? undefined : field(textOf(body), 'Code');
+
+const isMissing = (response: HttpResponse): boolean => codeOf(response) === 'NoSuchKey';
+
+const ENTITIES: Readonly<Record<string, string>> = {
+  amp: '&',
+  lt: '<',
+  gt: '>',
+  quot: '"',
+  apos: "'",
+};
+
+/** The text of the first XML element of this name. */
+const field = (xml: string, name: string): string | undefined =>
+  new RegExp(`<${name}>([^<]*)<`)
+    .exec(xml)?.[1]
+    ?.replace(/&(?:#(x?[\da-f]+)|(\w+));/gi, (all, code: string | undefined, word: string) =>
+      code === undefined ? (ENTITIES[word] ?? all) : String.fromCodePoint(Number(`0${code}`)),
+    );

@@ -1,0 +1,394 @@
+import { BRIEFLY, orNothing } from '../client/admin/briefly.ts';
+import { describesAll } from '../client/admin/describes-all.ts';
+import { measureLogs } from '../client/admin/measure-logs.ts';
+import type { Admin } from '../client/api/admin.ts';
+import type { ConfigEntry } from '../client/api/admin-configs.ts';
+import type { TopicDescription } from '../client/api/admin-topics.ts';
+import { errorText } from '../client/error-text.ts';
+import { VarveError } from '../client/errors.ts';
+import { readSetting } from '../config/setting.ts';
+import { logSettings } from '../log/log-config.ts';
+import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
+import { COORDINATOR_TOPICS, usersFirst } from '../metadata/image.ts';
+import { UNDELETE_LEVEL } from '../model/features.ts';
+import { isHiddenName } from '../model/hidden-name.ts';
+import { partitionName, type TopicPartition } from '../model/ids.ts';
+import { nodesText } from '../model/problems.ts';
+import {
+  endsWaits,
+  type GivesUp,
+  type Impact,
+  impactsOfDeletingQueue,
+  impactsOfDeletingStore,
+  impactsOfEndingWaits,
+  impactsOfMode,
+  impactsOfMoves,
+  impactsOfPurge,
+  impactsOfSettings,
+  type LogSize,
+  promisesOf,
+  type Settings,
+  WATCHED_KEYS,
+  weakeningOf,
+} from './impact.ts';
+import { impactsOfTiering, impactsOfUntiering } from './tier-impact.ts';
+
+// Asks the cluster for the facts that `harm.ts` needs. A failure becomes a warning: it must not
+// stop a change in an incident.
+
+const TOPICS_AT_A_TIME = 200;
+const MODE = 'access.mode';
+/**
+ * The next check of retention may be this far away, and also deletes what has expired until then.
+ */
+const NEXT_CHECK_MS = logSettings.retentionCheckIntervalMs.default;
+
+export interface Asking {
+  readonly admin: Admin;
+  readonly nowMs: number;
+  readonly signal?: AbortSignal;
+}
+
+export interface Wanted {
+  readonly set?: Readonly<Record<string, string>> | undefined;
+  readonly unset?: readonly string[] | undefined;
+}
+
+/** The keys of the watched settings of topics, by the keys of their defaults. */
+const TOPIC_KEYS: ReadonlyMap<string, string> = new Map(
+  Object.entries(topicLogDefaultSettings)
+    .map(([name, { key }]) => [key, Reflect.get(topicLogSettings, name).key] as const)
+    .filter(([, key]) => WATCHED_KEYS.includes(key)),
+);
+
+export const topicSettingImpacts = async (
+  asking: Asking,
+  topic: string,
+  wanted: Wanted,
+): Promise<Impact[]> => [
+  ...(await tierImpacts(asking, topic, wanted)),
+  ...(await watchedImpacts(asking, topic, wanted)),
+];
+
+/** Of a change of `remote.storage.enable`, in a topic that exists. */
+export const tierImpacts = (asking: Asking, topic: string, wanted: Wanted): Promise<Impact[]> =>
+  orWarning(async () => {
+    const { isTiered, retentionMs } = topicLogSettings;
+    if (!keysOf(wanted).includes(isTiered.key)) return [];
+    const status = await asking.admin
+      .describeTiers({ ...limitsOf(asking), topics: [topic] })
+      .catch((error: unknown) => {
+        // A released broker takes `false`, and has no tiers.
+        if (!VarveError.is(error) || error.code !== 'UNSUPPORTED_VERSION') throw error;
+      });
+    if (status === undefined) return [];
+    if (!readSetting(isTiered, wanted.set?.[isTiered.key] ?? 'false'))
+      return impactsOfUntiering(topic, status);
+    const { entries } = (await settingsOf(asking, [topic]))[0]!;
+    const isChosen =
+      keysOf(wanted).includes(retentionMs.key) ||
+      !entries.some(({ name, source }) => name === retentionMs.key && source !== 'topic');
+    const { keptMs } = promisesOf(changed(entries, wanted, 'topic').after);
+    return impactsOfTiering(topic, status, isChosen ? undefined : keptMs);
+  });
+
+const watchedImpacts = (asking: Asking, topic: string, wanted: Wanted): Promise<Impact[]> =>
+  orWarning(async () => {
+    if (!keysOf(wanted).some((key) => WATCHED_KEYS.includes(key))) return [];
+    const { error, entries } = (await settingsOf(asking, [topic]))[0]!;
+    if (error !== undefined) throw error;
+    return await weigh(asking, [{ name: topic, ...changed(entries, wanted, 'topic') }]);
+  });
+
+/** The settings of one broker neither delete nor weaken anything. */
+export const brokerSettingImpacts = (
+  asking: Asking,
+  wanted: Wanted & { readonly nodeId?: number | undefined },
+): Promise<Impact[]> =>
+  orWarning(async () => {
+    const keys = keysOf(wanted);
+    if (wanted.nodeId !== undefined) return [];
+    if (!keys.some((key) => key === MODE || TOPIC_KEYS.has(key))) return [];
+    const { admin } = asking;
+    const { entries } = await admin.describeBrokerConfigs(limitsOf(asking));
+    const named = entries.filter(({ name }) => keys.includes(name));
+    const { before, after } = changed(named, wanted, 'cluster');
+    const impacts = impactsOfMode(before.get(MODE), after.get(MODE));
+    const defaults = { before: byTopicKeys(before), after: byTopicKeys(after) };
+    if (defaults.after.size === 0) return impacts;
+    const listed = await admin.listTopics(limitsOf(asking));
+    const names = listed.map(({ name }) => name).sort(usersFirst);
+    const described = await settingsOf(asking, names);
+    const topics = described
+      .filter(({ error }) => error === undefined)
+      .map(({ name, entries }) => {
+        const inherited = entries.filter(
+          (each) => each.source !== 'topic' && defaults.after.has(each.name),
+        );
+        const set = Object.fromEntries(
+          inherited.map((each) => [each.name, defaults.after.get(each.name)!]),
+        );
+        return { name, ...changed(entries, { set }, 'topic') };
+      });
+    const found = await weigh(asking, topics, { name: 'new topics', ...defaults });
+    const isPartial =
+      found.length > 0 &&
+      (topics.length < names.length || !(await describesAll(admin, 'topic', limitsOf(asking))));
+    const rest = {
+      text: 'this leaves out the topics whose settings you may not see',
+      deletes: true,
+    };
+    return [...impacts, ...found, ...(isPartial ? [rest] : [])];
+  });
+
+/** @param planned the answer of `reassignPartitions` with `validateOnly` */
+export const moveImpacts = (
+  asking: Asking,
+  planned: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[],
+): Promise<Impact[]> =>
+  orWarning(async () => {
+    if (planned.length === 0) return [];
+    const { brokers, fencedBrokers } = await asking.admin.describeCluster(limitsOf(asking));
+    const racks = new Map([...brokers, ...fencedBrokers].map(({ nodeId, rack }) => [nodeId, rack]));
+    const rackOf = (id: number): string => racks.get(id) ?? '';
+    const topics = await describe(asking, [...new Set(planned.map(({ topic }) => topic))]);
+    const moves = planned
+      .flatMap(({ topic, partition, replicaIds }) => {
+        const now = topics.get(topic)?.partitions[partition];
+        if (now === undefined) return [];
+        const before = now.replicaIds.filter((id) => !now.addingIds.includes(id)).map(rackOf);
+        return { topic, partition, leaderId: now.leaderId, before, after: replicaIds.map(rackOf) };
+      })
+      .filter((move) => weakeningOf(move) !== false);
+    const logs = await measure(asking, moves);
+    const targets = new Map(planned.map((move) => [partitionName(move), move.replicaIds]));
+    return [
+      ...impactsOfMoves(moves.map((move) => ({ ...move, log: logs.get(partitionName(move)) }))),
+      ...(await waitImpacts(
+        asking,
+        (wait, id) => targets.get(partitionName(wait))?.includes(id) === false,
+      )),
+    ];
+  });
+
+export const replacementImpacts = (asking: Asking, nodeId: number): Promise<Impact[]> =>
+  orWarning(() => waitImpacts(asking, (_, id) => id === nodeId));
+
+/** The one check of all changes that can give up a replica for which a leader waits. */
+async function waitImpacts(asking: Asking, givesUp: GivesUp): Promise<Impact[]> {
+  const { admin } = asking;
+  const { waiting, problems } = await admin.listBrokerProblems(limitsOf(asking));
+  const impacts = impactsOfEndingWaits(waiting, givesUp);
+  const silent = problems.flatMap(({ kind, nodeIds }) => (kind === 'not-checked' ? nodeIds : []));
+  if (silent.length === 0) return impacts;
+  const { fencedBrokers } = await admin.describeCluster(limitsOf(asking));
+  const down = fencedBrokers.map(({ nodeId }) => nodeId).filter((id) => !silent.includes(id));
+  if (down.length === 0) return impacts;
+  const text = `${nodesText(silent)} did not say whether partitions wait for ${nodesText(down)}, so this may give up acknowledged records; see varve cluster health`;
+  return [...impacts, { text, deletes: true }];
+}
+
+/** Of topics that are in use. */
+export const deletionImpacts = (
+  asking: Asking,
+  names: readonly string[],
+  purge: boolean,
+): Promise<Impact[]> =>
+  orWarning(async () => {
+    const reason = purge ? undefined : await whyNoneIsKept(asking);
+    const isFinal = purge || reason !== undefined;
+    const described = [...(await describe(asking, names)).values()];
+    const atRisk = described.filter(({ keyIndex }) => isFinal || keyIndex === 'events');
+    const safe = await protectedOf(asking, atRisk);
+    const topics = atRisk.filter(({ name }) => !safe.includes(name));
+    const placesOf = ({ name: topic, partitions }: TopicDescription) =>
+      partitions.map(({ partition, leaderId }) => ({ topic, partition, leaderId }));
+    const logs = await measure(asking, topics.flatMap(placesOf));
+    const logsOf = (topic: TopicDescription) =>
+      placesOf(topic).map((each) => logs.get(partitionName(each)));
+    return isFinal
+      ? impactsOfPurge(
+          topics.map(({ name }) => name),
+          topics.flatMap(logsOf),
+          reason,
+        )
+      : topics.flatMap((topic) => impactsOfDeletingStore(topic.name, logsOf(topic)));
+  });
+
+/** The names of those that are known to refuse their deletion. */
+export async function protectedOf(
+  asking: Asking,
+  topics: readonly TopicDescription[],
+): Promise<string[]> {
+  const { key } = topicLogSettings.deletionProtection;
+  const names = topics.filter(({ restore }) => !restore?.isRunning).map(({ name }) => name);
+  return (await settingsOf(asking, names, [key]))
+    .filter(({ entries }) => entries.some(({ name, value }) => name === key && value === 'true'))
+    .map(({ name }) => name);
+}
+
+export const isNeverKept = ({ name, restore }: TopicDescription): boolean =>
+  COORDINATOR_TOPICS.has(name) || restore?.isRunning === true;
+
+/** Why every deletion is final. Undefined if the cluster keeps deleted topics, or cannot tell. */
+export async function whyNoneIsKept(asking: Asking): Promise<string | undefined> {
+  const { admin } = asking;
+  const tooEarly = `a cluster below metadata.version ${UNDELETE_LEVEL} keeps no deleted topic`;
+  const { metadataVersions, deletedRetentionMs } = await admin.capabilities(limitsOf(asking));
+  if (metadataVersions !== undefined) {
+    if (metadataVersions.level < UNDELETE_LEVEL) return tooEarly;
+    return deletedRetentionMs === 0 ? 'delete.topic.retention.ms is 0' : undefined;
+  }
+  try {
+    await admin.listDeletedTopics(limitsOf(asking));
+    return undefined;
+  } catch (error) {
+    if (VarveError.is(error) && error.code === 'UNSUPPORTED_VERSION') return tooEarly;
+    throw error;
+  }
+}
+
+export const queueDeletionImpacts = (asking: Asking, name: string): Promise<Impact[]> =>
+  orWarning(() =>
+    asking.admin.describeQueue(name, limitsOf(asking)).then(impactsOfDeletingQueue, (error) => {
+      if (VarveError.is(error) && error.code === 'UNKNOWN_QUEUE') return [];
+      throw error;
+    }),
+  );
+
+interface Changed {
+  readonly before: Settings;
+  readonly after: Settings;
+}
+
+/** @param source of the values that an `unset` removes */
+function changed(
+  entries: readonly ConfigEntry[],
+  { set = {}, unset = [] }: Wanted,
+  source: ConfigEntry['source'],
+): Changed {
+  const next = (entry: ConfigEntry): string => {
+    const { name, value, fallback } = entry;
+    if (!unset.includes(name) || entry.source !== source) return set[name] ?? value;
+    if (fallback !== undefined) return fallback;
+    throw new VarveError(
+      'UNSUPPORTED_VERSION',
+      `the broker is too old to tell the default of ${name}`,
+    );
+  };
+  return {
+    before: new Map(entries.map(({ name, value }) => [name, value])),
+    after: new Map(entries.map((entry) => [entry.name, next(entry)])),
+  };
+}
+
+type Named = Changed & { readonly name: string };
+
+/** Counts records only where something gets worse. */
+async function weigh(
+  asking: Asking,
+  topics: readonly Named[],
+  ...withoutLogs: Named[]
+): Promise<Impact[]> {
+  const affected = topics.filter((topic) => impactsOfSettings([{ ...topic, logs: [] }]).length > 0);
+  const described = await describe(
+    asking,
+    affected.map(({ name }) => name),
+  );
+  const places = affected.map(({ name: topic, after }) => {
+    const { keptMs } = promisesOf(after);
+    const sinceMs = Math.max(0, Math.floor(asking.nowMs + NEXT_CHECK_MS - keptMs));
+    // A topic that cannot be described counts as one partition without a leader.
+    const { partitions = [{ partition: 0, leaderId: -1 }] } = described.get(topic) ?? {};
+    return partitions.map(({ partition, leaderId }) => ({ topic, partition, leaderId, sinceMs }));
+  });
+  const logs = await measure(asking, places.flat());
+  const impacts = impactsOfSettings([
+    ...affected.map((topic, at) => ({
+      ...topic,
+      logs: places[at]!.map((each) => logs.get(partitionName(each))),
+    })),
+    ...withoutLogs.map((each) => ({ ...each, logs: [] })),
+  ]);
+  const ending = new Set(topics.filter(endsWaits).map(({ name }) => name));
+  // The settings of deleted topics cannot be read, so they count as following the defaults.
+  const endsDeleted = withoutLogs.some(endsWaits);
+  if (ending.size === 0 && !endsDeleted) return impacts;
+  const givesUp: GivesUp = ({ topic }) => (isHiddenName(topic) ? endsDeleted : ending.has(topic));
+  return [...impacts, ...(await waitImpacts(asking, givesUp))];
+}
+
+/** By partition name, without those whose leaders do not answer. */
+async function measure(
+  asking: Asking,
+  places: readonly (TopicPartition & { readonly leaderId: number; readonly sinceMs?: number })[],
+): Promise<Map<string, LogSize>> {
+  const { admin } = asking;
+  const timed = places.flatMap(({ topic, partition, leaderId, sinceMs }) =>
+    sinceMs && leaderId >= 0 ? { topic, partition, at: { timestampMs: sinceMs } } : [],
+  );
+  const [logs, offsets = []] = await Promise.all([
+    measureLogs(admin, places, limitsOf(asking)),
+    orNothing(admin.listOffsets(timed, limitsOf(asking))),
+  ]);
+  const firstKept = new Map(
+    offsets.filter(({ error }) => !error).map((each) => [partitionName(each), each.offset]),
+  );
+  const sizes = new Map<string, LogSize>();
+  for (const place of places) {
+    const name = partitionName(place);
+    const log = logs.get(name);
+    if (log === undefined) continue;
+    const records = log.logEndOffset - log.logStartOffset;
+    const first = place.sinceMs ? firstKept.get(name) : log.logStartOffset;
+    // -1 says that no record is young enough.
+    const expired =
+      first === -1 ? records : first && Math.min(records, Math.max(0, first - log.logStartOffset));
+    // Some records may be on the disk and in the bucket, so this is an upper bound.
+    sizes.set(name, { records, bytes: log.sizeBytes + (log.remoteBytes ?? 0), expired });
+  }
+  return sizes;
+}
+
+/** By name, without those that cannot be described. */
+async function describe(
+  asking: Asking,
+  names: readonly string[],
+): Promise<Map<string, TopicDescription>> {
+  const topics = await inParts(names, (some) =>
+    asking.admin.describeTopics(some, limitsOf(asking)),
+  );
+  return new Map(topics.filter(({ error }) => !error).map((topic) => [topic.name, topic]));
+}
+
+const settingsOf = (asking: Asking, topics: readonly string[], keys = WATCHED_KEYS) =>
+  inParts(topics, (some) => asking.admin.describeConfigs(some, { ...limitsOf(asking), keys }));
+
+async function inParts<T>(
+  names: readonly string[],
+  ask: (some: string[]) => Promise<T[]>,
+): Promise<T[]> {
+  const responses: T[] = [];
+  for (let at = 0; at < names.length; at += TOPICS_AT_A_TIME)
+    responses.push(...(await ask(names.slice(at, at + TOPICS_AT_A_TIME))));
+  return responses;
+}
+
+const keysOf = ({ set = {}, unset = [] }: Wanted): string[] => [...Object.keys(set), ...unset];
+
+const byTopicKeys = (defaults: Settings): Settings =>
+  new Map(
+    [...defaults]
+      .filter(([key]) => TOPIC_KEYS.has(key))
+      .map(([key, value]) => [TOPIC_KEYS.get(key)!, value]),
+  );
+
+const limitsOf = ({ signal }: Asking) => ({ ...BRIEFLY, ...(signal && { signal }) });
+
+const orWarning = (survey: () => Promise<Impact[]>): Promise<Impact[]> =>
+  survey().catch((error: unknown) => {
+    if (!VarveError.is(error)) throw error;
+    return [
+      { text: `it is not known what this deletes or weakens: ${errorText(error)}`, deletes: true },
+    ];
+  });

@@ -1,0 +1,39 @@
+import type { QueueSettings } from '../client/api/admin-queues.ts';
+import { redriveTopicOf } from '../metadata/queues.ts';
+import { counted } from '../model/quantities.ts';
+import type { Impact } from './impact.ts';
+
+// What an operator loses by steering a queue.
+
+/** @param ids as `listJobs` gives them */
+export function impactsOfDrop(queue: string, ids: readonly string[]): Impact[] {
+  const chosen = [...new Set(ids)];
+  const redriven = chosen.filter((id) => id.startsWith(`${redriveTopicOf(queue)}/`)).length;
+  const copies =
+    redriven === 0
+      ? 'Its record stays in the topic'
+      : `Among them, ${counted(redriven, 'redriven job')} may have no other copy`;
+  const text = `this drops ${counted(chosen.length, 'job')} of queue ${queue} for good. A dropped job never runs, and becomes no dead letter. ${copies}`;
+  return [{ text, deletes: true }];
+}
+
+export function impactsOfDiscard(queue: string, count: number): Impact[] {
+  if (count === 0) return [];
+  const text = `this discards ${counted(count, 'dead letter')} of queue ${queue} for good. A letter may be the only copy of its job`;
+  return [{ text, deletes: true }];
+}
+
+export function impactsOfAlteringQueue(before: QueueSettings, after: QueueSettings): Impact[] {
+  const [was, filter] = [before, after].map((each) => JSON.stringify(each.filter));
+  const impacts: Impact[] = [];
+  const add = (text: string, deletes: boolean) => impacts.push({ text, deletes });
+  if (before.holdRetention && !after.holdRetention)
+    add(`retention will delete the records of ${after.name} before their jobs are finished`, true);
+  if (filter !== was && filter !== '{}')
+    add('the queue passes over waiting records that the new filter leaves out, for good', true);
+  if (before.order === 'key' && after.order !== 'key')
+    add('jobs of one key may then run at the same time, and in any order', false);
+  if (before.deadLetters !== after.deadLetters)
+    add(`the dead letters in ${before.deadLetters} stay there, and no redrive reaches them`, false);
+  return impacts;
+}

@@ -1,0 +1,34 @@
+import type { Clock, Random, Timers } from '../env/ports.ts';
+import type { LogDirectory } from '../log/log-directory.ts';
+import type { Store } from '../object-store/store.ts';
+import type { Partition } from '../replication/partition.ts';
+import type { ReplicaManager } from '../replication/replica-manager.ts';
+import type { ChangeTiersRequest } from '../rpc/generated/varve/internal/v1/tier.ts';
+import type { Background } from '../telemetry/background.ts';
+import type { Logger } from '../telemetry/logger.ts';
+import type { Metrics } from '../telemetry/metrics.ts';
+import type { TierConfig } from './tier-config.ts';
+
+/** What tiered storage needs of its broker. */
+export interface TierDeps {
+  readonly tierConfig: TierConfig;
+  /** Missing without `remote.storage.url`. */
+  readonly remoteStore?: Store | undefined;
+  readonly clock: Clock;
+  readonly timers: Timers;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  readonly background: Background;
+  readonly logs: Pick<LogDirectory, 'path' | 'bytesToEvict'>;
+  readonly replicas: Pick<ReplicaManager, 'nodeId' | 'image' | 'partition'>;
+  /** After so long the controller takes a silent broker out of service. */
+  readonly sessionTimeoutMs: number;
+  /** Asks the active controller. Rejects with `ApiError`, also if the outcome is unknown. */
+  changeTiers(request: ChangeTiersRequest): Promise<unknown>;
+  /** Resolves when this node has all metadata that were committed before. */
+  catchUp(): Promise<void>;
+  isController(): boolean;
+  /** The offset from which retention must keep a partition that this broker leads. */
+  retainedFrom(partition: Partition): number;
+}

@@ -1,0 +1,277 @@
+import { hash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { HttpRequest } from '../../../src/env/http-request.ts';
+import { NodeRandom } from '../../../src/env/node-random.ts';
+import { S3Store } from '../../../src/object-store/s3-store.ts';
+import { TemporaryFolder } from '../../support/processes.ts';
+
+/**
+ * Conformance has a real server. These answers are those that it does not give on demand. No
+ * request leaves the loopback.
+ */
+
+const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
+const timers = {
+  after(_: number, fire: () => void) {
+    setImmediate(fire);
+    return { cancel() {}, unref() {} };
+  },
+  nextTurn: (run: () => void) => void setImmediate(run),
+};
+
+type Response = readonly [status: number, body?: string, headers?: Record<string, string>] | Error;
+
+function storeAt(
+  location: string,
+  responses: Response[],
+  variables: Record<string, string> = KEYS,
+) {
+  const requests: HttpRequest[] = [];
+  const http = async (request: HttpRequest) => {
+    requests.push(request);
+    const response = responses.length > 1 ? responses.shift()! : responses[0]!;
+    if (response instanceof Error) throw response;
+    return {
+      status: response[0],
+      headers: response[2] ?? {},
+      body: Buffer.from(response[1] ?? ''),
+    };
+  };
+  const store = new S3Store(location, { http, timers, random: new NodeRandom(), variables });
+  return { store, requests };
+}
+
+const error = (status: number, code: string): Response => [
+  status,
+  `<Error><Code>${code}</Code><Message>it&#39;s so</Message></Error>`,
+];
+
+test.for([
+  ['s3://bucket/a b/', {}, 'https://bucket.s3.us-east-1.amazonaws.com/a%20b/x'],
+  ['s3://a.b', { AWS_REGION: 'eu-west-1' }, 'https://s3.eu-west-1.amazonaws.com/a.b/x'],
+  ['s3://bucket/p', { AWS_ENDPOINT_URL: 'http://127.0.0.1:1/' }, 'http://127.0.0.1:1/bucket/p/x'],
+  ['s3://bucket', { AWS_REGION: 'cn-north-1' }, 'https://bucket.s3.cn-north-1.amazonaws.com.cn/x'],
+  ['s3://a_b', { AWS_ENDPOINT_URL: 'http://127.0.0.1:1' }, 'http://127.0.0.1:1/a_b/x'],
+  ['s3://a_b', {}, 'https://s3.us-east-1.amazonaws.com/a_b/x'],
+] as const)('%s has its address, and a request is signed', async ([location, variables, url]) => {
+  const { store, requests } = storeAt(location, [[200]], {
+    ...KEYS,
+    ...variables,
+    AWS_SESSION_TOKEN: 't',
+  });
+  await store.put('x', new Uint8Array(1));
+  expect(requests[0]!.url.href).toBe(url);
+  expect(requests[0]!.headers).toMatchObject({
+    authorization: expect.stringMatching(/^AWS4-HMAC-SHA256 Credential=id\//),
+    'x-amz-security-token': 't',
+    'content-md5': 'k7iFrf4NoInN9jSQT9WfcQ==',
+  });
+});
+
+test('failures that pass are repeated, and others are explained', async () => {
+  const get = (...responses: Response[]) => storeAt('s3://bucket', responses).store.get('x');
+  const reset = new Error('reset');
+  expect(`${await get(error(503, 'SlowDown'), reset, [200, 'bytes'])}`).toBe('bytes');
+  expect(await get(error(404, 'NoSuchKey'))).toBeUndefined();
+  await expect(get(error(404, 'NoSuchBucket'))).rejects.toThrow(
+    "cannot read x in s3://bucket: NoSuchBucket it's so",
+  );
+  await expect(get(error(301, 'PermanentRedirect'))).rejects.toThrow('set AWS_REGION');
+  await expect(get(error(403, 'InvalidObjectState'))).rejects.toThrow('restore it in S3 first');
+  await expect(get(error(400, 'ExpiredToken'), [200])).rejects.toThrow('give new keys');
+  await expect(get(reset)).rejects.toThrow('does not answer: reset');
+});
+
+test('a list goes on over pages, and another web server is no empty bucket', async () => {
+  const page = (key: string, more = ''): Response => [
+    200,
+    `<ListBucketResult>${more}<Contents><Key>a&amp;b/${key}</Key><LastModified>1970-01-01T00:00:01Z</LastModified><Size>3</Size></Contents></ListBucketResult>`,
+  ];
+  const { store, requests } = storeAt('s3://bucket/a&b', [
+    page('data/1', '<NextContinuationToken>t+/=</NextContinuationToken>'),
+    page('data/2'),
+    [200, '<html>'],
+  ]);
+  expect(await Array.fromAsync(store.list('data/'))).toEqual(
+    ['data/1', 'data/2'].map((name) => ({ name, bytes: 3, modifiedMs: 1000 })),
+  );
+  expect(requests[1]!.url.searchParams.get('continuation-token')).toBe('t+/=');
+  await expect(Array.fromAsync(store.list('data/'))).rejects.toThrow('is no bucket');
+});
+
+test('a list tells which objects are archived, and asks for an old tier once a day', async () => {
+  const entry = (name: string, storageClass = name, year = 2020) =>
+    `<Contents><Key>${name}</Key><LastModified>${year}-01-01T00:00:00Z</LastModified><Size>1</Size><StorageClass>${storageClass}</StorageClass></Contents>`;
+  const entries = [
+    ...['STANDARD', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'].map((name) => entry(name)),
+    entry('restored', 'GLACIER').replace(
+      '<Size>',
+      '<RestoreStatus><RestoreExpiryDate>2021-02-01T00:00:00Z</RestoreExpiryDate></RestoreStatus><Size>',
+    ),
+    entry('old', 'INTELLIGENT_TIERING'),
+    entry('young', 'INTELLIGENT_TIERING', 2021),
+  ];
+  const page = (day: number): Response => [
+    200,
+    `<ListBucketResult>${entries.join('')}`,
+    { date: `${day} Jan 2021 12:00:00 GMT` },
+  ];
+  const inArchive: Response = [200, '', { 'x-amz-archive-status': 'ARCHIVE_ACCESS' }];
+  const { store, requests } = storeAt('s3://bucket', [
+    page(1),
+    page(1),
+    [200],
+    ...[1, 1, 2, 2].map(page),
+    inArchive,
+  ]);
+  for (const more of [[], [], ['old']]) {
+    const all = await Array.fromAsync(store.list(''));
+    expect(all.filter((each) => each.isTemporary)).toMatchObject([{ name: 'restored' }]);
+    const archived = all.filter((each) => each.isArchived);
+    expect(archived.map(({ name }) => name)).toEqual(['GLACIER', 'DEEP_ARCHIVE', ...more]);
+  }
+  expect(requests.filter(({ method }) => method === 'HEAD')).toHaveLength(2);
+  expect(requests[1]!.headers['x-amz-optional-object-attributes']).toBe('RestoreStatus');
+});
+
+/**
+ * Amazon's provider reads the variables of the process. They lead it to this mock and nowhere else.
+ */
+async function mockRole(kind: string) {
+  const role = { issued: 0, isDown: false };
+  const server = createServer((_, response) => {
+    if (role.isDown) return void response.writeHead(403).end();
+    const Expiration = new Date(Date.now() + 3_600_000).toISOString();
+    const keys = { AccessKeyId: 'id', SecretAccessKey: 'secret', Expiration };
+    const token = `${++role.issued}`;
+    if (kind === 'container') return void response.end(JSON.stringify({ ...keys, Token: token }));
+    const element = (name: string, text: string) => `<${name}>${text}</${name}>`;
+    const fields = Object.entries({ ...keys, SessionToken: token }).map((each) => element(...each));
+    const result = element(
+      'AssumeRoleWithWebIdentityResult',
+      element('Credentials', fields.join('')),
+    );
+    response.end(element('AssumeRoleWithWebIdentityResponse', result));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const folder = new TemporaryFolder();
+  writeFileSync(`${folder.path}/token`, 'token');
+  const variables: Record<string, string> = {
+    AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_EC2_METADATA_SERVICE_ENDPOINT: url,
+    AWS_ENDPOINT_URL: url,
+    AWS_CONFIG_FILE: `${folder.path}/none`,
+    AWS_SHARED_CREDENTIALS_FILE: `${folder.path}/none`,
+    ...(kind === 'container'
+      ? { AWS_CONTAINER_CREDENTIALS_FULL_URI: url }
+      : {
+          AWS_WEB_IDENTITY_TOKEN_FILE: `${folder.path}/token`,
+          AWS_ROLE_ARN: 'arn:aws:iam::1:role/r',
+        }),
+  };
+  for (const name in process.env) if (name.startsWith('AWS_')) vi.stubEnv(name, undefined);
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  onTestFinished(() => {
+    vi.useRealTimers().unstubAllEnvs();
+    server.close().closeAllConnections();
+    folder[Symbol.dispose]();
+  });
+  return { role, variables };
+}
+
+test.for(['container', 'web identity'])(
+  'credentials of a %s are kept, and renewed when they expire or S3 says so',
+  async (kind) => {
+    const { variables } = await mockRole(kind);
+    const { store, requests } = storeAt(
+      's3://bucket',
+      [[200], error(400, 'ExpiredToken'), [200]],
+      variables,
+    );
+    await store.get('x');
+    await store.get('x');
+    vi.setSystemTime(Date.now() + 7_200_000);
+    await store.get('x');
+    expect(requests.map(({ headers }) => headers['x-amz-security-token'])).toEqual([
+      '1',
+      '1',
+      '2',
+      '3',
+    ]);
+  },
+);
+
+test('a source of credentials that fails is named, and is asked again later', async () => {
+  const { role, variables } = await mockRole('web identity');
+  const { store } = storeAt('s3://bucket', [[200, 'bytes']], variables);
+  role.isDown = true;
+  await expect(store.get('x')).rejects.toThrow('cannot get credentials for s3://bucket');
+  role.isDown = false;
+  expect(`${await store.get('x')}`).toBe('bytes');
+});
+
+test('a wrong location, endpoint or missing credentials are refused by name', () => {
+  expect(() => storeAt('s3://bucket', [], { AWS_ACCESS_KEY_ID: 'id' })).toThrow('only one is set');
+  expect(() => storeAt('s3://bucket', [], { ...KEYS, AWS_REGION: 'a/b' })).toThrow('AWS_REGION');
+  expect(() => storeAt('s3://', [])).toThrow('must be s3://BUCKET');
+  expect(() => storeAt('s3://bucket/../other', [])).toThrow('must be s3://BUCKET');
+  expect(() => storeAt('s3://bucket', [], {})).toThrow('needs AWS_ACCESS_KEY_ID');
+  expect(() => storeAt('s3://bucket', [], { ...KEYS, AWS_ENDPOINT_URL: 'host:1' })).toThrow(
+    'AWS_ENDPOINT_URL',
+  );
+});
+
+test.for([
+  [404, 'NoSuchBucket', 'RefusedError'],
+  [403, 'SignatureDoesNotMatch', 'RefusedError'],
+  [503, 'SlowDown', 'StoreError'],
+] as const)('%i %s is a %s', async ([status, code, name]) => {
+  const { store } = storeAt('s3://bucket', [error(status, code)]);
+  await expect(store.get('x')).rejects.toMatchObject({ name });
+});
+
+test('a bucket that hangs gets one warning, before its requests end', async () => {
+  const warned = Promise.withResolvers<void>();
+  const warn = vi.fn(() => warned.resolve());
+  const http = () => warned.promise.then(() => ({ status: 200, headers: {}, body: Buffer.of() }));
+  const deps = { http, timers, random: new NodeRandom(), variables: KEYS, warn };
+  const store = new S3Store('s3://bucket', deps);
+  await Promise.all([store.get('x'), store.get('y')]);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('s3://bucket has not answered')]]);
+});
+
+test('a list that cannot be continued is an error, and does not pass for all objects', async () => {
+  const page = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>';
+  const { store } = storeAt('s3://bucket', [[200, page]]);
+  await expect(Array.fromAsync(store.list('backups/'))).rejects.toThrow('ListObjectsV2');
+});
+
+test('a range is right whether the server heeds it, ignores it, or has no such bytes', async () => {
+  const get = async (response: Response) => {
+    const { store, requests } = storeAt('s3://bucket', [response]);
+    const bytes = await store.get('x', { range: { start: 2, length: 3 } });
+    expect(requests[0]!.headers['range']).toBe('bytes=2-4');
+    return bytes && Buffer.from(bytes).toString();
+  };
+  expect(await get([206, '234', { 'content-range': 'bytes 2-4/7' }])).toBe('234');
+  expect(await get([206, '2', { 'content-range': 'bytes 2-2/3' }])).toBe('2');
+  expect(await get([200, '0123456'])).toBe('234');
+  expect(await get([200, '0'])).toBe('');
+  expect(await get(error(416, 'InvalidRange'))).toBe('');
+  expect(await get(error(404, 'NoSuchKey'))).toBeUndefined();
+  await expect(get([206, '012', { 'content-range': 'bytes 0-2/7' }])).rejects.toThrow(
+    'another range',
+  );
+});
+
+test('the checksum covers all of a large object', async () => {
+  const { store, requests } = storeAt('s3://bucket', [[200]]);
+  const bytes = randomBytes(1_200_000);
+  await store.put('x', bytes);
+  expect(requests[0]!.headers['content-md5']).toBe(hash('md5', bytes, 'base64'));
+});

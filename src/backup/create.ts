@@ -237,7 +237,7 @@ interface Newest {
 
 const generationOf = ({ manifest }: Newest): number => manifest?.generation ?? 0;
 
-/** @param known is the answer while `knownId` is the last id */
+/** @param known is the response while `knownId` is the last id */
 async function newestOf(
   deps: BackupDeps,
   { clusterId }: Job,

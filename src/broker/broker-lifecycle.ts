@@ -110,7 +110,8 @@ export class BrokerLifecycle {
   }
 
   /**
-   * Takes the controller's answer. Returns true if the next heartbeat can wait for its usual time.
+   * Takes the controller's response. Returns true if the next heartbeat can wait for its usual
+   * time.
    */
   #took({ isFenced, shouldShutdown }: HeartbeatResponse, asked: boolean): boolean {
     if (asked) {

@@ -27,9 +27,9 @@ function endCalls(this: AbortSignal): void {
  * program awaits the call.
  */
 export class Deadline {
-  /** Why the last attempt has failed. A time-out reports it. */
+  /** Why the last attempt has failed. A timeout reports it. */
   lastError: VarveError | undefined;
-  /** What a time-out says if no attempt has failed. */
+  /** What a timeout says if no attempt has failed. */
   advice: string | undefined;
   readonly #timers: Timers;
   readonly #timer: Timer;

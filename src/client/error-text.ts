@@ -14,7 +14,7 @@ const ADDRESS_TWICE = /(?<=(\S+:\d+)(?: \(| does not answer: )connect E[A-Z]+) \
  */
 export function errorText(error: unknown): string {
   let text = error instanceof Error ? error.message : String(error);
-  // An error may quote its cause, such as the last failure before a time-out.
+  // An error may quote its cause, such as the last failure before a timeout.
   for (let link = error; link instanceof Error; link = link.cause) {
     const plain = withoutCall(link);
     if (plain !== undefined) text = text.replace(link.message, () => plain);

@@ -19,7 +19,7 @@ const clientCodes = {
    */
   OUTCOME_UNKNOWN: 'OUTCOME_UNKNOWN',
   /**
-   * The cluster has aborted the transaction, for example at its time-out. The producer may try it
+   * The cluster has aborted the transaction, for example at its timeout. The producer may try it
    * again.
    */
   TRANSACTION_ABORTED: 'TRANSACTION_ABORTED',

@@ -133,7 +133,7 @@ export function varlongBytes(value: number): number {
   return uvarintBytes(zigZagLong(value));
 }
 
-/** Like `ByteWriter.varint`, into room that is reserved already. Returns the position after it. */
+/** Like `ByteWriter.varint`, into space that is reserved already. Returns the position after it. */
 export function putVarint(bytes: Uint8Array, from: number, value: number): number {
   let at = from;
   let rest = zigZagInt(value);

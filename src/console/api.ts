@@ -152,7 +152,7 @@ export interface Usage {
 export interface ContactView {
   /** No controller answers. Brokers that do not answer then count as down in all views. */
   readonly isStale: boolean;
-  /** Names the brokers that are not fenced and do not answer; empty if there are none. */
+  /** Names the brokers that are not fenced and do not respond; empty if there are none. */
   readonly silence: string;
   /** Warnings of deleted stores and tables whose names are in use again. */
   readonly histories: readonly string[];

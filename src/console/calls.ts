@@ -50,11 +50,11 @@ export interface CallContext {
   readonly who: { readonly principal: string; readonly host: string };
   /** Opens a client of the visitor that first asks this broker. */
   connect(nodeId: number, isPolling: boolean): Promise<Client>;
-  /** Aborts when the browser no longer waits for the answer. */
+  /** Aborts when the browser no longer waits for the response. */
   readonly signal: AbortSignal;
 }
 
-/** The most users, ACLs, quotas or workers in one answer. */
+/** The most users, ACLs, quotas or workers in one response. */
 const ROWS_MAX = 500;
 
 const some = <Row>(rows: readonly Row[]): Some<Row> => ({

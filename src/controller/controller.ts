@@ -51,7 +51,7 @@ export interface MetadataLog extends ShardLog {
 
 /**
  * Decides every change of the cluster's metadata while this node is the active controller. A
- * promise resolves when its change is committed. State in an answer is committed too.
+ * promise resolves when its change is committed. State in a response is committed too.
  *
  * Requests for many topics have a result for each, and an error of one does not affect the others.
  * All methods reject with `ApiError`. NOT_CONTROLLER means that this node is not the active
@@ -216,7 +216,7 @@ export class Controller {
             return step;
           },
           (records) => reasonOfHeartbeat(beat, records),
-          // A broker that stays in service does nothing because of the answer.
+          // A broker that stays in service does nothing because of the response.
           (response) => response?.isFenced === false && !isResigning,
         );
         if (beat.disk !== undefined) this.#degraded?.reported(beat.nodeId, beat.disk);
@@ -301,11 +301,11 @@ export class Controller {
   }
 
   /**
-   * A change is answered when it is committed, which only the leader can do. An answer without a
+   * A change is answered when it is committed, which only the leader can do. A response without a
    * change, such as a refusal, first waits for proof that this node still led after the decision.
    * Otherwise a deposed controller that does not know it yet could answer from old state.
    *
-   * @param isHarmless whether an answer may come from old state. It then needs no proof while the
+   * @param isHarmless whether a response may come from old state. It then needs no proof while the
    * followers answer.
    */
   async write<Response>(

@@ -11,7 +11,7 @@ export interface Shard<State, Rec, Encoded = Uint8Array> {
   encode(record: Rec): Encoded;
 }
 
-/** The result of a write: records, and the answer once they are committed. */
+/** The result of a write: records, and the response once they are committed. */
 export interface WriteResult<Rec, Response> {
   readonly records: readonly Rec[];
   readonly response: Response;
@@ -166,7 +166,7 @@ export class CoordinatorRuntime<State, Rec, Encoded = Uint8Array> {
     if (count === 0) return;
     const before = this.#committed;
     this.#committed = this.#versions.splice(0, count).at(-1)!;
-    // Listeners run first, so that a caller that gets its answer already sees their effects.
+    // Listeners run first, so that a caller that gets its response already sees their effects.
     for (const listener of this.#listeners) listener(before.state, this.#committed.state);
     let settled = 0;
     while (

@@ -40,7 +40,8 @@ const READ_BYTES = 128 * 1024;
 
 /**
  * A shard for as long as this broker leads its partition in one leader epoch. It first reads the
- * log. That begins when everything in it is committed, so that no answer rests on what may vanish.
+ * log. That begins when everything in it is committed, so that no response rests on what may
+ * vanish.
  *
  * If a record cannot be replayed, the shard is out of service and `loaded` says why. It ends when
  * the log starts later, so that the next shard tries again.

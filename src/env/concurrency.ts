@@ -31,7 +31,7 @@ export class Semaphore {
     this.#free = limit;
   }
 
-  /** The signal ends only the wait for a lane. */
+  /** The signal ends only the wait for a permit. */
   async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted();
     if (this.#free > 0) this.#free--;

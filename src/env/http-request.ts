@@ -9,9 +9,9 @@ export interface HttpRequest {
   readonly signal?: AbortSignal | undefined;
   /** The authorities to trust in place of Node's, in PEM. */
   readonly ca?: string | undefined;
-  /** The largest body of an answer; any by default. */
+  /** The largest body of a response; any by default. */
   readonly maxBytes?: number;
-  /** Called for each piece of a successful answer. */
+  /** Called for each piece of a successful response. */
   readonly onData?: (() => void) | undefined;
 }
 
@@ -21,7 +21,7 @@ export interface HttpResponse {
   readonly body: Uint8Array;
 }
 
-/** Makes one request, and follows no redirect. Rejects if no whole answer comes. */
+/** Makes one request, and follows no redirect. Rejects if no whole response comes. */
 export type Http = (request: HttpRequest) => Promise<HttpResponse>;
 
 const SILENCE_MS = 60_000;

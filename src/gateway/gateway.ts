@@ -30,7 +30,7 @@ export type RequestOf<Name extends keyof RecordMethods> = ReturnType<
   RecordMethods[Name]['request']['decode']
 >;
 
-/** Its result encodes the answer. `bytes` is the request as it came. */
+/** Its result encodes the response. `bytes` is the request as it came. */
 type Handler<Request> = (
   request: Request,
   caller: Caller,
@@ -140,7 +140,7 @@ export class Gateway {
     };
   }
 
-  /** A turn that the read takes lasts until its answer has left. */
+  /** A permit that the read takes lasts until its response has left. */
   #withPermit<Request, Response, Cursor extends { readonly node: number }>(
     method: Method<Request, Response>,
     topicOf: (request: Request) => string,

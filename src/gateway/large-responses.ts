@@ -3,9 +3,11 @@ import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { onBehalfOf } from '../rpc/callers.ts';
 
-/** An answer up to this size needs no turn. Leaders announce larger ones. */
+/** A response up to this size needs no permit. Leaders announce larger ones. */
 export const SMALL_RESPONSE_BYTES: number = 64 * 1024;
-/** Of the node's memory for requests. The node holds a few copies of an answer while it makes it. */
+/**
+ * Of the node's memory for requests. The node holds a few copies of a response while it makes it.
+ */
 const ALL_SHARE = 1 / 8;
 /** A leader that hangs, a quota, or a program that does not read holds up the others for so long. */
 const PERMIT_MS = 1_000;
@@ -13,20 +15,20 @@ const PERMIT_MS = 1_000;
 const LONE_PERMIT_MS = 5_000;
 const MAX_QUEUED_MS = 20_000;
 
-/** The right of one call to make a large answer. */
+/** The right of one call to make a large response. */
 export interface Permit {
   /** True if the call may take records of this size now. */
   tryTake(bytes: number): boolean;
   /** Resolves when it may. Rejects when the caller hangs up, or `signal` aborts. */
   take(bytes: number, signal?: AbortSignal): Promise<void>;
   isTaken(): boolean;
-  /** The answer is made, and has this size. */
+  /** The response is made, and has this size. */
   leave(bytes: number): void;
-  /** The answer has left, or the call has failed. */
+  /** The response has left, or the call has failed. */
   end(): void;
 }
 
-/** The call must first get a turn for records of this size. */
+/** The call must first get a permit for records of this size. */
 export interface NeedsPermit {
   readonly neededBytes: number;
 }
@@ -40,13 +42,13 @@ interface Holder {
   timer?: Timer;
 }
 
-/** Begins the turn of a waiting call, or fails the call. */
+/** Begins the permit of a waiting call, or fails the call. */
 type Waiter = (failure?: { readonly reason: unknown }) => void;
 
 /**
- * Limits the large answers that are being fetched, made or sent. Otherwise one write that
- * wakes many calls would take their number times its size. Topics take turns, and so do the programs
- * that read one topic.
+ * Limits the large responses that are being fetched, made or sent. Otherwise one write that
+ * wakes many calls would take their number times its size. Topics take turns, and so do the
+ * programs that read one topic.
  */
 export class LargeResponses {
   readonly #limitBytes: number;
@@ -90,7 +92,7 @@ export class LargeResponses {
 
   #tryTake(holder: Holder, bytes: number): boolean {
     if (holder.hasPermit || bytes <= SMALL_RESPONSE_BYTES) return true;
-    // While there is room, only programs wait that have their half. So nobody is overtaken.
+    // While there is capacity, only programs wait that have their half. So nobody is overtaken.
     if (this.#bytes >= this.#limitBytes || this.#hasHalf(holder.program)) return false;
     holder.hasPermit = true;
     this.#count(holder, bytes, PERMIT_MS);

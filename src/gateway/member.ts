@@ -7,11 +7,11 @@ import { LongPolls } from './long-polls.ts';
 import type { Session } from './sessions.ts';
 import { invalid } from './statuses.ts';
 
-/** A member of a group or a worker of a queue. It has one answer in hand at a time. */
+/** A member of a group or a worker of a queue. It has one response in hand at a time. */
 export interface Source {
-  /** The memory of its last answer, and of what it has fetched ahead. */
+  /** The memory of its last response, and of what it has fetched ahead. */
   readonly heldBytes: number;
-  /** False until it is fixed where the source begins. No answer leaves before. */
+  /** False until it is fixed where the source begins. No response leaves before. */
   readonly isPlaced: boolean;
   /** Some of the unfinished records may have gone to others. */
   readonly hasLost: boolean;
@@ -47,7 +47,9 @@ export interface MemberRequest {
   readonly leaseMs: number;
   readonly extend: boolean;
   readonly leave: boolean;
-  /** No repeat could find the member if its answer were lost. So that answer has only the cursor. */
+  /**
+   * No repeat could find the member if its response were lost. So that answer has only the cursor.
+   */
   readonly onlyJoins: boolean;
 }
 
@@ -56,7 +58,7 @@ export interface MemberOptions {
   readonly name: string;
   /** The caller's last member is gone, perhaps because it took more than it could finish in time. */
   readonly startsSlowly: boolean;
-  /** A call begins to wait for a turn, perhaps with records that have just arrived. */
+  /** A call begins to wait for a permit, perhaps with records that have just arrived. */
   readonly onQueued: () => void;
   readonly onEnd: () => void;
 }
@@ -69,7 +71,7 @@ export interface Response {
 
 /** For a caller that has hung up while it waited, or may lack the cursor. It has no records to lose. */
 const DOUBTFUL_LEASE_MS = 2_000;
-/** With a turn or after a drop, a call waits so long for its records, whatever its `wait_ms`. */
+/** With a permit or after a drop, a call waits so long for its records, whatever its `wait_ms`. */
 const DUE_MS = 2_000;
 
 const LOST =
@@ -86,22 +88,25 @@ export class Member implements Session {
   readonly #options: MemberOptions;
   readonly #polls: LongPolls;
   readonly #closed = Promise.withResolvers<number | undefined>();
-  /** Aborts when the calls that wait for a turn no longer need one. */
+  /** Aborts when the calls that wait for a permit no longer need one. */
   #queueing = new AbortController();
   #serial = 0;
-  /** The serial of the last answer that the caller has finished. */
+  /** The serial of the last response that the caller has finished. */
   #finished = 0;
-  /** The number of records of answer `#serial`, until they are finished. */
+  /** The number of records of response `#serial`, until they are finished. */
   #unfinished = 0;
   /** Those records, for a repeat. Empty if the node has dropped them. */
   #kept: readonly Record[] = [];
   #answeredMs = 0;
-  /** The most records of an answer. It doubles while the caller finishes them well within its lease. */
+  /**
+   * The most records of a response. It doubles while the caller finishes them well within its
+   * lease.
+   */
   #window: number;
   #leaseMs = 0;
   #lease: Timer | undefined;
   #calls = 0;
-  /** Those of the calls that wait for a turn. */
+  /** Those of the calls that wait for a permit. */
   #queuedCalls = 0;
   #hasDropped = false;
   #isDraining = false;
@@ -134,7 +139,7 @@ export class Member implements Session {
     return this.#closed.promise;
   }
 
-  /** Returns the answer after `request.serial`, or one without records. */
+  /** Returns the response after `request.serial`, or one without records. */
   async serve(request: MemberRequest, call: ReadCall): Promise<Response> {
     const { serial } = request;
     const isRepeat = this.#isRepeat(serial);
@@ -213,7 +218,9 @@ export class Member implements Session {
     this.#kept = [];
   }
 
-  /** A repeat asks for an answer that was dropped. The next may differ, so its cursor must, too. */
+  /**
+   * A repeat asks for a response that was dropped. The next may differ, so its cursor must, too.
+   */
   #giveBack(): void {
     this.#source.giveBack();
     this.#unfinished = 0;

@@ -44,7 +44,7 @@ class QueueSource implements Source {
   /** Of the jobs that were finished last. */
   #confirmations: readonly Promise<void>[] = [];
   #lastId = 0;
-  /** Brokers count jobs, not bytes. So many would fill an answer, by the size of the last ones. */
+  /** Brokers count jobs, not bytes. So many would fill a response, by the size of the last ones. */
   #fitting = 32;
 
   constructor({ node, client }: Call, queue: string, logger: Logger) {
@@ -82,7 +82,7 @@ class QueueSource implements Source {
       if (delivery === undefined) break;
       const { record, topic, partition, attempt } = delivery.job;
       const job = { ...record, topic, partition, attempt, jobId: ++this.#lastId };
-      // Only the answer keeps the content, so that the node can drop it during the job.
+      // Only the response keeps the content, so that the node can drop it during the job.
       delivery.dropContent();
       this.#inHand.set(job.jobId, delivery);
       jobs.push(job);
@@ -138,7 +138,7 @@ class QueueSource implements Source {
     this.#inHand = new Map();
   }
 
-  /** A worker without room soon gives back the jobs that have not begun. */
+  /** A worker without capacity soon gives back the jobs that have not begun. */
   drop(): void {
     this.#bytesInHand = 0;
     this.rest();

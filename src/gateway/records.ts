@@ -9,19 +9,21 @@ import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
 import type { NeedsPermit, Permit } from './large-responses.ts';
 
 export const USUAL_LIMIT = 500;
-/** An answer ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
+/** A response ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const RESPONSE_BYTES: number = 1024 * 1024;
 export const PREFETCH_BYTES: number = 512 * 1024;
 const NO_HEADERS: Record['headers'] = [];
 
-/** At least what a record takes in an answer. */
+/** At least what a record takes in a response. */
 export function sizeOf({ topic, key, value, headers }: Record): number {
   let bytes = 64 + topic.length + (key?.length ?? 0) + (value?.length ?? 0);
   for (const header of headers) bytes += 16 + 3 * header.key.length + (header.value?.length ?? 0);
   return bytes;
 }
 
-/** Cuts the batches that a client has fetched into answers. Large ones need the turn of a call. */
+/**
+ * Cuts the batches that a client has fetched into responses. Large ones need the permit of a call.
+ */
 export class FetchedRecords {
   readonly #fetcher: Fetcher;
   readonly #source: BatchSource;
@@ -29,9 +31,9 @@ export class FetchedRecords {
   #failure: Failure | undefined;
   /** Of the call that takes records. */
   #permit: Permit | undefined;
-  /** The next batch, while it waits for a turn. */
+  /** The next batch, while it waits for a permit. */
   #next: (FetchedBatch & { readonly generation: number }) | undefined;
-  /** The memory that the last answer and the rest of its batch keep. */
+  /** The memory that the last response and the rest of its batch keep. */
   #responseBytes = 0;
 
   /** @param source gives the batches of `fetcher` */

@@ -17,7 +17,7 @@ const ABANDONED_COPIES = 3;
 /**
  * Limits the memory of the calls of `Send` and `Append` that run. Each keeps its request until the
  * leaders have stored it, and they need the same memory for that. So unlimited calls would wait for
- * each other, and those of a caller over its quota would leave no room for anybody else.
+ * each other, and those of a caller over its quota would leave no capacity for anybody else.
  */
 export class RunningWrites {
   readonly #limitBytes: number;

@@ -31,8 +31,9 @@ const RECOUNT_MS = 1_000;
 const bytesOf = ({ partitionBytes }: Session): number => SESSION_BYTES + partitionBytes;
 
 /**
- * Keeps all sessions within a limit, at the cost of the user who takes most. Records get the room
- * that the sessions leave. The node drops them when that is full, and ends no member for them.
+ * Keeps all sessions within a limit, at the cost of the user who takes most. Records get the
+ * capacity that the sessions leave. The node drops them when that is full, and ends no member for
+ * them.
  */
 export class Sessions {
   readonly #limitBytes: number;
@@ -52,7 +53,7 @@ export class Sessions {
     this.#timers = timers;
   }
 
-  /** @throws ApiError if there is no room */
+  /** @throws ApiError if there is no capacity */
   add<T extends Session>(principal: string, make: () => T): T {
     if (this.#isClosed) throw new ApiError(Errors.BROKER_STOPPING);
     const isFull = this.#isOver(this.#limitBytes - SESSION_BYTES);
@@ -115,7 +116,7 @@ export class Sessions {
       this.#endOldestOf(user);
     }
     if (this.#hasCapacity) return;
-    // Sessions whose next calls wait have let go of their last answers.
+    // Sessions whose next calls wait have let go of their last responses.
     this.#recount();
     while (!this.#hasCapacity) if (!this.#dropCached()) break;
     this.#dropRecords();

@@ -102,8 +102,8 @@ export class TopicReads {
   }
 
   /**
-   * Reads with the reader that is kept under `key`, or with a new one. A call that needs a turn puts
-   * its reader back, so that the node can drop what that has fetched ahead.
+   * Reads with the reader that is kept under `key`, or with a new one. A call that needs a permit
+   * puts its reader back, so that the node can drop what that has fetched ahead.
    */
   async #readOwn(
     call: ReadCall,

@@ -2,7 +2,7 @@ import { type Logger, silentLogger } from '../telemetry/logger.ts';
 
 const MAX_WARNINGS = 10;
 
-/** Collects what the client would warn a program of, for the caller's next answer. */
+/** Collects what the client would warn a program of, for the caller's next response. */
 export function loggerInto(warnings: string[]): Logger {
   const logger: Logger = {
     ...silentLogger,

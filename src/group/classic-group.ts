@@ -33,7 +33,7 @@ const NEVER = Number.POSITIVE_INFINITY;
  * rebalance, with a new generation.
  *
  * Pure: each call brings the time, and `deadlineMs` says when to call `expire`. The group passes
- * its state to `store`; if that throws, the group is unusable. The caller sends each answer once
+ * its state to `store`; if that throws, the group is unusable. The caller sends each response once
  * everything stored before it is committed.
  */
 export class ClassicGroup {

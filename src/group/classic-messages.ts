@@ -45,7 +45,7 @@ export interface JoinGroupResult {
   readonly protocol: string | null;
   readonly leaderId: string;
   readonly skipsAssignment: boolean;
-  /** All members in the leader's answer; empty in the others. */
+  /** All members in the leader's response; empty in the others. */
   readonly members: readonly JoinedMember[];
 }
 

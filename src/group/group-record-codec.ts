@@ -204,7 +204,7 @@ function decodeGroup(value: Uint8Array): StoredGroup {
       clientHost: text() ?? '',
     };
     const first = reader.int32();
-    // The oldest version has one time-out for both.
+    // The oldest version has one timeout for both.
     const sessionTimeoutMs = version >= 1 ? reader.int32() : first;
     const subscription = reader.view(count()).slice();
     const assignment = reader.view(count()).slice();

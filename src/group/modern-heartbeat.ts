@@ -204,7 +204,7 @@ function replace(change: GroupChange, formerId: string, request: HeartbeatReques
 }
 
 /**
- * Leaves out the session time-out: the successor may be a Kafka consumer, whose heartbeats are too
+ * Leaves out the session timeout: the successor may be a Kafka consumer, whose heartbeats are too
  * rare for it.
  */
 const inheritedMetadata = (member: ModernMember): MemberMetadata => ({

@@ -29,7 +29,7 @@ export interface AssignedTopic {
 export interface ShareMember extends Omit<ShareHeartbeat, 'groupId'> {
   readonly subscribedTopicNames: readonly string[];
   readonly assignment: readonly AssignedTopic[];
-  /** The member may have missed the answer that raised its epoch. */
+  /** The member may have missed the response that raised its epoch. */
   readonly previousEpoch: number;
   readonly expiresMs: number;
 }

@@ -20,7 +20,7 @@ import { portionsOf } from './plain-records.ts';
 import { Throttle } from './throttle.ts';
 
 const DEFAULT_PARTITION_BYTES = 1024 * 1024;
-/** The answers of one turn share a message of at most this size, unless one read is larger. */
+/** The responses of one turn share a message of at most this size, unless one read is larger. */
 const MESSAGE_BYTES = 1024 * 1024;
 
 /** A batch that is larger when decompressed is refused. The client must then read it as a batch. */

@@ -142,7 +142,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
 
   /**
    * A pattern may match topics that the member must not see. It is told of them with the first
-   * answer after it has got the right. Null if there is no news.
+   * response after it has got the right. Null if there is no news.
    */
   #shown(changed: MemberNews['assignment']): MemberNews['assignment'] {
     const all = changed ?? this.#partlyHidden?.all;

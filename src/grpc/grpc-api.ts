@@ -145,7 +145,7 @@ export class GrpcApi {
   }
 
   /**
-   * Serves a call of another module, whose answer is a function that gives its bytes.
+   * Serves a call of another module, whose response is a function that gives its bytes.
    *
    * @param waits the call may wait for records, and its login may end meanwhile
    */

@@ -71,7 +71,7 @@ export const grpcSettings: SettingGroup<GrpcConfig> = {
     key: 'grpc.produce.credit.bytes',
     default: 8 * 1024 * 1024,
     min: 64 * 1024,
-    doc: 'The unanswered bytes of one Produce stream at which the broker stops reading it; also the initial credit of its client. Under overload, an answer takes the credit of all streams divided by the write rate.',
+    doc: 'The unanswered bytes of one Produce stream at which the broker stops reading it; also the initial credit of its client. Under overload, a response takes the credit of all streams divided by the write rate.',
   }),
   fetchCreditBytes: setting.bytes({
     key: 'grpc.fetch.credit.bytes',

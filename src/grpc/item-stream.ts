@@ -6,7 +6,7 @@ import { rpcStatusOf } from '../rpc/error-message.ts';
 import type { TypedStream, TypedStreamEvents } from '../rpc/method.ts';
 import { Throttle } from './throttle.ts';
 
-/** The answers of one turn share a message of about this size. */
+/** The responses of one turn share a message of about this size. */
 const MESSAGE_BYTES = 1024 * 1024;
 
 /**
@@ -36,7 +36,7 @@ export interface ItemService<Request, Item, Result, Response> {
   readonly name: string;
   /** At most this many items run at a time. Further ones wait for their turn. */
   readonly concurrency: number;
-  /** The bytes that a quota counts: those of the items, or those of the answers. */
+  /** The bytes that a quota counts: those of the items, or those of the responses. */
   readonly written?: (item: Item) => number;
   readonly read?: (response: Result) => number;
   itemsOf(request: Request): readonly Item[];
@@ -51,9 +51,9 @@ export interface ItemService<Request, Item, Result, Response> {
 }
 
 /**
- * A stream whose requests carry independent items, each with one answer. Its memory is bounded: it
- * reads no request while too much is unanswered, and runs no item while the client does not read
- * its answers, or is over its quota.
+ * A stream whose requests carry independent items, each with one response. Its memory is bounded:
+ * it reads no request while too much is unanswered, and runs no item while the client does not read
+ * its responses, or is over its quota.
  */
 export class ItemStream<Request, Item, Result, Response> implements TypedStreamEvents<Request> {
   readonly #service: ItemService<Request, Item, Result, Response>;
@@ -160,7 +160,7 @@ export class ItemStream<Request, Item, Result, Response> implements TypedStreamE
       const { written, read } = this.#service;
       if (written !== undefined) this.#throttle.charge(written(item));
       const response = await this.#service.run(item);
-      // An answer without records must not make the next read wait for the debt of other streams.
+      // A response without records must not make the next read wait for the debt of other streams.
       const readBytes = read?.(response) ?? 0;
       if (readBytes > 0) this.#throttle.charge(readBytes);
       this.#respond(item, response);

@@ -19,7 +19,7 @@ import { payloadBytes } from './throttle.ts';
 
 /** The memory of an item beside its keys and records. */
 const ITEM_BYTES = 256;
-/** Each read may take a megabyte for its answer. */
+/** Each read may take a megabyte for its response. */
 const READS_AT_A_TIME = 64;
 /** A stream carries out any further withdrawn reads. */
 const MAX_WITHDRAWN = 10_000;

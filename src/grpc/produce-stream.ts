@@ -33,7 +33,7 @@ interface Unanswered {
 
 /**
  * One `Produce` stream. Its memory is bounded: it stops reading while more than the credit is
- * unanswered, while the client does not read its answers, while the broker is short of memory,
+ * unanswered, while the client does not read its responses, while the broker is short of memory,
  * and while the client is over its quota.
  */
 export class ProduceStream implements TypedStreamEvents<ProduceRequest> {

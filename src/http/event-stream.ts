@@ -13,7 +13,7 @@ export interface EventSourceDeps {
 }
 
 /**
- * Sends each answer of `Read` as one event, whose id is its cursor. A client drops an event that
+ * Sends each response of `Read` as one event, whose id is its cursor. A client drops an event that
  * was cut off, so it resumes without a gap or repeat. It ends at any error, also one that may
  * pass: this node may be cut off, while a new connection could reach another.
  */
@@ -27,7 +27,7 @@ export async function streamEvents(
   // A negative wait must fail that first read, or an `EventSource` would connect for ever.
   let waitMs = Math.min(request.waitMs, 0);
   const send = (text: string) => exchange.write(eventBytes(exchange, text));
-  // A function of its own, so that no answer stays in memory during the next wait.
+  // A function of its own, so that no response stays in memory during the next wait.
   const nextEvent = async (): Promise<string> => {
     const response = await read({ ...request, cursor, waitMs });
     const isNews = waitMs === 0 || response.cursor !== cursor || response.records.length > 0;
@@ -44,7 +44,7 @@ export function endEvents(exchange: Exchange, { json }: ConnectError): void {
   exchange.end(eventBytes(exchange, `event: error\ndata: ${json}\n\n`));
 }
 
-/** Begins the answer if this is its first event. */
+/** Begins the response if this is its first event. */
 function eventBytes(exchange: Exchange, text: string): Buffer {
   if (exchange.hasBegun) return Buffer.from(text);
   // A balancer should choose anew for the next stream.

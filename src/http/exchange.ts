@@ -17,7 +17,7 @@ const COMMON_HEADERS: Headers = {
   'x-content-type-options': 'nosniff',
 };
 
-/** One request and its answer, with the memory and the timers that they hold until `close`. */
+/** One request and its response, with the memory and the timers that they hold until `close`. */
 export class Exchange {
   readonly request: IncomingMessage;
   readonly #response: ServerResponse;
@@ -52,7 +52,7 @@ export class Exchange {
     );
   }
 
-  /** Fires when the call ends before its answer. */
+  /** Fires when the call ends before its response. */
   get signal(): AbortSignal {
     return this.#aborter.signal;
   }
@@ -61,7 +61,7 @@ export class Exchange {
     return this.#response.headersSent;
   }
 
-  /** Its answers count against the program that `ownerOf` names. */
+  /** Its responses count against the program that `ownerOf` names. */
   belongsTo(ownerOf: () => string): void {
     this.#sendQueue.ownerOf = ownerOf;
   }
@@ -78,7 +78,7 @@ export class Exchange {
     );
   }
 
-  /** Makes this answer the last of its connection. */
+  /** Makes this response the last of its connection. */
   endKeepAlive(): void {
     this.#response.shouldKeepAlive = false;
   }
@@ -107,7 +107,7 @@ export class Exchange {
     return this.#charge.lowerReserve(bytes);
   }
 
-  /** As in `CallContext`. In a stream of events, each event is an answer. */
+  /** As in `CallContext`. In a stream of events, each event is a response. */
   whenLeft(left: () => void): void {
     this.#sendQueue.whenLeft(left);
   }
@@ -194,7 +194,7 @@ export class Exchange {
     this.end(body);
   }
 
-  /** The answer has left, or the connection has ended. */
+  /** The response has left, or the connection has ended. */
   close(): void {
     if (!this.#response.writableEnded) this.abort(CALLER_GONE);
     this.#release();

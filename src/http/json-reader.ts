@@ -151,7 +151,7 @@ export class JsonReader {
     const unit = this.#codeUnit();
     if (unit < 0) return this.#miss('an escape such as \\n or \\u00e9');
     if (unit < 0xd800 || unit > 0xdfff) return true;
-    // Half a pair has no UTF-8, and some parsers refuse the whole answer for it.
+    // Half a pair has no UTF-8, and some parsers refuse the whole response for it.
     const low = unit < 0xdc00 && this.#pass('\\') ? this.#codeUnit() : -1;
     return (low >= 0xdc00 && low <= 0xdfff) || this.#miss('both halves of a surrogate pair');
   }

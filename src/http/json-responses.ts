@@ -9,7 +9,9 @@ import {
   type Schema,
 } from './json-schema.ts';
 
-/** An answer as one line of JSON. It leaves out only a key or value that a record does not have. */
+/**
+ * A response as one line of JSON. It leaves out only a key or value that a record does not have.
+ */
 export function formatResponse({ fields }: Schema, message: object, format: Format): string {
   const members: string[] = [];
   for (const field of fields) {

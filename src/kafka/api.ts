@@ -51,7 +51,7 @@ export interface OpenRequest {
   decode(): RunRequest;
 }
 
-/** Carries out the request. Null means no answer. Rejects only with unexpected errors. */
+/** Carries out the request. Null means no response. Rejects only with unexpected errors. */
 export type RunRequest = (context: RequestContext) => Promise<Result | null>;
 
 /** Writes the response. */
@@ -78,7 +78,7 @@ export interface Api {
   open(body: Uint8Array, version: number): OpenRequest;
 }
 
-/** Handles a decoded request. Null means that the client gets no answer. */
+/** Handles a decoded request. Null means that the client gets no response. */
 export type Serve<Request extends Fields, Response extends Fields> = (
   request: MessageOf<Request>,
   context: RequestContext,

@@ -63,7 +63,7 @@ export function refusedResource(
   return refuse('INVALID_REQUEST', `ask broker ${shown} for its settings, this is ${nodeId}`);
 }
 
-/** The answer for one resource whose settings a client wanted to change. */
+/** The response for one resource whose settings a client wanted to change. */
 export interface AlteredResource extends ConfigResource {
   readonly errorCode: number;
   readonly errorMessage: string | null;

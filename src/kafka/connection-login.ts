@@ -25,7 +25,7 @@ export interface ConnectionLoginDeps {
   readonly origin: Origin;
   /** Ends the connection at once. */
   end(reason: string, detail: string): void;
-  /** Ends it behind the answer to the request that runs. */
+  /** Ends it behind the response to the request that runs. */
   endAfterResponses(reason: string, detail: string): void;
 }
 
@@ -40,7 +40,7 @@ export interface SaslReply {
 
 /**
  * Who the client of one connection is, and the steps of its SASL login. A step that returns null
- * gets no answer: clients try again after a closed connection, but give up after any error code.
+ * gets no response: clients try again after a closed connection, but give up after any error code.
  */
 export class ConnectionLogin {
   readonly #deps: ConnectionLoginDeps;

@@ -60,7 +60,7 @@ export interface ConnectionDeps extends ListenerFacts {
   onClosed(): void;
 }
 
-/** One request, from the arrival of its last byte until its answer is sent. */
+/** One request, from the arrival of its last byte until its response is sent. */
 interface Slot {
   readonly api: Api;
   readonly header: RequestHeader;
@@ -70,10 +70,10 @@ interface Slot {
   run: RunRequest | null;
   /**
    * Bytes of the memory budget that this request holds: first for its frame and its decoded form,
-   * then for its answer.
+   * then for its response.
    */
   heldBytes: number;
-  /** Undefined until there is an answer; null if the request gets none. */
+  /** Undefined until there is a response; null if the request gets none. */
   response: readonly Uint8Array[] | null | undefined;
   /** Why the connection ends instead of answering; null if it does not. */
   refusal: string | null;
@@ -90,8 +90,8 @@ interface Client {
 
 const API_VERSIONS_KEY = 18;
 /**
- * From the answer to a failed login to the end of its connection. kafka-python drops an answer that
- * comes with the end.
+ * From the response to a failed login to the end of its connection. kafka-python drops a response
+ * that comes with the end.
  */
 const LINGER_MS = 100;
 const NO_HEADER: RequestHeader = { apiKey: -1, apiVersion: 0, correlationId: 0 };
@@ -132,11 +132,11 @@ export class Connection {
   #isStopping = false;
   /** The client has closed the connection: no more bytes come, and answers are dropped. */
   #isClientGone = false;
-  /** Fires when no more answers can reach the client. */
+  /** Fires when no more responses can reach the client. */
   readonly #gone = new AbortController();
   #goneSinceMs = Number.POSITIVE_INFINITY;
   #client: Client | undefined;
-  /** The number of answers that the operating system has not taken yet. */
+  /** The number of responses that the operating system has not taken yet. */
   #unsent = 0;
   #timer: Timer | null = null;
   #linger: Timer | undefined;
@@ -295,7 +295,7 @@ export class Connection {
     this.#advance();
   }
 
-  /** The client could not send while its answers were due, so that time does not count. */
+  /** The client could not send while its responses were due, so that time does not count. */
   #restartFrameClock(): void {
     this.#frameSinceMs = this.#deps.clock.monotonicMs();
   }
@@ -406,7 +406,7 @@ export class Connection {
     return quota !== undefined && this.#throttle.holdsBack(this.#clientOf(clientId).caller, quota);
   }
 
-  /** Never rejects: an answer that cannot be written ends only its own connection. */
+  /** Never rejects: a response that cannot be written ends only its own connection. */
   async #run(slot: Slot, run: RunRequest): Promise<void> {
     try {
       const respond = await run(this.#contextOf(slot));
@@ -484,7 +484,7 @@ export class Connection {
     return writer.finish();
   }
 
-  /** Sends every answer whose turn has come. */
+  /** Sends every response whose turn has come. */
   #send(): void {
     while (this.#slots[0]?.response !== undefined && !this.#isClosed) {
       const slot = this.#slots.shift()!;
@@ -527,7 +527,7 @@ export class Connection {
     });
     if (takesMore) return;
     this.#isWireFull = true;
-    // The memory budget is full of answers that clients do not read.
+    // The memory budget is full of responses that clients do not read.
     if (!hasCapacity) this.#refuse('queued.max.request.bytes');
   }
 
@@ -564,8 +564,8 @@ export class Connection {
   }
 
   /**
-   * Ends the connection behind the answers to earlier requests. Kafka does the same, as it reads a
-   * request only when those before it are answered.
+   * Ends the connection behind the responses to earlier requests. Kafka does the same, as it reads
+   * a request only when those before it are answered.
    */
   #refuseAfterResponses(reason: string, detail: string, lingers = false): void {
     this.#refusal = { reason, detail, lingers };

@@ -2,7 +2,7 @@ import { CorruptError } from '../codec/reader.ts';
 
 /** The memory budget that pays for arriving frames. */
 export interface IntakeMemory {
-  /** False if there is no room. */
+  /** False if there is no capacity. */
   tryHold(bytes: number): boolean;
 }
 
@@ -83,7 +83,7 @@ export class FrameIntake {
 
   /**
    * Returns the next frame; `more` if it needs more bytes; or `no-memory` if the memory budget is
-   * full. After `no-memory`, call it again when there is room.
+   * full. After `no-memory`, call it again when there is capacity.
    *
    * @throws CorruptError if the announced size is too large or negative
    */

@@ -49,7 +49,7 @@ export const kafkaSettings: SettingGroup<KafkaConfig> = {
     default: 8 * 1024 * 1024,
     min: 1024,
     max: 1024 * 1024 * 1024,
-    doc: 'Most bytes of records in the answer to one Fetch, whatever its client asks for, unless the first batch is larger.',
+    doc: 'Most bytes of records in the response to one Fetch, whatever its client asks for, unless the first batch is larger.',
   }),
   connectionIdleMs: setting.ms({
     key: 'kafka.connections.max.idle.ms',
@@ -61,13 +61,13 @@ export const kafkaSettings: SettingGroup<KafkaConfig> = {
     key: 'kafka.request.timeout.ms',
     default: 120_000,
     min: 40,
-    doc: 'How long a request may take to arrive, from its first byte to its last, and how long it waits for room in queued.max.request.bytes. Then its connection is closed.',
+    doc: 'How long a request may take to arrive, from its first byte to its last, and how long it waits for capacity in queued.max.request.bytes. Then its connection is closed.',
   }),
   stalledReaderMs: setting.ms({
     key: 'kafka.stalled.reader.ms',
     default: 60_000,
     min: 100,
-    doc: 'How long an answer may wait for its client to take it. Then the connection is closed.',
+    doc: 'How long a response may wait for its client to take it. Then the connection is closed.',
   }),
   autoCreateTopics: setting.boolean({
     key: 'auto.create.topics.enable',

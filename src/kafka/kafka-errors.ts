@@ -11,8 +11,8 @@ const MAX_TEXT = 1000;
 
 /**
  * The error code that a Kafka client gets. Most of Varve's own errors mean that the broker has no
- * room or is stopping. Clients retry such a request if they are told that it timed out, and give up
- * if it is invalid.
+ * capacity or is stopping. Clients retry such a request if they are told that it timed out, and
+ * give up if it is invalid.
  */
 export function codeOf(error: ProtocolError): number {
   if (error.code < FIRST_OWN_CODE) return error.code;

@@ -9,7 +9,7 @@ export interface NodeEndpointFields extends Fields {
 }
 
 /**
- * The field with the addresses of the leaders that an answer names (KIP-951). It saves clients a
+ * The field with the addresses of the leaders that a response names (KIP-951). It saves clients a
  * metadata request.
  */
 export const nodeEndpoints = (range: string): Field<readonly MessageOf<NodeEndpointFields>[]> => {
@@ -57,7 +57,7 @@ type Responses = readonly {
   }[];
 }[];
 
-/** The addresses of all leaders that the answers name. */
+/** The addresses of all leaders that the responses name. */
 export function leaderEndpoints(
   responses: Responses,
   { endpoints }: RequestContext,

@@ -38,8 +38,8 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
   /** The address from which the client has connected. */
   readonly clientHost: string;
   /**
-   * Calls back once, when the answer is sent or never will be. The handler can then release memory
-   * that the answer used.
+   * Calls back once, when the response is sent or never will be. The handler can then release
+   * memory that the response used.
    */
   whenSent(fn: () => void): void;
   /**
@@ -54,7 +54,7 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
    */
   nextTurn(): Promise<void>;
   /**
-   * Ends the connection instead of answering, for errors that no answer can tell. `reason` is a
+   * Ends the connection instead of answering, for errors that no response can tell. `reason` is a
    * fixed text.
    */
   close(reason: string): void;

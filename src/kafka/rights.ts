@@ -17,7 +17,7 @@ export function authorizedOperations(broker: UseCases, resource: Resource, name?
 }
 
 /**
- * For a part of an answer that is left out without the right. That is no denial, so the audit log
+ * For a part of a response that is left out without the right. That is no denial, so the audit log
  * does not get it.
  */
 export const may = (

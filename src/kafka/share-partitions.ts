@@ -61,7 +61,7 @@ const leaderOf = (refusal: Refusal | PartitionRefusal | undefined): Leader =>
   refusal !== undefined && 'leaderId' in refusal ? refusal : { leaderId: -1, leaderEpoch: -1 };
 
 /**
- * The answers by topic, each with the leader that its refusal names, and the addresses of those
+ * The responses by topic, each with the leader that its refusal names, and the addresses of those
  * leaders.
  */
 export function answeredPartitions<Own>(

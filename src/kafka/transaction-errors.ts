@@ -29,9 +29,9 @@ const REPEATED: ReadonlySet<ProtocolError> = new Set([
 ]);
 
 /**
- * The error fields in an answer of a coordinator; most have the text only for the broker's log. Any
- * other retriable error becomes COORDINATOR_NOT_AVAILABLE. After REQUEST_TIMED_OUT librdkafka would
- * abort what may be committed.
+ * The error fields in a response of a coordinator; most have the text only for the broker's log.
+ * Any other retriable error becomes COORDINATOR_NOT_AVAILABLE. After REQUEST_TIMED_OUT librdkafka
+ * would abort what may be committed.
  */
 export function coordinatorFields(
   { error, detail }: Refusal,

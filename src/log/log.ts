@@ -514,8 +514,9 @@ export class Log {
   }
 
   /**
-   * Lets the log go on behind records that only the bucket has. First empty it at the seed's log
-   * start, and write the `seedFiles`. Otherwise it is like `truncateFullyAndStartAt`.
+   * Lets the log go on behind records that only the bucket has. First empty it at the replica
+   * snapshot's log start, and write the `replicaSnapshotFiles`. Otherwise it is like
+   * `truncateFullyAndStartAt`.
    */
   async installReplicaSnapshot(replicaSnapshot: ReplicaSnapshot): Promise<void> {
     assert(

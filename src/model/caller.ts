@@ -11,7 +11,7 @@ export interface Caller {
    * audit log.
    */
   readonly isPolling?: boolean;
-  /** Aborts when the caller no longer waits for the answer. */
+  /** Aborts when the caller no longer waits for the response. */
   readonly signal: AbortSignal;
 }
 

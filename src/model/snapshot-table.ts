@@ -13,6 +13,6 @@ export function snapshotHead(value: Uint8Array): { topicId: string; version: num
 
 /**
  * The settings that a table of snapshots takes from its store. A snapshot has the data of its
- * events, so it needs as much room, and an erasure must reach it as soon.
+ * events, so it needs as much space, and an erasure must reach it as soon.
  */
 export const INHERITED_SETTINGS: readonly string[] = ['max.compaction.lag.ms', 'max.message.bytes'];

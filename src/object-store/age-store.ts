@@ -17,7 +17,7 @@ import {
   WrongKeyError,
 } from './store.ts';
 
-/** Room for a post-quantum recipient, and for others that an operator has added. */
+/** Space for a post-quantum recipient, and for others that an operator has added. */
 const HEADER_RANGE = { start: 0, length: 4096 };
 const CACHED_HEADERS = 4096;
 

@@ -38,7 +38,7 @@ export class SharedFolderStore implements Store {
     return this.#run(options?.signal, () => this.#folder.get(name, options));
   }
 
-  /** It holds no lane between two objects, as the caller may need one then. */
+  /** It holds no permit between two objects, as the caller may need one then. */
   async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
     // Brokers list before they write, so a mistyped path never gets the only copy of records.
     if (!(await this.#run(signal, () => this.#folder.exists())))
@@ -58,7 +58,9 @@ export class SharedFolderStore implements Store {
     });
   }
 
-  /** A system call cannot be aborted. So its caller leaves, but it keeps its lane until it ends. */
+  /**
+   * A system call cannot be aborted. So its caller leaves, but it keeps its permit until it ends.
+   */
   async #run<T>(signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
     try {
       return await orAbort(this.#semaphore.run(work, signal), signal);

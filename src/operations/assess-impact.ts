@@ -33,7 +33,7 @@ import {
 } from './impact.ts';
 import { impactsOfTiering, impactsOfUntiering } from './tier-impact.ts';
 
-// Asks the cluster for the facts that `harm.ts` needs. A failure becomes a warning: it must not
+// Asks the cluster for the facts that `impact.ts` needs. A failure becomes a warning: it must not
 // stop a change in an incident.
 
 const TOPICS_AT_A_TIME = 200;
@@ -141,7 +141,7 @@ export const brokerSettingImpacts = (
     return [...impacts, ...found, ...(isPartial ? [rest] : [])];
   });
 
-/** @param planned the answer of `reassignPartitions` with `validateOnly` */
+/** @param planned the response of `reassignPartitions` with `validateOnly` */
 export const moveImpacts = (
   asking: Asking,
   planned: readonly (TopicPartition & { readonly replicaIds: readonly number[] })[],
@@ -318,7 +318,7 @@ async function weigh(
   return [...impacts, ...(await waitImpacts(asking, givesUp))];
 }
 
-/** By partition name, without those whose leaders do not answer. */
+/** By partition name, without those whose leaders do not respond. */
 async function measure(
   asking: Asking,
   places: readonly (TopicPartition & { readonly leaderId: number; readonly sinceMs?: number })[],

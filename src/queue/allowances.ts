@@ -60,11 +60,11 @@ interface Leader {
   heardMs: number;
   /** The most jobs that it may be running. */
   slots: number;
-  /** The slots of its last answer. */
+  /** The slots of its last response. */
   granted: number;
-  /** When it began its first job of this turn. Undefined while it waits for that. */
+  /** When it began its first job of this time slice. Undefined while it waits for that. */
   sliceStartMs: number | undefined;
-  /** The same for its last turn that is over. */
+  /** The same for its last time slice that is over. */
   lastSliceMs: number;
   /** The tokens that it gets with its next demand. */
   credit: number;
@@ -105,7 +105,7 @@ export class Allowances {
     this.#expire(facts, nowMs);
     const slots = facts.concurrency > 0 ? this.#slotsOf(leader, facts) : 0;
     leader.granted = slots;
-    // Until this answer arrives, the leader may fill the slots of the last one.
+    // Until this response arrives, the leader may fill the slots of the last one.
     leader.slots = Math.max(slots, demand.slots, demand.running);
     if (facts.rateJobs > 0) this.#deal(demand.unused, facts, nowMs);
     // Tokens for jobs that may come are only those that no waiting job needs.

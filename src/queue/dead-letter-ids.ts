@@ -6,8 +6,8 @@ import type { RecordHeader } from '../records/record.ts';
 import { originText, parseOrigin, textOf } from './origin.ts';
 
 /**
- * The id of the first letter of a range. Its last part keeps it from naming another letter at the
- * same offset, in a new topic or after an unclean election.
+ * The id of the first dead letter of a range. Its last part keeps it from naming another dead
+ * letter at the same offset, in a new topic or after an unclean election.
  */
 export const deadLetterIdOf = ({ topicId, partition, leaderEpoch, from }: LetterRange): string =>
   `${partition}-${from}-${(crc32c(Buffer.from(`${topicId}/${leaderEpoch}`)) >>> 0).toString(36)}`;
@@ -25,7 +25,7 @@ export const deadLetterHeaderOf = (topic: string, deadLetter: LetterRange): Reco
   value: Buffer.from(originText({ ...deadLetter, topic, offset: deadLetter.from })),
 });
 
-/** The letter of which a broker has made this job. */
+/** The dead letter of which a broker has made this job. */
 export function deadLetterOfJob(headers: readonly RecordHeader[]): LetterRange | undefined {
   const found = parseOrigin(textOf(headers, DEAD_LETTER_HEADER));
   if (found?.leaderEpoch === undefined || found.topicId === '') return undefined;

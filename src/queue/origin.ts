@@ -72,7 +72,7 @@ export function sourcesOf(image: MetadataImage, origin: Origin): Source[] {
   const named = (storesByName(image).get(topic) ?? []).filter(
     ({ partitions }) => partition < partitions.length,
   );
-  // A store that was created after the upgrade is younger than such a letter.
+  // A store that was created after the upgrade is younger than such a dead letter.
   if (topicId === '') {
     return named
       .filter((store) => store.nameAtUpgrade === topic || store.restore !== undefined)

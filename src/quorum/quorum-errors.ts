@@ -2,7 +2,7 @@ import { ApiError, Errors } from '../model/errors.ts';
 import type { Member } from '../raft/configuration.ts';
 import type { RefusalReason } from '../raft/effects.ts';
 
-/** The answer to every request after a failed write. */
+/** The response to every request after a failed write. */
 export const cannotStore = (cause: unknown): ApiError =>
   new ApiError(Errors.NOT_CONTROLLER, `this node cannot store the metadata: ${cause}`, { cause });
 
@@ -13,7 +13,7 @@ export const notKnown = (cause?: ApiError): ApiError => {
   return new ApiError(Errors.REQUEST_TIMED_OUT, detail, { cause });
 };
 
-/** The answer to a refused request, which has changed nothing. */
+/** The response to a refused request, which has changed nothing. */
 export function refusal(reason: RefusalReason, leader: Member | null): ApiError {
   if (reason === 'too-much-uncommitted') {
     return new ApiError(Errors.BROKER_OVERLOADED, 'too much metadata waits for a majority');

@@ -42,7 +42,7 @@ export type IgnoreReason =
   | 'stale'
   /** It is addressed to a directory that this node does not have, or no longer has. */
   | 'wrong-directory'
-  /** An answer from a node that is not a member, or no longer one. */
+  /** A response from a node that is not a member, or no longer one. */
   | 'unknown-sender'
   /** A candidate asks for a vote while there is a leader. */
   | 'leader-alive'

@@ -138,7 +138,7 @@ export class Follower implements Role {
       return;
     }
     this.#context.commitTo(commitIndex);
-    // The answer claims nothing to be durable, so it does not wait for the disk.
+    // The response claims nothing to be durable, so it does not wait for the disk.
     this.#context.send(from, { kind: 'heartbeat-answer', epoch: this.#context.epoch, round });
   }
 

@@ -197,7 +197,7 @@ export class Leader implements Role {
     if (change.kind === 'promote' && !this.#isCaughtUp(change.member)) return 'not-caught-up';
     this.replication.configure(configuration);
     this.#append([{ ...this.#next(), kind: 'configuration', configuration }]);
-    // With fewer voters, the answers that a read has so far may be enough, and no more may come.
+    // With fewer voters, the responses that a read has so far may be enough, and no more may come.
     this.#finishReads();
     return null;
   }
@@ -223,7 +223,9 @@ export class Leader implements Role {
     this.#beginReads();
   }
 
-  /** All members have the whole log, nothing waits for an answer, and this node keeps its times. */
+  /**
+   * All members have the whole log, nothing waits for a response, and this node keeps its times.
+   */
   get #isQuiet(): boolean {
     const { log, writes, overloadedTicks } = this.#context;
     if (overloadedTicks > 0) return false;
@@ -327,7 +329,7 @@ export class Leader implements Role {
   #beginReads(): void {
     if (this.#context.commitIndex < this.#firstIndex) return;
     if (!this.#reads.begin(this.#context.commitIndex)) return;
-    // The answers of learners prove nothing. Each broker's heartbeat is a read, so with them the
+    // The responses of learners prove nothing. Each broker's heartbeat is a read, so with them the
     // messages would grow with the square of the brokers.
     const { voters } = this.#context.log.configuration;
     const others = voters.flatMap((voter) => this.replication.of(voter) ?? []);

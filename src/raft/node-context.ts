@@ -114,8 +114,8 @@ export class NodeContext {
   }
 
   /**
-   * Sends an answer that others rely on. The answer leaves when everything this node has written so
-   * far is durable, and is dropped if the epoch has ended by then.
+   * Sends a response that others rely on. The response leaves when everything this node has written
+   * so far is durable, and is dropped if the epoch has ended by then.
    */
   sendWhenPersisted(to: Member, message: RaftMessage): void {
     const { epoch } = this;

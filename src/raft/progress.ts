@@ -24,8 +24,8 @@ export interface Transfer {
  * What a leader knows about a follower's log, in one of three states.
  *
  * - `probe`: the leader does not know where the logs agree. It sends one message at a time and
- *   waits for the answer.
- * - `replicate`: the leader sends entries ahead of the answers, within the in-flight limits.
+ *   waits for the response.
+ * - `replicate`: the leader sends entries ahead of the responses, within the in-flight limits.
  * - `snapshot`: the leader's log no longer has the entries that the follower needs.
  */
 export class Progress {
@@ -39,7 +39,7 @@ export class Progress {
   sentCommitIndex = 0;
   /** The ticks since its last message. */
   silentTicks = 0;
-  /** An answer to a heartbeat has come since the last one was sent. */
+  /** A response to a heartbeat has come since the last one was sent. */
   hasResponded = false;
   /** In state `probe`: the leader sends no entries before it hears from the follower. */
   isPaused = false;

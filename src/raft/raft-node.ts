@@ -238,7 +238,7 @@ export class RaftNode {
     return this.#context.takeEffects();
   }
 
-  /** The driver's answer to `load-chunk`. An answer that comes too late is ignored. */
+  /** The driver's response to `load-chunk`. A response that comes too late is ignored. */
   chunkLoaded(chunk: LoadedChunk): readonly RaftEffect[] {
     if (this.#role instanceof Leader) this.#role.replication.chunkLoaded(chunk);
     return this.#context.takeEffects();
@@ -317,7 +317,7 @@ export class RaftNode {
       isPreVote,
       isGranted,
     };
-    // A pre-vote promises nothing, so the answer need not wait for the disk.
+    // A pre-vote promises nothing, so the response need not wait for the disk.
     if (isPreVote) this.#context.send(from, response);
     else this.#context.sendWhenPersisted(from, response);
   }

@@ -55,7 +55,7 @@ export class ReadRounds {
   }
 
   /**
-   * A follower has answered a heartbeat of this round. An answer to an older round proves nothing.
+   * A follower has answered a heartbeat of this round. A response to an older round proves nothing.
    */
   handleResponse(member: Member, round: number): void {
     if (this.#current?.number !== round) return;

@@ -96,7 +96,7 @@ export class Replication {
       this.#append(progress, false);
   }
 
-  /** True if the answer confirms more of the log than the leader knew of. */
+  /** True if the response confirms more of the log than the leader knew of. */
   handleResponse(progress: Progress, { matchIndex }: AppendResponse): boolean {
     const isNews = progress.matched(matchIndex);
     const { transfer } = progress;
@@ -114,8 +114,8 @@ export class Replication {
   onChunkResponse(progress: Progress, { snapshotIndex, nextOffset }: SnapshotResponse): boolean {
     const { transfer } = progress;
     if (transfer?.snapshot.last.index !== snapshotIndex || transfer.isLoading) return false;
-    // A duplicate answer: that piece is on its way. The follower may ask for any other piece, as it
-    // may have lost the beginning, or have more than this transfer has sent.
+    // A duplicate response: that piece is on its way. The follower may ask for any other piece, as
+    // it may have lost the beginning, or have more than this transfer has sent.
     if (nextOffset === transfer.offset) return false;
     this.#load(progress, transfer, nextOffset);
     return true;
@@ -171,7 +171,7 @@ export class Replication {
     }
   }
 
-  /** Sends a piece of a snapshot again after an election timeout without an answer. */
+  /** Sends a piece of a snapshot again after an election timeout without a response. */
   #repeatChunks(): void {
     for (const progress of this.all) {
       const { transfer } = progress;

@@ -24,10 +24,12 @@ export const DeadLetterHeader: {
   timestamp: `${PREFIX}timestamp`,
 };
 
-/** On a redriven letter: the `redriveFence` of its queue from before the letter was read. */
+/**
+ * On a redriven dead letter: the `redriveFence` of its queue from before the dead letter was read.
+ */
 export const FENCE_HEADER: string = `${PREFIX}fence`;
 
-/** On a job that a broker has redriven: where its letter lies. No client may write it. */
+/** On a job that a broker has redriven: where its dead letter lies. No client may write it. */
 export const DEAD_LETTER_HEADER: string = `${PREFIX}letter`;
 
 export const isDeadLetterHeader = (name: string): boolean => name.startsWith(PREFIX);

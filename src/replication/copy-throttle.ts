@@ -33,7 +33,7 @@ export class CopyThrottle {
     return this.#bytesPerSecond > 0;
   }
 
-  /** The most bytes of one turn: about a second's worth, so that no follower waits long. */
+  /** The most bytes of one step: about a second's worth, so that no follower waits long. */
   get bytesPerStep(): number {
     return this.#bytesPerSecond || Number.POSITIVE_INFINITY;
   }
@@ -48,7 +48,7 @@ export class CopyThrottle {
     this.#pause = this.#timers.after(0, () => this.#next());
   }
 
-  /** Calls `turn` after all turns that were queued earlier; never inside this call. */
+  /** Calls `step` after all steps that were queued earlier; never inside this call. */
   queue(step: CopyStep): void {
     this.#waiting.push(step);
     if (this.#isBusy) return;
@@ -56,7 +56,7 @@ export class CopyThrottle {
     this.#nextStepAfter(0);
   }
 
-  /** Resolves at its turn, in which it counts the bytes. */
+  /** Resolves at its step, in which it counts the bytes. */
   take(bytes: () => number): Promise<void> {
     return new Promise((resolve) =>
       this.queue(() => {

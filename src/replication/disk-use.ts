@@ -17,7 +17,7 @@ const EMPTY_SNAPSHOT = Buffer.from('{}');
 
 /**
  * What batches are for, which decides how much of a full disk they may use. It goes by their
- * content, so a follower comes to the same answer as its leader.
+ * content, so a follower comes to the same response as its leader.
  */
 export function diskUseOf(records: Uint8Array, log: Log, { queues }: MetadataImage): DiskUse {
   const { config } = log;

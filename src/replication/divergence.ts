@@ -86,7 +86,7 @@ export const continues = (log: EpochLog, end: LogEnd): boolean =>
   end.nextOffset < log.logStartOffset || divergence(log, end) === undefined;
 
 /**
- * The offset to which a follower truncates after the leader's answer, before it asks again.
+ * The offset to which a follower truncates after the leader's response, before it asks again.
  * `undefined` if it must empty its log, because none of its records is known to match the leader's.
  */
 export function truncationOffset(

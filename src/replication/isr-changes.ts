@@ -124,7 +124,7 @@ export class IsrChanges {
 }
 
 /**
- * Passes the controller's answer to the ISR. Returns false if the proposal was refused and may be
+ * Passes the controller's response to the ISR. Returns false if the proposal was refused and may be
  * made again.
  */
 function wasTaken({ inSync, proposal }: Asked, error: ProtocolError): boolean {

@@ -57,7 +57,7 @@ export class LeaderRole {
   readonly epochStartOffset: Offset;
   readonly inSync: InSyncReplicas;
   readonly subscriptions: Set<Subscription> = new Set();
-  /** When a follower last asked for a part of a seed, in monotonic ms. */
+  /** When a follower last asked for a part of a replica snapshot, in monotonic ms. */
   snapshotReadAtMs: number = Number.NEGATIVE_INFINITY;
   readonly #log: Log;
   #needsMarker: boolean;

@@ -16,13 +16,13 @@ export interface ReplicaEnd extends MarkedEnd {
   readonly logStartOffset: Offset;
   /** Some of its records cannot be read. */
   readonly damaged: boolean;
-  /** See `TailReport`; false if the question has no end. */
+  /** See `TailReport`; false if the request has no end. */
   readonly continues: boolean;
   /** It may lack safe records. If it is elected, it does not lead yet. */
   readonly unchecked: boolean;
 }
 
-/** Returns fewer ends than questions if the broker does not respond. */
+/** Returns fewer ends than requests if the broker does not respond. */
 export type AskLogEnds = (
   nodeId: NodeId,
   requests: readonly LogEndRequest[],

@@ -141,8 +141,8 @@ function notLed(
   }
   const name = `${topic}-${partition}`;
   if (topicId.length > 0 && Buffer.from(topicId).toString('base64url') !== known!.topicId) {
-    // The answer names no leader: the leader epochs of another topic with that name mean something
-    // else.
+    // The response names no leader: the leader epochs of another topic with that name mean
+    // something else.
     const detail = `this node knows another topic of the name ${topic}`;
     return refusal(Errors.NOT_LEADER_OR_FOLLOWER, detail);
   }

@@ -25,7 +25,7 @@ import { type OffsetWaiter, OffsetWaiters, type PartitionWaiters } from './offse
 
 export type { Leadership, RequiredAcks, Subscription } from './leader-role.ts';
 
-/** Offsets that go out with every answer. */
+/** Offsets that go out with every response. */
 export interface PartitionOffsets {
   readonly highWatermark: Offset;
   readonly lastStableOffset: Offset;
@@ -50,7 +50,7 @@ export interface ReadOptions {
 }
 
 /**
- * The answer of a replica that may be out of date. Every client refreshes its metadata after it.
+ * The response of a replica that may be out of date. Every client refreshes its metadata after it.
  */
 export const UNCONFIRMED: Refused = {
   ok: false,
@@ -98,7 +98,7 @@ export class Partition {
     logStart: new OffsetWaiters(),
   };
   #leader: LeaderRole | null = null;
-  /** The answer while this broker does not lead. */
+  /** The response while this broker does not lead. */
   #notLedError: ProtocolError = Errors.NOT_LEADER_OR_FOLLOWER;
   /** A leadership that begins when the pending truncations are done. */
   #granted: Leadership | null = null;
@@ -376,7 +376,7 @@ export class Partition {
     this.#leader?.subscriptions.delete(subscription);
   }
 
-  /** The answer to a request that the current role cannot serve. */
+  /** The response to a request that the current role cannot serve. */
   refused(): Refused {
     return { ok: false, error: this.#notLedError, detail: this.#notLedError.message };
   }

@@ -34,7 +34,7 @@ import { type Replica, type UncheckedDeps, UncheckedReplicas } from './unchecked
 
 const ASK_AGAIN_MS = 100;
 /**
- * How many rounds of questions a candidate with a witness waits for the other replicas in service.
+ * How many rounds of requests a candidate with a witness waits for the other replicas in service.
  * They matter only if two disks are bad, and a broken link to one must not block the partition.
  */
 const EXTRA_ROUNDS = 30;
@@ -69,7 +69,7 @@ interface Candidate {
   state: PartitionImage;
   /** The brokers as they were at the last attempt to decide; undefined after any other news. */
   triedWith?: MetadataImage['brokers'] | undefined;
-  /** The round of questions in which it found a witness. */
+  /** The round of requests in which it found a witness. */
   witnessedIn?: number | undefined;
   /** They hold for this leader epoch only: a replica that loses its log begins the next. */
   readonly reports: Map<NodeId, Report>;
@@ -90,7 +90,7 @@ export class TailChecks {
   readonly #self: NodeId;
   readonly #deps: TailCheckDeps;
   readonly #candidates = new Map<string, Candidate>();
-  /** Brokers that have not answered the last question yet. */
+  /** Brokers that have not answered the last request yet. */
   readonly #asked = new Set<NodeId>();
   #isHandingOver = false;
   #round = 0;

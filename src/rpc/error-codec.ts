@@ -10,7 +10,7 @@ import {
   textFieldSize,
 } from './protobuf/protobuf.ts';
 
-// The codec of `varve.v1.Error`, which is part of the answers on both streams.
+// The codec of `varve.v1.Error`, which is part of the responses on both streams.
 
 const errorSize = (error: ErrorMessage): number =>
   integerFieldSize(error.code) +

@@ -3,7 +3,7 @@ import type { Error as ErrorMessage } from './generated/varve/v1/error.ts';
 import { RpcCode, RpcError, type RpcStatus } from './transport.ts';
 
 /**
- * Outcomes of the error table travel in two ways: inside an answer as `varve.v1.Error` (one
+ * Outcomes of the error table travel in two ways: inside a response as `varve.v1.Error` (one
  * partition or topic failed), or as the status of a call (all of it failed).
  */
 
@@ -68,7 +68,7 @@ export function errorOfRpcStatus(status: RpcStatus): ProtocolError {
 export const CALLER_GONE: ApiError = new ApiError(Errors.NETWORK_EXCEPTION, 'the caller has gone');
 
 /**
- * True for an exception that is an answer: an outcome of the table, the handler's own or one that
+ * True for an exception that is a response: an outcome of the table, the handler's own or one that
  * it passes on from a peer. Any other exception is unexpected, and its text is not sent.
  */
 export function isOutcome(error: unknown): error is ApiError | RpcError {

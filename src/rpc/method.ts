@@ -73,7 +73,7 @@ export async function call<Request, Response>(
 }
 
 /**
- * Opens a bidirectional stream of a method. An answer that cannot be decoded ends the stream with
+ * Opens a bidirectional stream of a method. A response that cannot be decoded ends the stream with
  * INTERNAL.
  */
 export function openStream<Request, Response>(
@@ -95,7 +95,7 @@ type OnResponse = (path: string, response: object, peer: string) => void;
 
 /**
  * The handlers of a server, collected method by method. A request that cannot be decoded gets the
- * answer INVALID_REQUEST; on a stream, that ends the stream.
+ * response INVALID_REQUEST; on a stream, that ends the stream.
  */
 export class HandlerTable implements ServerHandlers {
   readonly unary: Map<string, (request: Uint8Array, context: CallContext) => Promise<Uint8Array>> =

@@ -25,7 +25,7 @@ export interface TlsOptions {
   whenRenewed?(listener: () => void): void;
 }
 
-/** Largest answer that a client takes. A broker gathers 1 MiB, but one batch may be larger. */
+/** Largest response that a client takes. A broker gathers 1 MiB, but one batch may be larger. */
 export const MAX_RESPONSE_BYTES: number = 128 * 1024 * 1024;
 
 export interface ConnectOptions {
@@ -142,7 +142,7 @@ export interface MemoryAccount {
   readonly unread?: { add(response: UnreadResponse): void; delete(response: UnreadResponse): void };
 }
 
-/** The answer of a unary call, while it waits for its caller to read it. */
+/** The response of a unary call, while it waits for its caller to read it. */
 export interface UnreadResponse {
   /** The same for all calls of one program. */
   readonly owner: string;
@@ -168,7 +168,7 @@ export interface Routing {
 }
 
 export interface Channel {
-  /** One request, one answer. Fails with `RpcError`. */
+  /** One request, one response. Fails with `RpcError`. */
   unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array>;
   /**
    * Opens a bidirectional stream. It always ends with `events.onClose`, even if it cannot be made.
@@ -288,7 +288,7 @@ export interface CallContext {
    * to what the decoded request needs, and returns all the bytes that the call is then charged.
    */
   readonly lowerReserve?: ((bytes: number) => number) | undefined;
-  /** Calls `left` once, when the answer of a unary call has left the process, or never will. */
+  /** Calls `left` once, when the response of a unary call has left the process, or never will. */
   readonly whenLeft?: ((left: () => void) => void) | undefined;
 }
 
@@ -320,7 +320,7 @@ export interface Listener {
   readonly address: string;
   /** Missing on transports without sockets. */
   readonly connectionCount?: number;
-  /** Sets the answer of the standard health service. */
+  /** Sets the response of the standard health service. */
   setServing(serving: boolean): void;
   /** Refuses new calls, gives open ones `graceMs` to end, then aborts them. */
   close(graceMs: number): Promise<void>;

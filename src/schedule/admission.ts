@@ -53,7 +53,7 @@ export interface Circumstances {
   readonly now: Now;
   /** The weight that the topic may add to the shard. One record may exceed it. */
   readonly freeCapacity: number;
-  /** The answer beyond that. */
+  /** The response beyond that. */
   readonly full: Refusal;
   /** A random number, which chooses the partition of records without a key. */
   readonly spread: number;
@@ -112,7 +112,7 @@ export function storedProducerId(topic: string, producerId: number): number {
 }
 
 /**
- * The records that store a request, or the answer that refuses it. A shard stores all entries or
+ * The records that store a request, or the response that refuses it. A shard stores all entries or
  * none. So a repeat, which has the same entries or fewer, never has one that a stored attempt
  * lacks.
  */

@@ -44,7 +44,7 @@ export class EntryBuffer {
     return this.#used;
   }
 
-  /** The caller sees to the room. */
+  /** The caller sees to the capacity. */
   add({ dueMs, offset }: Position, target: Target, key: Uint8Array, value: Uint8Array): number {
     const [at, bodyBytes] = [this.#used, bodyBytesIn(value)];
     this.#view.setFloat64(at, dueMs);

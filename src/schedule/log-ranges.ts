@@ -1,6 +1,6 @@
-/** Smaller reads would cost more than they save. A larger batch is a stretch by itself. */
+/** Smaller reads would cost more than they save. A larger batch is a range by itself. */
 const RANGE_BYTES = 128 * 1024;
-/** From so many stretches on, neighbours with few entries become one. */
+/** From so many ranges on, neighbours with few entries become one. */
 const MANY = 16_384;
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -16,7 +16,7 @@ export interface LogRange {
   topics: number;
   /** No entry of it that is neither in the window nor parked is due earlier. */
   dueMs: number;
-  /** What `dueMs` will be when the current refill has read all of the stretch. */
+  /** What `dueMs` will be when the current refill has read all of the range. */
   foundMs: number;
   /** No parked entry of it is due earlier. */
   parkedMs: number;
@@ -77,7 +77,7 @@ export class LogRanges {
     return found !== undefined && found.from <= offset ? found : undefined;
   }
 
-  /** The first stretches in a row that have entries and are wanted, from an offset on. */
+  /** The first ranges in a row that have entries and are wanted, from an offset on. */
   find(from: number, maxBytes: number, wants: (range: LogRange) => boolean): Wanted | undefined {
     const all = this.#all;
     const isWanted = (at: number): boolean => all[at]!.weight > 0 && wants(all[at]!);
@@ -97,7 +97,7 @@ export class LogRanges {
     return this.#all.slice(first, this.#indexOf(to)).filter((range) => range.from >= from);
   }
 
-  /** Of the first stretch that ends behind the offset. */
+  /** Of the first range that ends behind the offset. */
   #indexOf(offset: number): number {
     let [low, high] = [0, this.#all.length];
     while (low < high) {
@@ -108,7 +108,7 @@ export class LogRanges {
     return low;
   }
 
-  /** So the weight that may wait in a shard limits the number of its stretches. */
+  /** So the weight that may wait in a shard limits the number of its ranges. */
   #tidy(): void {
     const holding = this.#all.filter(({ weight }) => weight > 0);
     const mostWeight = holding.length < this.#many ? 0 : this.#rangeBytes;

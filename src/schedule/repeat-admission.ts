@@ -66,7 +66,10 @@ export class RepeatAdmission {
     return refuse('MESSAGE_TOO_LARGE', detail);
   }
 
-  /** Whether an entry needs room. A service that gives its schedules again must start also when there is none. */
+  /**
+   * Whether an entry needs capacity. A service that gives its schedules again must start also when
+   * there is none.
+   */
   grows(key: Uint8Array, value: Uint8Array): boolean {
     return !isRepeating(value) || bodyBytesIn(value) > (this.#standing(key)?.bodyBytes ?? 0);
   }

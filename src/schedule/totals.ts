@@ -6,7 +6,7 @@ import { hasPrefix, prefixIn } from './stored-records.ts';
 export const weightOf = (keyBytes: number, bodyBytes: number): number =>
   Math.max(512, keyBytes + bodyBytes);
 
-/** Beyond its limit a shard has this much more room, for the topics that hold little of it. */
+/** Beyond its limit a shard has this much more capacity, for the topics that hold little of it. */
 const RESERVE = 0.5;
 /** A topic may use the reserve while it has less than this share of what is left there. */
 const SHARE = 0.25;

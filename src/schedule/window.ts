@@ -64,7 +64,7 @@ export const PURGED_MS = 0;
  * What a leader knows of its shard: all outboxes, the rules of all repeating entries, an index of
  * all entries, and the earliest entries themselves.
  *
- * Each live entry is in the window, or parked, or not due before the `dueMs` of its stretch. When
+ * Each live entry is in the window, or parked, or not due before the `dueMs` of its range. When
  * the entries outgrow their budget, the window parks the targets that are held, and then cuts off
  * the latest entries. A *refill* gets them back from the log.
  */
@@ -188,7 +188,8 @@ export class Window {
   }
 
   /**
-   * Whether entries that are not in the window can leave soon, and a refill would find room for them.
+   * Whether entries that are not in the window can leave soon, and a refill would find capacity for
+   * them.
    */
   needsRefill(): boolean {
     const { isHeld, nowMs } = this.#limits;
@@ -314,7 +315,7 @@ export class Window {
     range.parkedMs = Math.min(range.parkedMs, dueMs);
   }
 
-  /** Takes a lane out of the window, and returns its live entries. */
+  /** Takes a target's queue out of the window, and returns its live entries. */
   #unload(target: Target): Position[] {
     const places = this.#liveOf(this.#queues.get(target)!.heap.unordered());
     const positions = places.map((at) => this.#positionAt(at));

@@ -129,7 +129,8 @@ export class MetadataNode {
     }
     if (!isStarted) return [];
     const self = image.brokers.get(this.#data.identity.nodeId);
-    // The record that unfences the broker reaches this node a moment after the controller's answer.
+    // The record that unfences the broker reaches this node a moment after the controller's
+    // response.
     const isFenced = !isActive(self) && self?.servedEpoch === self?.brokerEpoch;
     return isFenced ? ['the active controller has this broker out of service'] : [];
   }

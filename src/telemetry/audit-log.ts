@@ -12,7 +12,7 @@ export interface AuditEvent {
   readonly [detail: string]: unknown;
 }
 
-/** Takes a line. False means that it had no room for it. */
+/** Takes a line. False means that it had no space for it. */
 export type AuditSink = (line: Readonly<Record<string, unknown>>) => boolean;
 
 /** The repeats of a login or denial are counted for this long. */

@@ -21,7 +21,7 @@ const LOADING: RemoteRead = {
  */
 export class LookUps {
   readonly #timers: Timers;
-  /** One has waited in vain, and none has had an answer since. */
+  /** One has waited in vain, and none has had a response since. */
   #isStalled = false;
 
   constructor(timers: Timers) {

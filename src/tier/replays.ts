@@ -36,7 +36,7 @@ export class Replays {
   }
 
   /**
-   * A replay loads the blocks that begin in the same stretch of this size. It shrinks for many
+   * A replay loads the blocks that begin in the same range of this size. It shrinks for many
    * partitions, whose half-read ranges would push each other out of the cache, and for a low rate.
    */
   get rangeBytes(): number {

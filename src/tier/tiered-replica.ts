@@ -14,7 +14,7 @@ import { Task } from './task.ts';
 const SEGMENT_MS = 3_600_000;
 /** A short disk closes a segment of this size early. */
 const SHORT_SEGMENT_BYTES = 1024 * 1024;
-/** A follower that copies a seed asks more often. */
+/** A follower that copies a replica snapshot asks more often. */
 const SNAPSHOT_COPY_MS = 10_000;
 /** Without news only time makes a segment due, so the log is seldom asked. */
 const QUIET_TICKS = 10;
@@ -111,7 +111,7 @@ export class TieredReplica {
     const { log } = this.partition;
     await this.#announceAgain();
     const isShort = neededBytes > 0;
-    // While the bucket is away, records stay readable on the disk as long as it has room.
+    // While the bucket is away, records stay readable on the disk as long as it has capacity.
     const mayEvict = (): boolean =>
       isShort ? ownership.verdict.state === 'owned' : ownership.isOwner;
     const seen = this.#seen;

@@ -103,7 +103,7 @@ export function initTransactions(
   if (isEnding(known)) throw new ApiError(Errors.CONCURRENT_TRANSACTIONS);
   if (known.status === 'Ongoing') return { ...abortTransaction(known, moment), previous: claim };
   if (needsId) return { ...base, producerId: spareOf(moment), producerEpoch: 0 };
-  // The producer has missed the answer, and repeats its request.
+  // The producer has missed the response, and repeats its request.
   if (known.status === 'Empty' && claim !== null && isSame(claim, known.previous)) return known;
   return { ...base, ...ownerOf(raised(known, moment)) };
 }
@@ -192,7 +192,7 @@ export const completeTransaction = (ending: Transaction, nowMs: number): Transac
 
 /**
  * How long an ongoing transaction has left. A new coordinator whose clock is behind grants one
- * time-out at most.
+ * timeout at most.
  */
 export const timeLeftMs = ({ startedMs, timeoutMs }: Transaction, nowMs: number): number =>
   Math.max(0, Math.min(timeoutMs, startedMs + timeoutMs - nowMs));

@@ -38,7 +38,7 @@ export async function validate(cluster: Cluster, plan: Plan): Promise<void> {
     );
 }
 
-/** The steps themselves need other rights than these questions, and the plan has checked those. */
+/** The steps themselves need other rights than these requests, and the plan has checked those. */
 function unlessDenied(error: unknown): void {
   if (!VarveError.is(error) || !error.code.endsWith('AUTHORIZATION_FAILED')) throw error;
 }

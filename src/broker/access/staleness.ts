@@ -81,7 +81,7 @@ export class Staleness {
     } catch (error) {
       if (!signal.aborted && !(error instanceof ApiError)) throw error;
     } finally {
-      // After a long wait the answer is old already.
+      // After a long wait the response is old already.
       const restMs = this.#intervalMs - (clock.monotonicMs() - beganMs);
       if (!signal.aborted) this.#askLater(signal, Math.max(restMs, 0));
     }

@@ -17,8 +17,8 @@ const COMMIT_TIMEOUT_MS = 20_000;
 
 /**
  * Appends batches at the offsets that they have, under this leader's epoch. Batches that do not
- * continue the log are a repeat, or follow some that a failover has lost. The answer tells where to
- * go on in both cases.
+ * continue the log are a repeat, or follow some that a failover has lost. The response tells where
+ * to go on in both cases.
  *
  * @throws ApiError here and below
  */

@@ -21,7 +21,9 @@ import type {
 const MAX_RESPONSE_BYTES = 8 * 1024 * 1024;
 /** What the log reads ahead. */
 const READ_BYTES = 1024 * 1024;
-/** A full answer may take thousands of small objects from the bucket, and the caller waits 30 s. */
+/**
+ * A full response may take thousands of small objects from the bucket, and the caller waits 30 s.
+ */
 const RESPONSE_MS = 5_000;
 
 type Replicas = Pick<ReplicaManager, 'findById'>;

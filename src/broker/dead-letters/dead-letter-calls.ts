@@ -123,7 +123,7 @@ export class DeadLetterCalls {
         eraseMarkers += done.eraseMarkers;
         position = done.position;
       }
-    // The caller may list the letters here next. They are settled, also if this wait fails.
+    // The caller may list the dead letters here next. They are settled, also if this wait fails.
     await awaitMetadata(this.#deps, position).catch(() => {});
     return { count, eraseMarkers };
   }

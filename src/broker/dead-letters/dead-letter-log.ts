@@ -35,7 +35,7 @@ import { deadLetterHeadersAt, type RecordWalk } from '../queues/record-walk.ts';
 
 /** A page or a batch of jobs ends before it has more, unless it is empty. */
 export const PAGE_BYTES: number = 1024 * 1024;
-/** An answer ends after so much of the log. */
+/** A response ends after so much of the log. */
 const MAX_SCANNED_BYTES = 8 * 1024 * 1024;
 
 /** The reads of one call in a led partition of dead letters. Its methods reject with `ApiError`. */
@@ -84,7 +84,7 @@ export class DeadLetterLog {
     let settled = 0;
     for (const { from, to } of this.#settled()) {
       let at = Math.max(from, start);
-      // An erasure may have removed settled letters.
+      // An erasure may have removed settled dead letters.
       while (all < this.#end - start && at < to && !this.#hasReadEnough) {
         at = (await this.#recordFrom(at))?.offset ?? to;
         if (at++ < to) settled++;
@@ -215,7 +215,7 @@ const NO_DEAD_LETTER = {
   headers: [],
 };
 
-/** About the size of a letter in a message. */
+/** About the size of a dead letter in a message. */
 export const deadLetterBytes = ({ key, value, headers, error }: DeadLetter): number =>
   headers.reduce(
     (sum, header) => sum + 8 + header.key.length + (header.value?.length ?? 0),

@@ -123,7 +123,7 @@ export class DeadLetters implements Dependant {
     const image = await awaitMetadata(this.#deps, position);
     const topic = deadLettersOf(image, queue);
     const partition = this.#deps.replicas.partition(topic.name, index);
-    // A deposed leader could take a letter for missing.
+    // A deposed leader could take a dead letter for missing.
     const isLed = partition?.topicId === topicId && (await partition.isConfirmedLeader());
     if (!isLed || topic.topicId !== topicId) throw notLeader(topic.name, index);
     return new DeadLetterLog(queueIn(image, queue), topic, partition);

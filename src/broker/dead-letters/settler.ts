@@ -32,8 +32,8 @@ const MAX_WAITING = 32;
  * Redrives and discards the dead letters of one queue, one request at a time, for one leadership of
  * partition 0 of its redrive topic. Its methods reject with `ApiError`.
  *
- * A letter is redriven as soon as its job is committed, for the job names it. The metadata follow,
- * with a checkpoint. So each request first reads the jobs behind the checkpoint.
+ * A dead letter is redriven as soon as its job is committed, for the job names it. The metadata
+ * follow, with a checkpoint. So each request first reads the jobs behind the checkpoint.
  */
 export class Settler {
   readonly leaderEpoch: LeaderEpoch;
@@ -57,7 +57,9 @@ export class Settler {
     this.#deps = deps;
   }
 
-  /** The metadata may lack the letters of the jobs from here on, so retention must keep those. */
+  /**
+   * The metadata may lack the dead letters of the jobs from here on, so retention must keep those.
+   */
   get checkpoint(): number {
     const { topicId, log } = this.#partition;
     const last = this.#deps.metadata.image.queues.get(this.#name)?.settled?.checkpoint;
@@ -140,17 +142,17 @@ export class Settler {
       }
       await this.#note(ranges, at);
     }
-    // The answer of the controller does not wait long for the metadata of this broker.
+    // The response of the controller does not wait long for the metadata of this broker.
     if (this.checkpoint < end) await awaitMetadata(this.#deps);
     this.#checkLeading();
   }
 
   #append(jobs: Uint8Array): void {
     const { redriveFence, replicas } = this.#deps;
-    // The leadership may have ended, and a purge may have begun, since the letters were read.
+    // The leadership may have ended, and a purge may have begun, since the dead letters were read.
     this.#checkLeading();
     const refusal = redriveFence.refusal(replicas.image, jobs, 'broker');
-    // The client repeats its call after this error, and that reads the letters again.
+    // The client repeats its call after this error, and that reads the dead letters again.
     if (refusal !== null) throw new ApiError(Errors.NOT_ENOUGH_REPLICAS, refusal.detail);
     // The log keeps the bytes, and wants no `Buffer`.
     const outcome = this.#partition.append(new Uint8Array(jobs), 'client');
@@ -172,10 +174,10 @@ export class Settler {
   }
 
   /**
-   * Deletes what the logs of these letters can, and stores the rest in the metadata.
+   * Deletes what the logs of these dead letters can, and stores the rest in the metadata.
    *
    * @param offset the new checkpoint
-   * @param needed the partitions that must have deleted their letters for the call to succeed
+   * @param needed the partitions that must have deleted their dead letters for the call to succeed
    */
   async #note(
     deadLetters: readonly LetterRange[],

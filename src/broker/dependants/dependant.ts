@@ -6,8 +6,8 @@ import type { Partition } from '../../replication/partition.ts';
 type NoCall = string;
 
 /**
- * The answer of a feature to each event in a topic's life. A broker that is down misses the calls,
- * so a call may only hasten work that also follows from durable state.
+ * The response of a feature to each event in a topic's life. A broker that is down misses the
+ * calls, so a call may only hasten work that also follows from durable state.
  */
 export interface Responses
   extends Readonly<Record<TopicEventKind, ((topic: TopicImage) => void) | NoCall>> {

@@ -88,7 +88,7 @@ export class DeadLetterEraser implements Dependant {
     this.#deps.redriveFence.close(request.topicId);
   }
 
-  /** A redrive, or a replica that catches up, may write letters that others have removed. */
+  /** A redrive, or a replica that catches up, may write dead letters that others have removed. */
   #repeatIfGrown(log: Log): void {
     const pass = this.#passes.get(log);
     if (pass === undefined || pass.endOffset === log.logEndOffset) return;

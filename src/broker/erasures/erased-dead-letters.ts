@@ -38,7 +38,7 @@ export class ErasedDeadLetters {
     this.#signal = signal;
   }
 
-  /** Whether each question to the stores of this name has got its answer. */
+  /** Whether each request to the stores of this name has got its response. */
   hasHeardFrom(store: string): boolean {
     return ![...this.#silent].some((whom) => `${whom}`.startsWith(`${store}/`));
   }

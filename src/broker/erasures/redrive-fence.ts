@@ -14,8 +14,8 @@ import { deadLetterHeadersAt, originAt } from '../queues/record-walk.ts';
 const PURGE_MS = 60_000;
 
 /**
- * A redrive has letters in its memory, where no pass finds them. This keeps it from returning them
- * when the markers that would erase them are gone, or about to go.
+ * A redrive has dead letters in its memory, where no pass finds them. This keeps it from returning
+ * them when the markers that would erase them are gone, or about to go.
  */
 export class RedriveFence {
   readonly #clock: Clock;

@@ -11,7 +11,7 @@ export class ColdReadPermits<Reader> {
     this.#onPermit = onPermit;
   }
 
-  /** Whether the reader has a turn. Otherwise `onTurn` is called when it gets one. */
+  /** Whether the reader has a permit. Otherwise `onPermit` is called when it gets one. */
   take(reader: Reader): boolean {
     const hasPermit = this.#holders.has(reader) || this.#holders.size < COLD_READS_MAX;
     (hasPermit ? this.#holders : this.#waiting).add(reader);

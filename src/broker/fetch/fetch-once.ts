@@ -40,7 +40,7 @@ export interface FetchTerms {
   readonly isolation: Isolation;
 }
 
-/** The answer for one partition. */
+/** The response for one partition. */
 export interface FetchResult {
   readonly error: ProtocolError;
   readonly detail: string;
@@ -52,7 +52,7 @@ export interface FetchResult {
   readonly bytes: number;
   /** With `read_committed`, the transactions whose batches the reader must leave out. */
   readonly aborts?: readonly Abort[] | undefined;
-  /** The partition of the batches, which a question may name only by its topic id. */
+  /** The partition of the batches, which a request may name only by its topic id. */
   readonly source?: TopicPartition;
   /** As in `LogRead`. */
   readonly release?: (() => void) | undefined;
@@ -60,7 +60,7 @@ export interface FetchResult {
   readonly leaderId: number;
   /** The current epoch; -1 as with `leaderId`. */
   readonly leaderEpoch: LeaderEpoch;
-  /** The follower to which the reader is redirected. The answer then has no records. */
+  /** The follower to which the reader is redirected. The response then has no records. */
   readonly nearbyId?: NodeId | undefined;
 }
 
@@ -70,19 +70,19 @@ interface Reading {
   readonly end: PartitionEnd | null;
   /** There was more to read. */
   readonly hasMore: boolean;
-  /** A batch was read in vain, as the answer had no room for it. */
+  /** A batch was read in vain, as the response had no space for it. */
   readonly isWasted?: boolean;
   /** Its records are in the bucket, and not at hand yet. */
   readonly isCold?: boolean;
 }
 
 /**
- * After so many wasted reads an answer counts as full. It would otherwise cost a read of the disk
+ * After so many wasted reads a response counts as full. It would otherwise cost a read of the disk
  * for each further partition.
  */
 const MAX_WASTED_READS = 4;
 
-/** The result of a read, or the question with which to read on because it brought no record. */
+/** The result of a read, or the request with which to read on because it brought no record. */
 type Step = Reading | Skipping;
 type Skipping = PartitionFetchRequest & { readonly skippedFrom?: number };
 
@@ -90,7 +90,7 @@ type Skipping = PartitionFetchRequest & { readonly skippedFrom?: number };
  * One fetch request with one response, as in Kafka's Fetch. It answers as soon as there are
  * `minBytes`, a partition has an error, or the wait is over. It holds no batches while it waits.
  *
- * Partitions are read in the order of the questions. The first one with records returns its first
+ * Partitions are read in the order of the requests. The first one with records returns its first
  * batch, however large. All other batches keep to both limits, and one that does not fit is left
  * for the next request.
  *
@@ -99,8 +99,8 @@ type Skipping = PartitionFetchRequest & { readonly skippedFrom?: number };
  */
 export class FetchOnce {
   /**
-   * In the order of the questions; empty after `cancel`. The caller must release the buffers of the
-   * answers. Rejects only for an unexpected error.
+   * In the order of the requests; empty after `cancel`. The caller must release the buffers of the
+   * responses. Rejects only for an unexpected error.
    */
   readonly answered: Promise<readonly FetchResult[]>;
   readonly #timers: Timers;
@@ -130,7 +130,7 @@ export class FetchOnce {
     this.answered = this.#respond();
   }
 
-  /** Call it when the client has gone. It does nothing after the answer. */
+  /** Call it when the client has gone. It does nothing after the response. */
   cancel(): void {
     this.#isCancelled = true;
     this.#wait?.stop();
@@ -167,8 +167,8 @@ export class FetchOnce {
       bytes += reading.response.bytes;
       hasMore ||= reading.hasMore;
     }
-    // Records that did not fit into the answer come with the next request. To wait would not bring
-    // them here.
+    // Records that did not fit into the response come with the next request. To wait would not
+    // bring them here.
     if (bytes > 0 && hasMore) return 0;
     return Math.min(this.#terms.minBytes, this.#terms.maxBytes) - bytes;
   }
@@ -239,12 +239,12 @@ export class FetchOnce {
       return cold;
     }
     const take = (read: Awaited<typeof outcome>): Step => {
-      // After an error some clients drop the other partitions of the answer, too.
+      // After an error some clients drop the other partitions of the response, too.
       if (!read.ok) return (read.isOutage && cold) || this.#refuse(request, read);
       const { batches, bytes, nextOffset, release: giveBack } = read;
       const hasMore = nextOffset < endOffset;
       if (hasMore && nextOffset > from && !hasRecordFrom(batches, from)) {
-        // Without a record in the answer, some clients, such as kafkajs, would ask for the same
+        // Without a record in the response, some clients, such as kafkajs, would ask for the same
         // offset again.
         giveBack?.();
         if (cold) noteEmptyRun(partition, skippedFrom, nextOffset);

@@ -62,7 +62,7 @@ export interface FetchStart extends PartitionClaim {
    * The leader epoch of the last record that the client has read; missing or negative if not known.
    */
   readonly lastEpoch?: number;
-  /** Every answer for this position repeats it. */
+  /** Every response for this position repeats it. */
   readonly correlationId: number;
   /** Most bytes of one read, unless the first batch is larger. */
   readonly maxBytes: number;
@@ -87,7 +87,7 @@ export interface FetchLimits {
 /** A session that found no memory for a read tries again after this time. */
 const NO_MEMORY_MS = 50;
 
-/** The bytes of a partition in a message beside its batches, so that empty answers count, too. */
+/** The bytes of a partition in a message beside its batches, so that empty responses count, too. */
 const RESPONSE_OVERHEAD_BYTES = 256;
 
 /** One partition that a session reads. */
@@ -121,7 +121,7 @@ export class FetchSession {
   #size = 0;
   /** Readers with something to read, served in turn. */
   readonly #ready = new Set<Reader>();
-  /** Readers before their first answer, which is sent at once, also when it is empty. */
+  /** Readers before their first response, which is sent at once, also when it is empty. */
   readonly #unanswered = new Set<Reader>();
   readonly #coldReadPermits = new ColdReadPermits<Reader>((reader) => this.#readOnLater(reader));
   #creditBytes = 0;
@@ -163,7 +163,7 @@ export class FetchSession {
     this.#pumpSoon();
   }
 
-  /** The client has room for the announced records. */
+  /** The client has capacity for the announced records. */
   sendAnnounced(): void {
     this.#hasAnnounced = false;
     this.#unannouncedBytes = Number.POSITIVE_INFINITY;
@@ -311,7 +311,7 @@ export class FetchSession {
 
   /**
    * Reserves memory before a read; undefined if there is none now. Otherwise many readers of old
-   * records would fill the memory with answers, and the broker would have to end their streams.
+   * records would fill the memory with responses, and the broker would have to end their streams.
    */
   #takeMemory({ start }: Reader): number | undefined {
     const bytes = Math.min(start.maxBytes, this.#creditBytes, this.#memory.limitBytes / 8);

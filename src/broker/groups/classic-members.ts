@@ -85,8 +85,8 @@ export class ClassicMembers {
   }
 
   /**
-   * Puts a request to a group. The answer leaves when all earlier writes are committed. If the log
-   * refuses the group's write, the group starts again from its stored state.
+   * Puts a request to a group. The response leaves when all earlier writes are committed. If the
+   * log refuses the group's write, the group starts again from its stored state.
    */
   async ask<Response>(
     groupId: string,

@@ -29,14 +29,14 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     default: 1_000,
     min: 1,
     max: MAX_TIMER_MS,
-    doc: 'The shortest session time-out that a member of a consumer group may ask for.',
+    doc: 'The shortest session timeout that a member of a consumer group may ask for.',
   }),
   maxSessionTimeoutMs: setting.ms({
     key: 'group.max.session.timeout.ms',
     default: 1_800_000,
     min: 1,
     max: MAX_TIMER_MS,
-    doc: 'The longest session time-out that a member of a consumer group may ask for.',
+    doc: 'The longest session timeout that a member of a consumer group may ask for.',
   }),
   initialRebalanceDelayMs: setting.ms({
     key: 'group.initial.rebalance.delay.ms',
@@ -62,7 +62,7 @@ export const groupSettings: SettingGroup<GroupConfig> = {
     default: 5_000,
     min: 1,
     max: MAX_TIMER_MS,
-    doc: 'How often members of a consumer group send a heartbeat under the newer protocol (KIP-848). The answer brings changes of their partitions.',
+    doc: 'How often members of a consumer group send a heartbeat under the newer protocol (KIP-848). The response brings changes of their partitions.',
   }),
   lagIntervalMs: setting.ms({
     key: 'group.lag.interval.ms',

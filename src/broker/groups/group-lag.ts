@@ -12,7 +12,7 @@ export interface GroupLag extends TopicPartition {
 
 export interface GroupLagDeps {
   image(): MetadataImage;
-  /** One is missing if its leader does not answer. */
+  /** One is missing if its leader does not respond. */
   endOffsets(requests: Iterable<EndRequest>): Promise<ReadonlyMap<EndRequest, OffsetRange>>;
   /** Lets other work run. */
   nextTurn(): Promise<void>;

@@ -238,7 +238,7 @@ export class ModernMembers {
   isDisconnected(groupId: string, instanceId: string): boolean {
     const group = this.#runtime.latest.modern.get(groupId);
     const member = group?.members.get(group.instances.get(instanceId) ?? '');
-    // Only members with a stream state a session time-out.
+    // Only members with a stream state a session timeout.
     if (member?.sessionTimeoutMs === undefined) return false;
     return this.#watchers.get(groupId)?.has(member.memberId) !== true;
   }

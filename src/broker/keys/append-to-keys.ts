@@ -25,7 +25,7 @@ export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
 
 /**
  * Appends one batch if its conditions hold. The check sees records that are not committed yet, so
- * each answer waits until the records that it rests on are.
+ * each response waits until the records that it rests on are.
  *
  * @throws ApiError
  */

@@ -73,7 +73,7 @@ async function lookUp(keyed: KeyedPartition, read: KeyRead): Promise<ReadResult>
     if (offsets === undefined) continue;
     const { records, count } = await readRecords(partition, offsets.slice(0, limit));
     const more = offsets.length > count;
-    // A client goes on from the last record, so an answer without records must be the last one.
+    // A client goes on from the last record, so a response without records must be the last one.
     if (records.length > 0 || !more) return { records, more };
     if (read.backwards) before = offsets[count - 1]!;
     else after = offsets[count - 1]!;

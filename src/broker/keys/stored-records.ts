@@ -8,12 +8,12 @@ import type { Partition } from '../../replication/partition.ts';
 import type { KeyRecord, KeyVersion } from '../../rpc/generated/varve/v1/key.ts';
 import { type CachedRecords, sizeOf } from './record-cache.ts';
 
-/** An answer ends with the record that reaches this size. */
+/** A response ends with the record that reaches this size. */
 const RESPONSE_BYTES = 1024 * 1024;
 /** Records that are at most this many offsets apart share a read of `JOINED_BYTES`. */
 const NEAR = 32;
 const JOINED_BYTES = 64 * 1024;
-/** Each read of a file waits for a thread, so the reads for one answer overlap. */
+/** Each read of a file waits for a thread, so the reads for one response overlap. */
 const READS_AT_A_TIME = 16;
 
 export type PlacedRecord = Pick<KeyRecord, 'key' | 'value' | 'offset'>;
@@ -27,7 +27,7 @@ export interface FoundRecords {
 }
 
 /**
- * Reads the committed records at these offsets, which rise or fall, until they fill an answer.
+ * Reads the committed records at these offsets, which rise or fall, until they fill a response.
  *
  * @throws ApiError
  */
@@ -48,8 +48,8 @@ export async function readRecords(
     const at = offsets[count]!;
     let record = find(at);
     if (record === undefined && !asked.has(at)) {
-      // The first read tells how large batches are, and how many more records the answer is likely
-      // to take.
+      // The first read tells how large batches are, and how many more records the response is
+      // likely to take.
       const fitting =
         span === 0 || bytes === 0 ? 1 : Math.ceil(((RESPONSE_BYTES - bytes) * count) / bytes);
       const next = offsets.slice(count, count + Math.min(fitting, READS_AT_A_TIME));

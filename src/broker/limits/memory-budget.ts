@@ -3,8 +3,8 @@ import { UnreadResponses } from './unread-responses.ts';
 
 /**
  * The memory that the requests and answers of all connections may take. The broker accepts requests
- * up to the limit. Arriving bytes may take a quarter more, so that it can refuse a request with an
- * answer before it has to end the stream. Outgoing bytes may take another quarter. Only answers
+ * up to the limit. Arriving bytes may take a quarter more, so that it can refuse a request with a
+ * response before it has to end the stream. Outgoing bytes may take another quarter. Only answers
  * that their clients do not read can exceed that.
  */
 export class MemoryBudget {

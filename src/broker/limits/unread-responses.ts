@@ -7,8 +7,9 @@ interface Owner {
 }
 
 /**
- * Keeps the answers of unary calls that wait to be sent within a limit, at the cost of the caller
- * who has most of them. A stream stops when its client does not read, but calls can come without end.
+ * Keeps the responses of unary calls that wait to be sent within a limit, at the cost of the caller
+ * who has most of them. A stream stops when its client does not read, but calls can come without
+ * end.
  */
 export class UnreadResponses {
   readonly #limitBytes: number;
@@ -19,7 +20,7 @@ export class UnreadResponses {
     this.#limitBytes = limitBytes;
   }
 
-  /** One answer may pass the limit, so that no answer is too large to be sent. */
+  /** One response may pass the limit, so that no response is too large to be sent. */
   add(response: UnreadResponse): void {
     const owner = this.#owners.get(response.owner) ?? { bytes: 0, responses: new Set() };
     this.#owners.set(response.owner, owner);

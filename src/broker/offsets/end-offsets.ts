@@ -104,7 +104,7 @@ export interface EndOffsetAsker {
 }
 
 /**
- * The offsets of partitions anywhere in the cluster, by question. Leaves out those that no leader
+ * The offsets of partitions anywhere in the cluster, by request. Leaves out those that no leader
  * tells.
  */
 export async function clusterEndOffsets(
@@ -167,7 +167,7 @@ async function ask<Request, Response, Item>(
       const partitions = all.slice(at, at + PARTITIONS_A_CALL);
       const answered = itemsOf(await peers.call(nodeId, method, { partitions }));
       items.push(...answered);
-      // Later items would stand at the places of other questions.
+      // Later items would stand at the places of other requests.
       if (answered.length < partitions.length) break;
     }
   } catch (error) {

@@ -44,7 +44,7 @@ export const schedulePeerMethods: MethodsOf<SchedulerService> = reflectedMethods
 );
 
 /**
- * Each partition and each marker is a field. The room beyond the limit lets the coordinator say
+ * Each partition and each marker is a field. The space beyond the limit lets the coordinator say
  * what is wrong.
  */
 export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflectedMethods(

@@ -56,7 +56,7 @@ const OWN_OPTIONS = { acks: 'all', timeoutMs: 4_000 } as const;
 
 export interface ProduceOptions {
   readonly acks: RequiredAcks;
-  /** How long the answer may wait for the batches to become safe. */
+  /** How long the response may wait for the batches to become safe. */
   readonly timeoutMs: number;
   /** Without it transactional batches are refused. */
   readonly transaction?: TransactionTerms | undefined;

@@ -303,7 +303,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       jobs: levelOf((partition) => partition.backlog(nowMs) > 0),
       suspects: levelOf((partition) => partition.reader.suspectCount > 0),
       isAtLimit,
-      // Under a limit, a worker's room does not mean that it gets the jobs.
+      // Under a limit, a worker's capacity does not mean that it gets the jobs.
       isTaken: !isAtLimit && this.#workers.values().some(({ freeCapacity }) => freeCapacity > 0),
     };
   }

@@ -117,8 +117,8 @@ export class JobReader {
   }
 
   /**
-   * Whether it has still to find records that an earlier leader has blocked. It has more room for
-   * them than for new ones, so that it can find all.
+   * Whether it has still to find records that an earlier leader has blocked. It has more capacity
+   * for them than for new ones, so that it can find all.
    */
   get mayScan(): boolean {
     return this.#jobs.scanOffset !== undefined && this.#jobs.blockedCount < 2 * MAX_BLOCKED;
@@ -179,7 +179,7 @@ export class JobReader {
     );
   }
 
-  /** Goes on to the next new record that can begin. That needs no room under a limit. */
+  /** Goes on to the next new record that can begin. That needs no capacity under a limit. */
   passOver(): void {
     this.#takeFresh(false);
   }

@@ -125,7 +125,8 @@ export class Limiter {
     const { clock, timers, nodeId } = this.#deps;
     const { queueId, name } = this.#limited.queue();
     const [begun, hasHandedOver] = [this.#begun, this.#hasHandedOver];
-    // Workers have room for few quick jobs at a time, and a call for each few would slow them down.
+    // Workers have capacity for few quick jobs at a time, and a call for each few would slow them
+    // down.
     const wanted = Math.min(jobs, Math.max(count, 2 * begun));
     const demand = {
       nodeId,

@@ -220,7 +220,7 @@ export class Queues implements Dependant {
         );
   }
 
-  /** See `QueueParts.nowMs`. After a jump, one of the steady clock's two times is the old one. */
+  /** See `QueueDeps.nowMs`. After a jump, one of the steady clock's two times is the old one. */
   nowMs(): number {
     const wallMs = this.#deps.clock.wallMs();
     const { earliestMs, latestMs } = this.#steady.now(wallMs, this.#deps.clock.monotonicMs());

@@ -62,7 +62,7 @@ export class WorkerSession implements Worker {
   #sliceBytes = Number.POSITIVE_INFINITY;
   #owesResponse = false;
   #lastId = 0;
-  /** The first request is news also without room, as the worker must hear of the backlog. */
+  /** The first request is news also without capacity, as the worker must hear of the backlog. */
   #capacity = -1;
   #isVersion2 = false;
   #suspects = 0;
@@ -218,7 +218,7 @@ export class WorkerSession implements Worker {
       backlog: this.#backlog,
     };
     const count = news.jobs.length + news.confirmed.length + news.lost.length;
-    // A worker that does not read gets no answers to its heartbeats, as they would pile up.
+    // A worker that does not read gets no responses to its heartbeats, as they would pile up.
     const mayWait = this.#owesResponse || hasNewLock || hasNewBacklog;
     if (count + news.reclaims.length > 0 || (mayWait && this.#keepsUp)) {
       [this.#jobs, this.#confirmed, this.#lost, this.#reclaims] = [[], [], [], []];
@@ -257,7 +257,7 @@ export class WorkerSession implements Worker {
   }
 
   #respondToClaims(): void {
-    // The answers to a worker that does not read would pile up.
+    // The responses to a worker that does not read would pile up.
     if (!this.#keepsUp) return;
     this.#claims = this.#claims.flatMap((claims) => {
       const partition = this.#host.find(claims);

@@ -16,7 +16,7 @@ export const CHECKS_PER_LOCK = 4;
 export interface Backlog {
   readonly jobs: number;
   readonly suspects: number;
-  /** Whether a worker has room for it. */
+  /** Whether a worker has capacity for it. */
   readonly isTaken: boolean;
   /** Whether the rate or the concurrency of the queue allows no more jobs now. */
   readonly isAtLimit: boolean;

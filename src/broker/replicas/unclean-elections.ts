@@ -40,7 +40,7 @@ export interface UncleanElectionDeps {
   image(): MetadataImage;
   /** Whether this node is the active controller. */
   isActive(): boolean;
-  /** Where the logs of a broker end. Fewer than were asked for if it does not answer. */
+  /** Where the logs of a broker end. Fewer than were asked for if it does not respond. */
   logEnds(nodeId: NodeId, partitions: readonly TopicPartition[]): Promise<readonly ReplicaEnd[]>;
 }
 

@@ -43,7 +43,7 @@ export class ShardLister {
     this.#deps = deps;
   }
 
-  /** The answer may have what is not committed yet. */
+  /** The response may have what is not committed yet. */
   list(
     log: ScheduleLog,
     window: Window,

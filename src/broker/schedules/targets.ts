@@ -23,7 +23,7 @@ import type { CommitHold } from '../backup/commit-hold.ts';
 import type { Peers } from '../peers/peer-services.ts';
 import type { Produce } from '../produce/produce.ts';
 
-/** A forgotten one costs another question to the controller. */
+/** A forgotten one costs another request to the controller. */
 const MAX_DELETED = 10_000;
 
 export interface TargetsDeps {

@@ -16,7 +16,7 @@ interface QueuePeers {
   peerAt(nodeId: NodeId): QueueStateService;
 }
 
-/** The answers of those brokers that give one. */
+/** The responses of those brokers that give one. */
 async function askAll<Response>(
   leaders: Iterable<number>,
   peers: QueuePeers,

@@ -36,8 +36,8 @@ interface Fetch {
 }
 
 /**
- * One Kafka share consumer at one broker, as a worker of the queue. It has room only while a fetch
- * waits.
+ * One Kafka share consumer at one broker, as a worker of the queue. It has capacity only while a
+ * fetch waits.
  */
 export class ShareSession implements Worker {
   readonly identity: WorkerIdentity;

@@ -45,7 +45,7 @@ export class MarkerSender {
   #queued: Unwritten[] = [];
   #failed: Unwritten[] = [];
   /**
-   * Each with the leader epoch of its newest attempt. Only the answer to that attempt counts: its
+   * Each with the leader epoch of its newest attempt. Only the response to that attempt counts: its
    * leader must remember the marker, so that it refuses a copy that comes late.
    */
   readonly #sent = new Map<Unwritten, number>();

@@ -20,7 +20,7 @@ import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 
 /**
- * Shorter than the time-out of a call between brokers, so that one slow partition does not fail the
+ * Shorter than the timeout of a call between brokers, so that one slow partition does not fail the
  * others.
  */
 const COMMIT_TIMEOUT_MS = 3_000;

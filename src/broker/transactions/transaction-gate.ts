@@ -35,8 +35,8 @@ interface Write {
 }
 
 /**
- * More void answers than this come from a coordinator that has been deposed. The client then tries
- * again.
+ * More void responses than this come from a coordinator that has been deposed. The client then
+ * tries again.
  */
 const MAX_REQUESTS = 3;
 
@@ -49,7 +49,7 @@ export class TransactionGate {
   readonly #enlist: (request: EnlistRequest) => Promise<EnlistResponse>;
   readonly #background: Background;
   readonly #waiting = new WeakMap<Partition, Map<ProducerId, Write[]>>();
-  /** The questions that have not left yet. The partitions of one request share one. */
+  /** The requests that have not left yet. The partitions of one request share one. */
   readonly #gathered = new Map<
     string,
     { readonly partitions: EnlistedPartition[]; readonly response: Promise<EnlistResponse> }

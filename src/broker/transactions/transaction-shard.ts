@@ -84,7 +84,7 @@ type Decide = (known: Transaction | undefined, moment: Moment) => Transaction;
 
 /**
  * The transactional ids of one partition of `__transaction_state`, for as long as this broker
- * coordinates them. Markers and time-outs follow from the committed state alone, so a new
+ * coordinates them. Markers and timeouts follow from the committed state alone, so a new
  * coordinator goes on where the last one was. Its methods throw `ApiError`.
  */
 export class TransactionShard {
@@ -228,7 +228,7 @@ export class TransactionShard {
   }
 
   /**
-   * An answer that stores nothing may come from a deposed coordinator, which has missed later
+   * A response that stores nothing may come from a deposed coordinator, which has missed later
    * transactions.
    */
   async #confirm(): Promise<void> {

@@ -207,13 +207,13 @@ export class Transactions implements Dependant {
   async end(transactionalId: string, request: EndRequest): Promise<ProducerEpoch> {
     const shard = await this.#shardOf(transactionalId);
     const next = await shard.endTransaction(transactionalId, request);
-    // A backup that holds the markers lacks this transaction, so it must lack what the answer
+    // A backup that holds the markers lacks this transaction, so it must lack what the response
     // causes.
     await this.#deps.commitHold.over;
     return next;
   }
 
-  /** Aborts as a time-out does. Returns false if the id has no ongoing transaction. */
+  /** Aborts as a timeout does. Returns false if the id has no ongoing transaction. */
   async abort(transactionalId: string): Promise<boolean> {
     return await (await this.#shardOf(transactionalId)).abort(transactionalId);
   }

@@ -22,8 +22,8 @@ export interface AccessUseCases {
    */
   allowedOperations(resource: Resource, name?: string): Operation[];
   /**
-   * For a part of an answer that is left out without the right. That is no denial, so the audit log
-   * does not get it.
+   * For a part of a response that is left out without the right. That is no denial, so the audit
+   * log does not get it.
    */
   may(operation: Operation, resource: Resource, name: string): boolean;
   createAcls(request: messages.CreateAclsRequest): Promise<messages.CreateAclsResponse>;

@@ -18,7 +18,7 @@ import { NO_URL } from '../../tier/bucket.ts';
 import { onCluster, onTopic } from './rights.ts';
 import type { Context, UseCaseTable } from './use-case.ts';
 
-/** The reasons name the bucket, and quote its answers. */
+/** The reasons name the bucket, and quote its responses. */
 const HIDDEN = 'the bucket has a problem, which only those see who may describe the cluster';
 
 export interface TierUseCases {

@@ -41,7 +41,7 @@ export interface TopicView {
   /** By partition index. */
   readonly partitions: readonly PartitionView[];
   /**
-   * Computed on demand: most answers do without it, and a topic may have thousands of partitions.
+   * Computed on demand: most responses do without it, and a topic may have thousands of partitions.
    */
   healthOf(partition: PartitionView): ReplicaStates & { readonly minInSync: number };
 }
@@ -49,7 +49,7 @@ export interface TopicView {
 export interface TopicUseCases {
   /** Sorted by name. */
   listTopics(): TopicView[];
-  /** All that takes room on brokers, so also the deleted topics. */
+  /** All that takes space on brokers, so also the deleted topics. */
   listStoredTopics(): TopicView[];
   /**
    * The topics that have a partition whose replicas are being moved. Also deleted ones, as a drain

@@ -30,7 +30,7 @@ export async function offsetsOf(
     );
   // In this order the first offset is never beyond the next one.
   const earliest = await ask(partitions, 'earliest');
-  // A leader that did not answer is not asked a second time.
+  // A leader that did not respond is not asked a second time.
   const answered = earliest.filter(({ error }) => error === undefined);
   const latest = (await ask(answered, 'latest')).values();
   return partitions.map(({ topic, partition }, at) => {

@@ -36,7 +36,7 @@ export interface HeapGrowth {
   readonly youngFactor: number;
 }
 
-/** The result takes each look, and gives a heap more room only while it is collected often. */
+/** The result takes each look, and gives a heap more headroom only while it is collected often. */
 export function heapPolicy(): (look: HeapLook) => HeapGrowth {
   let lastBufferBytes = START_BUFFER_BYTES;
   let busyLooksLeft = 0;

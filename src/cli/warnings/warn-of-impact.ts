@@ -21,7 +21,7 @@ export const askingOf = (admin: Admin, { env, signal }: CommandContext): Asking 
 });
 
 /**
- * Prints the warnings, and gives a person the time to press Ctrl-C. It never reads an answer, so
+ * Prints the warnings, and gives a person the time to press Ctrl-C. It never reads a response, so
  * scripts keep working.
  *
  * @returns the field that the command adds to its JSON

@@ -1,6 +1,6 @@
 import { VarveError } from '../errors.ts';
 
-// For calls whose answer may be missing. A broker that hangs must not hold up what the others can
+// For calls whose response may be missing. A broker that hangs must not hold up what the others can
 // tell.
 
 export const BRIEFLY: { readonly timeoutMs: number } = { timeoutMs: 3_000 };

@@ -34,7 +34,7 @@ export async function surveyCluster(
       if (found.metadataVersions !== undefined) told.push(found.metadataVersions);
     } catch (error) {
       if (!VarveError.is(error) || signal?.aborted) throw error;
-      // A refusal is an answer.
+      // A refusal is a response.
       if (error.retriable) silent.add(nodeId);
     }
   };

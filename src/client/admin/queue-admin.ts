@@ -301,7 +301,7 @@ export class QueueAdmin {
     );
   }
 
-  /** None if the broker does not answer. */
+  /** None if the broker does not respond. */
   async #partitionsAt(
     nodeId: number,
     name: string,

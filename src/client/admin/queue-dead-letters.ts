@@ -62,7 +62,7 @@ export async function listDeadLetters(
   };
 }
 
-/** @param redriveItself copies the letters through this client, for a cluster that cannot */
+/** @param redriveItself copies the dead letters through this client, for a cluster that cannot */
 export async function redrive(
   calls: AdminCalls,
   name: string,
@@ -73,7 +73,7 @@ export async function redrive(
   const [method, limits] = [adminMethods.redriveDeadLetters, limitsOf(calls, call)];
   text('the name of a queue', name);
   wholeNumber('limit', limit, { min: 1 });
-  // A list of ids that is undefined by a slip must not stand for all letters.
+  // A list of ids that is undefined by a slip must not stand for all dead letters.
   if ('ids' in options) {
     if (options.limit !== undefined)
       throw argumentError('a redrive takes `ids` or `limit`, not both');
@@ -105,7 +105,9 @@ export async function discardDeadLetters(
     : settleChosen(calls, method, name, ids, limits));
 }
 
-/** The limit counts the listed letters, so that a call which is repeated takes no further ones. */
+/**
+ * The limit counts the listed dead letters, so that a call which is repeated takes no further ones.
+ */
 async function settleOldest(
   calls: AdminCalls,
   method: SettleMethod,

@@ -98,7 +98,7 @@ export class TransactionAdmin {
     await this.#calls
       .ask(this.#leaderOf(place), method, { ...place, producer }, { ...options, onUnsure })
       .catch((error: unknown) => {
-        // An attempt whose answer was lost has written the marker.
+        // An attempt whose response was lost has written the marker.
         if (mayBeDone && VarveError.is(error) && error.code === 'INVALID_TXN_STATE') return;
         throw withoutTransactions(error);
       });

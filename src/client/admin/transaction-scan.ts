@@ -14,7 +14,7 @@ export interface CoordinatedTransaction extends TransactionListing {
   readonly ageMs: number;
   /** The partitions in which it holds readers back. */
   readonly partitions: readonly OpenTransaction[];
-  /** It is open beyond its time-out. */
+  /** It is open beyond its timeout. */
   readonly isOverdue: boolean;
 }
 
@@ -32,7 +32,7 @@ export interface TransactionScan {
   readonly stray: readonly StrayTransaction[];
   /** Why a coordinator may know the stray transactions after all; empty if none can. */
   readonly doubt: string;
-  /** Of the brokers that did not answer. */
+  /** Of the brokers that did not respond. */
   readonly errors: readonly VarveError[];
 }
 
@@ -222,7 +222,7 @@ async function maxTimeoutMs(admin: Surveyor, options: CallOptions): Promise<numb
   return Number(entry?.value) || DEFAULT_MAX_TIMEOUT_MS;
 }
 
-/** Unlike a refused call, the question leaves nothing in the audit log. */
+/** Unlike a refused call, the request leaves nothing in the audit log. */
 async function may(
   admin: Surveyor,
   ...asked: Parameters<Surveyor['explainAccess']>

@@ -58,7 +58,7 @@ export interface ClusterDescription {
   readonly fencedBrokers: readonly Broker[];
 }
 
-/** A broker, by the metadata and by its own answer. */
+/** A broker, by the metadata and by its own response. */
 export interface SurveyedBroker extends Broker {
   /** By the metadata. */
   readonly isInService: boolean;
@@ -66,13 +66,13 @@ export interface SurveyedBroker extends Broker {
   readonly isSilent: boolean;
   /** It gets no new replicas, as after a drain. False without Describe on the cluster. */
   readonly isCordoned: boolean;
-  /** Of its program. Undefined if it does not answer. */
+  /** Of its program. Undefined if it does not respond. */
   readonly version: string | undefined;
   /** The highest metadata.version that it knows. Undefined if only older brokers answer. */
   readonly maxLevel: number | undefined;
 }
 
-/** The brokers of a cluster, by its metadata and by their own answers. */
+/** The brokers of a cluster, by its metadata and by their own responses. */
 export interface ClusterSurvey {
   /** The id that all nodes of the cluster share. */
   readonly clusterId: string;

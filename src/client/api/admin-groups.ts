@@ -33,7 +33,7 @@ export interface GroupMember {
 export interface GroupPartition extends TopicPartition {
   /** Offset of the next record to process; -1 if the group has committed none. */
   readonly offset: number;
-  /** The end offset of the partition; -1 if its leader does not answer. */
+  /** The end offset of the partition; -1 if its leader does not respond. */
   readonly endOffset: number;
   /** Committed records that the log still has from `offset` on; -1 if unknown. */
   readonly lag: number;
@@ -59,7 +59,7 @@ export interface GroupDescription extends Omit<GroupListing, 'coordinatorId'> {
 export interface GroupList {
   /** Sorted by id. */
   readonly groups: readonly GroupListing[];
-  /** One for each broker that did not answer: the groups that it coordinates are missing. */
+  /** One for each broker that did not respond: the groups that it coordinates are missing. */
   readonly errors: readonly VarveError[];
 }
 

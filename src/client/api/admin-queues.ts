@@ -200,7 +200,7 @@ export type DeadLetterChoice = { readonly ids: readonly string[] } | { readonly 
 
 /** Options of `Admin.listDeadLetters`. */
 export interface DeadLetterListOptions extends CallOptions {
-  /** The most letters, up to 1,000; 100 by default. A page also ends at about 1 MiB. */
+  /** The most dead letters, up to 1,000; 100 by default. A page also ends at about 1 MiB. */
   readonly limit?: number | undefined;
   /** The `cursor` of the page before. */
   readonly cursor?: string | undefined;
@@ -210,13 +210,15 @@ export interface DeadLetterListOptions extends CallOptions {
 export interface DeadLetterPage {
   /** Partition by partition, the oldest first. A page before the last may be short. */
   readonly letters: readonly DeadLetter[];
-  /** Undefined on the last page. The pages end with the letters that there were at the first. */
+  /**
+   * Undefined on the last page. The pages end with the dead letters that there were at the first.
+   */
   readonly cursor: string | undefined;
 }
 
 /** The copy of a job that has failed for good. */
 export interface DeadLetter {
-  /** Names this letter in a redrive or a discard. A job that dies again gets another. */
+  /** Names this dead letter in a redrive or a discard. A job that dies again gets another. */
   readonly id: string;
   /** The topic to which the job was sent. */
   readonly topic: string;
@@ -230,7 +232,7 @@ export interface DeadLetter {
   readonly error: string;
   /** When it became a dead letter, in ms since 1970. */
   readonly diedAtMs: number;
-  /** The timestamp of the job; null if an older version of Varve has written the letter. */
+  /** The timestamp of the job; null if an older version of Varve has written the dead letter. */
   readonly timestampMs: number | null;
   /** The key of the job. */
   readonly key: Uint8Array | null;

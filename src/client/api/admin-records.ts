@@ -4,7 +4,7 @@ import type { CallOptions, Outcome } from './calls.ts';
 /** The offset to look up, given like a consumer's start position. */
 export type OffsetSpec = 'earliest' | 'latest' | { readonly timestampMs: number };
 
-/** One question of `listOffsets`. */
+/** One request of `listOffsets`. */
 export interface OffsetQuery extends TopicPartition {
   /** The first offset, the one after the last record, or the first of a time or later. */
   readonly at: OffsetSpec;
@@ -12,7 +12,7 @@ export interface OffsetQuery extends TopicPartition {
   readonly countFrom?: number | undefined;
 }
 
-/** One answer of `listOffsets`. */
+/** One response of `listOffsets`. */
 export interface PartitionOffset extends TopicPartition {
   /** -1 if no record has the time asked for, or a later one. */
   readonly offset: number;
@@ -40,7 +40,7 @@ export interface PartitionOffset extends TopicPartition {
 /** The methods of `Admin` for the offsets and records of partitions. */
 export interface RecordMethods {
   /**
-   * Looks up offsets. A partition whose leader does not answer in time gets an error of its own.
+   * Looks up offsets. A partition whose leader does not respond in time gets an error of its own.
    * With `confirmed`, `latest` comes only from a leader that has confirmed that it still leads.
    * With `read_committed` it lies before the first transaction that stays open for half a second
    * more.

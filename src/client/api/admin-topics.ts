@@ -146,7 +146,7 @@ export interface TopicListing {
 /** An option of `describeTopics`. */
 export interface HiddenOption {
   /**
-   * True to list all that takes room on brokers. That adds the deleted topics, as `NAME~ID`. With
+   * True to list all that takes space on brokers. That adds the deleted topics, as `NAME~ID`. With
    * Describe on the cluster it also adds the topics that the caller may not describe.
    */
   readonly withHidden?: boolean;

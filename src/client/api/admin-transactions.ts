@@ -24,7 +24,7 @@ export interface OpenTransaction extends PartitionTransaction {
 export interface OpenTransactionList {
   /** The oldest first. */
   readonly transactions: readonly OpenTransaction[];
-  /** One for each broker that did not answer: the partitions that it leads are missing. */
+  /** One for each broker that did not respond: the partitions that it leads are missing. */
   readonly errors: readonly VarveError[];
 }
 
@@ -59,7 +59,7 @@ export interface TransactionDescription extends TransactionListing {
 export interface TransactionList {
   /** Sorted by id. */
   readonly transactions: readonly TransactionListing[];
-  /** One for each broker that did not answer: the ids that it coordinates are missing. */
+  /** One for each broker that did not respond: the ids that it coordinates are missing. */
   readonly errors: readonly VarveError[];
 }
 
@@ -84,7 +84,7 @@ export interface TransactionMethods {
   ): Promise<TransactionDescription>;
 
   /**
-   * Aborts the open transaction of an id, as its time-out would. False if it has none. Its producer
+   * Aborts the open transaction of an id, as its timeout would. False if it has none. Its producer
    * may begin another.
    */
   abortTransaction(transactionalId: string, options?: CallOptions): Promise<boolean>;

@@ -36,7 +36,7 @@ export interface ProducerOptions<
    */
   readonly acks?: 'all' | 'leader';
   /**
-   * True (the default): a record that is sent again after a lost answer is not stored twice. When
+   * True (the default): a record that is sent again after a lost response is not stored twice. When
    * that cannot be known, `send` fails with OUTCOME_UNKNOWN. Without it, records may repeat and
    * swap.
    */
@@ -172,7 +172,7 @@ export interface Producer<K extends Serialization = 'bytes', V extends Serializa
 
   /**
    * Takes no more records, waits for those that are under way (or the signal), and ends the
-   * streams. What has no answer by then fails.
+   * streams. What has no response by then fails.
    */
   close(options?: SendOptions): Promise<void>;
 }

@@ -39,7 +39,7 @@ export interface Requester<
   /**
    * Resolves with what the job's handler returns, or with `null` if that is nothing. Rejects with
    * JOB_FAILED when the job is rejected or its last attempt has failed, and with REQUEST_TIMED_OUT
-   * after `timeoutMs`. After a time-out the job may have run, or still be running.
+   * after `timeoutMs`. After a timeout the job may have run, or still be running.
    */
   request(
     job: JobRequest<InputOf<K>, InputOf<V>>,

@@ -55,7 +55,7 @@ export class BrokerChannels {
   #failed = '';
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
-  /** Empty until an answer has named it. */
+  /** Empty until a response has named it. */
   #clusterId = '';
   #closed = false;
 
@@ -80,7 +80,7 @@ export class BrokerChannels {
     for (const { nodeId } of brokers) this.#nodeAt.set(this.#routes.nameOf(nodeId)!, nodeId);
   }
 
-  /** The brokers that were in service at the last answer. */
+  /** The brokers that were in service at the last response. */
   get nodeIds(): number[] {
     return this.#routes.nodeIds;
   }

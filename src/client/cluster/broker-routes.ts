@@ -11,7 +11,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { BalancedChannel } from './balanced-channel.ts';
 import { DirectChannel, LOAD_BALANCED_ADVICE } from './direct-channel.ts';
 
-/** The node that a client runs in. It spares thousands of idle readers their questions. */
+/** The node that a client runs in. It spares thousands of idle readers their requests. */
 export interface HostNode {
   /** Where the transport reaches a node, in place of the address that the node advertises. */
   addressOf(nodeId: number): string;

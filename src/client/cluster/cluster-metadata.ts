@@ -63,7 +63,7 @@ export class ClusterMetadata {
   readonly #channels: BrokerChannels;
   readonly #topics = new Map<string, TopicMetadata>();
   readonly #errors = new Map<string, VarveError>();
-  /** When the question was answered that brought each of these errors. */
+  /** When the request was answered that brought each of these errors. */
   readonly #errorTimes = new WeakMap<VarveError, number>();
   readonly #listeners = new Set<() => void>();
   /** By topic: consecutive responses that were older than the cache. */
@@ -96,7 +96,7 @@ export class ClusterMetadata {
       : undefined;
   }
 
-  /** Calls `listener` after each answer, and after each call that failed. */
+  /** Calls `listener` after each response, and after each call that failed. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -159,7 +159,7 @@ export class ClusterMetadata {
 
   /** Refreshes the topics in use periodically. Returns a function that stops it. */
   keepFresh(names: () => Iterable<string>): () => void {
-    // Each answer wakes all readers, so their topics share a call.
+    // Each response wakes all readers, so their topics share a call.
     return every(this.#env.timers, this.#settings.maxAgeMs, () => {
       // The broker that answered last may be cut off from the other nodes, and stay stale.
       this.skipBrokers(this.#env.random.uint32());
@@ -173,7 +173,7 @@ export class ClusterMetadata {
   }
 
   async #run(): Promise<void> {
-    // A topic that is asked for while a call is under way goes into the next call: the answer of
+    // A topic that is asked for while a call is under way goes into the next call: the response of
     // this one may be too old.
     while (this.#wanted.size > 0 && !this.#closed) await this.#ask();
     // Cleared synchronously, so that the next request starts a new refresh.

@@ -27,7 +27,7 @@ const ASK_TIMEOUT_MS = 1000;
 
 /**
  * A broker that hangs or is cut off closes no connection. While one is silent, this asks the others
- * whether the cluster has fenced it. The answer is small, however many partitions there are.
+ * whether the cluster has fenced it. The response is small, however many partitions there are.
  */
 export class FenceWatch {
   readonly #everyMs: number;
@@ -73,7 +73,7 @@ export class FenceWatch {
   }
 }
 
-/** By client and witness, the questions of this turn of the event loop. */
+/** By client and witness, the requests of this turn of the event loop. */
 const requests = new WeakMap<Witnesses, Map<number, Promise<number[]>>>();
 
 /** All watches of a client that ask a broker in the same turn share one call. Never rejects. */

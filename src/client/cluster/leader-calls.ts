@@ -53,8 +53,8 @@ export class LeaderCalls {
   }
 
   /**
-   * Returns the answers in the order of `items`. An answer that `isFinal` rejects is retried at the
-   * current leader. Fails like `callAny`, and with any error that `isFinal` throws.
+   * Returns the responses in the order of `items`. A response that `isFinal` rejects is retried at
+   * the current leader. Fails like `callAny`, and with any error that `isFinal` throws.
    */
   async call<Item extends TopicPartition, Request, Response extends object>(
     method: PartitionsMethod<Request, Response>,
@@ -119,7 +119,7 @@ export class LeaderCalls {
   }
 
   /**
-   * Asks all leaders at once; an item has its answer, or the failure of the call that it was in.
+   * Asks all leaders at once; an item has its response, or the failure of the call that it was in.
    */
   async #round<Item extends TopicPartition, Request, Response extends object>(
     method: PartitionsMethod<Request, Response>,

@@ -52,7 +52,7 @@ export class GroupDriver {
   /** Run when the member is closed. */
   readonly #cleanups: (() => void)[];
   #session: GroupSession | undefined;
-  /** The session that waits for the answer to its last commit. */
+  /** The session that waits for the response to its last commit. */
   #leaving: GroupSession | undefined;
   #view: View | undefined;
   /** The hook that runs. */

@@ -150,7 +150,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
       if (this.#memberId === '' && this.#stream === undefined) return;
       expectStored(await this.#ask({ commits, leave: true }));
     } catch (error) {
-      // Without an answer the coordinator ends the session by itself.
+      // Without a response the coordinator ends the session by itself.
       if (commits.length > 0) throw error;
     } finally {
       this.#end();

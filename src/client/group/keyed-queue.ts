@@ -1,8 +1,8 @@
 import { Fifo } from '../fifo.ts';
 
-/** Items that take their turns in order within each lane. Pure. */
+/** Items that run in order within each key. Pure. */
 export class KeyedQueue<T extends { readonly orderKey: string | undefined }> {
-  /** For each lane whose first item is ready or taken: the items behind it. */
+  /** For each key whose first item is ready or taken: the items behind it. */
   readonly #behind = new Map<string, Fifo<T>>();
   readonly #ready = new Fifo<T>();
   #size = 0;
@@ -16,7 +16,7 @@ export class KeyedQueue<T extends { readonly orderKey: string | undefined }> {
     return this.#ready.size > 0;
   }
 
-  /** An item without a lane waits for no other. */
+  /** An item without a key waits for no other. */
   add(item: T): void {
     this.#size++;
     const { orderKey } = item;
@@ -25,7 +25,7 @@ export class KeyedQueue<T extends { readonly orderKey: string | undefined }> {
     if (orderKey !== undefined && behind === undefined) this.#behind.set(orderKey, new Fifo());
   }
 
-  /** The item that has been ready for longest. Its lane waits until it is `done`. */
+  /** The item that has been ready for longest. Its key waits until it is `done`. */
   take(): T | undefined {
     return this.#ready.shift();
   }

@@ -30,7 +30,7 @@ export const partitionKey = ({ topicId, partition }: OwnedPartition): string =>
 export class MemberState {
   readonly held: ReaderTable<HeldPartition> = new ReaderTable();
   readonly #rules: HeldRules;
-  /** A member rests when it has had no loop for a session time-out. */
+  /** A member rests when it has had no loop for a session timeout. */
   #goal: 'read' | 'rest' | 'close' = 'read';
   #hasSession = false;
   /** The newest assignment. */

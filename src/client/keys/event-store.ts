@@ -123,7 +123,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     if (typeof onErase !== 'function') throw argumentError('option `onErase` must be a function');
     const encoded = this.#topic.codec.key(key);
     for (let after = afterOf(options); ; ) {
-      // A stale answer can only lack the newest events, and the next poll brings them.
+      // A stale response can only lack the newest events, and the next poll brings them.
       const query = { after, stale: true, maxWaitMs: POLLS.waitMs };
       const page = await this.#topic.poll(encoded, query, options.signal);
       if (page === undefined) return;

@@ -19,7 +19,7 @@ import {
 } from './key-stream.ts';
 
 const WATCH_MS = 100;
-/** A stream that owes answers and brings none for this long is replaced. */
+/** A stream that owes responses and brings none for this long is replaced. */
 const DEAD_MS = 10_000;
 /** An open stream keeps the process alive, so one that nobody uses is closed. */
 const IDLE_MS = 2_000;
@@ -52,7 +52,7 @@ export class KeyRouter {
     });
   }
 
-  /** Returns an answer without an error, or one with VERSION_CONFLICT. */
+  /** Returns a response without an error, or one with VERSION_CONFLICT. */
   async call<Item extends KeyItem, Response extends KeyResult>(
     kind: StreamKind<Item, Response>,
     call: KeyCall<Item>,
@@ -128,7 +128,7 @@ export class KeyRouter {
    */
   #inspect(): number[] | undefined {
     const nowMs = this.#env.clock.monotonicMs();
-    // A long poll is silent on purpose, so it causes only one question a second.
+    // A long poll is silent on purpose, so it causes only one request a second.
     const pollsCount = ++this.#ticks % (SUSPECT_MS / WATCH_MS) === 0;
     const silent = new Set<number>();
     for (const stream of this.#streams) {
@@ -144,7 +144,8 @@ export class KeyRouter {
   }
 
   /**
-   * Stops waiting for a fenced broker once another one leads. Until then its answer may still come.
+   * Stops waiting for a fenced broker once another one leads. Until then its response may still
+   * come.
    */
   async #leave(nodeId: number): Promise<void> {
     const streams = this.#streams.filter((stream) => stream.nodeId === nodeId);

@@ -38,7 +38,7 @@ export interface StreamKind<
   Response extends KeyResult = KeyResult,
 > {
   readonly method: Method<unknown, unknown>;
-  /** How long the broker may hold back an answer on purpose. */
+  /** How long the broker may hold back a response on purpose. */
   readonly waitMs: number;
   /** A stream with this many unanswered bytes gets no more items. Another stream is opened. */
   readonly maxBytes: number;
@@ -101,7 +101,7 @@ export interface KeyCall<Item extends KeyItem = KeyItem> {
   isInDoubt: boolean;
 }
 
-/** One attempt to get the answer to an item. */
+/** One attempt to get the response to an item. */
 export class Attempt {
   readonly call: KeyCall;
   readonly sinceMs: number;

@@ -35,12 +35,12 @@ export type Query = Partial<
   >
 >;
 
-/** The answer to one read. */
+/** The response to one read. */
 export interface Page extends KeyRecords {
   readonly partition: number;
 }
 
-/** The most events in the answer to one read. */
+/** The most events in the response to one read. */
 export const PAGE_EVENTS = 1_000;
 
 const kinds = {
@@ -80,7 +80,7 @@ export class KeyedTopic {
       this.#opening ??= this.#describe().finally(() => {
         this.#opening = undefined;
       });
-      // `#describe` repeats its questions by itself, so the time may run out before it fails.
+      // `#describe` repeats its requests by itself, so the time may run out before it fails.
       deadline.lastError ??= unanswered(this.name);
       try {
         this.#opened = await deadline.race(this.#opening);

@@ -13,13 +13,13 @@ export interface PartitionQueueSettings {
   readonly lingerMs: number;
   readonly deliveryTimeoutMs: number;
   /**
-   * Batches from the oldest without an answer to the newest sent: a broker recognises the last
+   * Batches from the oldest without a response to the newest sent: a broker recognises the last
    * five.
    */
   readonly maxInFlight: number;
 }
 
-/** The answer of a broker, or how an attempt ended without one. */
+/** The response of a broker, or how an attempt ended without one. */
 export interface Refusal {
   readonly error: VarveError;
   readonly reaction: ProduceReaction;
@@ -238,7 +238,7 @@ export class PartitionQueue {
   expire(nowMs: number): number {
     const bornMs = nowMs - this.#settings.deliveryTimeoutMs;
     for (let first = this.#sent[0]; first !== undefined && first.place.createdMs <= bornMs; ) {
-      // An answer that still comes is ignored: the batch is settled then.
+      // A response that still comes is ignored: the batch is settled then.
       if (first.isInFlight) {
         first.mayBeStored = true;
         first.isInFlight = false;
@@ -303,7 +303,7 @@ export class PartitionQueue {
     return !this.#settings.isIdempotent || nowMs - this.#storedMs < BROKER_REMEMBERS_MS;
   }
 
-  /** False for the answer to a batch that was given up meanwhile. */
+  /** False for the response to a batch that was given up meanwhile. */
   #landed(batch: ProducerBatch): boolean {
     if (batch.isSettled || !batch.isInFlight) return false;
     batch.isInFlight = false;

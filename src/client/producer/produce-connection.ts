@@ -28,7 +28,7 @@ export interface ProduceEntry {
 }
 
 export interface ProduceConnectionEvents {
-  /** One answer an entry, in order. */
+  /** One response an entry, in order. */
   onResponse(entries: readonly ProduceEntry[], responses: readonly ProducedPartition[]): void;
   /** More can be sent than before. */
   onWritable(): void;
@@ -44,7 +44,7 @@ const CLOSE_MAX_WAIT_MS = 1000;
 
 /** One `Produce` stream to the leader of some partitions. */
 export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
-  /** Runs while the broker owes its greeting, or the answer to the oldest request. */
+  /** Runs while the broker owes its greeting, or the response to the oldest request. */
   readonly silence: Silence = new Silence();
   readonly #settings: ProduceConnectionSettings;
   readonly #clock: Clock;

@@ -93,5 +93,5 @@ const appendedNothing: ReadonlySet<number> = new Set(
   ).map((name) => Errors[name].code),
 );
 
-/** False if this answer says for certain that this attempt stored nothing. */
+/** False if this response says for certain that this attempt stored nothing. */
 export const mayHaveStored = (error: ErrorMessage): boolean => !appendedNothing.has(error.code);

@@ -83,7 +83,7 @@ export class ProducerBatch {
   /** The batch's number among those of its partition that were given a sequence. */
   ordinal = -1;
   isInFlight = false;
-  /** An attempt ended without an answer that says it was not stored. */
+  /** An attempt ended without a response that says it was not stored. */
   mayBeStored = false;
   /** A later batch of the partition was stored before this one. */
   wasOvertaken = false;

@@ -110,7 +110,7 @@ export class ScheduleSender {
     await Promise.allSettled(calls.map(({ promise }) => promise));
   }
 
-  /** Fails the calls that have no answer. */
+  /** Fails the calls that have no response. */
   close(): void {
     this.#closing.abort(closedError('producer'));
   }
@@ -172,7 +172,7 @@ export class ScheduleSender {
     const { topic } = line;
     let calls = given;
     let isSent = false;
-    /** An attempt without an answer may be stored, also after a later one was refused. */
+    /** An attempt without a response may be stored, also after a later one was refused. */
     let isUnsure = false;
     const onUnsure = (): void => {
       isUnsure = true;

@@ -186,7 +186,8 @@ export class Sender {
   }
 
   /**
-   * Stops waiting for a fenced broker once another one leads. Until then its answer may still come.
+   * Stops waiting for a fenced broker once another one leads. Until then its response may still
+   * come.
    */
   #fenced(nodeId: number): void {
     void this.#refreshTopicsOf(nodeId).then(() => {

@@ -86,7 +86,7 @@ export class LeaderStreams {
   #onClosed(stream: WorkStream, error: VarveError): void {
     this.streams.delete(stream);
     directoryOf(this.#deps.channels, this.#deps.env).hurry();
-    // The next question tells whether the queue is really gone.
+    // The next request tells whether the queue is really gone.
     if (!error.retriable && error.code !== 'UNKNOWN_QUEUE') this.#fail(error);
     this.#events.onChange();
   }

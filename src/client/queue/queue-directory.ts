@@ -17,7 +17,7 @@ const ATTEMPT_TIMEOUT_MS = 2_000;
 const OUTAGE_MS = 10_000;
 
 export interface QueueWatcher {
-  /** Called after each answer of a broker, also if nothing has changed. */
+  /** Called after each response of a broker, also if nothing has changed. */
   onDescribed(queue: Queue): void;
   /** Called once for each outage. */
   onOutage(error: VarveError): void;
@@ -47,7 +47,7 @@ export class QueueDirectory {
   readonly #entries = new Map<string, Entry>();
   /** Set while it follows. It aborts when the last watcher has gone. */
   #following: AbortController | undefined;
-  /** Ends the pause before the next question. */
+  /** Ends the pause before the next request. */
   #hurry = new AbortController();
   #hasNewWatcher = false;
   #isOut = false;
@@ -97,7 +97,8 @@ export class QueueDirectory {
       // Each time another broker, as one that is cut off knows only old leaders.
       for (const names of partsOf([...this.#entries.keys()]))
         await this.#ask(names, round === 0 ? 0 : 1, signal);
-      // The first answer after a change may come from a broker that lags, so one more is asked for.
+      // The first response after a change may come from a broker that lags, so one more is asked
+      // for.
       const before = image;
       image = this.#channels.host?.image();
       for (let waitedMs = 0; waitedMs < QUIET_REFRESH_MS; waitedMs += REFRESH_MS) {

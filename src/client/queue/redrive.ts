@@ -49,11 +49,11 @@ export async function redrive(
     topics: [deadLetters],
     from: 'earliest',
     until: 'end',
-    // Another redrive, or the late call of an interrupted one, may delete letters meanwhile.
+    // Another redrive, or the late call of an interrupted one, may delete dead letters meanwhile.
     onOutOfRange: 'earliest',
   });
   const producer = client.producer({ deliveryTimeoutMs: call.timeoutMs });
-  /** The letters that are copied and not yet deleted. */
+  /** The dead letters that are copied and not yet deleted. */
   const copied = new Set<string>();
   let count = 0;
   let hasWarned = false;
@@ -72,7 +72,9 @@ export async function redrive(
     copied.add(placeOf(deadLetter));
   }
 
-  /** False if a purge may have removed erased events from the letters that were read so far. */
+  /**
+   * False if a purge may have removed erased events from the dead letters that were read so far.
+   */
   async function moveAll(): Promise<boolean> {
     for await (const { topic, partition, records } of consumer.batches()) {
       call.signal?.throwIfAborted();

@@ -13,11 +13,11 @@ export interface Source {
 }
 
 /**
- * How much of a worker's room each broker gets. If all got the whole room, the nearest would always
- * fill it. So those with the highest backlog share it, and the one that has waited longest gets
- * what does not divide. If it has missed its turn, it gets all: a nearer one could again fill the
- * free slots, and leave it only the room for jobs ahead. A broker that tells no backlog gets all
- * the room, too, unless one of those has waited longer.
+ * How much of a worker's capacity each broker gets. If all got the whole capacity, the nearest
+ * would always fill it. So those with the highest backlog share it, and the one that has waited
+ * longest gets what does not divide. If it has missed its turn, it gets all: a nearer one could
+ * again fill the free slots, and leave it only the capacity for jobs ahead. A broker that tells no
+ * backlog gets all the capacity, too, unless one of those has waited longer.
  *
  * @param isWhole whether that one always gets all
  */

@@ -72,9 +72,9 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   #toldLockMs = 0;
   /** When the last heartbeat left, on the monotonic clock. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
-  /** Set while a heartbeat has no answer. */
+  /** Set while a heartbeat has no response. */
   #silence: Silence | undefined;
-  /** How long the broker has had room and a backlog, and has sent no job in time. */
+  /** How long the broker has had capacity and a backlog, and has sent no job in time. */
   #unservedMs = 0;
   #state: 'open' | 'leaving' | 'closed' = 'open';
 
@@ -108,7 +108,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   /** How long it needs no tick, while the worker has no job. */
   get restMs(): number {
     if (this.hasJobs || this.#awaitsBacklog) return 0;
-    // Just over a lock, so that one tick without an answer is enough to replace the stream.
+    // Just over a lock, so that one tick without a response is enough to replace the stream.
     return this.#toldLockMs > 0 ? this.#toldLockMs + 1 : this.#lockMs / HEARTBEATS_PER_LOCK;
   }
 

@@ -46,7 +46,7 @@ export class Worker {
   readonly #suspects: Suspects;
   /** They begin a tick late, so that the brokers have taken back the other suspects by then. */
   #waitingSuspects: Delivery[] = [];
-  /** What the last suspect has allowed, until the process has room for another like it. */
+  /** What the last suspect has allowed, until the process has capacity for another like it. */
   #maxSuspects: number | undefined;
   readonly #unwatch: (() => void) | undefined;
   #startedJobs = 0;
@@ -224,7 +224,7 @@ export class Worker {
     claims.tick();
     this.#tickIn(this.#restMs);
     this.#endOverdue();
-    // Each broker may fill all the room. What cannot begin here soon may begin elsewhere.
+    // Each broker may fill all the capacity. What cannot begin here soon may begin elsewhere.
     const free = this.#concurrency - this.#running.size;
     // A handler that only computes never runs at a tick, however slow it is.
     this.#releaseArrived(this.#ticks, free > 0 ? free + this.#prefetch.jobs : 0);

@@ -10,7 +10,7 @@ const UPDATE = `UPDATE varve_checkpoints SET checkpoint = $3
   WHERE name = (SELECT name FROM varve_checkpoints WHERE name = $1 AND checkpoint = $2 FOR UPDATE SKIP LOCKED)
   RETURNING pg_try_advisory_xact_lock_shared(${MARK})`;
 
-/** `$1` idle time-outs. */
+/** `$1` idle timeouts. */
 const PATIENCE = "$1::float8 * current_setting('idle_in_transaction_session_timeout')::interval";
 
 /**
@@ -46,7 +46,7 @@ const PAUSE = `${LOOK_ANEW}, pg_sleep(0.05)`;
  * doubles with each holder that was ended, until the checkpoint moves.
  */
 export class CheckpointLocks {
-  /** By name: how many idle time-outs the next holder of this checkpoint gets. */
+  /** By name: how many idle timeouts the next holder of this checkpoint gets. */
   readonly #raised = new Map<string, { expected: string; patience: number }>();
 
   async lockAndSet(

@@ -72,7 +72,8 @@ export class FencedStore<Tx> {
       await work(tx);
     }).catch(async (error: unknown) => {
       if (error instanceof Fenced) return await this.#explain(error, from);
-      // At stricter isolation levels a conflict is an error. Or only the commit's answer was lost.
+      // At stricter isolation levels a conflict is an error. Or only the commit's response was
+      // lost.
       const now = await this.load();
       throw now.text === from.text ? error : new Fenced(error);
     });

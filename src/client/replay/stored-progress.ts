@@ -7,7 +7,7 @@ import { checkpointsOf, type LastPlace, offsetIn } from './replay.ts';
 
 const FIRST_POLL_MS = 5;
 const MAX_POLL_MS = 100;
-/** After so many session time-outs, the active instance should have stored a checkpoint. */
+/** After so many session timeouts, the active instance should have stored a checkpoint. */
 const PATIENCE = 3;
 /** A named projection stores a checkpoint only after this check. */
 const CONFIRMED = { confirmTombstones: async () => true };

@@ -25,14 +25,14 @@ export class TombstoneWatch {
     return this.#isInDoubt ? this.#seenTo : Math.max(this.#seenTo, this.#reader.unbrokenTo);
   }
 
-  /** Whether the leader has to be asked now. Its answer goes to `endCheck`. */
+  /** Whether the leader has to be asked now. Its response goes to `endCheck`. */
   beginCheck(): boolean {
     const reader = this.#reader;
     if (reader.position > this.seenTo && reader.position > reader.unbrokenTo) {
       this.#seenTo = this.seenTo;
       this.#isInDoubt = true;
     }
-    // The answer covers the gaps up to here.
+    // The response covers the gaps up to here.
     reader.unbrokenTo = reader.position;
     return this.#isInDoubt;
   }

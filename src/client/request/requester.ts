@@ -142,7 +142,7 @@ export class Requester<
         ? []
         : [{ key: RequestHeader.deadline, value: `${deadlineMs}` }]),
     ];
-    // A job that still waits for room in the producer is not sent when its caller has given up.
+    // A job that still waits for space in the producer is not sent when its caller has given up.
     const sending = new AbortController();
     deadline.watch((reason) => sending.abort(reason));
     try {

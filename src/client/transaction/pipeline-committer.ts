@@ -94,7 +94,7 @@ export class PipelineCommitter implements Committer {
 
   /**
    * Commits what is finished now. Under a quota or on a slow link that may not fit into one
-   * time-out, and the same transaction would be aborted for ever. So each time-out makes the next
+   * timeout, and the same transaction would be aborted for ever. So each timeout makes the next
    * ones smaller.
    */
   async #commitAll(partitions: readonly HeldPartition[]): Promise<void> {

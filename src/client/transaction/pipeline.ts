@@ -34,7 +34,7 @@ export class RunningPipeline {
   readonly #committer: PipelineCommitter;
   readonly #driver: GroupDriver;
   #running = 0;
-  /** Ends the wait for room. */
+  /** Ends the wait for space. */
   #wake: (() => void) | undefined;
   #failure: { readonly error: unknown } | undefined;
 

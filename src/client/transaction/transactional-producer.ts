@@ -31,7 +31,7 @@ export const isInTransactionOf = (producer: object): boolean =>
     (each) => each instanceof Work && each.producer === producer && !each.isOver,
   );
 
-/** The coordinator's time-out comes first, so that its log and metrics tell of it. */
+/** The coordinator's timeout comes first, so that its log and metrics tell of it. */
 const GRACE_MS = 1_000;
 
 const NO_MEMBER = { memberId: '', memberEpoch: -1 };
@@ -49,7 +49,7 @@ export class TransactionalProducer<
   /** Resolves when the transactions that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
   readonly #closing = new Closing();
-  /** Starts the time-out of the function that is running. */
+  /** Starts the timeout of the function that is running. */
   #beginTimeout: () => void = () => {};
 
   constructor(options: TransactionalProducerOptions<K, V>, env: ClientEnv, deps: ProducerDeps) {
@@ -130,7 +130,7 @@ export class TransactionalProducer<
   }
 
   /**
-   * The cluster has aborted the transaction by its time-out. A function that never returns must not
+   * The cluster has aborted the transaction by its timeout. A function that never returns must not
    * hold up the producer.
    */
   async #inTime<T>(work: () => T): Promise<Awaited<T>> {

@@ -179,7 +179,7 @@ export class Transactor {
   }
 
   /**
-   * Never rejects: without an answer, the next `begin` or the time-out aborts the transaction.
+   * Never rejects: without a response, the next `begin` or the timeout aborts the transaction.
    * Returns the error for the program. That is `reason`, unless the abort shows that a write has
    * failed because the producer is fenced.
    */
@@ -195,7 +195,7 @@ export class Transactor {
     return isOvertaken ? (this.#fenced ?? reason) : reason;
   }
 
-  /** Ends all calls at once. The coordinator aborts what is open at its time-out. */
+  /** Ends all calls at once. The coordinator aborts what is open at its timeout. */
   async close(): Promise<void> {
     if (this.#closed.signal.aborted) return;
     this.#closed.abort(closedError('producer'));
@@ -227,7 +227,7 @@ export class Transactor {
   }
 
   /**
-   * A partition cannot tell a time-out from a new owner. The abort that follows asks the
+   * A partition cannot tell a timeout from a new owner. The abort that follows asks the
    * coordinator.
    */
   #explained(error: unknown): unknown {

@@ -19,7 +19,7 @@ const ids: Schema<string[]> = v.pipe(
 export const deadLetterChanges: Readonly<Record<DeadLetterChange, Change>> = {
   redrive: change({ queue, limit: v.optional(whole(1)) }, async ({ queue, limit }, session) => {
     const { admin } = session;
-    // Before the upgrade the client moves the letters by itself.
+    // Before the upgrade the client moves the dead letters by itself.
     if (!(await needsUpgrade(session))) await requireController(session);
     const described = await withDeadLetters(admin, queue, 'redrive');
     const { dead, deadLetters } = described;
@@ -62,8 +62,8 @@ export const deadLetterChanges: Readonly<Record<DeadLetterChange, Change>> = {
       const page = await admin.listDeadLetters(queue, { limit, cursor });
       return { ids: page.letters.map(({ id }) => id), cursor: page.cursor };
     };
-    // The pages end with the letters that there were at the first. So a job that dies until the
-    // confirmation keeps its letter, and the count below has all that will go.
+    // The pages end with the dead letters that there were at the first. So a job that dies until
+    // the confirmation keeps its dead letter, and the count below has all that will go.
     const first = await readIds(1);
     const { dead } = await admin.describeQueue(queue);
     return {

@@ -15,7 +15,7 @@ export interface LoginContext {
   readonly oidc: Oidc | undefined;
   readonly sessions: Pick<Sessions, 'end'>;
   readonly visit: Visit;
-  /** Takes the `Set-Cookie` headers of the answer. */
+  /** Takes the `Set-Cookie` headers of the response. */
   readonly cookies: string[];
 }
 

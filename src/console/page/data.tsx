@@ -65,8 +65,8 @@ export interface Loaded<T> {
 }
 
 /**
- * Keeps the answer of a call fresh. After a failure it has the error, and the last answer unless
- * that is now denied.
+ * Keeps the response of a call fresh. After a failure it has the error, and the last response
+ * unless that is now denied.
  */
 export function useCall<Name extends keyof Api>(
   name: Name,

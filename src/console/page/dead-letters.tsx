@@ -35,7 +35,8 @@ export function DeadLetters({ name, dead, deadLetters, needsUpgrade }: QueueView
   const [opened, setOpened] = useState<DeadLetterRow>();
   const [ticked, setTicked] = useState<ReadonlySet<string | null>>(new Set());
   const canChoose = useContext(BeginAction) !== undefined && !needsUpgrade;
-  // Only letters in sight count as chosen, so no action reaches one that the operator cannot see.
+  // Only dead letters in sight count as chosen, so no action reaches one that the operator cannot
+  // see.
   const shown = loaded.data?.rows.map(({ id }) => id) ?? [];
   const chosen = shown.filter((id) => ticked.has(id));
   const tick: Column<DeadLetterRow> = {

@@ -30,7 +30,7 @@ const FIRST_READS_MS = 10_000;
 const BUDGET_MS = 2_000;
 const READS_AT_A_TIME = 16;
 const WARNINGS_MAX = 5;
-/** An answer of an export ends when it has this many characters. */
+/** A response of an export ends when it has this many characters. */
 const EXPORT_LENGTH = 4 * 1024 * 1024;
 
 export interface Reading {

@@ -81,7 +81,7 @@ export async function deadLettersView(
   }
 }
 
-/** The brokers of a cluster that is not upgraded list no letters, but their topic has them. */
+/** The brokers of a cluster that is not upgraded list no dead letters, but their topic has them. */
 async function newestDeadLetters(queue: string, reading: Reading): Promise<DeadLetterRow[]> {
   const { deadLetters: topic } = await reading.client.admin().describeQueue(queue);
   const { messages, warnings } = await readMessages({ topic, order: 'newest' }, reading);

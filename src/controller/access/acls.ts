@@ -67,7 +67,7 @@ export function deleteAcls(
     const acls = candidates.filter((acl) => matches(filter, acl));
     searched += candidates.length;
     const left = acls.filter((acl) => hasAcl(plan.image.access, acl));
-    // The answer repeats an ACL for each filter that matches it, so that counts, too.
+    // The response repeats an ACL for each filter that matches it, so that counts, too.
     const refusal =
       plan.checkCapacity(found + acls.length - plan.records.length) ??
       plan.add(left.map((acl) => ({ type: 'remove-acl', ...acl })));

@@ -214,10 +214,10 @@ export interface Operation<Args extends readonly unknown[], Result> {
   readonly waitsForController?: boolean;
   /** How long the caller waits in all, if not 30 s. */
   readonly timeoutMs?: number;
-  /** The caller may read the change from this node next, so the answer waits until it is here. */
+  /** The caller may read the change from this node next, so the response waits until it is here. */
   readonly isReadBack?: boolean;
   run(context: OperationContext, ...args: Args): Promise<Result>;
-  /** The answer that any node gives on its own if it finds no controller within this time. */
+  /** The response that any node gives on its own if it finds no controller within this time. */
   readonly withoutController?: {
     readonly afterMs: number;
     respond(node: ControllerNode): Result;
@@ -342,7 +342,7 @@ export const operations: {
       ),
   },
   allocateProducerIds: {
-    // If the answer is lost, its ids simply stay unused.
+    // If the response is lost, its ids simply stay unused.
     isRepeatable: always,
     // Each retry needs a commit of its own, so on slow disks no short attempt would ever succeed.
     attemptMs: 10_000,
@@ -539,7 +539,7 @@ export const operations: {
     run: ({ quorum }, id, force) => quorum.removeVoter(id, force),
   },
   transferLeadership: {
-    // If the answer was lost, the node leads already, and the repetition succeeds.
+    // If the response was lost, the node leads already, and the repetition succeeds.
     isRepeatable: always,
     isReadBack: true,
     run: ({ quorum }, to) => quorum.transferLeadership(to),

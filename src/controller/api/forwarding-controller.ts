@@ -7,7 +7,7 @@ import { type ControllerApi, type ControllerNode, mapOperations } from './contro
 import { controllerMethods } from './controller-service.ts';
 import { Forwarding, type ForwardingDeps } from './forwarding.ts';
 
-/** The longest time that an answer waits until its change has reached this node. */
+/** The longest time that a response waits until its change has reached this node. */
 const READ_BACK_MS = 2_000;
 
 /** Runs all operations on this node. They are refused while it is not the active controller. */

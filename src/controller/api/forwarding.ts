@@ -52,7 +52,7 @@ const LAST_WORD_MS = 500;
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, maxMs: 500 };
 
 /**
- * The outcome of an attempt: an answer; certainly no change, with the reason; or unknown. If it is
+ * The outcome of an attempt: a response; certainly no change, with the reason; or unknown. If it is
  * unknown and the operation is not repeated, the caller gets the error.
  */
 type Attempt<Response> =
@@ -197,7 +197,7 @@ function failureAt(leaderId: NodeId, status: RpcStatus): Attempt<never> {
     : outcomeOf(error, reason);
 }
 
-/** @throws ApiError if the error is the final answer */
+/** @throws ApiError if the error is the final response */
 function outcomeOf(error: ProtocolError, reason: string): Attempt<never> {
   const refusal = new ApiError(error, reason);
   switch (error) {

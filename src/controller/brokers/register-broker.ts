@@ -29,7 +29,7 @@ export interface BrokerRegistration
  * the broker gives up the partitions that its previous incarnation led, or continues to lead them
  * under a higher leader epoch. Followers may hold records of the old epoch that the broker has lost
  * in a power cut. The new epoch lets them tell those from new records. A repetition by the same
- * incarnation gets the same answer.
+ * incarnation gets the same response.
  *
  * @param hasSession whether the active controller still hears from the broker with this id
  * @throws ApiError INVALID_REQUEST, DUPLICATE_BROKER_REGISTRATION, UNSUPPORTED_VERSION

@@ -31,7 +31,7 @@ type Unnumbered = Happening & Pick<ClusterEvent, 'timeMs' | 'reason'>;
 
 /**
  * The latest events of the cluster, in memory. The active controller makes and logs them. The other
- * nodes get copies in the answers to their heartbeats, so the events outlive the controller.
+ * nodes get copies in the responses to their heartbeats, so the events outlive the controller.
  */
 export class EventLog {
   readonly #clock: Clock;

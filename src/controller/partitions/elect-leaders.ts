@@ -92,7 +92,7 @@ export function electLeaders(
     const leader = topicByName(plan.image, topic)?.partitions[partition]?.leader ?? null;
     return { topic, partition, leader, ...(error === null ? {} : { error }) };
   });
-  // With an empty list, partitions that need no election are left out of the answer.
+  // With an empty list, partitions that need no election are left out of the response.
   if (partitions.length > 0) return elected;
   return elected.filter(({ error }) => error?.error.name !== 'ELECTION_NOT_NEEDED');
 }

@@ -9,8 +9,8 @@ import type { ChangePlan } from '../change-plan.ts';
 import { storeQueue, unknownQueue } from './queues.ts';
 
 /**
- * Adds ranges to those of a queue, and forgets those whose letters are deleted. A repeated or late
- * call takes nothing back.
+ * Adds ranges to those of a queue, and forgets those whose dead letters are deleted. A repeated or
+ * late call takes nothing back.
  *
  * @throws ApiError
  */
@@ -40,8 +40,9 @@ export function noteSettledLetters(plan: ChangePlan, request: NoteSettledLetters
 }
 
 /**
- * A backup reads the metadata after its cut. So a letter may count as redriven although the backup
- * lacks its job. Then the queue forgets the ranges, and finds them again in the restored jobs.
+ * A backup reads the metadata after its cut. So a dead letter may count as redriven although the
+ * backup lacks its job. Then the queue forgets the ranges, and finds them again in the restored
+ * jobs.
  */
 export function withRestoredDeadLetters(image: MetadataImage, record: QueueRecord): QueueRecord {
   const { settled, ...queue } = record;

@@ -86,7 +86,7 @@ export function apiVersions(
       name: 'ApiVersions',
       versions: SERVED,
       flexible: '3+',
-      // The client may not know the version of this answer, and must be able to read its header.
+      // The client may not know the version of this response, and must be able to read its header.
       hasFlexibleHeader: false,
       role: 'versions',
       request,

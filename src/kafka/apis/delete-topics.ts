@@ -71,7 +71,7 @@ export const deleteTopics: Api = api(
     return {
       throttleTimeMs,
       responses: deleted.map(({ name, topicId, error }) => ({
-        // For an unknown id the answer repeats the id, with a null name.
+        // For an unknown id the response repeats the id, with a null name.
         name: name === '' && version >= IDS_SINCE ? null : name,
         topicId: topicId === undefined ? NO_UUID : idBytes(topicId),
         ...errorFields(

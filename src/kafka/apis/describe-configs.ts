@@ -78,7 +78,7 @@ export const describeConfigs: Api = api(
 
 /**
  * Answers each resource once. Otherwise a short request that repeats one resource many times would
- * get a huge answer.
+ * get a huge response.
  */
 const distinct = (resources: readonly Resource[]): Resource[] => [
   ...new Map(resources.map((one) => [`${one.resourceType} ${one.resourceName}`, one])).values(),

@@ -34,7 +34,7 @@ export const describeProducers: Api = api(
     throttleTimeMs: 0,
     topics: topics.map(({ name, partitionIndexes }) => ({
       name,
-      // Answers each partition once, as an answer may be long.
+      // Answers each partition once, as a response may be long.
       partitions: [...new Set(partitionIndexes)].map((partitionIndex) => {
         const { error, detail, producers } = broker.describeProducers(name, partitionIndex);
         return {

@@ -58,7 +58,7 @@ const response = {
 type Topic = MessageOf<typeof response>['topics'][number];
 type Cursor = MessageOf<typeof request>['cursor'];
 
-/** The most partitions in one answer (Kafka's `max.request.partition.size.limit`). */
+/** The most partitions in one response (Kafka's `max.request.partition.size.limit`). */
 const MAX_PARTITIONS = 2000;
 
 /** Describes topics in pages. `nextCursor` says where the next page begins (KIP-966). */

@@ -28,7 +28,7 @@ export const describeTransactions: Api = api(
   { key: 65, name: 'DescribeTransactions', versions: '0', flexible: '0+', request, response },
   async ({ transactionalIds }, { broker }) => {
     const transactionStates = [];
-    // Answers each id once, as an answer may be long.
+    // Answers each id once, as a response may be long.
     for (const id of new Set(transactionalIds)) transactionStates.push(await stateOf(id, broker));
     return { throttleTimeMs: 0, transactionStates };
   },

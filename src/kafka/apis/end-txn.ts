@@ -22,7 +22,7 @@ const response = {
 const SECOND_PROTOCOL = 5;
 
 /**
- * Commits or aborts a transaction. The answer comes when the outcome is final, and the markers
+ * Commits or aborts a transaction. The response comes when the outcome is final, and the markers
  * follow.
  */
 export const endTxn: Api = api(
@@ -38,7 +38,7 @@ export const endTxn: Api = api(
       return { throttleTimeMs: 0, errorCode: Errors.NONE.code, ...next };
     } catch (thrown) {
       const { error, detail } = outcomeOf(thrown);
-      // The commit has come after the time-out. Kafka Streams recovers from being fenced, and dies
+      // The commit has come after the timeout. Kafka Streams recovers from being fenced, and dies
       // of the other error.
       const told = error === Errors.TRANSACTION_ABORTABLE ? Errors.PRODUCER_FENCED : error;
       const fields = coordinatorFields({ error: told, detail }, version, { fenced: 2 });

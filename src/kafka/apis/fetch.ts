@@ -115,8 +115,8 @@ const NO_ID = new Uint8Array(0);
 const FULL: ReadonlySet<number> = new Set([0, -1]);
 
 /**
- * Reads whole batches, and sends those with records as they are in the log. The answer never opens
- * a fetch session, as KIP-227 allows, so clients name all their partitions in every request.
+ * Reads whole batches, and sends those with records as they are in the log. The response never
+ * opens a fetch session, as KIP-227 allows, so clients name all their partitions in every request.
  */
 export const fetch: Api = api(
   {

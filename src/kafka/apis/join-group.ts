@@ -30,7 +30,7 @@ const response = {
   }),
 };
 
-/** Makes a client a member of a group. The answer waits until all members have joined. */
+/** Makes a client a member of a group. The response waits until all members have joined. */
 export const joinGroup: Api = api(
   { key: 11, name: 'JoinGroup', versions: '0-9', flexible: '6+', request, response },
   async (asked, { broker, clientId, clientHost, version }) => {

@@ -103,8 +103,8 @@ export const produce: Api = api(
       }),
     }));
     if (given.acks === 0) {
-      // With acks=0 there is no answer. Only a closed connection tells the client that a batch was
-      // not stored.
+      // With acks=0 there is no response. Only a closed connection tells the client that a batch
+      // was not stored.
       if (errors.some((error) => error !== Errors.NONE)) context.close('acks=0 and not stored');
       return null;
     }

@@ -38,7 +38,7 @@ const response = {
 };
 
 /**
- * A member of a share group accepts, releases, rejects or renews records. The answer comes when
+ * A member of a share group accepts, releases, rejects or renews records. The response comes when
  * that is stored.
  */
 export const shareAcknowledge: Api = api(

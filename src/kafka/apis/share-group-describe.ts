@@ -71,7 +71,7 @@ async function described(groupId: string, withOperations: boolean, { broker }: R
 
 /**
  * Describes share groups with their members. It answers each once, so a short request gets no huge
- * answer.
+ * response.
  */
 export const shareGroupDescribe: Api = api(
   { key: 77, name: 'ShareGroupDescribe', versions: '1', flexible: '0+', request, response },

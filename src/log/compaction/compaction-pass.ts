@@ -36,9 +36,9 @@ export type RecordSearch = (pace: Pace) => Promise<ReadonlySet<number>>;
 
 /** How a pass changes the files of its log. */
 export interface CompactionQueue {
-  /** Runs work in the lane of the log. An error takes the directory out of service. */
+  /** Runs work in the serial queue of the log. An error takes the directory out of service. */
   run(work: () => Promise<void>): Promise<void>;
-  /** Inside the lane: writes all that is queued, and cancels the entries in the journal. */
+  /** Inside the serial queue: writes all that is queued, and cancels the entries in the journal. */
   settle(): Promise<void>;
   /** The checkpoint of the log has changed. */
   checkpointed(): void;
@@ -82,7 +82,8 @@ interface Output {
 /**
  * Compacts one log once. It reads the dirty part for the newest offset of each key. Then it writes
  * the segments from the first one on again, without the records that newer ones supersede, and
- * joins small ones. Only the swap of files runs in the lane of the log, so appends go on meanwhile.
+ * joins small ones. Only the swap of files runs in the serial queue of the log, so appends go on
+ * meanwhile.
  *
  * In a log of events only erase markers supersede records, and only the segments that lose some are
  * written.
@@ -210,7 +211,7 @@ export class CompactionPass {
 
   /**
    * Adds the keys of a batch from `from` on. Returns the offset of the first record for which there
-   * is no room; `null` if there is for all. Throws `CorruptError`.
+   * is no space; `null` if there is for all. Throws `CorruptError`.
    */
   async #addKeys(map: OffsetMap, batch: BatchView, from: Offset): Promise<Offset | null> {
     if (batch.isControl || this.#aborted.has(batch)) return null;
@@ -356,7 +357,7 @@ export class CompactionPass {
   async #begin(baseOffset: Offset): Promise<Output | null> {
     const { files } = this.#shared;
     let output: Output | null = null;
-    // In the lane, as another log may have the folder after this one is closed.
+    // In the serial queue, as another log may have the folder after this one is closed.
     await this.#queue.run(async () => {
       if (this.#isOver) return;
       const file = await files.open(`${this.#folder}/${temporaryName(baseOffset)}`, 'create');

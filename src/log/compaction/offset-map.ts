@@ -34,7 +34,7 @@ export class OffsetMap {
     this.#words = new Uint32Array(this.#capacity * ENTRY_WORDS);
   }
 
-  /** The size of a map that has room for so many keys. */
+  /** The size of a map that has capacity for so many keys. */
   static bytesFor(keys: number): number {
     return Math.ceil((keys + 1) / MAX_LOAD) * ENTRY_BYTES;
   }
@@ -44,7 +44,7 @@ export class OffsetMap {
     return this.#size;
   }
 
-  /** Remembers the newest offset of a key. Returns false if there is no room for another key. */
+  /** Remembers the newest offset of a key. Returns false if there is no space for another key. */
   put(key: Uint8Array, offset: Offset): boolean {
     const distance = offset - this.#firstOffset;
     if (distance > MAX_DISTANCE) return false;

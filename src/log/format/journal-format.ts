@@ -53,7 +53,7 @@ export type JournalEntry = JournalWrite | JournalVoid;
  * that of the first frame with the checksum of the header. So a frame is valid only behind the
  * frames that were written before it. `chain` is the last checksum.
  *
- * Without the mark, frames that have turned to zeros would look like room that was never used.
+ * Without the mark, frames that have turned to zeros would look like space that was never used.
  * Earlier versions write no mark. They take it for a torn frame, so they still read all frames
  * before it.
  */

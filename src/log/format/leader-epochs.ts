@@ -58,7 +58,7 @@ export class LeaderEpochs {
 
   /**
    * Returns the largest epoch that is not above `epoch`, and where it ends in a log that ends at
-   * `logEndOffset`. This is Kafka's answer to OffsetForLeaderEpoch. `undefined` if `epoch` is
+   * `logEndOffset`. This is Kafka's response to OffsetForLeaderEpoch. `undefined` if `epoch` is
    * unknown or newer than all.
    */
   endOffsetFor(

@@ -65,7 +65,7 @@ export interface InspectionRange {
  * Reads the batches of a segment file like `BatchScanner`, but continues after damage and finds the
  * next sound batch. Use it as
  *
- *     while (await survey.fill()) for (let b = survey.next(); b !== null; b = survey.next()) …
+ *     while (await inspection.fill()) for (let b = inspection.next(); b !== null; b = inspection.next()) …
  *
  * Every batch that `next` returns has the right offset, epoch and checksum. After the loop
  * `damages` lists everything that was skipped. A view is valid until the next `fill`.
@@ -80,7 +80,7 @@ export class SegmentInspection {
   #chunk: Uint8Array = new Uint8Array(0);
   /** Position in the file of the first byte of `#chunk`. */
   #chunkStart: number;
-  /** The damaged part that the survey is in. */
+  /** The damaged part that the inspection is in. */
   #lost: { readonly position: number; readonly problem: string } | null = null;
   #isOver = false;
 

@@ -74,7 +74,7 @@ export class ReadAhead {
       discard(this.#ranges.shift()!);
     }
     const { generation } = log;
-    // Waits for the next turn, so that the current answer is sent first.
+    // Waits for the next turn, so that the current response is sent first.
     const begun = nextTurn(this.#timers).then(() =>
       generation === log.generation ? read() : null,
     );

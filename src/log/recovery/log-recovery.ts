@@ -212,7 +212,7 @@ class Recovery {
     const path = `${this.#settings.folder}/${EVICTED_FILE}`;
     try {
       const part = decodeEvictedPart(await this.#files.readFile(path));
-      // Retention has passed the evicted records, or a seed was not finished.
+      // Retention has passed the evicted records, or a replica snapshot was not finished.
       if (!bases.includes(part.evictedTo)) return;
       bases.splice(0, bases.indexOf(part.evictedTo));
       this.#logStartOffset = part.logStartOffset;

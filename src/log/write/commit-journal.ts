@@ -30,7 +30,9 @@ export interface JournalEvents {
   onCommit(): void;
   /** Resolves when `point` is durable. A start then knows which parts there must be. */
   savePoint(): Promise<void>;
-  /** Called when the disk gets too small for the journal, and when it clearly has room again. */
+  /**
+   * Called when the disk gets too small for the journal, and when it clearly has capacity again.
+   */
   onShortDisk(isShort: boolean): void;
 }
 
@@ -72,7 +74,7 @@ const SETTLED_AT_A_TIME = 2;
  * The journal has at most two parts. When one is full, the journal makes the next one and names it
  * in the checkpoints, while commits go on. The logs with entries in the full part then write and
  * fsync their own files, and the part is removed. If both parts together reach the size limit
- * before that is done, the journal has no room, and logs write to their files directly.
+ * before that is done, the journal has no space, and logs write to their files directly.
  */
 export class CommitJournal {
   readonly #settings: CommitJournalSettings;

@@ -32,8 +32,8 @@ interface SegmentWrite {
 }
 
 /**
- * The files of one log. Its methods run one after another, in the lane of the log. An error takes
- * the data directory out of service.
+ * The files of one log. Its methods run one after another, in the serial queue of the log. An error
+ * takes the data directory out of service.
  *
  * The order of steps makes crashes safe. The folder and its topic id are durable before the first
  * segment file is made. A segment file is made only after all segments before it are fsynced. Its

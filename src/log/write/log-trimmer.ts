@@ -19,8 +19,8 @@ import { type Expiry, expiryOf } from './retention.ts';
 
 /**
  * Removes records from a log: at its start (retention, DeleteRecords, eviction) and at its end (a
- * follower that has diverged from its leader). It runs in the lane of the log, so nothing else
- * changes the files meanwhile.
+ * follower that has diverged from its leader). It runs in the serial queue of the log, so nothing
+ * else changes the files meanwhile.
  */
 export class LogTrimmer {
   readonly #topicPartition: TopicPartition;
@@ -102,12 +102,12 @@ export class LogTrimmer {
 
   /**
    * Moves the end of an empty log behind evicted records. The derived state is durable before the
-   * checkpoints change, so a crash leaves either the empty log or the whole seed.
+   * checkpoints change, so a crash leaves either the empty log or the whole replica snapshot.
    */
   async installReplicaSnapshot(replicaSnapshot: ReplicaSnapshot): Promise<void> {
     const state = this.#state;
     const { evictedTo } = replicaSnapshot;
-    // This also makes the names of the seed's files durable.
+    // This also makes the names of the replica snapshot's files durable.
     await this.#saveEvicted(replicaSnapshot);
     const derived = state.derived.empty();
     await derived.load({ from: evictedTo, to: evictedTo });

@@ -18,12 +18,12 @@ const BEHIND_BYTES_MAX = 256 * 1024;
  * Makes the appended batches of one log durable. The flusher has it take all that is queued to the
  * commit journal or to the segment files. The writer then raises the flushed offset.
  *
- * All work on the files of the log runs in the writer's lane, one piece at a time. Commits to the
- * journal run outside it, and only beside writes of what the journal already has.
+ * All work on the files of the log runs in the writer's serial queue, one piece at a time. Commits
+ * to the journal run outside it, and only beside writes of what the journal already has.
  */
 export class LogWriter implements Flushable, Checkpointable, HandleHolder, JournalUser, BehindLog {
   readonly topicId: TopicId;
-  /** Only work in the lane may use it. */
+  /** Only work in the serial queue may use it. */
   readonly disk: LogDisk;
   readonly #shared: LogShared;
   readonly #state: LogState;
@@ -35,7 +35,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   #putOff: { isDue: boolean } | null = { isDue: false };
   /** Some acknowledged records may not be fsynced. */
   #isUnsynced = false;
-  /** The pieces of work in the lane that no commit to the journal may run beside. */
+  /** The pieces of work in the serial queue that no commit to the journal may run beside. */
   #exclusive = 0;
 
   constructor(
@@ -128,8 +128,8 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   }
 
   /**
-   * Runs work in the lane, after the commits that are on their way to the journal. No other commit
-   * begins meanwhile. An error takes the data directory out of service.
+   * Runs work in the serial queue, after the commits that are on their way to the journal. No other
+   * commit begins meanwhile. An error takes the data directory out of service.
    */
   run(work: () => Promise<void>): Promise<void> {
     const { pending } = this.#journal;
@@ -142,14 +142,15 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     });
   }
 
-  /** In the lane: writes and fsyncs all that is queued, whatever the topic asks. */
+  /** In the serial queue: writes and fsyncs all that is queued, whatever the topic asks. */
   flushDurably(): Promise<void> {
     return this.#writeCycle({ isDurable: true });
   }
 
   /**
-   * In the lane, before a truncation: writes all that is queued without counting it as flushed, and
-   * cancels the entries in the journal. The bytes must be durable before the journal forgets them.
+   * In the serial queue, before a truncation: writes all that is queued without counting it as
+   * flushed, and cancels the entries in the journal. The bytes must be durable before the journal
+   * forgets them.
    */
   async drain(): Promise<void> {
     // If nothing was written yet, an older log may still occupy the folder.
@@ -172,7 +173,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     return this.#queue.run(() => Promise.allSettled([pending]).then(() => this.release()));
   }
 
-  /** In the lane: gives up what is queued and closes the files. */
+  /** In the serial queue: gives up what is queued and closes the files. */
   async release(): Promise<void> {
     this.#state.isReleased = true;
     this.#forgetUnsynced();
@@ -207,7 +208,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     // No commit waits for this, so nothing else would notice that the file hangs.
     const endWatch = this.#shared.stalls.begin();
     const bytes = await this.disk.writeJournaled(segment, isDurable).finally(endWatch);
-    // A truncation waits in the lane, and may remove these batches.
+    // A truncation waits in the serial queue, and may remove these batches.
     if (state.isTruncating) return;
     if (bytes > 0) state.tail.written(point.endOffset);
     if (isDurable) this.#raiseDurable(point);
@@ -245,7 +246,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
     this.#shared.checkpoints.changed(this);
   }
 
-  /** In the lane: all below `endOffset` is in the files, and fsynced up to `point`. */
+  /** In the serial queue: all below `endOffset` is in the files, and fsynced up to `point`. */
   flushed(endOffset: Offset, point: DurablePoint | null): void {
     const state = this.#state;
     if (state.durable === null) {

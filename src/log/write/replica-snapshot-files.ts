@@ -30,7 +30,7 @@ export const isReplicaSnapshotFile = (name: string, evictedTo: Offset): boolean 
     ? offsetsIn(name).from < evictedTo
     : SNAPSHOT_SUFFIXES.some((suffix) => name === offsetFile(evictedTo, suffix));
 
-/** Reads the files of a seed on a leader, and writes them on a follower. */
+/** Reads the files of a replica snapshot on a leader, and writes them on a follower. */
 export class ReplicaSnapshotFiles {
   readonly #folder: string;
   readonly #shared: LogShared;
@@ -96,7 +96,10 @@ export class ReplicaSnapshotFiles {
     return true;
   }
 
-  /** In the lane: gives the files of a seed their names, and removes those of earlier attempts. */
+  /**
+   * In the serial queue: gives the files of a replica snapshot their names, and removes those of
+   * earlier attempts.
+   */
   async adopt(replicaSnapshot: ReplicaSnapshot): Promise<void> {
     const { files } = this.#shared;
     for (const received of await files.list(this.#folder)) {

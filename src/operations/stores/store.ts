@@ -112,7 +112,7 @@ export class Store {
       if (fromOffset >= end) return undefined;
       const hasMoved = ({ nextOffset }: ReadStoreResponse): boolean => nextOffset > fromOffset;
       const response = this.#call(copyMethods.readStore, { place, fromOffset }, hasMoved);
-      // The reader may have stopped before this answer.
+      // The reader may have stopped before this response.
       response.catch(() => {});
       return response;
     };
@@ -142,7 +142,7 @@ export class Store {
     return { topic: this.topic.name, topicId: this.topic.topicId, partition };
   }
 
-  /** @param isCurrent false for an answer of a leader that lags, or was deposed without knowing */
+  /** @param isCurrent false for a response of a leader that lags, or was deposed without knowing */
   async #call<Request extends { readonly place?: StorePartition | undefined }, Response>(
     method: Method<Request, Response>,
     request: Request,

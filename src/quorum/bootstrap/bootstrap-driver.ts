@@ -86,7 +86,7 @@ type RoundOutcome = BootstrapDecision | { readonly kind: 'let-in'; readonly clus
 
 /**
  * Introduces this node to others. An empty node asks the listed voters again and again until it may
- * begin; `decide` interprets their answers.
+ * begin; `decide` interprets their responses.
  */
 export class Bootstrap {
   readonly #options: BootstrapOptions;

@@ -75,7 +75,7 @@ export type BootstrapDecision =
  * A node that a formed cluster names, directory id included, may begin there even if much has
  * happened since: its directory is the one that was asked, and it has never voted.
  *
- * @param answers those of the listed voters that were reached, whatever they say
+ * @param responses those of the listed voters that were reached, whatever they say
  */
 export function decide(
   own: Introduction,
@@ -123,14 +123,15 @@ function misledBy(
 }
 
 /**
- * The clusters that the answers name, each with the newest information as far as that can be seen.
+ * The clusters that the responses name, each with the newest information as far as that can be
+ * seen.
  */
 function formedClusters(responses: ReadonlyMap<NodeId, Introduction>): FormedCluster[] {
   const clusters = new Map<string, FormedCluster>();
   for (const { self, formed } of responses.values()) {
     if (formed === undefined || !isPossible(formed.initial)) continue;
     const known = clusters.get(formed.clusterId);
-    // The leader's own answer counts most, then one from a node that knows a leader.
+    // The leader's own response counts most, then one from a node that knows a leader.
     const rank = newsRank(self, formed);
     if (known === undefined || rank > newsRank(undefined, known)) {
       clusters.set(formed.clusterId, formed);

@@ -35,9 +35,9 @@ export function addressesToAsk(where: Whereabouts): string[] {
 
 /**
  * Says why this node must not start: two processes run on one data directory and its copy. Any
- * other answer counts as none, as nodes may move and swap their addresses.
+ * other response counts as none, as nodes may move and swap their addresses.
  *
- * @param answers by the address that was asked
+ * @param responses by the address that was asked
  */
 export function findCopy(
   { self, clusterId, processId }: Whereabouts,

@@ -23,7 +23,7 @@ import {
   Refusal,
 } from './peer-frames.ts';
 
-/** After this many bytes the sender gets an answer, so that its window does not run dry. */
+/** After this many bytes the sender gets a response, so that its window does not run dry. */
 const ANSWERED_BYTES = 512 * 1024;
 /** How long a new stream may take to send its hello. */
 const HELLO_TIMEOUT_MS = 5_000;

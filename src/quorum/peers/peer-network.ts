@@ -20,7 +20,7 @@ import {
 import { PeerIntake } from './peer-intake.ts';
 import { PeerLink } from './peer-link.ts';
 
-/** Heartbeat intervals between two checks for the answer to a ping. */
+/** Heartbeat intervals between two checks for the response to a ping. */
 const HEARTBEATS_PER_CHECK = 3;
 /**
  * After this many checks without a message, a member's process counts as gone if another process
@@ -62,7 +62,7 @@ export interface PeersDeps {
   addressesOf(id: NodeId): readonly string[];
   /** Nothing listens at this address of a node any more, so its process has ended. */
   gone(id: NodeId, address: string): void;
-  /** See `LinkParts`. */
+  /** See `LinkDeps`. */
   superseded(detail: string): void;
   /** The process that serves under a node id, as far as the cluster knows. */
   processInService(id: NodeId): string | undefined;

@@ -10,14 +10,14 @@ import { type ExchangeResponse, exchangeMethod, type Hello, Refusal } from './pe
 const WINDOW_BYTES = 2 * 1024 * 1024;
 /** A peer that receives fewer bytes a second than this counts as gone. */
 const SLOWEST_BYTES = 1024 * 1024;
-/** After this many checks in a row without an answer, the peer counts as gone. */
+/** After this many checks in a row without a response, the peer counts as gone. */
 const MISSES_MAX = 3;
 /**
- * Check intervals from an answer to the next ping. The peer must hear something within four, or it
+ * Check intervals from a response to the next ping. The peer must hear something within four, or it
  * lets another process take the place of this one.
  */
 const CHECKS_PER_PING = 3;
-/** Covers connecting, the TLS handshake, and the answer to the hello. */
+/** Covers connecting, the TLS handshake, and the response to the hello. */
 const HELLO_TIMEOUT_MS = 3_000;
 
 const SILENT: RpcStatus = {
@@ -58,7 +58,7 @@ export class PeerStream {
   #wasFull = false;
   #timer: Timer;
 
-  /** @param checkIntervalMs time between two checks for the answer to a ping */
+  /** @param checkIntervalMs time between two checks for the response to a ping */
   constructor(
     channel: Channel,
     hello: Hello,

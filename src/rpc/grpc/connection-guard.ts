@@ -15,7 +15,7 @@ type Limits = Pick<
 /**
  * Closes connections beyond the limits, and those that do not complete the HTTP/2 handshake in
  * time. Reports clients that fail at TLS or HTTP/2. They are not authenticated at that point, so
- * they get no answer.
+ * they get no response.
  */
 export class ConnectionGuard {
   readonly #limits: Limits;

@@ -6,7 +6,7 @@ export interface ConnectionCounts {
   readonly proxies?: { has(address: string): boolean };
 }
 
-/** Counts connections. Those beyond a limit are unauthenticated, and get no answer. */
+/** Counts connections. Those beyond a limit are unauthenticated, and get no response. */
 export class ConnectionLimits {
   readonly #limits: ConnectionCounts;
   readonly #openByAddress = new Map<string, number>();

@@ -34,7 +34,7 @@ export class GrpcChannel implements Channel {
   readonly #address: string;
   readonly #options: ConnectOptions;
   readonly #env: ConnectionEnv;
-  /** A call takes the first with room, so that the last ones fall out of use. */
+  /** A call takes the first with capacity, so that the last ones fall out of use. */
   #connections: GrpcConnection[];
   /** Those that have had a call since the last sweep. */
   readonly #used = new Set<GrpcConnection>();

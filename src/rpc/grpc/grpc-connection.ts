@@ -252,7 +252,7 @@ class GrpcClientStream implements MessageStream {
   readonly #owner: StreamOwner;
   readonly #gauge = new SendGauge();
   readonly #done = Promise.withResolvers<void>();
-  /** Takes messages without the copy that grpc-js makes. Known from the first answer on. */
+  /** Takes messages without the copy that grpc-js makes. Known from the first response on. */
   #wire: Http2Stream | undefined;
   /** Why this side gave up, if it did. */
   #failure: RpcStatus | undefined;
@@ -274,8 +274,8 @@ class GrpcClientStream implements MessageStream {
     this.#owner.attach(events);
     duplex.on('metadata', () => {
       useAssembler(duplex);
-      // A proxy may end its answer without trailers or a reset. grpc-js then reports nothing until
-      // this side has ended, too.
+      // A proxy may end its response without trailers or a reset. grpc-js then reports nothing
+      // until this side has ended, too.
       http2StreamOf(duplex)?.once('end', () => realTime.setImmediate(() => this.end()));
     });
     duplex.on('data', (message: Uint8Array) => {
@@ -305,7 +305,7 @@ class GrpcClientStream implements MessageStream {
 
   send(message: Uint8Array): boolean {
     if (!this.#isSending) return false;
-    // The peer has ended the call. A write would fail it, and drop the answers that are unread.
+    // The peer has ended the call. A write would fail it, and drop the responses that are unread.
     if (this.#wire?.writable === false) return false;
     this.#duplex.write(message, () => this.#left(message.length));
     return this.#gauge.queued(message.length);

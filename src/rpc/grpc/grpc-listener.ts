@@ -49,7 +49,7 @@ import { SendQueue, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
 const MAX_SESSION_MIB = 256;
 /** How often an arriving message is checked within `messageTimeoutMs`. */
 const TICKS = 4;
-/** The charge for an answer of health or reflection, which is not encoded yet. None is larger. */
+/** The charge for a response of health or reflection, which is not encoded yet. None is larger. */
 const STANDARD_RESPONSE_BYTES = 64 * 1024;
 /** Time for the status of aborted streams to reach the clients before the connections close. */
 const ABORT_GRACE_MS = 200;
@@ -391,7 +391,7 @@ function intercept(
   return new library.ServerInterceptingCall(call, responder);
 }
 
-/** A call whose answers grpc-js sends. They are charged until they have left. */
+/** A call whose responses grpc-js sends. They are charged until they have left. */
 function chargedCall(
   call: ServerInterceptingCallInterface,
   sendQueue: SendQueue,

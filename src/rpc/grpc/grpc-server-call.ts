@@ -14,7 +14,7 @@ export interface ServerCallbacks {
   readonly onClosed: () => void;
 }
 
-/** One unary call on the server. It ends with the first of answer, `fail` and cancellation. */
+/** One unary call on the server. It ends with the first of response, `fail` and cancellation. */
 export class GrpcServerCall {
   readonly #call: ServerUnaryCall<Uint8Array, Uint8Array>;
   readonly #respond: sendUnaryData<Uint8Array>;
@@ -30,7 +30,7 @@ export class GrpcServerCall {
     this.#call = call;
     this.#respond = respond;
     this.#callbacks = callbacks;
-    // The caller has gone, or its deadline has passed. This also comes after the answer has left,
+    // The caller has gone, or its deadline has passed. This also comes after the response has left,
     // when it no longer matters.
     call.on('cancelled', () => {
       if (this.#close()) this.#gone.abort(CALLER_GONE);

@@ -25,7 +25,7 @@ interface UnsentMessage {
   unread: UnreadResponse | undefined;
 }
 
-/** A smaller answer takes less memory than its open call does. */
+/** A smaller response takes less memory than its open call does. */
 const SMALL_RESPONSE_BYTES = 16 * 1024;
 
 /** How often the waiting messages are checked within `stalledReaderMs`. */
@@ -60,7 +60,7 @@ export class UnsentMessages {
     this.#limits.memory.give(message.bytes);
   }
 
-  /** Counts a message against the limit for the unread answers of all listeners, too. */
+  /** Counts a message against the limit for the unread responses of all listeners, too. */
   addUnread(message: UnsentMessage, owner: string): void {
     if (!this.#messages.has(message)) return;
     const destroy = (): void => this.#cut(message.sendQueue, 'has left most answers unread');
@@ -125,7 +125,7 @@ export class SendQueue {
   }
 
   /** Hands a message over with `send`, which must call `left` when the message has left. */
-  // Hot path: runs once per answer.
+  // Hot path: runs once per response.
   send(bytes: number, send: (left: () => void) => void): void {
     if (this.#isClosed) {
       send(this.#left);

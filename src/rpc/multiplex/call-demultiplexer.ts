@@ -119,7 +119,7 @@ class ServedCalls implements StreamEvents {
   readonly #deps: ServedCallsDeps;
   /** The calls whose callers wait, each with the function that gives it up. */
   readonly #open = new Map<number, () => void>();
-  /** A client that leaves its answers unread gets no more calls in. */
+  /** A client that leaves its responses unread gets no more calls in. */
   readonly #frames = new FrameBatcher((message) => {
     if (!this.#wire.send(message)) this.#wire.pause();
   });

@@ -8,7 +8,7 @@ const MAX_BYTES = 32 * 1024;
 
 /**
  * Sends the frames that one event causes as one message, in their order. It waits for no timer, and
- * each call still gets its answer as soon as that is ready.
+ * each call still gets its response as soon as that is ready.
  */
 export class FrameBatcher {
   readonly #send: (message: Uint8Array) => void;

@@ -9,12 +9,13 @@ import {
 import { RpcCode, type RpcStatus } from '../transport.ts';
 
 /**
- * For a stream, a client sends `open`, messages and `end`. Either side may send `close`, and nothing
- * after it.
+ * For a stream, a client sends `open`, messages and `end`. Either side may send `close`, and
+ * nothing after it.
  *
  * For a call, a client sends `open` with the request, and `close` if it gives up. The server sends
- * one frame: a message with the answer, `close` with an error, or `end` if it does not begin the call.
- * Both sides may send several frames of calls as one `batch`, whose message has each behind its length.
+ * one frame: a message with the response, `close` with an error, or `end` if it does not begin the
+ * call. Both sides may send several frames of calls as one `batch`, whose message has each behind
+ * its length.
  */
 export const FrameKind = { message: 0, open: 1, end: 2, close: 3, batch: 4 } as const;
 

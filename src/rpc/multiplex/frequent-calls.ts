@@ -1,6 +1,6 @@
 /**
  * The unary methods whose calls share a stream, which saves each about a millisecond of CPU. List
- * only methods with small answers: a large one would hold up those behind it, and
+ * only methods with small responses: a large one would hold up those behind it, and
  * `CallContext.whenLeft` is missing on such a stream.
  */
 const FREQUENT: ReadonlySet<string> = new Set([

@@ -90,7 +90,7 @@ export class ConsoleHandler {
     );
   }
 
-  /** A text says why the console does not answer. */
+  /** A text says why the console does not respond. */
   #routeOf({ socket, headers }: IncomingMessage): Route | string {
     const needsLogin = this.#needsLogin;
     const peer = canonicalAddress(socket.remoteAddress ?? '');

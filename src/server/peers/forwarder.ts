@@ -117,7 +117,7 @@ class ForwardedStream implements StreamEvents {
   readonly #client: MessageStream;
   readonly #node: MessageStream;
   readonly #deps: StreamDeps;
-  /** Of requests that the node is slow to take. The listener charges the answers. */
+  /** Of requests that the node is slow to take. The listener charges the responses. */
   #heldBytes = 0;
   #ending: { readonly status: RpcStatus; readonly timer: Timer } | undefined;
   #isNodeClosed = false;
@@ -168,7 +168,7 @@ class ForwardedStream implements StreamEvents {
     this.#node.end();
   }
 
-  /** Like `shutdown`, but the client gets no more answers. */
+  /** Like `shutdown`, but the client gets no more responses. */
   fail(status: RpcStatus): void {
     this.shutdown(status);
     this.#client.fail(status);

@@ -280,7 +280,7 @@ export class PeerServer {
       isLeaderAt: (address) => this.#isLeaderAt(address),
     });
     await this.#guard.check(quorum.storage.hardState.last.index);
-    // A start that was given up leaves the guard without answers, which must not count as a pass.
+    // A start that was given up leaves the guard without responses, which must not count as a pass.
     this.#bootstrap.throwIfClosed();
   }
 

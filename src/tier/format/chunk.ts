@@ -75,7 +75,7 @@ export class ChunkWriter {
   #markers = 0;
 
   constructor(expectedBytes: number, hasEvents: boolean) {
-    // With room for the last batch and the index, so that the memory seldom grows.
+    // With space for the last batch and the index, so that the memory seldom grows.
     this.#out = new ByteWriter(Math.ceil(expectedBytes * 1.2));
     this.#hashes = hasEvents ? new Set() : undefined;
   }

@@ -119,7 +119,7 @@ export class ErasurePass {
   /** Writes the `suspects` again, without the erased events. */
   async rewrite(revision: Revision): Promise<void> {
     const rewritten = await mapLimited(this.suspects, 2, async ({ baseOffset }) => {
-      // A commit whose answer was lost may have replaced the chunk.
+      // A commit whose response was lost may have replaced the chunk.
       const chunk = await this.#objects.chunkAt(revision.root, baseOffset);
       return await this.#uploader.semaphore.run(() =>
         this.#ifWhole(() => this.#rewriteOne(revision, chunk)),

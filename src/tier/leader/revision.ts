@@ -26,7 +26,7 @@ export type RootSummary = Omit<TierPointer, 'evictedTo' | 'evictedTimestampMs' |
 
 /**
  * Writes the objects for the next commit of a partition. It removes nothing, also after a failure:
- * a commit whose answer is lost may have succeeded.
+ * a commit whose response is lost may have succeeded.
  */
 export class Revision {
   root: Root;

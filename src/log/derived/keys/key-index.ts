@@ -161,8 +161,8 @@ export class KeyIndex {
   }
 
   /**
-   * The last file of a seed may reach beyond the log. It would be removed as one that does not fit,
-   * so the index waits until the log has those records, or can no longer get them.
+   * The last file of a replica snapshot may reach beyond the log. It would be removed as one that
+   * does not fit, so the index waits until the log has those records, or can no longer get them.
    */
   async #awaitSeeded(signal: AbortSignal): Promise<void> {
     const log = this.#log;

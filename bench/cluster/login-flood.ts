@@ -44,7 +44,7 @@ export async function emptyListeners(
   return { [Symbol.asyncDispose]: async () => void (await worker.terminate()) };
 }
 
-async function responseAll({ hosts, port }: Pick<Flood, 'hosts' | 'port'>): Promise<void> {
+async function respondToAll({ hosts, port }: Pick<Flood, 'hosts' | 'port'>): Promise<void> {
   const success = Buffer.alloc(16);
   for (const host of hosts) {
     const server = createServer({ noDelay: true }, (socket) =>
@@ -67,7 +67,7 @@ function frame(apiKey: number, version: number, lengthBytes: number, text: strin
   return bytes;
 }
 
-if (workerData) void responseAll(workerData);
+if (workerData) void respondToAll(workerData);
 else if (!isMainThread) parentPort!.on('message', logInAtRate);
 
 function logInAtRate({ hosts, port, perSecond, seconds, user, password }: Flood): void {

@@ -20,7 +20,7 @@ test('every source file is in a module of the table', () => {
 test('the map in src/README.md shows every module that is there in its layer', () => {
   const map = filesUnder('src', ['.md']).find(({ path }) => path === 'src/README.md')?.text ?? '';
   const shown = [...map.matchAll(/^\| (\d) \| (.+?) \|/gm)].flatMap(([, layer, cell]) =>
-    [...cell!.matchAll(/`(\w+)\/`/g)].map(([, name]) => ({
+    [...cell!.matchAll(/`([\w-]+)\/`/g)].map(([, name]) => ({
       name: name!,
       layer: Number(layer),
       isPure: cell!.includes('(pure)'),

@@ -143,10 +143,10 @@ test('a refusal that does not pass ends the membership', async () => {
 });
 
 test('who leaves before it was answered says so: it may be a member all the same', async () => {
-  const [{ received, response: result }] = coordinator.streams;
+  const [{ received, respond }] = coordinator.streams;
   const left = session.leave();
   expect(received.at(-1)).toMatchObject({ leave: true });
-  result({ ...response, correlationId: received.at(-1).correlationId });
+  respond({ ...response, correlationId: received.at(-1).correlationId });
   await left;
 });
 

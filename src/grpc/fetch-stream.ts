@@ -97,6 +97,8 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       );
       return;
     }
+    const { pullAboveBytes = 0 } = request;
+    if (pullAboveBytes > 0) session.pullAbove(pullAboveBytes);
     if (request.sendAnnounced) session.sendAnnounced();
     if (request.creditBytes > 0) session.grant(request.creditBytes);
   }

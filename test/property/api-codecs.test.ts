@@ -148,6 +148,7 @@ const kinds: Kind[] = [
       plainRecords: fc.boolean(),
       announceAboveBytes: int32,
       sendAnnounced: fc.boolean(),
+      pullAboveBytes: int32,
     }),
   },
   {

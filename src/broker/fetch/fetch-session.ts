@@ -14,6 +14,7 @@ import type { OffsetWaiter } from '../../replication/offset-waiters.ts';
 import type { Isolation, Partition, PartitionOffsets } from '../../replication/partition.ts';
 import type { PartitionClaim, PartitionLookup } from '../../replication/partition-lookup.ts';
 import type { MemoryBudget } from '../limits/memory-budget.ts';
+import { Announcements } from './announcements.ts';
 import { ColdReadPermits } from './cold-read-permits.ts';
 
 /** Records of one partition on their way to a reader, or why there are none. */
@@ -77,10 +78,7 @@ export interface FetchLimits {
    * is larger.
    */
   readonly messageBytes: number;
-  /**
-   * When more is ready at once, the session announces it and waits for `sendAnnounced`. So one write
-   * does not make it send a copy to each of a gateway's many readers at the same time.
-   */
+  /** When more is ready at once, the session announces it and waits for `sendAnnounced`. */
   readonly announceAboveBytes?: number | undefined;
 }
 
@@ -119,17 +117,15 @@ export class FetchSession {
   /** By topic, then by partition. */
   readonly #readers = new Map<string, Map<number, Reader>>();
   #size = 0;
-  /** Readers with something to read, served in turn. */
-  readonly #ready = new Set<Reader>();
+  /** Readers with something to read, served round-robin. */
+  #ready = new Set<Reader>();
   /** Readers before their first response, which is sent at once, also when it is empty. */
   readonly #unanswered = new Set<Reader>();
   readonly #coldReadPermits = new ColdReadPermits<Reader>((reader) => this.#readOnLater(reader));
   #creditBytes = 0;
   /** Taken off the credit for the reads that are under way; 0 if none is. */
   #reservedBytes = 0;
-  /** What it may still send without an announcement, until all readers are parked. */
-  #unannouncedBytes: number;
-  #hasAnnounced = false;
+  readonly #announcements: Announcements<Reader>;
   #sinkIsFull = false;
   #pumpIsDue = false;
   #isFinishing = false;
@@ -144,7 +140,7 @@ export class FetchSession {
     sink: FetchSink,
   ) {
     this.#limits = limits;
-    this.#unannouncedBytes = limits.announceAboveBytes ?? Number.POSITIVE_INFINITY;
+    this.#announcements = new Announcements(limits.announceAboveBytes);
     this.#timers = timers;
     this.#memory = memory;
     this.#lookup = lookup;
@@ -163,10 +159,15 @@ export class FetchSession {
     this.#pumpSoon();
   }
 
+  /** As `pull_above_bytes` of a fetch request. */
+  pullAbove(bytes: number): void {
+    this.#announcements.pullAbove(bytes);
+  }
+
   /** The client has capacity for the announced records. */
   sendAnnounced(): void {
-    this.#hasAnnounced = false;
-    this.#unannouncedBytes = Number.POSITIVE_INFINITY;
+    const reader = this.#announcements.request();
+    if (reader?.closed === false) this.#ready = new Set([reader, ...this.#ready]);
     this.#pumpSoon();
   }
 
@@ -282,7 +283,13 @@ export class FetchSession {
   #pump(): void {
     // A reader that has more is added again, behind the others.
     for (const reader of this.#ready) {
-      if (this.#creditBytes <= 0 || this.#sinkIsFull || this.#hasAnnounced || this.#closed) break;
+      if (this.#creditBytes <= 0 || this.#sinkIsFull || this.#closed) break;
+      if (this.#announcements.isWaiting) break;
+      const withheldBytes = this.#announcements.takeWithheld(reader);
+      if (withheldBytes !== undefined) {
+        this.#announce(reader, withheldBytes);
+        break;
+      }
       const heldBytes = this.#takeMemory(reader);
       if (heldBytes === undefined) break;
       this.#ready.delete(reader);
@@ -306,7 +313,7 @@ export class FetchSession {
   /** Whether no read or message is pending, and none will be without another request. */
   get #isSpent(): boolean {
     if (this.#gathered.length > 0 || this.#reservedBytes > 0) return false;
-    return this.#creditBytes <= 0 || this.#size === 0 || this.#hasAnnounced;
+    return this.#creditBytes <= 0 || this.#size === 0 || this.#announcements.isWaiting;
   }
 
   /**
@@ -400,12 +407,11 @@ export class FetchSession {
       return;
     }
     const { bytes, nextOffset, release } = outcome;
-    if (bytes > this.#unannouncedBytes) {
+    if (!this.#announcements.trySend(reader, bytes)) {
       release?.();
       this.#announce(reader, bytes);
       return;
     }
-    this.#unannouncedBytes -= bytes;
     if (bytes > 0 || this.#unanswered.has(reader)) this.#respond(reader, outcome);
     else release?.();
     const hasAdvanced = nextOffset > reader.nextOffset;
@@ -423,8 +429,7 @@ export class FetchSession {
       partition: { offsets },
     } = reader;
     this.#ready.add(reader);
-    if (this.#hasAnnounced) return;
-    this.#hasAnnounced = true;
+    if (!this.#announcements.withhold(reader, announcedBytes)) return;
     this.#gather({
       ...refused(start, Errors.NONE, ''),
       fromOffset: nextOffset,
@@ -463,8 +468,7 @@ export class FetchSession {
 
   /** Waits until the partition has a record at the reader's offset. */
   #park(reader: Reader): void {
-    if (this.#ready.size === 0 && this.#reservedBytes === 0)
-      this.#unannouncedBytes = this.#limits.announceAboveBytes ?? Number.POSITIVE_INFINITY;
+    if (this.#ready.size === 0 && this.#reservedBytes === 0) this.#announcements.caughtUp();
     const waiter: OffsetWaiter = {
       offset: offsetAfter(reader.nextOffset, 1),
       deadlineMs: Number.POSITIVE_INFINITY,

@@ -260,6 +260,7 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
     size += boolFieldSize(message.plainRecords === true);
     size += integerFieldSize(message.announceAboveBytes ?? 0);
     size += boolFieldSize(message.sendAnnounced === true);
+    size += integerFieldSize(message.pullAboveBytes ?? 0);
     const writer = new ProtobufWriter(size);
     writer.integerField(1, message.correlationId);
     writer.integerField(2, message.creditBytes);
@@ -285,6 +286,7 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
     writer.boolField(7, message.plainRecords === true);
     writer.integerField(8, message.announceAboveBytes ?? 0);
     writer.boolField(9, message.sendAnnounced === true);
+    writer.integerField(10, message.pullAboveBytes ?? 0);
     return writer.finish();
   },
 
@@ -299,6 +301,7 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
     let plainRecords = false;
     let announceAboveBytes = 0;
     let sendAnnounced = false;
+    let pullAboveBytes = 0;
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === integerTag(1)) correlationId = reader.int64();
@@ -310,6 +313,7 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
       else if (tag === integerTag(7)) plainRecords = reader.bool();
       else if (tag === integerTag(8)) announceAboveBytes = reader.int32();
       else if (tag === integerTag(9)) sendAnnounced = reader.bool();
+      else if (tag === integerTag(10)) pullAboveBytes = reader.int32();
       else reader.skip(tag);
     }
     return {
@@ -322,6 +326,7 @@ export const fetchRequestCodec: MessageCodec<FetchRequest> = {
       plainRecords,
       announceAboveBytes,
       sendAnnounced,
+      pullAboveBytes,
     };
   },
 };

@@ -75,6 +75,7 @@ export interface FetchRequest {
   readonly plainRecords?: boolean;
   readonly announceAboveBytes?: number;
   readonly sendAnnounced?: boolean;
+  readonly pullAboveBytes?: number;
 }
 
 export interface FetchPosition {

@@ -441,3 +441,25 @@ test('reads wait for memory, which they take before they begin and give back', a
   expect(memory.usedBytes).toBe(usedBytes);
   session.close();
 });
+
+test.for([
+  { isPulling: true, settings: {}, sent: ['', '0', '1', '2', '0', '1', '2'] },
+  { isPulling: true, settings: NO_CACHE, sent: ['', '0', '1', '2', '0', '1', '2'] },
+  { isPulling: false, settings: {}, sent: ['', '012012'] },
+])('a request releases the announced read, or all: %j', async ({ isPulling, settings, sent }) => {
+  const s = await Sessions.open(settings);
+  const session = s.session({ creditBytes: MIB, messageBytes: MIB, announceAboveBytes: 500 });
+  for (const partition of [0, 1, 2]) await s.produce(partition, 2, 1_000);
+  for (const partition of [0, 1, 2]) session.begin(start(partition, 0, { maxBytes: 1 }));
+  if (isPulling) session.pullAbove(500);
+  session.grant(MIB);
+  for (const partitions of sent) {
+    await s.world.pass(100);
+    const reads = s.sent
+      .splice(0)
+      .flat()
+      .filter(({ bytes }) => bytes > 0);
+    expect(reads.map(({ partition }) => partition).join('')).toBe(partitions);
+    session.sendAnnounced();
+  }
+});

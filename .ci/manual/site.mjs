@@ -27,7 +27,7 @@ function writeSite(site) {
   /** A linked file that is no page, such as `compose.yaml`, gets a page that shows it. */
   const targetOf = (path) => {
     if (path.endsWith('.md')) return asIndex(path);
-    if (path.endsWith('.png')) {
+    if (/\.(png|svg)$/.test(path)) {
       cpSync(join(manual, path), join(site, path));
       return path;
     }

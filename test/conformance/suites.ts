@@ -9,6 +9,7 @@ import { kubernetesSuite, systemdSuite } from './deploy/manifests.ts';
 import { manualSuite } from './deploy/manual.ts';
 import { oneAddressSuite } from './deploy/one-address.ts';
 import { podUpdateSuite } from './deploy/pod-updates.ts';
+import { publicFeedSuite } from './deploy/public-feed.ts';
 import { securitySuite } from './deploy/security.ts';
 import { celerySuite } from './examples/celery.ts';
 import { exampleSuite } from './examples/commands.ts';
@@ -78,6 +79,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     console: of(consoleSuite),
     python: of(pythonSuite),
     'any-language': of(anyLanguageSuite),
+    'public-feed': of(publicFeedSuite),
     examples: of(exampleSuite),
     celery: of(celerySuite),
     postgres: of(postgresSuite),

@@ -20,8 +20,11 @@ export interface BehindNginx extends AsyncDisposable {
   restartNginx(): Promise<void>;
 }
 
-/** Three nodes that enforce rights, behind nginx as the manual sets it up. */
-export async function startBehindNginx(folder: string): Promise<BehindNginx> {
+/**
+ * Three nodes that enforce rights, behind nginx as the manual sets it up.
+ * @param locations are added to its `server` block
+ */
+export async function startBehindNginx(folder: string, locations = ''): Promise<BehindNginx> {
   await using stack = new AsyncDisposableStack();
   const installed = await installOnce('nginx', 'debian', (target) =>
     unpackDebian(target, ['nginx']),
@@ -47,6 +50,7 @@ export async function startBehindNginx(folder: string): Promise<BehindNginx> {
   await cluster.start(1, 2, 3);
   const address = `127.0.0.1:${await freePort()}`;
   const block = example('src/manual/operating/one-address.md', 'nginx')
+    .replace('location / {', (first) => locations + first)
     .replace('listen 443', `listen ${address}`)
     .replace(/varve-(\d):9095/g, (_, id) => cluster.node(Number(id)).address)
     .replace(

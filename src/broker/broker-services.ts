@@ -28,8 +28,6 @@ import { CommitHold } from './backup/commit-hold.ts';
 import { Cuts } from './backup/cuts.ts';
 import type { BrokerConfig } from './broker-config.ts';
 import { DeadLetters } from './dead-letters/dead-letters.ts';
-import { Dependants } from './dependants/dependants.ts';
-import { remoteObjects } from './dependants/remote-objects.ts';
 import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
 import { Erasures } from './erasures/erasures.ts';
 import { RedriveFence } from './erasures/redrive-fence.ts';
@@ -55,6 +53,7 @@ import { UncleanElections } from './replicas/unclean-elections.ts';
 import { Schedules } from './schedules/schedules.ts';
 import { ShareGroups } from './share/share-groups.ts';
 import { ShareSessions } from './share/share-sessions.ts';
+import { TopicListeners } from './topics/topic-listeners.ts';
 import { TopicPurges } from './topics/topic-purges.ts';
 import { Transactions } from './transactions/transactions.ts';
 
@@ -131,7 +130,7 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly transactions: Transactions;
   readonly erasures: Erasures;
   readonly tiers: Tiers;
-  readonly dependants: Dependants;
+  readonly topicListeners: TopicListeners;
   readonly commitHold: CommitHold;
   readonly cuts: Cuts;
   readonly peerChannels: PeerChannels;
@@ -181,7 +180,7 @@ export function makeServices(
           leader,
         ),
       controllerHeardMs: life.controllerHeardMs,
-      onLeaderEpoch: () => dependants.leadershipBegan(),
+      onLeaderEpoch: () => topicListeners.leadershipBegan(),
     },
   );
   const image = () => replicas.image;
@@ -280,20 +279,11 @@ export function makeServices(
     changeTiers: (request) => controller.changeTiers(request),
     catchUp: () => catchUp(life.ending),
     isController: isActive,
-    retainedFrom: (partition) => dependants.retainedFrom(partition),
+    retainedFrom: (partition) => topicListeners.retainedFrom(partition),
   });
   deps.logs.remote = tiers.remoteLogs;
-  const dependants: Dependants = new Dependants(
-    [
-      groups,
-      queues,
-      deadLetters,
-      deadLetterEraser,
-      snapshotEraser,
-      schedules,
-      transactions,
-      remoteObjects(tiers),
-    ],
+  const topicListeners: TopicListeners = new TopicListeners(
+    [groups, queues, deadLetters, deadLetterEraser, snapshotEraser, schedules, transactions, tiers],
     deps,
   );
   return {
@@ -313,7 +303,7 @@ export function makeServices(
     transactions,
     tiers,
     erasures,
-    dependants,
+    topicListeners,
     commitHold,
     cuts,
     shareGroups: new ShareGroups({ ...deps, nodeId, groups, queues, image }),
@@ -326,7 +316,7 @@ export function makeServices(
     uncleanElections: new UncleanElections({ ...deps, image, isActive, logEnds }),
     topicPurges: new TopicPurges({
       ...deps,
-      dependants,
+      topicListeners,
       partitionsMax: config.deletedPartitionsMax,
       image,
       isActive,

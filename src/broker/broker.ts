@@ -83,12 +83,12 @@ export class Broker {
       if (this.#isReplaced(image)) return;
       this.services.departures.follow(before, image);
       this.services.replicas.follow(image);
-      this.services.dependants.follow(image);
+      this.services.topicListeners.follow(image);
       this.services.topicPurges.follow();
     });
     this.services.replicas.start(brokerEpoch, metadata.image, servedEpoch);
     this.services.uncleanElections.start();
-    this.services.dependants.follow(metadata.image);
+    this.services.topicListeners.follow(metadata.image);
     this.services.topicPurges.follow();
     if (registration.isFenced && !signal.aborted) await this.#live(brokerEpoch);
     logger.info({ brokerEpoch, leaders: this.leaderCount }, 'broker registered');
@@ -110,7 +110,7 @@ export class Broker {
     const { topic, partition } = log.topicPartition;
     const replica = this.services.replicas.partition(topic, partition);
     if (replica?.log !== log || !replica.isLed) return log.logStartOffset;
-    const end = this.services.dependants.retainedFrom(replica);
+    const end = this.services.topicListeners.retainedFrom(replica);
     return Math.max(end, log.logStartOffset) as Offset;
   }
 
@@ -191,7 +191,7 @@ export class Broker {
     this.services.uncleanElections.stop();
     this.services.topicPurges.stop();
     this.#unfollow?.();
-    this.services.dependants.stop();
+    this.services.topicListeners.stop();
     this.services.replicas.stop(error);
     this.services.cuts.close();
     this.services.peerChannels.close();

@@ -216,6 +216,18 @@ export function topicByName(image: MetadataImage, name: string): TopicImage | un
   return topic?.name === name ? topic : undefined;
 }
 
+/**
+ * Where a topic is in its life. Only its restore may use a `restoring` topic. A `deleted` one is
+ * hidden and can be undeleted; an `absent` one was purged or never existed.
+ */
+export function topicState(
+  topic: TopicImage | undefined,
+): 'live' | 'restoring' | 'deleted' | 'absent' {
+  if (topic === undefined) return 'absent';
+  if (topic.restore?.isRunning) return 'restoring';
+  return topic.deletion === undefined ? 'live' : 'deleted';
+}
+
 /** The topic of this id, unless it is deleted. */
 export function liveTopic({ topics }: MetadataImage, id: TopicId): TopicImage | undefined {
   const topic = topics.get(id);

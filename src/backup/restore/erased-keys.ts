@@ -82,11 +82,9 @@ async function lastStates(
   unread: UnreadFiles,
 ): Promise<TopicBackup[]> {
   const states = new Map(chosen.topics.map((topic) => [topic.topicId, topic]));
-  for (const id of (await archive.someIds()).filter((each) => each > chosen.id)) {
-    // A damaged backup may be the reason why an older one is restored.
-    const manifest = await archive.manifest(id).catch(unread.note);
-    for (const topic of manifest?.topics ?? []) states.set(topic.topicId, topic);
-  }
+  const newer = (await archive.someIds()).filter((id) => id > chosen.id);
+  for await (const { topics } of unread.readableManifests(newer))
+    for (const topic of topics) states.set(topic.topicId, topic);
   return [...states.values()];
 }
 

@@ -79,7 +79,7 @@ export async function inspect(deps: BackupDeps, options: RestoreOptions): Promis
 
   const isQueued =
     as !== undefined && [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(as));
-  const unread = new UnreadFiles(() => archive.manifest(manifest.id));
+  const unread = new UnreadFiles(archive, manifest.id);
   // Unreadable state must not stand between the operator and the records.
   const unlessNeeded = async (error: unknown): Promise<undefined> => {
     if (hasState(options)) throw error;
@@ -114,7 +114,7 @@ export async function inspect(deps: BackupDeps, options: RestoreOptions): Promis
     newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : undefined,
     schedules: schedules ?? new Map(),
     erased: await findErased(deps, image, selection, unread),
-    lostEarlier: isNewest ? await findLosses(archive, ids, manifest, topic, unread) : [],
+    lostEarlier: isNewest ? await findLosses(ids, manifest, topic, unread) : [],
     reusedOffsets: [
       ...(await divergenceWarnings(archive, selection, options, unread)),
       ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
@@ -132,10 +132,8 @@ async function metadataAfter(
   chosen: Manifest,
   unread: UnreadFiles,
 ): Promise<Facts['newerMetadata']> {
-  for (const id of (await archive.someIds()).filter((each) => each > chosen.id).reverse()) {
-    const manifest = await archive.manifest(id).catch(unread.note);
-    if (manifest !== undefined) return metadataOf(manifest);
-  }
+  const newer = (await archive.someIds()).filter((id) => id > chosen.id);
+  for await (const newest of unread.readableManifests(newer.reverse())) return metadataOf(newest);
   return undefined;
 }
 

@@ -2,7 +2,6 @@ import { isInternalTopic } from '../../metadata/image.ts';
 import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { counted } from '../../model/quantities.ts';
 import { type Promises, promisesOf } from '../../operations/impact.ts';
-import type { Archive } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
 import type { UnreadFiles } from './unread-files.ts';
 
@@ -29,7 +28,6 @@ export interface Loss {
  *   retention, and has kept most of its records.
  */
 export async function findLosses(
-  archive: Archive,
   ids: readonly string[],
   chosen: Manifest,
   topic: string | undefined,
@@ -48,18 +46,14 @@ export async function findLosses(
     for (const each of topics) later.set(each.topicId, each).set(`/${each.name}`, each);
   };
   note(chosen);
-  for (const id of ids
-    .filter((each) => each < chosen.id)
-    .slice(-MAX_BACKUPS)
-    .reverse()) {
-    const manifest = await archive.manifest(id).catch(unread.note);
-    if (manifest === undefined) continue;
+  const earlier = ids.filter((id) => id < chosen.id).slice(-MAX_BACKUPS);
+  for await (const manifest of unread.readableManifests(earlier.reverse())) {
     for (const older of manifest.topics) {
       const { name, topicId, configs } = older;
       const isRoutine = isInternalTopic(name) || configs[DEAD_LETTERS_SETTING] === 'true';
       if (topic === undefined ? isRoutine : name !== topic) continue;
       const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`));
-      const loss = { topic: name, backup: id, records };
+      const loss = { topic: name, backup: manifest.id, records };
       keepLargest(losses, loss);
       totals.set(name, (totals.get(name) ?? 0) + records);
       if (2 * records > lostRecords(older, undefined)) keepLargest(large, loss);
@@ -74,7 +68,7 @@ export async function findLosses(
         !was.isCompacted &&
         !compactions.has(name)
       )
-        compactions.set(name, { topic: name, backup: id });
+        compactions.set(name, { topic: name, backup: manifest.id });
     }
     note(manifest);
   }

@@ -29,10 +29,9 @@ export async function divergenceWarnings(
   const ids = new Set([...sources, ...(await archive.ids()).slice(-MAX_BACKUPS)]);
   const later = new Map<string, TopicBackup>();
   const warnings: string[] = [];
-  for (const id of [...ids].sort().reverse()) {
-    const older = await archive.manifest(id).catch(unread.note);
+  for await (const { id, topics: older } of unread.readableManifests([...ids].sort().reverse())) {
     const names: string[] = [];
-    for (const topic of older?.topics.filter(({ topicId }) => wanted.has(topicId)) ?? []) {
+    for (const topic of older.filter(({ topicId }) => wanted.has(topicId))) {
       names.push(...(await divergedIn(archive, topic, later.get(topic.topicId), unread)));
       later.set(topic.topicId, topic);
     }

@@ -1,16 +1,31 @@
 import { FileError } from '../../env/ports.ts';
 import { counted } from '../../model/quantities.ts';
 import { StoreError } from '../../object-store/store.ts';
+import type { Archive } from '../archive.ts';
 import { BackupError } from '../errors.ts';
+import type { Manifest } from '../manifest.ts';
 
-/** A file that only a warning needs must not stop a restore, but the plan must tell of it. */
+/**
+ * Collects the files that a restore's plan could not read, for the checks that compare backups. A
+ * file that only a warning needs must not stop a restore, but the plan must mention it.
+ */
 export class UnreadFiles {
   readonly #reasons = new Set<string>();
-  readonly #probe: () => Promise<unknown>;
+  readonly #archive: Archive;
+  readonly #chosenId: string;
 
-  /** @param probe reads a file that is known to be good */
-  constructor(probe: () => Promise<unknown>) {
-    this.#probe = probe;
+  /** @param chosenId the backup to restore, whose manifest is known to be good */
+  constructor(archive: Archive, chosenId: string) {
+    this.#archive = archive;
+    this.#chosenId = chosenId;
+  }
+
+  /** Reads one at a time, and notes the others: they may be why an older backup is restored. */
+  async *readableManifests(ids: readonly string[]): AsyncGenerator<Manifest> {
+    for (const id of ids) {
+      const manifest = await this.#archive.manifest(id).catch(this.note);
+      if (manifest !== undefined) yield manifest;
+    }
   }
 
   readonly note = async (error: unknown): Promise<undefined> => {
@@ -24,7 +39,7 @@ export class UnreadFiles {
     )
       throw error;
     // S3 gives the same errors for one bad object as in an outage.
-    await this.#probe();
+    await this.#archive.manifest(this.#chosenId);
     return error.message;
   }
 

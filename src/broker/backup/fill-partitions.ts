@@ -1,5 +1,10 @@
 import { CorruptError } from '../../codec/reader.ts';
-import { liveTopic, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import {
+  liveTopic,
+  type MetadataImage,
+  type TopicImage,
+  topicState,
+} from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { offset, type TopicId } from '../../model/ids.ts';
 import { decodeJobs } from '../../queue/job-chunks.ts';
@@ -93,7 +98,7 @@ function runningRestore(image: MetadataImage, topicId: string, partition: number
     throw new ApiError(Errors.UNKNOWN_TOPIC_ID, `there is no topic of id ${topicId.slice(0, 22)}`);
   if (topic.partitions[partition] === undefined)
     throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} has no partition ${partition}`);
-  if (topic.restore?.isRunning) return topic;
+  if (topicState(topic) === 'restoring') return topic;
   throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} is not being restored`);
 }
 

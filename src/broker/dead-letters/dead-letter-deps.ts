@@ -2,7 +2,12 @@ import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import type { MetadataReplica } from '../../controller/metadata-replica.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
 import type { Clock, Timers } from '../../env/ports.ts';
-import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
+import {
+  type MetadataImage,
+  type TopicImage,
+  topicByName,
+  topicState,
+} from '../../metadata/image.ts';
 import { type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -47,7 +52,7 @@ function topicOf(image: MetadataImage, queue: string, name: string): TopicImage 
     const detail = `${name} was deleted; create queue ${queue} again, which creates it and keeps its jobs`;
     throw new ApiError(Errors.UNKNOWN_TOPIC_OR_PARTITION, detail);
   }
-  if (!topic.restore?.isRunning) return topic;
+  if (topicState(topic) !== 'restoring') return topic;
   throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${name} is being restored`);
 }
 

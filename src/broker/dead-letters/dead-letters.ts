@@ -1,5 +1,5 @@
 import { delay } from '../../env/abortable.ts';
-import { hasLifeCycle, topicByName } from '../../metadata/image.ts';
+import { hasLifeCycle, topicByName, topicState } from '../../metadata/image.ts';
 import { queueOfRedriveTopic, redriveTopicOf } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -9,9 +9,9 @@ import type {
   TrimLettersRequest,
   TrimLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
-import type { Dependant, Responses } from '../dependants/dependant.ts';
 import { deleteRecords } from '../offsets/offsets.ts';
 import { deadLetterPeerMethods, Peers } from '../peers/peer-services.ts';
+import type { TopicListener } from '../topics/topic-listeners.ts';
 import { DeadLetterCalls } from './dead-letter-calls.ts';
 import {
   awaitMetadata,
@@ -26,21 +26,7 @@ import { Settler } from './settler.ts';
 const BETWEEN_ATTEMPTS_MS = 1_000;
 
 /** What a broker does for the dead letters and redrive topics that it leads. */
-export class DeadLetters implements Dependant {
-  readonly responses: Responses = {
-    created: 'Settled ranges name the id of their topic, so they hide no letter of a new one.',
-    deleted: 'The ranges of a deleted topic stay.',
-    undeleted: 'They count again.',
-    beforePurge: '`RedriveFence` keeps a redrive from returning erased events.',
-    purged: 'The next redrive or discard forgets the ranges.',
-    restored: 'The ranges of its original count, and `follow` reads the restored jobs.',
-    partitionsAdded: 'The id of a letter names its partition.',
-    retention: (partition) => this.#follow(partition)?.checkpoint ?? Number.POSITIVE_INFINITY,
-    erasure: 'A letter that is gone is neither listed nor redriven.',
-    compaction: 'Topics of dead letters are not compacted.',
-    revocation: 'Each call checks its rights.',
-    fullDisk: 'A redrive waits, and a discard needs no space.',
-  };
+export class DeadLetters implements TopicListener {
   readonly service: DeadLetterService;
   readonly calls: DeadLetterCalls;
   readonly #deps: DeadLetterDeps;
@@ -76,6 +62,10 @@ export class DeadLetters implements Dependant {
       this.#follow(replicas.partition(redriveTopicOf(name), 0));
   }
 
+  retainedFrom(partition: Partition): number {
+    return this.#follow(partition)?.checkpoint ?? Number.POSITIVE_INFINITY;
+  }
+
   stop(): void {
     this.#stopping.abort();
   }
@@ -93,7 +83,7 @@ export class DeadLetters implements Dependant {
     const { topic } = partition.topicPartition;
     const name = queueOfRedriveTopic(topic);
     if (name === undefined || !image.queues.has(name) || !hasLifeCycle(image)) return undefined;
-    if (topicByName(image, topic)?.restore?.isRunning) return undefined;
+    if (topicState(topicByName(image, topic)) === 'restoring') return undefined;
     if (!this.#settlers.get(partition)?.isLeading)
       this.#settlers.set(partition, new Settler(name, partition, this.#peers, this.#deps));
     return this.#settlers.get(partition);

@@ -1,11 +1,16 @@
 import type { Log } from '../../log/log.ts';
-import { isEventStore, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import {
+  isEventStore,
+  type MetadataImage,
+  type TopicImage,
+  topicState,
+} from '../../metadata/image.ts';
 import { isOnline } from '../../metadata/partition-health.ts';
 import { hasDeadLetters, queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/erasure.ts';
-import type { Dependant, Responses } from '../dependants/dependant.ts';
+import type { TopicListener } from '../topics/topic-listeners.ts';
 import { ErasedDeadLetters } from './erased-dead-letters.ts';
 import { ErasureSchedule, type ErasureScheduleDeps } from './erasure-schedule.ts';
 import type { Erasures } from './erasures.ts';
@@ -30,21 +35,7 @@ export interface DeadLetterEraserDeps extends ErasureScheduleDeps {
  * a whole log, and asks the stores about its records. So nothing is stored about the work that is
  * due, and a broker that was down catches up with its first pass.
  */
-export class DeadLetterEraser implements Dependant {
-  readonly responses: Responses = {
-    created: 'A dead letter names the id of its topic, so a new store erases none of an old one.',
-    deleted: (topic) => this.#hasten(topic),
-    undeleted: 'A deleted store has answered all the while.',
-    beforePurge: (topic) => this.#whyNeeded(topic),
-    purged: 'Dead letters stay, as they may be the only copy of unfinished work.',
-    restored: (topic) => this.#hasten(topic),
-    partitionsAdded: 'A dead letter names the partition of its event.',
-    retention: 'Dead letters are copies, and need no record.',
-    erasure: 'The next pass finds the marker.',
-    compaction: 'A store keeps the newest marker of each key for good.',
-    revocation: 'Brokers write and erase dead letters on their own authority.',
-    fullDisk: 'A pass takes space as compaction does.',
-  };
+export class DeadLetterEraser implements TopicListener {
   readonly #deps: DeadLetterEraserDeps;
   readonly #schedule: ErasureSchedule;
   /** The last pass that has read and rewritten all of a log. */
@@ -63,6 +54,14 @@ export class DeadLetterEraser implements Dependant {
 
   follow(): void {
     this.#schedule.start();
+  }
+
+  onDeleted(topic: TopicImage): void {
+    this.#hasten(topic);
+  }
+
+  onRestored(topic: TopicImage): void {
+    this.#hasten(topic);
   }
 
   stop(): void {
@@ -123,7 +122,7 @@ export class DeadLetterEraser implements Dependant {
       (log) =>
         log.config.hasDeadLetters &&
         log.logEndOffset > 0 &&
-        !replicas.image.topics.get(log.topicId)?.restore?.isRunning,
+        topicState(replicas.image.topics.get(log.topicId)) !== 'restoring',
     );
   }
 
@@ -147,7 +146,7 @@ export class DeadLetterEraser implements Dependant {
   }
 
   /** The markers go with their store. The reason names no topic, as it may be another team's. */
-  async #whyNeeded(store: TopicImage): Promise<string | undefined> {
+  async purgeBlocker(store: TopicImage): Promise<string | undefined> {
     if (!isEventStore(store)) return undefined;
     const { replicas, erasures } = this.#deps;
     const { image } = replicas;
@@ -158,7 +157,7 @@ export class DeadLetterEraser implements Dependant {
     if (partitions.length === 0 || !topics.has(store.topicId)) return undefined;
     const unchecked = 'dead letters may still have its erased events';
     if (store.deletion === undefined) return unchecked;
-    if (deadLetters.some(({ restore }) => restore?.isRunning))
+    if (deadLetters.some((topic) => topicState(topic) === 'restoring'))
       return `${unchecked}, as some are being restored; finish that restore, or delete its topic`;
     if (partitions.some(({ leader }) => leader === null))
       return `${unchecked}, as one of their partitions has no leader`;

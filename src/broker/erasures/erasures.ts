@@ -1,6 +1,7 @@
 import { nextTurn } from '../../env/abortable.ts';
 import type { Timers } from '../../env/ports.ts';
 import { offsetOf, pointerTo } from '../../log/derived/keys/entries.ts';
+import { topicState } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type Offset, partitionName, type TopicId } from '../../model/ids.ts';
 import { type Origin, sourcesOf } from '../../queue/origin.ts';
@@ -144,7 +145,7 @@ export class Erasures {
   #replicaOf(place: { readonly topicId: string; readonly partition: number }): Partition {
     const { replicas } = this.#deps;
     const topic = replicas.image.topics.get(place.topicId as TopicId);
-    if (topic?.restore?.isRunning)
+    if (topic && topicState(topic) === 'restoring')
       throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic.name} is being restored`);
     const replica = topic && replicas.partition(topic.name, place.partition);
     if (replica?.topicId !== place.topicId) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);

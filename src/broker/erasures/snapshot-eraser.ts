@@ -1,14 +1,14 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { Log } from '../../log/log.ts';
-import { hasLifeCycle, type TopicImage } from '../../metadata/image.ts';
+import { hasLifeCycle, type TopicImage, topicState } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { EMPTY_SNAPSHOT, snapshotHead, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { storesByName } from '../../queue/origin.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
-import type { Dependant, Responses } from '../dependants/dependant.ts';
 import { type AppendDeps, appendToKeys } from '../keys/append-to-keys.ts';
 import { walkLog } from '../queues/record-walk.ts';
+import type { TopicListener } from '../topics/topic-listeners.ts';
 import { ErasureSchedule, type ErasureScheduleDeps } from './erasure-schedule.ts';
 import type { Copy, Erasures, KeyedRecord } from './erasures.ts';
 
@@ -24,21 +24,7 @@ export interface SnapshotEraserDeps extends ErasureScheduleDeps, AppendDeps {
  * Empties the snapshots of erased keys in the tables that this broker leads. The client's `erase`
  * does so at once, but it may die before that, and any producer can write a marker.
  */
-export class SnapshotEraser implements Dependant {
-  readonly responses: Responses = {
-    created: 'A new table is due at once.',
-    deleted: 'A deleted store still answers. A deleted table takes no writes until it is back.',
-    undeleted: 'A table that has missed a pass is due at once.',
-    beforePurge: 'The table goes with its store, or the user is told that it stays.',
-    purged: 'Nothing is stored about a topic.',
-    restored: 'A restored table is due at once.',
-    partitionsAdded: 'Stores and tables keep their number of partitions.',
-    retention: 'Stores and tables have none.',
-    erasure: 'The next pass finds the marker.',
-    compaction: 'It removes the replaced snapshot from the files.',
-    revocation: 'Brokers empty snapshots on their own authority.',
-    fullDisk: 'A pass whose write is refused is repeated.',
-  };
+export class SnapshotEraser implements TopicListener {
   readonly #deps: SnapshotEraserDeps;
   readonly #schedule: ErasureSchedule;
 
@@ -63,7 +49,7 @@ export class SnapshotEraser implements Dependant {
     if (log.config.keyIndex !== 'table' || this.#storesOf(log).length === 0) return false;
     const { replicas } = this.#deps;
     const { topic, partition } = log.topicPartition;
-    const isRestoring = replicas.image.topics.get(log.topicId)?.restore?.isRunning;
+    const isRestoring = topicState(replicas.image.topics.get(log.topicId)) === 'restoring';
     return !isRestoring && replicas.partition(topic, partition)?.refusal === null;
   }
 

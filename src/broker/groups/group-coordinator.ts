@@ -35,7 +35,7 @@ import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Dependant, Responses } from '../dependants/dependant.ts';
+import type { TopicListener } from '../topics/topic-listeners.ts';
 import type { GroupConfig } from './group-config.ts';
 import { type GroupLagDeps, largestLags } from './group-lag.ts';
 import { GroupMember, type MemberSink, type Membership } from './group-member.ts';
@@ -68,21 +68,7 @@ export interface GroupCoordinatorDeps extends Pick<GroupLagDeps, 'endOffsets'> {
  * The groups that this broker coordinates: those of the partitions of `__consumer_offsets` that it
  * leads. It finds the coordinator of any group.
  */
-export class GroupCoordinator implements Dependant {
-  readonly responses: Responses = {
-    created: 'Members subscribe by name, and offsets of another topic id do not count.',
-    deleted: '`follow` takes its partitions from the members. Its offsets stay, hidden.',
-    undeleted: 'Offsets name the topic id, so they count again.',
-    beforePurge: 'Offsets need no record.',
-    purged: 'The regular sweep deletes the offsets of topics that are gone.',
-    restored: 'The restore commits the offsets of its backup.',
-    partitionsAdded: '`follow` assigns them.',
-    retention: 'A group holds nothing back. Its client hears of what it has missed.',
-    erasure: 'Members read the marker as a record.',
-    compaction: 'Offsets stay valid.',
-    revocation: 'The use cases end the streams of members, and `follow` narrows patterns.',
-    fullDisk: 'Commits may use the reserve.',
-  };
+export class GroupCoordinator implements TopicListener {
   readonly #config: GroupConfig;
   readonly #deps: GroupCoordinatorDeps;
   readonly #host: ShardHost<GroupState, GroupRecord, GroupShard>;

@@ -1,3 +1,4 @@
+import { topicState } from '../../metadata/image.ts';
 import { partitionName } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import {
@@ -123,7 +124,7 @@ function examine(services: Services, replica: Partition): Finding | undefined {
   const { nodeId, replicas } = services;
   const { log, topicId, topicPartition } = replica;
   const topic = replicas.image.topics.get(topicId);
-  if (topic === undefined || topic.restore?.isRunning) return undefined;
+  if (topic === undefined || topicState(topic) === 'restoring') return undefined;
   if (replica.isDeleted) return examineDeleted(services, replica);
   const { leader, replicas: replicaIds } = topic.partitions[topicPartition.partition]!;
   if (replica.follower.conflict !== undefined && !log.isGivenUp)

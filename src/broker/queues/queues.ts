@@ -1,7 +1,13 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
 import { delay, nextTurn } from '../../env/abortable.ts';
-import { isEventStore, type MetadataImage, topicByName } from '../../metadata/image.ts';
+import {
+  isEventStore,
+  type MetadataImage,
+  type TopicImage,
+  topicByName,
+  topicState,
+} from '../../metadata/image.ts';
 import {
   hasDeadLetters,
   holdsRetentionOf,
@@ -25,11 +31,11 @@ import type { QueuePartition as Description } from '../../rpc/generated/varve/v1
 import type { JobPartition } from '../../rpc/generated/varve/v1/job.ts';
 import { SteadyClock } from '../../schedule/steady-clock.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
-import type { Dependant, Responses } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { PeerChannels } from '../peers/peer-channels.ts';
 import { Peers, queuePeerMethods } from '../peers/peer-services.ts';
 import type { Produce } from '../produce/produce.ts';
+import type { TopicListener } from '../topics/topic-listeners.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { findLedStarts } from './led-starts.ts';
 import { QueueCoordinator } from './queue-coordinator.ts';
@@ -56,25 +62,7 @@ export interface QueuesDeps
  * The queues of a broker. It hands out the jobs of the partitions that it leads, and stores the
  * states of some queues.
  */
-export class Queues implements Dependant {
-  readonly responses: Responses = {
-    created: 'A queue reads topics by name, and its state names topic ids. So it begins anew.',
-    // `follow` ends its leads, and their stored state stays. So no marker will recall redriven
-    // jobs.
-    deleted: (topic) => {
-      if (isEventStore(topic)) for (const each of this.#dispatchers.values()) each.recheckCopies();
-    },
-    undeleted: '`follow` loads that state again.',
-    beforePurge: 'The command warns of unfinished jobs.',
-    purged: '`QueueCoordinator` sweeps the states of topics that are gone.',
-    restored: '`follow` leads its partitions once the restore has ended.',
-    partitionsAdded: '`follow` leads them from their first record.',
-    retention: (partition) => this.#retainedFrom(partition),
-    erasure: '`ErasureGate` keeps erased events from the workers.',
-    compaction: '`JobReader` counts the jobs that compaction has taken.',
-    revocation: 'The controller ends a hold on retention that has lost its last reader.',
-    fullDisk: 'Saves and dead letters may use the reserve.',
-  };
+export class Queues implements TopicListener {
   readonly coordinator: QueueCoordinator;
   /** What this broker does for the partitions of queues, its own and those of others. */
   readonly service: QueueStateService;
@@ -160,6 +148,11 @@ export class Queues implements Dependant {
       this.#deps.background('measure the queues', this.#measure());
   }
 
+  /** The queues no longer read a deleted store, so no erase marker will recall its redriven jobs. */
+  onDeleted(topic: TopicImage): void {
+    if (isEventStore(topic)) for (const each of this.#dispatchers.values()) each.recheckCopies();
+  }
+
   stop(): void {
     this.#stopping.abort();
     for (const dispatcher of this.#dispatchers.values())
@@ -167,7 +160,7 @@ export class Queues implements Dependant {
     this.coordinator.stop();
   }
 
-  #retainedFrom(partition: Partition): number {
+  retainedFrom(partition: Partition): number {
     const holders = this.#holders.get(partition.topicPartition.topic) ?? [];
     return Math.min(...holders.map((dispatcher) => dispatcher.startOffsetOf(partition)));
   }
@@ -267,7 +260,7 @@ export class Queues implements Dependant {
     const led = new Set<Partition>();
     for (const topic of jobTopicsOf(queue)) {
       const known = topicByName(image, topic);
-      if (known === undefined || known.restore?.isRunning) continue;
+      if (known === undefined || topicState(known) === 'restoring') continue;
       for (const [index, { leader }] of known.partitions.entries()) {
         const partition = leader === nodeId ? replicas.partition(topic, index) : undefined;
         if (partition?.isLed) led.add(partition);

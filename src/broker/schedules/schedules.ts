@@ -5,7 +5,12 @@ import { ShardTopic } from '../../coordinator/shard-topic.ts';
 import { SerialQueue } from '../../env/concurrency.ts';
 import type { Timer } from '../../env/ports.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
-import { canSchedule, SCHEDULED_TOPIC, topicByName } from '../../metadata/image.ts';
+import {
+  canSchedule,
+  SCHEDULED_TOPIC,
+  type TopicImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import { checkFeature, requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -39,12 +44,12 @@ import { type Now, SteadyClock } from '../../schedule/steady-clock.ts';
 import { entryName, prefixOf } from '../../schedule/stored-records.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
 import type { BrokerConfig } from '../broker-config.ts';
-import type { Dependant, Responses } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { MemoryBudget } from '../limits/memory-budget.ts';
 import type { PeerChannels } from '../peers/peer-channels.ts';
 import { Peers, schedulePeerMethods } from '../peers/peer-services.ts';
 import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
+import type { TopicListener } from '../topics/topic-listeners.ts';
 import { scheduleMeters } from './schedule-meters.ts';
 import { ScheduleShard, type ShardDeps } from './schedule-shard.ts';
 import { ShardLister } from './shard-lister.ts';
@@ -89,23 +94,7 @@ export interface SchedulesDeps
  * The scheduled records of a broker. It brings each entry to the leader of its shard, and hosts the
  * shards that it leads.
  */
-export class Schedules implements Dependant {
-  readonly responses: Responses = {
-    created: 'Entries name the topic id, so a new topic gets none of an old one.',
-    deleted: 'Its targets count as suspended, and their entries wait.',
-    undeleted: 'The next round finds its targets free again.',
-    beforePurge: 'Entries need no record.',
-    purged: (topic) => {
-      for (const shard of this.#shards.values()) shard.purged(topic.topicId);
-    },
-    restored: 'The restore schedules the entries of its backup, which wait for its end.',
-    partitionsAdded: 'An entry keeps the partition that was chosen for it.',
-    retention: 'The age of a record counts from its delivery.',
-    erasure: 'Event stores take no scheduled records.',
-    compaction: 'A round postpones a record without a key if its topic has become compacted.',
-    revocation: 'What was accepted is delivered, and repeats until somebody cancels it.',
-    fullDisk: 'Cancellations may use the reserve. Deliveries wait.',
-  };
+export class Schedules implements TopicListener {
   /** What this broker does for others. */
   readonly service: SchedulerService;
   readonly #deps: SchedulesDeps;
@@ -173,6 +162,10 @@ export class Schedules implements Dependant {
   follow(): void {
     const topic = topicByName(this.#deps.replicas.image, SCHEDULED_TOPIC);
     for (const index of topic?.partitions.keys() ?? []) this.#shardAt(index);
+  }
+
+  onPurged({ topicId }: TopicImage): void {
+    for (const shard of this.#shards.values()) shard.purged(topicId);
   }
 
   stop(): void {

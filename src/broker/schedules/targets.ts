@@ -8,6 +8,7 @@ import {
   type MetadataImage,
   type TopicImage,
   topicByName,
+  topicState,
 } from '../../metadata/image.ts';
 import { producerId, type TopicId } from '../../model/ids.ts';
 import { BATCH_HEADER_BYTES } from '../../records/batch-view.ts';
@@ -66,14 +67,14 @@ export class Targets {
   /** Its entries stay as they are, so that a restore that is run again replaces them. */
   isRestoring(target: Target): boolean {
     const { topics } = this.#deps.metadata.image;
-    return topics.get(placeOf(target).topicId)?.restore?.isRunning === true;
+    return topicState(topics.get(placeOf(target).topicId)) === 'restoring';
   }
 
   /** Whether its topic is deleted and may come back. Its records wait until that is decided. */
   isSuspended(target: Target): boolean {
     const { image } = this.#deps.metadata;
     return (
-      hasDeletedTopics(image) && image.topics.get(placeOf(target).topicId)?.deletion !== undefined
+      hasDeletedTopics(image) && topicState(image.topics.get(placeOf(target).topicId)) === 'deleted'
     );
   }
 
@@ -104,7 +105,7 @@ export class Targets {
     const { topicId, partition } = placeOf(target);
     const topic = this.#deps.metadata.image.topics.get(topicId);
     if (topic === undefined) return 'dropped';
-    if (topic.deletion !== undefined) return 'suspended';
+    if (topicState(topic) === 'deleted') return 'suspended';
     const place = { topic: topic.name, topicId: Buffer.from(topicId, 'base64url'), partition };
     await this.#peers.atLeader(topic, partition).deliverScheduled({ ...outbox, ...place });
     return 'delivered';

@@ -11,7 +11,7 @@ import { nodeCaller } from '../../model/caller.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Dependants } from '../dependants/dependants.ts';
+import type { TopicListeners } from './topic-listeners.ts';
 
 const CHECK_MS = 1_000;
 /** Nodes carry out an entry of the metadata in one turn. */
@@ -24,7 +24,7 @@ export interface TopicPurgesDeps {
   readonly background: Background;
   readonly controller: Pick<ControllerApi, 'purgeTopics'>;
   readonly logs: Pick<LogDirectory, 'log' | 'missingBytes'>;
-  readonly dependants: Pick<Dependants, 'stillNeeded' | 'stillNeededAfterWait'>;
+  readonly topicListeners: Pick<TopicListeners, 'stillNeeded' | 'stillNeededAfterWait'>;
   readonly partitionsMax: number;
   image(): MetadataImage;
   /** Whether this node is the active controller. */
@@ -86,8 +86,8 @@ export class TopicPurges {
       const large = ofLargestUsers(deleted(), missingBytes, (topic) =>
         this.#sizesOf(topic).reduce<number>((sum, size = 0) => sum + size, 0),
       );
-      const { dependants, logger } = this.#deps;
-      for (const [topicId, reason] of await dependants.stillNeededAfterWait(large))
+      const { topicListeners, logger } = this.#deps;
+      for (const [topicId, reason] of await topicListeners.stillNeededAfterWait(large))
         logger.warn({ topicId, reason }, 'the disk runs short, so a purge cannot wait');
       await this.#purge(large, 'the disk of this broker runs short', 'warn');
     } catch (error) {
@@ -100,7 +100,7 @@ export class TopicPurges {
   }
 
   async #unneeded(topics: readonly DeletedTopicImage[]): Promise<DeletedTopicImage[]> {
-    const needed = await this.#deps.dependants.stillNeeded(topics);
+    const needed = await this.#deps.topicListeners.stillNeeded(topics);
     return topics.filter(({ topicId }) => !needed.has(topicId));
   }
 

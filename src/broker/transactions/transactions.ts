@@ -13,6 +13,7 @@ import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { TRANSACTIONS_LEVEL } from '../../model/features.ts';
 import type { NodeId, ProducerId, TopicPartition } from '../../model/ids.ts';
+import type { Partition } from '../../replication/partition.ts';
 import type { PartitionLookup } from '../../replication/partition-lookup.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import { toErrorMessage } from '../../rpc/error-message.ts';
@@ -37,12 +38,12 @@ import {
 } from '../../transaction/transaction-state.ts';
 import type { CommitHold } from '../backup/commit-hold.ts';
 import type { BrokerConfig } from '../broker-config.ts';
-import type { Dependant, Responses } from '../dependants/dependant.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { CommitRequest } from '../groups/group-offsets.ts';
 import { type PeerDeps, Peers, transactionPeerMethods } from '../peers/peer-services.ts';
 import type { ProducerIds } from '../produce/producer-ids.ts';
+import type { TopicListener } from '../topics/topic-listeners.ts';
 import { MarkerSender } from './marker-sender.ts';
 import { MarkerWriter } from './marker-writer.ts';
 import { type TransactionClaim, TransactionGate } from './transaction-gate.ts';
@@ -89,21 +90,7 @@ export interface TransactionDeps extends PeerDeps {
  * `__transaction_state` that it leads, and guards and ends transactions in all partitions that it
  * leads. Its methods throw `ApiError`.
  */
-export class Transactions implements Dependant {
-  readonly responses: Responses = {
-    created: 'A transaction names topic ids, so a new topic gets no marker of an old one.',
-    deleted: 'A deleted topic still takes markers.',
-    undeleted: 'Its transactions have ended meanwhile as in all other topics.',
-    beforePurge: 'Markers need no record.',
-    purged: '`MarkerSender` gives up the markers of topics that are gone.',
-    restored: 'A restore leaves no transaction open.',
-    partitionsAdded: 'A partition joins a transaction with its first batch.',
-    retention: (partition) => partition.lastStableOffset,
-    erasure: 'Event stores take no transactions.',
-    compaction: 'The cleaner stops at the oldest open transaction.',
-    revocation: 'An open transaction is aborted at its time-out.',
-    fullDisk: 'Decisions and markers may use the reserve.',
-  };
+export class Transactions implements TopicListener {
   readonly gate: TransactionGate;
   /** For other brokers, and for this one. */
   readonly service: TransactionPeerService;
@@ -144,6 +131,10 @@ export class Transactions implements Dependant {
   follow(): void {
     this.#host.follow();
     this.#sender.follow();
+  }
+
+  retainedFrom(partition: Partition): number {
+    return partition.lastStableOffset;
   }
 
   stop(): void {

@@ -123,10 +123,10 @@ const refusedPurge = ({ error, detail }: Refusal, { name }: TopicToPurge): Purge
 });
 
 async function purge(context: Context, choices: readonly TopicToPurge[]): Promise<PurgedTopic[]> {
-  const { metadata, dependants, controller, clock, caller } = context;
+  const { metadata, topicListeners, controller, clock, caller } = context;
   const before = metadata.image;
   const earlier = chooserIn(before);
-  const needed = await dependants.stillNeededAfterWait([...new Set(choices.flatMap(earlier))]);
+  const needed = await topicListeners.stillNeededAfterWait([...new Set(choices.flatMap(earlier))]);
   const later = chooserIn(metadata.image);
   const outcomes = await allowedItems(
     choices.map((choice) =>

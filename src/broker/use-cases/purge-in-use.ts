@@ -8,7 +8,7 @@ import type { Context } from './use-case.ts';
  * time that has already run out. So the cluster purges by itself what this request cannot wait for.
  */
 export async function purgeInUse(
-  { clock, metadata, controller, dependants, caller }: Context,
+  { clock, metadata, controller, topicListeners, caller }: Context,
   choices: readonly TopicChoice[],
 ): Promise<(DeletedTopic & { readonly warning?: string })[]> {
   const { image } = metadata;
@@ -16,7 +16,7 @@ export async function purgeInUse(
     (choice) =>
       ('name' in choice ? topicByName(image, choice.name) : liveTopic(image, choice.topicId)) ?? [],
   );
-  if ((await dependants.stillNeeded(chosen)).size === 0)
+  if ((await topicListeners.stillNeeded(chosen)).size === 0)
     return await controller.deleteTopics(choices, undefined, caller);
   const deletedAtMs = Math.floor(clock.wallMs());
   const kept = { deletedAtMs, purgeAtMs: deletedAtMs, deletedBy: caller.principal };
@@ -24,7 +24,7 @@ export async function purgeInUse(
   const hidden = outcomes.flatMap(({ topicId, purgeAtMs }) =>
     purgeAtMs === undefined ? [] : (metadata.image.topics.get(topicId!) ?? []),
   );
-  const needed = await dependants.stillNeededAfterWait(hidden);
+  const needed = await topicListeners.stillNeededAfterWait(hidden);
   const topics = hidden.flatMap(({ topicId, deletion }) =>
     deletion === undefined || needed.has(topicId)
       ? []

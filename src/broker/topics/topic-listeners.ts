@@ -5,39 +5,65 @@ import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import { topicEvents } from '../../metadata/topic-events.ts';
 import type { TopicId } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
-import type { Dependant } from './dependant.ts';
 
 const ASKED_AT_A_TIME = 8;
 const PURGE_WAIT_MS = 8_000;
 
-interface DependantsDeps {
+/**
+ * A feature that keeps state about topics, such as groups or queues. `TopicListeners` calls it, and
+ * README.md in this folder says what each one does.
+ *
+ * A broker that is down misses events, so the `on…` methods may only speed up work that also
+ * follows from durable state.
+ */
+export interface TopicListener {
+  /** Applies the current metadata, and the leaderships that have begun or ended. */
+  follow(): void;
+  stop(): void;
+  /** The topic is hidden from clients, and can still be undeleted. */
+  onDeleted?(topic: TopicImage): void;
+  /** The topic is gone for good. */
+  onPurged?(topic: TopicImage): void;
+  /** A restore has finished filling the topic. */
+  onRestored?(topic: TopicImage): void;
+  /** Why the feature still needs the topic's records. The purge waits while there is a reason. */
+  purgeBlocker?(topic: TopicImage): Promise<string | undefined>;
+  /** The offset from which retention must keep a partition that this broker leads. */
+  retainedFrom?(partition: Partition): number;
+}
+
+interface TopicListenersDeps {
   readonly clock: Clock;
   readonly timers: Timers;
 }
 
-/** Carries each event in the life of a topic to all features that depend on topics. */
-export class Dependants {
-  readonly #all: readonly Dependant[];
-  readonly #deps: DependantsDeps;
+/**
+ * All `TopicListener`s of a broker. `Broker` passes metadata changes to them through this class, and
+ * retention and purges ask it which records are still needed.
+ */
+export class TopicListeners {
+  readonly #all: readonly TopicListener[];
+  readonly #deps: TopicListenersDeps;
   /** Undefined before the broker's start and after its stop. */
   #image: MetadataImage | undefined;
   #isFollowDue = false;
 
-  constructor(all: readonly Dependant[], deps: DependantsDeps) {
+  constructor(all: readonly TopicListener[], deps: TopicListenersDeps) {
     this.#all = all;
     this.#deps = deps;
   }
 
-  /** Call it when the replicas have carried out the image. */
+  /** Call it when the replicas have applied the image. */
   follow(image: MetadataImage): void {
     const events = topicEvents(this.#image ?? image, image);
     this.#image = image;
     this.#isFollowDue = false;
-    for (const dependant of this.#all) {
-      dependant.follow();
+    for (const listener of this.#all) {
+      listener.follow();
       for (const { kind, topic } of events) {
-        const response = dependant.responses[kind];
-        if (typeof response === 'function') response(topic);
+        if (kind === 'deleted') listener.onDeleted?.(topic);
+        else if (kind === 'purged') listener.onPurged?.(topic);
+        else if (kind === 'restored') listener.onRestored?.(topic);
       }
     }
   }
@@ -54,12 +80,10 @@ export class Dependants {
   /** For those of the topics that must not be purged yet, the reason. */
   async stillNeeded(topics: readonly TopicImage[]): Promise<Map<TopicId, string>> {
     const reasons = new Map<TopicId, string>();
-    for (const {
-      responses: { beforePurge },
-    } of this.#all) {
-      if (typeof beforePurge !== 'function') continue;
+    for (const listener of this.#all) {
+      if (listener.purgeBlocker === undefined) continue;
       await forEachLimited(topics, ASKED_AT_A_TIME, async (topic) => {
-        const reason = await beforePurge(topic);
+        const reason = await listener.purgeBlocker?.(topic);
         if (reason !== undefined) reasons.set(topic.topicId, reason);
       });
     }
@@ -82,14 +106,13 @@ export class Dependants {
   /** The offset from which retention must keep a partition that this broker leads. */
   retainedFrom(partition: Partition): number {
     let from: number = partition.highWatermark;
-    for (const { responses } of this.#all)
-      if (typeof responses.retention === 'function')
-        from = Math.min(from, responses.retention(partition));
+    for (const listener of this.#all)
+      from = Math.min(from, listener.retainedFrom?.(partition) ?? from);
     return from;
   }
 
   stop(): void {
     this.#image = undefined;
-    for (const dependant of this.#all) dependant.stop();
+    for (const listener of this.#all) listener.stop();
   }
 }

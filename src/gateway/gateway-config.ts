@@ -10,7 +10,7 @@ export const gatewaySettings: SettingGroup<GatewayConfig> = {
     key: 'gateway.memory.bytes',
     default: 256 * 1024 * 1024,
     min: 1024 * 1024,
-    doc: 'Memory for the callers of Read, Consume and Take: 64 KiB for each, 320 bytes for each partition of a reader, and in the rest, records that the node has fetched ahead or keeps for a repeat. When it is full, the node drops such records, unless a caller has at most 64 KiB of them. If the callers alone fill it, the user who takes most gets no new members, and loses to other users those that were silent longest. Those with unfinished records go last.',
+    doc: 'Memory for the callers of Read, Consume and Take: 64 KiB for each, 320 bytes for each partition of a reader, and in the rest, records that the node has fetched and not yet handed out, or keeps for a retry. When it is full, the node drops such records, unless a caller has at most 64 KiB of them. If the callers alone fill it, the user who takes most gets no new members, and loses to other users those that were silent longest. Those with unfinished records go last.',
   }),
   drainMs: setting.ms({
     key: 'gateway.drain.ms',

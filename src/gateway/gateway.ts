@@ -69,7 +69,7 @@ export class Gateway {
     this.#writes = new RunningWrites(node.requestMemoryBytes);
     this.#responses = new LargeResponses(node.requestMemoryBytes, node.env.timers);
     this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
-    this.#sessions = new Sessions(memoryBytes, node.env.timers, () => this.#reads.dropIdle());
+    this.#sessions = new Sessions(memoryBytes, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
     this.#members = new Members(this.#sessions);
     const sends = new Sends();

@@ -7,10 +7,11 @@ import { MAX_RECORDS } from '../rpc/api/record-service.ts';
 import type { ConsumeRequest, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
-import { type NeedsPermit, type Permit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
+import { CREDIT_BYTES, FetchQueue } from './fetch-queue.ts';
+import type { NeedsPermit, Permit } from './large-responses.ts';
 import type { Ending, Source } from './member.ts';
 import type { Subject } from './members.ts';
-import { FetchedRecords, PREFETCH_BYTES, USUAL_LIMIT } from './records.ts';
+import { RecordCache, USUAL_LIMIT } from './records.ts';
 import { invalid } from './statuses.ts';
 
 const MAX_TOPICS = 1_000;
@@ -21,7 +22,8 @@ export function groupOf(call: Call, request: ConsumeRequest): Subject {
   if (topics.length === 0 || topics.length > MAX_TOPICS)
     throw invalid(`the request names ${topics.length} topics; name 1 to ${MAX_TOPICS}`);
   for (const topic of topics) demandOn(call, 'topic', topic, 'Read');
-  const open = (logger: Logger): Source => new GroupSource(call, { ...request, topics }, logger);
+  const open = (logger: Logger, onRecords: () => void): Source =>
+    new GroupSource(call, { ...request, topics }, logger, onRecords);
   return {
     name: `group ${request.group}`,
     topics,
@@ -33,11 +35,12 @@ export function groupOf(call: Call, request: ConsumeRequest): Subject {
   };
 }
 
-/** One more way to read the client's member, beside its loops and `run`. */
+/** Serves `Consume` with the client's group member, which joins, rebalances and commits as usual. */
 class GroupSource implements Source {
   readonly #driver: GroupDriver;
   readonly #batches: BatchSource;
-  readonly #records: FetchedRecords;
+  readonly #queue: FetchQueue;
+  readonly #records: RecordCache;
   #inHand: readonly Work[] = [];
   #finished: readonly Work[] = [];
 
@@ -45,17 +48,19 @@ class GroupSource implements Source {
     { node, caller, client }: Call,
     { group, topics, fromLatest }: ConsumeRequest,
     logger: Logger,
+    onRecords: () => void,
   ) {
     const from = fromLatest ? 'latest' : 'earliest';
     const options = {
       group,
       topics,
       from,
-      prefetchBytes: PREFETCH_BYTES,
+      prefetchBytes: CREDIT_BYTES,
       clientId: caller.clientId || 'varve-consume',
     } as const;
     const settings = groupSettings(options, client.deps);
-    const deps = { ...client.deps, logger, announceAboveBytes: SMALL_RESPONSE_BYTES };
+    this.#queue = new FetchQueue(node.env.timers, () => this.#driver.fetcher, onRecords);
+    const deps = { ...client.deps, logger, control: this.#queue };
     this.#driver = new GroupDriver(settings, options, node.env, deps);
     this.#batches = this.#driver.open({
       kind: 'in order',
@@ -63,7 +68,7 @@ class GroupSource implements Source {
       onClosedBy() {},
       onAbort() {},
     });
-    this.#records = new FetchedRecords(this.#driver.fetcher, this.#batches);
+    this.#records = new RecordCache(this.#driver.fetcher, this.#batches, this.#queue);
   }
 
   get heldBytes(): number {
@@ -72,6 +77,10 @@ class GroupSource implements Source {
 
   get isPlaced(): boolean {
     return this.#driver.start.isPrepared;
+  }
+
+  get isRefetching(): boolean {
+    return this.#queue.isRefetching;
   }
 
   get hasLost(): boolean {
@@ -97,10 +106,12 @@ class GroupSource implements Source {
   }
 
   changed(): Promise<unknown> {
-    return this.#batches.wait();
+    return this.#records.changed();
   }
 
-  rest(): void {}
+  rest(): void {
+    this.#queue.isRefetching = false;
+  }
 
   finish(): void {
     this.#finished = this.#inHand;
@@ -118,6 +129,7 @@ class GroupSource implements Source {
 
   async close(why: Ending): Promise<void> {
     this.giveBack();
+    this.#queue.stopWaiting();
     this.#batches.end();
     // A caller that leaves waits for the commit, also through a failover. The node itself does not.
     await this.#driver.close(why === 'dismissed' ? AbortSignal.abort() : undefined);

@@ -1,17 +1,14 @@
 import type { Timer, Timers } from '../env/ports.ts';
 import type { Caller } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { onBehalfOf } from '../rpc/callers.ts';
+import { type MemoryOwner, MemoryPool, memoryOwnerOf } from '../model/memory-pool.ts';
+import { MEMORY_SHARES } from '../model/memory-shares.ts';
 
 /** A response up to this size needs no permit. Leaders announce larger ones. */
 export const SMALL_RESPONSE_BYTES: number = 64 * 1024;
-/**
- * Of the node's memory for requests. The node holds a few copies of a response while it makes it.
- */
-const ALL_SHARE = 1 / 8;
 /** A leader that hangs, a quota, or a program that does not read holds up the others for so long. */
 const PERMIT_MS = 1_000;
-/** The only answer of a program may leave slowly, or many slow links would fill the memory. */
+/** The only response of a program may leave slowly, or many slow links would fill the memory. */
 const LONE_PERMIT_MS = 5_000;
 const MAX_QUEUED_MS = 20_000;
 
@@ -35,9 +32,8 @@ export interface NeedsPermit {
 
 interface Holder {
   readonly topic: string;
-  readonly program: string;
-  /** What it counts for. That is 0 again when its time is up, but it keeps its right. */
-  bytes: number;
+  readonly owner: MemoryOwner;
+  /** It keeps its permit when its reservation times out. */
   hasPermit: boolean;
   timer?: Timer;
 }
@@ -46,26 +42,24 @@ interface Holder {
 type Waiter = (failure?: { readonly reason: unknown }) => void;
 
 /**
- * Limits the large responses that are being fetched, made or sent. Otherwise one write that
- * wakes many calls would take their number times its size. Topics take turns, and so do the
- * programs that read one topic.
+ * Gives the calls of `Read`, `Consume` and `Take` permits to fetch, make and send large responses.
+ * Otherwise one write that wakes many calls would take their number times its size in memory.
+ * Waiting calls are served round-robin by topic, and within a topic by program (a memory owner).
  */
 export class LargeResponses {
-  readonly #limitBytes: number;
+  readonly #pool: MemoryPool<Holder>;
   readonly #timers: Timers;
-  /** By topic and program. The next in turn comes first. */
-  readonly #waiting = new Map<string, Map<string, Set<Waiter>>>();
-  readonly #programBytes = new Map<string, number>();
-  #bytes = 0;
+  /** By topic and program. The next to be served comes first. */
+  readonly #waiting = new Map<string, Map<string, Map<Holder, Waiter>>>();
 
   /** @param memoryBytes `queued.max.request.bytes` */
   constructor(memoryBytes: number, timers: Timers) {
-    this.#limitBytes = ALL_SHARE * memoryBytes;
+    this.#pool = new MemoryPool(MEMORY_SHARES.gatewayResponses * memoryBytes);
     this.#timers = timers;
   }
 
   permitOf(caller: Caller, topic: string): Permit {
-    const holder: Holder = { topic, program: onBehalfOf(caller), bytes: 0, hasPermit: false };
+    const holder: Holder = { topic, owner: memoryOwnerOf(caller), hasPermit: false };
     return {
       tryTake: (bytes) => this.#tryTake(holder, bytes),
       take: async (bytes, other) => {
@@ -76,7 +70,7 @@ export class LargeResponses {
       isTaken: () => holder.hasPermit,
       leave: (bytes) => {
         if (!holder.hasPermit) return;
-        const isLone = (this.#programBytes.get(holder.program) ?? 0) === holder.bytes;
+        const isLone = this.#pool.usedBytes(holder.owner) === (this.#pool.bytesOf(holder) ?? 0);
         this.#count(holder, bytes, isLone ? LONE_PERMIT_MS : PERMIT_MS);
         this.#serve();
       },
@@ -87,31 +81,32 @@ export class LargeResponses {
   close(): void {
     const reason = new ApiError(Errors.BROKER_STOPPING);
     const programs = [...this.#waiting.values()].flatMap((each) => [...each.values()]);
-    for (const waiter of programs.flatMap((each) => [...each])) waiter({ reason });
+    for (const waiter of programs.flatMap((each) => [...each.values()])) waiter({ reason });
   }
 
   #tryTake(holder: Holder, bytes: number): boolean {
     if (holder.hasPermit || bytes <= SMALL_RESPONSE_BYTES) return true;
     // While there is capacity, only programs wait that have their half. So nobody is overtaken.
-    if (this.#bytes >= this.#limitBytes || this.#hasHalf(holder.program)) return false;
+    if (this.#pool.freeBytes <= 0 || this.#hasHalf(holder)) return false;
     holder.hasPermit = true;
     this.#count(holder, bytes, PERMIT_MS);
     return true;
   }
 
-  #hasHalf(program: string): boolean {
-    return (this.#programBytes.get(program) ?? 0) >= this.#limitBytes / 2;
+  #hasHalf({ owner }: Holder): boolean {
+    return this.#pool.usedBytes(owner) >= this.#pool.limitBytes / 2;
   }
 
   #wait(holder: Holder, bytes: number, signal: AbortSignal): Promise<void> {
-    const { topic, program } = holder;
-    const programs = this.#waiting.get(topic) ?? new Map<string, Set<Waiter>>();
-    const waiters = programs.get(program) ?? new Set<Waiter>();
+    const { topic } = holder;
+    const program = JSON.stringify(holder.owner);
+    const programs = this.#waiting.get(topic) ?? new Map<string, Map<Holder, Waiter>>();
+    const waiters = programs.get(program) ?? new Map<Holder, Waiter>();
     return new Promise((resolve, reject) => {
       const waiter: Waiter = (failure) => {
         timer.cancel();
         signal.removeEventListener('abort', abort);
-        waiters.delete(waiter);
+        waiters.delete(holder);
         if (waiters.size === 0) programs.delete(program);
         if (programs.size === 0) this.#waiting.delete(topic);
         if (failure !== undefined) return reject(failure.reason);
@@ -123,12 +118,12 @@ export class LargeResponses {
       const abort = (): void => waiter({ reason: signal.reason });
       const timer = this.#timers.after(MAX_QUEUED_MS, () => waiter({ reason: overloaded() }));
       signal.addEventListener('abort', abort);
-      this.#waiting.set(topic, programs.set(program, waiters.add(waiter)));
+      this.#waiting.set(topic, programs.set(program, waiters.set(holder, waiter)));
     });
   }
 
   #serve(): void {
-    while (this.#bytes < this.#limitBytes) {
+    while (this.#pool.freeBytes > 0) {
       const waiter = this.#next();
       if (waiter === undefined) return;
       waiter();
@@ -137,26 +132,25 @@ export class LargeResponses {
 
   #next(): Waiter | undefined {
     for (const programs of this.#waiting.values())
-      for (const [program, [first]] of programs) if (!this.#hasHalf(program)) return first;
+      for (const [first] of programs.values()) {
+        const [holder, waiter] = first!;
+        if (!this.#hasHalf(holder)) return waiter;
+      }
     return undefined;
   }
 
   #end(holder: Holder): void {
     if (!holder.hasPermit) return;
-    this.#count(holder, 0, 0);
+    holder.timer?.cancel();
+    this.#pool.release(holder);
     this.#serve();
   }
 
   /** The holder counts for `bytes` during the next `ms`. */
   #count(holder: Holder, bytes: number, ms: number): void {
-    const growth = bytes - holder.bytes;
-    const programBytes = (this.#programBytes.get(holder.program) ?? 0) + growth;
-    if (programBytes === 0) this.#programBytes.delete(holder.program);
-    else this.#programBytes.set(holder.program, programBytes);
-    this.#bytes += growth;
-    holder.bytes = bytes;
+    this.#pool.reserve(holder, holder.owner, bytes);
     holder.timer?.cancel();
-    if (bytes > 0) holder.timer = this.#timers.after(ms, () => this.#end(holder));
+    holder.timer = this.#timers.after(ms, () => this.#end(holder));
   }
 }
 

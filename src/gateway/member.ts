@@ -2,17 +2,19 @@ import type { Timer } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type GatewayNode, type ReadCall, TIMEOUT_MS } from './call.ts';
-import { type NeedsPermit, type Permit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
+import type { NeedsPermit, Permit } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
 import type { Session } from './sessions.ts';
 import { invalid } from './statuses.ts';
 
 /** A member of a group or a worker of a queue. It has one response in hand at a time. */
 export interface Source {
-  /** The memory of its last response, and of what it has fetched ahead. */
+  /** The memory of its last response, and of the records that did not fit into it. */
   readonly heldBytes: number;
   /** False until it is fixed where the source begins. No response leaves before. */
   readonly isPlaced: boolean;
+  /** Records were evicted, and the next call is to wait for them. */
+  readonly isRefetching: boolean;
   /** Some of the unfinished records may have gone to others. */
   readonly hasLost: boolean;
   /** The records that are at hand. Without any, the source tries to get `limit` until `rest`. */
@@ -48,7 +50,7 @@ export interface MemberRequest {
   readonly extend: boolean;
   readonly leave: boolean;
   /**
-   * No repeat could find the member if its response were lost. So that answer has only the cursor.
+   * No repeat could find the member if its response were lost. So that response has only the cursor.
    */
   readonly onlyJoins: boolean;
 }
@@ -58,8 +60,8 @@ export interface MemberOptions {
   readonly name: string;
   /** The caller's last member is gone, perhaps because it took more than it could finish in time. */
   readonly startsSlowly: boolean;
-  /** A call begins to wait for a permit, perhaps with records that have just arrived. */
-  readonly onQueued: () => void;
+  /** `recordBytes` may have changed, or its records may be evicted now. */
+  readonly onResize: () => void;
   readonly onEnd: () => void;
 }
 
@@ -71,7 +73,7 @@ export interface Response {
 
 /** For a caller that has hung up while it waited, or may lack the cursor. It has no records to lose. */
 const DOUBTFUL_LEASE_MS = 2_000;
-/** With a permit or after a drop, a call waits so long for its records, whatever its `wait_ms`. */
+/** With a permit or after an eviction, a call waits so long for its records, whatever its `wait_ms`. */
 const DUE_MS = 2_000;
 
 const LOST =
@@ -79,7 +81,10 @@ const LOST =
 
 export const DRAINED: ApiError = new ApiError(Errors.BROKER_STOPPING);
 
-/** Turns the calls of one caller into the loop of a source. A lease stands for its heartbeats. */
+/**
+ * The session of a caller of `Consume` or `Take`. It numbers the responses, so that the next call
+ * acknowledges the last one, and a retry gets it again. It ends if no call comes within its lease.
+ */
 export class Member implements Session {
   readonly principal: string;
   readonly partitionBytes = 0;
@@ -108,7 +113,6 @@ export class Member implements Session {
   #calls = 0;
   /** Those of the calls that wait for a permit. */
   #queuedCalls = 0;
-  #hasDropped = false;
   #isDraining = false;
   #ended: { readonly reason: unknown } | undefined;
 
@@ -160,15 +164,15 @@ export class Member implements Session {
     } finally {
       if (--this.#calls === 0 && this.#ended === undefined)
         this.#rest(call.caller.signal.aborted || request.onlyJoins);
+      this.#options.onResize();
     }
   }
 
-  /** A call that runs needs its records. A few are not worth a second fetch. */
+  /** A call that runs needs its records. */
   dropRecords(): void {
     const isUsed = this.#calls > (this.hasUnfinished ? 0 : this.#queuedCalls);
-    if (isUsed || this.recordBytes <= SMALL_RESPONSE_BYTES) return;
+    if (isUsed) return;
     this.#kept = [];
-    this.#hasDropped = true;
     this.#source.drop();
   }
 
@@ -234,10 +238,7 @@ export class Member implements Session {
   ): Promise<Response> {
     const { clock } = this.#node.env;
     let dueMs: number | undefined;
-    // Records that came after the call would be dropped again before the next.
-    const leastMs = this.#hasDropped ? DUE_MS : 0;
-    this.#hasDropped = false;
-    for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : Math.max(waitMs, leastMs)); ; ) {
+    for (const untilMs = clock.monotonicMs() + (onlyJoins ? 0 : waitMs); ; ) {
       signal.throwIfAborted();
       if (this.#ended !== undefined) throw this.#ended.reason;
       // A repeat may wait beside its first attempt. Both must get the same records.
@@ -248,22 +249,25 @@ export class Member implements Session {
       const needs = this.#unfinished > 0 ? undefined : this.#take(onlyJoins ? 0 : limit, permit);
       if (needs !== undefined) {
         await this.#queue(needs, permit);
+        dueMs = undefined;
         continue;
       }
       if (this.#unfinished > 0) return { records: this.#kept, serial: this.#serial };
       const nowMs = clock.monotonicMs();
-      if (permit.isTaken()) dueMs ??= nowMs + DUE_MS;
+      if (permit.isTaken() || this.#source.isRefetching) dueMs ??= nowMs + DUE_MS;
       const endMs = Math.max(untilMs, dueMs ?? untilMs);
       const leftMs = this.#source.isPlaced ? endMs - nowMs : TIMEOUT_MS;
       if (leftMs <= 0) return { records: [], serial };
-      await this.#polls.wait(Math.ceil(leftMs), signal);
+      const changed = this.#polls.wait(Math.ceil(leftMs), signal);
+      this.#options.onResize();
+      await changed;
     }
   }
 
   async #queue({ neededBytes }: NeedsPermit, permit: Permit): Promise<void> {
     const { signal } = this.#queueing;
     this.#queuedCalls++;
-    this.#options.onQueued();
+    this.#options.onResize();
     try {
       await permit.take(neededBytes, signal);
     } catch (error) {

@@ -20,7 +20,8 @@ export interface Subject {
   readonly minWaitMs: number;
   /** A member keeps its share from the others, also while it has no records in hand. */
   readonly isExclusive: boolean;
-  open(logger: Logger): Source;
+  /** @param onRecords is called when records arrive, also between calls */
+  open(logger: Logger, onRecords: () => void): Source;
 }
 
 type Request = Omit<TakeRequest, 'queue'>;
@@ -160,12 +161,12 @@ export class Members {
       this.#former.set(id, member.closed);
       this.#sessions.delete(member);
     };
-    const onQueued = (): void => this.#sessions.touch(member);
-    const options = { name, startsSlowly: isLost, onQueued, onEnd };
+    const onResize = (): void => this.#sessions.resize(member);
+    const options = { name, startsSlowly: isLost, onResize, onEnd };
     if (this.#isDraining) throw new ApiError(Errors.BROKER_STOPPING);
     const member = this.#sessions.add(
       call.caller.principal,
-      () => new Member(call, open(loggerInto(warnings)), options),
+      () => new Member(call, open(loggerInto(warnings), onResize), options),
     );
     const entry = { id, member, owner, warnings };
     for (const key of keys) this.#entries.set(key, entry);

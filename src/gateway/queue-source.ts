@@ -36,11 +36,14 @@ export function queueOf(call: Call, queue: string): Subject {
 /** The client's worker. It asks for jobs only while a call waits, so that it hoards none. */
 class QueueSource implements Source {
   readonly isPlaced = true;
+  readonly isRefetching = false;
   readonly #queue: string;
   readonly #worker: Worker;
   /** By job id. */
   #inHand = new Map<number, Delivery>();
   #bytesInHand = 0;
+  /** Of the jobs that wait for a permit. */
+  #bytesWaiting = 0;
   /** Of the jobs that were finished last. */
   #confirmations: readonly Promise<void>[] = [];
   #lastId = 0;
@@ -62,7 +65,7 @@ class QueueSource implements Source {
   }
 
   get heldBytes(): number {
-    return this.#bytesInHand + this.#worker.waitingBytes;
+    return this.#bytesInHand + this.#bytesWaiting;
   }
 
   get hasLost(): boolean {
@@ -75,7 +78,8 @@ class QueueSource implements Source {
     worker.setConcurrency(Math.min(limit, this.#fitting));
     this.#bytesInHand = 0;
     const neededBytes = Math.min(worker.waitingBytes, RESPONSE_BYTES);
-    if (!permit.tryTake(neededBytes)) return { neededBytes };
+    this.#bytesWaiting = permit.tryTake(neededBytes) ? 0 : worker.waitingBytes;
+    if (this.#bytesWaiting > 0) return { neededBytes };
     const jobs: Record[] = [];
     while (this.#bytesInHand < RESPONSE_BYTES) {
       const delivery = worker.begin();
@@ -98,6 +102,7 @@ class QueueSource implements Source {
   }
 
   rest(): void {
+    this.#bytesWaiting = 0;
     this.#worker.setConcurrency(this.#inHand.size);
   }
 

@@ -6,12 +6,12 @@ import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
+import type { FetchQueue } from './fetch-queue.ts';
 import type { NeedsPermit, Permit } from './large-responses.ts';
 
 export const USUAL_LIMIT = 500;
 /** A response ends with the record that passes this size. gRPC's clients take 4 MiB by default. */
 export const RESPONSE_BYTES: number = 1024 * 1024;
-export const PREFETCH_BYTES: number = 512 * 1024;
 const NO_HEADERS: Record['headers'] = [];
 
 /** At least what a record takes in a response. */
@@ -22,9 +22,11 @@ export function sizeOf({ topic, key, value, headers }: Record): number {
 }
 
 /**
- * Cuts the batches that a client has fetched into responses. Large ones need the permit of a call.
+ * The fetched records of a `Read` or `Consume` session, from which it makes responses. Leaders send
+ * whole batches, so a small `limit` leaves some for later calls. The node may evict those.
  */
-export class FetchedRecords {
+export class RecordCache {
+  readonly #queue: FetchQueue;
   readonly #fetcher: Fetcher;
   readonly #source: BatchSource;
   #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
@@ -37,40 +39,45 @@ export class FetchedRecords {
   #responseBytes = 0;
 
   /** @param source gives the batches of `fetcher` */
-  constructor(fetcher: Fetcher, source: BatchSource) {
+  constructor(fetcher: Fetcher, source: BatchSource, queue: FetchQueue) {
+    this.#queue = queue;
     this.#fetcher = fetcher;
     this.#source = source;
   }
 
   get heldBytes(): number {
-    const { buffer, dueBytes } = this.#fetcher;
-    return dueBytes + buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0) + this.#responseBytes;
+    const { buffer } = this.#fetcher;
+    return buffer.bytes + (this.#next?.batch.sizeInBytes ?? 0) + this.#responseBytes;
   }
 
-  /** The records that are at hand. An error is thrown only after the records before it. */
+  /** The next records, or none until `changed`. An error is thrown after the records before it. */
   take(limit: number, permit: Permit): Record[] | NeedsPermit {
-    const { announcedBytes } = this.#fetcher;
-    // A leader sends as much as its credit allows.
-    const neededBytes = announcedBytes > 0 ? Math.max(announcedBytes, PREFETCH_BYTES) : 0;
-    if (!permit.tryTake(neededBytes)) return { neededBytes };
-    this.#fetcher.sendAnnounced();
+    const queue = this.#queue;
+    // Small writes may keep the cache from ever being empty, so a request does not wait for that.
+    const needs = queue.isConsumed ? queue.requestNext(permit) : undefined;
+    if (needs !== undefined || queue.response !== undefined) return needs ?? [];
     this.#permit = permit;
     const records = this.#pull(limit);
     this.#permit = undefined;
-    if (records.length > 0 || this.#next === undefined) return records;
-    return { neededBytes: responseBytesOf(this.#next) };
+    if (records.length > 0) return records;
+    if (this.#next !== undefined) return { neededBytes: responseBytesOf(this.#next) };
+    return queue.requestNext(permit) ?? [];
   }
 
-  /** Lets go of all records. The next `take` fetches those again that it has not given out. */
+  changed(): Promise<unknown> {
+    return this.#queue.response ?? this.#source.wait();
+  }
+
+  /** Evicts all records. The next `take` fetches those again that it has not handed out. */
   drop(): void {
-    this.#fetcher.suspend();
+    this.#queue.isRefetching = true;
+    this.#queue.suspend(this.#fetcher.buffer.readers);
     this.#puller = undefined;
     this.#next = undefined;
     this.#responseBytes = 0;
   }
 
   #begin(): RecordPuller<Uint8Array, Uint8Array> {
-    this.#fetcher.resume();
     const source = { ...this.#source, take: () => this.#takeBatch() };
     return new RecordPuller(source, new RecordDecoder({}, MAX_DECOMPRESSED_BYTES));
   }
@@ -85,7 +92,6 @@ export class FetchedRecords {
       this.#next = { ...next, generation: next.reader.generation };
       return undefined;
     }
-    this.#fetcher.markServed(next.reader);
     return next;
   }
 

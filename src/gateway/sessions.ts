@@ -1,170 +1,110 @@
-import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
+import { MemoryPool } from '../model/memory-pool.ts';
+import { SMALL_RESPONSE_BYTES } from './large-responses.ts';
 
-/** What a node keeps for a caller between its calls. */
+/** What a node keeps for a caller between its calls: a reader, a group member or a worker. */
 export interface Session {
   readonly principal: string;
   /** The memory of its partitions. It does not change. */
   readonly partitionBytes: number;
+  /** Its cache: the rest of its last fetch, and the response that it keeps for a retry. */
   readonly recordBytes: number;
   /** Its caller works on records that would come again after its end. */
   readonly hasUnfinished: boolean;
-  /** Lets go of the records that it can fetch again. */
-  dropRecords?(): void;
+  /** Empties its cache, unless a running call needs it. */
+  dropRecords(): void;
   /** Must `delete` the session at once. Its waiting calls fail with the reason. */
   end(reason: ApiError): void;
 }
 
-interface User {
-  /** Without records. */
-  bytes: number;
-  recordBytes: number;
-  /** Their `recordBytes` when they were last counted. The one that was silent longest comes first. */
-  readonly sessions: Map<Session, number>;
-}
-
 /** A session without records: its streams at both ends, its timers and its waiting call. */
 const SESSION_BYTES = 64 * 1024;
-/** Records arrive also for a caller that has vanished. */
-const RECOUNT_MS = 1_000;
-
-const bytesOf = ({ partitionBytes }: Session): number => SESSION_BYTES + partitionBytes;
 
 /**
- * Keeps all sessions within a limit, at the cost of the user who takes most. Records get the
- * capacity that the sessions leave. The node drops them when that is full, and ends no member for
- * them.
+ * Keeps the sessions of `TopicReads` and `Members` within `gateway.memory.bytes`, at the cost of the
+ * user who takes most. Their caches get the memory that is left, so records never end a session.
  */
 export class Sessions {
-  readonly #limitBytes: number;
-  readonly #timers: Timers;
-  readonly #dropCached: () => boolean;
-  readonly #users = new Map<string, User>();
-  /** Without records. */
-  #bytes = 0;
-  #recordBytes = 0;
-  #timer: Timer | undefined;
+  readonly #sessions: MemoryPool<Session>;
+  readonly #caches: MemoryPool<Session>;
+  readonly #endIdleReader: () => boolean;
   #isClosed = false;
 
-  /** @param dropCached ends a session that only saves time; false if there is none */
-  constructor(limitBytes: number, timers: Timers, dropCached: () => boolean) {
-    this.#dropCached = dropCached;
-    this.#limitBytes = limitBytes;
-    this.#timers = timers;
+  /** @param endIdleReader ends a session that only saves time; false if there is none */
+  constructor(limitBytes: number, endIdleReader: () => boolean) {
+    this.#sessions = new MemoryPool(limitBytes);
+    this.#caches = new MemoryPool(limitBytes);
+    this.#endIdleReader = endIdleReader;
   }
 
-  /** @throws ApiError if there is no capacity */
+  /** @throws ApiError if the memory is full, and this user would take most of it */
   add<T extends Session>(principal: string, make: () => T): T {
     if (this.#isClosed) throw new ApiError(Errors.BROKER_STOPPING);
-    const isFull = this.#isOver(this.#limitBytes - SESSION_BYTES);
-    const user = this.#users.get(principal) ?? { bytes: 0, recordBytes: 0, sessions: new Map() };
-    if (isFull && user.bytes + SESSION_BYTES >= this.#largest().bytes) throw this.#full();
-    if (isFull) this.#endOldestOf(this.#largest());
+    const pool = this.#sessions;
+    if (!this.#tryFree(SESSION_BYTES)) {
+      const victim = this.#victim();
+      if (pool.usedBytes([principal]) + SESSION_BYTES >= pool.usedBytes([victim.principal]))
+        throw this.#full();
+      victim.end(this.#full());
+    }
     const session = make();
-    this.#users.set(principal, user);
-    user.sessions.set(session, 0);
-    user.bytes += bytesOf(session);
-    this.#bytes += bytesOf(session);
-    this.#recountLater();
+    pool.reserve(session, [principal], SESSION_BYTES + session.partitionBytes);
     return session;
   }
 
-  /** Its caller has called. Other sessions make room if it has grown too much. */
+  /** Its caller has called, which makes it the last of its user to be evicted. */
   touch(session: Session): void {
-    const user = this.#users.get(session.principal);
-    if (!user?.sessions.has(session)) return;
-    const bytes = this.#count(user, session, session.recordBytes);
-    user.sessions.delete(session);
-    user.sessions.set(session, bytes);
-    this.#shrink();
+    const pool = this.#sessions;
+    const bytes = pool.bytesOf(session);
+    if (bytes === undefined) return;
+    pool.reserve(session, [session.principal], bytes);
+    this.resize(session);
+  }
+
+  /** Its `recordBytes` have changed. Evicts what no longer fits, perhaps its own cache. */
+  resize(session: Session): void {
+    const [sessions, caches] = [this.#sessions, this.#caches];
+    if (sessions.bytesOf(session) === undefined) return;
+    caches.reserve(session, [session.principal], session.recordBytes);
+    // The only session stays, or a topic with very many partitions could never be read.
+    while (!this.#tryFree(0) && sessions.size > 1) this.#victim().end(this.#full());
+    const fits = (): boolean => caches.usedBytes() <= sessions.freeBytes;
+    if (fits()) return;
+    for (const each of caches.evictionOrder()) {
+      // A few records are not worth a second fetch.
+      if (caches.bytesOf(each)! <= SMALL_RESPONSE_BYTES) continue;
+      each.dropRecords();
+      if (each.recordBytes === 0) caches.release(each);
+      if (fits()) return;
+    }
   }
 
   delete(session: Session): void {
-    const user = this.#users.get(session.principal);
-    if (!user?.sessions.has(session)) return;
-    this.#count(user, session, 0);
-    user.bytes -= bytesOf(session);
-    this.#bytes -= bytesOf(session);
-    user.sessions.delete(session);
-    if (user.sessions.size === 0) this.#users.delete(session.principal);
+    this.#sessions.release(session);
+    this.#caches.release(session);
   }
 
   /** Takes no new sessions. */
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
   }
 
-  #count(user: User, session: Session, bytes: number): number {
-    const growth = bytes - user.sessions.get(session)!;
-    user.sessions.set(session, bytes);
-    user.recordBytes += growth;
-    this.#recordBytes += growth;
-    return bytes;
-  }
-
-  #recount(): void {
-    for (const user of this.#users.values())
-      for (const session of user.sessions.keys()) this.#count(user, session, session.recordBytes);
-  }
-
-  #shrink(): void {
-    while (this.#isOver(this.#limitBytes)) {
-      const user = this.#largest();
-      // A topic with very many partitions could never be read otherwise.
-      if (this.#users.size === 1 && user.sessions.size === 1) break;
-      this.#endOldestOf(user);
-    }
-    if (this.#hasCapacity) return;
-    // Sessions whose next calls wait have let go of their last responses.
-    this.#recount();
-    while (!this.#hasCapacity) if (!this.#dropCached()) break;
-    this.#dropRecords();
-  }
-
-  get #hasCapacity(): boolean {
-    return this.#bytes + this.#recordBytes <= this.#limitBytes;
-  }
-
-  #dropRecords(): void {
-    for (const user of [...this.#users.values()].sort((a, b) => b.recordBytes - a.recordBytes))
-      for (const session of user.sessions.keys()) {
-        if (this.#hasCapacity) return;
-        session.dropRecords?.();
-        this.#count(user, session, session.recordBytes);
-      }
+  #tryFree(bytes: number): boolean {
+    while (this.#sessions.freeBytes < bytes) if (!this.#endIdleReader()) return false;
+    return true;
   }
 
   /** A worker in a long job is silent longest, but its end would repeat the job. */
-  #endOldestOf({ sessions }: User): void {
-    const oldest = sessions.keys().find((each) => !each.hasUnfinished);
-    (oldest ?? sessions.keys().next().value!).end(this.#full());
-  }
-
-  #isOver(bytes: number): boolean {
-    while (this.#bytes > bytes) if (!this.#dropCached()) return true;
-    return false;
-  }
-
-  #largest(): User {
-    return [...this.#users.values()].reduce((most, user) =>
-      user.bytes > most.bytes ? user : most,
-    );
-  }
-
-  #recountLater(): void {
-    this.#timer ??= this.#timers.after(RECOUNT_MS, () => {
-      this.#timer = undefined;
-      this.#recount();
-      this.#shrink();
-      if (this.#users.size > 0) this.#recountLater();
-    });
+  #victim(): Session {
+    const [oldest] = this.#sessions.evictionOrder();
+    const idle = this.#sessions.evictionOrder().find((each) => !each.hasUnfinished);
+    return idle?.principal === oldest!.principal ? idle : oldest!;
   }
 
   #full(): ApiError {
     return new ApiError(
       Errors.BROKER_OVERLOADED,
-      `the readers, members and workers of this node take all ${this.#limitBytes} bytes of gateway.memory.bytes; return each cursor, leave when you are done, or raise that setting`,
+      `the readers, members and workers of this node take all ${this.#sessions.limitBytes} bytes of gateway.memory.bytes; return each cursor, leave when you are done, or raise that setting`,
     );
   }
 }

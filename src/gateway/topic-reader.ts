@@ -7,9 +7,10 @@ import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
-import { type NeedsPermit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
+import { CREDIT_BYTES, FetchQueue } from './fetch-queue.ts';
+import type { NeedsPermit } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
-import { FetchedRecords, PREFETCH_BYTES } from './records.ts';
+import { RecordCache } from './records.ts';
 import type { Session } from './sessions.ts';
 import { loggerInto } from './warnings.ts';
 
@@ -42,7 +43,7 @@ export async function endsFor(
   );
 }
 
-/** Fetches ahead from the offsets of a cursor. It serves one call at a time. */
+/** The session of `Read`: streams to the leaders, at the offsets of a cursor. It serves one call at a time. */
 export class TopicReader implements Session {
   readonly principal: string;
   readonly hasUnfinished = false;
@@ -50,15 +51,18 @@ export class TopicReader implements Session {
   readonly warnings: string[] = [];
   readonly #partitions: readonly PartitionReader[];
   readonly #fetcher: Fetcher;
-  readonly #records: FetchedRecords;
+  readonly #queue: FetchQueue;
+  readonly #records: RecordCache;
   readonly #polls: LongPolls;
   readonly #cleanups: readonly (() => void)[];
+  readonly #onResize: () => void;
+  #isInCall = false;
   #ended: { readonly reason: unknown } | undefined;
 
   constructor(
     { node, caller, client }: Call,
     { topic, first, offsets, skipDeleted }: ReadStart,
-    onEnd: () => void,
+    { onResize, onEnd }: { readonly onResize: () => void; readonly onEnd: () => void },
   ) {
     const { env } = node;
     this.principal = caller.principal;
@@ -77,36 +81,45 @@ export class TopicReader implements Session {
     const settings = consumerSettings(
       {
         topics: [topic.name],
-        prefetchBytes: PREFETCH_BYTES,
+        prefetchBytes: CREDIT_BYTES,
         onOutOfRange: skipDeleted ? 'earliest' : 'error',
       },
       client.deps,
     );
+    this.#onResize = onResize;
+    this.#queue = new FetchQueue(env.timers, () => this.#fetcher, onResize);
     this.#fetcher = new Fetcher(
       settings,
       env,
       {
         ...client.deps,
         logger: loggerInto(this.warnings),
-        announceAboveBytes: SMALL_RESPONSE_BYTES,
+        control: this.#queue,
       },
       table,
     );
     // Nor must the nearest leader always answer first.
     const leaderOf = ({ partition }: PartitionReader) => topic.partitions[partition]!.leaderId;
-    for (const each of table.all)
-      if (leaderOf(each) !== leaderOf(table.all[0]!)) this.#fetcher.markServed(each);
+    const firstId = table.all.map(leaderOf).find((leaderId) => leaderId >= 0);
+    if (firstId !== undefined) {
+      this.#queue.suspend(table.all.filter((each) => leaderOf(each) !== firstId));
+      this.#queue.waitFor(table.all.filter((each) => leaderOf(each) === firstId));
+    }
     const { buffer } = this.#fetcher;
-    const wait = () => buffer.whenArrived().then(() => true);
     const source: BatchSource = {
       take: () => buffer.take(),
       advance: (reader, offset) => buffer.advance(reader, offset),
-      wait,
+      wait: () => buffer.whenArrived().then(() => true),
       end() {},
     };
-    this.#records = new FetchedRecords(this.#fetcher, source);
-    this.#polls = new LongPolls(env.timers, wait);
-    this.#cleanups = [onEnd, () => this.#fetcher.close(), client.retain()];
+    this.#records = new RecordCache(this.#fetcher, source, this.#queue);
+    this.#polls = new LongPolls(env.timers, () => this.#records.changed());
+    this.#cleanups = [
+      onEnd,
+      () => this.#queue.stopWaiting(),
+      () => this.#fetcher.close(),
+      client.retain(),
+    ];
   }
 
   get recordBytes(): number {
@@ -117,8 +130,20 @@ export class TopicReader implements Session {
     return this.#partitions.map(({ position }) => position);
   }
 
+  dropRecords(): void {
+    if (!this.#isInCall) this.#records.drop();
+  }
+
   /** Returns no records only if the leaders have confirmed that there are none. */
   async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsPermit> {
+    this.#isInCall = true;
+    const read = await this.#read(call, limit, waitMs);
+    this.#isInCall = false;
+    if (Array.isArray(read)) this.#queue.isRefetching = false;
+    return read;
+  }
+
+  async #read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsPermit> {
     const waited = await this.#poll(call, limit, waitMs);
     if (waited !== undefined) return waited;
     const starts = this.offsets;
@@ -165,7 +190,9 @@ export class TopicReader implements Session {
       if (this.#ended !== undefined) throw this.#ended.reason;
       const taken = this.#records.take(limit, permit);
       if ('neededBytes' in taken || taken.length > 0 || isAtEnd?.()) return taken;
-      const leftMs = untilMs - clock.monotonicMs();
+      this.#onResize();
+      const leftMs =
+        this.#queue.response !== undefined ? TIMEOUT_MS : untilMs - clock.monotonicMs();
       if (leftMs <= 0) return undefined;
       await this.#polls.wait(Math.ceil(leftMs), caller.signal);
     }

@@ -103,7 +103,7 @@ export class TopicReads {
 
   /**
    * Reads with the reader that is kept under `key`, or with a new one. A call that needs a permit
-   * puts its reader back, so that the node can drop what that has fetched ahead.
+   * puts its reader back, so that the node can evict its cache.
    */
   async #readOwn(
     call: ReadCall,
@@ -135,10 +135,13 @@ export class TopicReads {
 
   #open(call: Call, start: ReadStart): TopicReader {
     return this.#sessions.add(call.caller.principal, () => {
-      const reader = new TopicReader(call, start, () => {
-        this.#unpark(reader);
-        this.#readers.delete(reader);
-        this.#sessions.delete(reader);
+      const reader: TopicReader = new TopicReader(call, start, {
+        onResize: () => this.#sessions.resize(reader),
+        onEnd: () => {
+          this.#unpark(reader);
+          this.#readers.delete(reader);
+          this.#sessions.delete(reader);
+        },
       });
       this.#readers.set(reader, undefined);
       return reader;

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { nextTurn, orAbort } from '../env/abortable.ts';
 import type { Timer, Timers } from '../env/ports.ts';
 import { ApiError, Errors } from '../model/errors.ts';
+import type { MemoryOwner } from '../model/memory-pool.ts';
 import { CALLER_GONE } from '../rpc/error-message.ts';
 import { SendQueue, type UnsentMessages } from '../rpc/grpc/unsent-messages.ts';
 import { MemoryCharge } from '../rpc/memory-charge.ts';
@@ -62,7 +63,7 @@ export class Exchange {
   }
 
   /** Its responses count against the program that `ownerOf` names. */
-  belongsTo(ownerOf: () => string): void {
+  belongsTo(ownerOf: () => MemoryOwner): void {
     this.#sendQueue.ownerOf = ownerOf;
   }
 

@@ -9,8 +9,8 @@ import type { Clock, Timer, Timers } from '../env/ports.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import { ANONYMOUS } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
+import { memoryOwnerOf } from '../model/memory-pool.ts';
 import { recordMethods } from '../rpc/api/record-service.ts';
-import { onBehalfOf } from '../rpc/callers.ts';
 import { isOutcome } from '../rpc/error-message.ts';
 import type { ReadRequest } from '../rpc/generated/varve/records/v1/records.ts';
 import { STALL_TICKS, UnsentMessages } from '../rpc/grpc/unsent-messages.ts';
@@ -152,7 +152,7 @@ export class HttpApi {
     // After DNS rebinding, a page's GET looks like curl's. But it cannot pass TLS or log in.
     const isOpen = !credentials.connection.isEncrypted && admission.principal === ANONYMOUS;
     if (query !== undefined && isOpen) checkHost(request.headers, this.#deps.allowedHosts);
-    exchange.belongsTo(() => onBehalfOf(admission));
+    exchange.belongsTo(() => memoryOwnerOf(admission));
     const lowerReserve = (bytes: number): number => exchange.lowerReserve(bytes);
     const whenLeft = (left: () => void): void => exchange.whenLeft(left);
     return { peer: credentials.peer, signal, admission, lowerReserve, whenLeft };

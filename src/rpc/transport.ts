@@ -1,5 +1,6 @@
 import type { Caller } from '../model/caller.ts';
 import type { ApiError } from '../model/errors.ts';
+import type { MemoryPool } from '../model/memory-pool.ts';
 
 /**
  * The port through which calls and streams enter and leave the program. Messages are encoded bytes
@@ -138,15 +139,12 @@ export interface MemoryAccount {
    */
   hold(bytes: number): boolean;
   give(bytes: number): void;
-  /** Cuts answers of unary calls when too many of them wait. */
-  readonly unread?: { add(response: UnreadResponse): void; delete(response: UnreadResponse): void };
+  /** A stream stops when its client does not read, but unary calls can come without end. */
+  readonly unread?: MemoryPool<UnreadResponse>;
 }
 
 /** The response of a unary call, while it waits for its caller to read it. */
 export interface UnreadResponse {
-  /** The same for all calls of one program. */
-  readonly owner: string;
-  readonly bytes: number;
   /** Ends its call, and gives its memory back. */
   destroy(): void;
 }

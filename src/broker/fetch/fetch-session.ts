@@ -9,6 +9,7 @@ import {
   offset,
   offsetAfter,
 } from '../../model/ids.ts';
+import { MEMORY_SHARES } from '../../model/memory-shares.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { OffsetWaiter } from '../../replication/offset-waiters.ts';
 import type { Isolation, Partition, PartitionOffsets } from '../../replication/partition.ts';
@@ -321,7 +322,11 @@ export class FetchSession {
    * records would fill the memory with responses, and the broker would have to end their streams.
    */
   #takeMemory({ start }: Reader): number | undefined {
-    const bytes = Math.min(start.maxBytes, this.#creditBytes, this.#memory.limitBytes / 8);
+    const bytes = Math.min(
+      start.maxBytes,
+      this.#creditBytes,
+      this.#memory.limitBytes * MEMORY_SHARES.streamRead,
+    );
     if (this.#memory.tryTake(bytes)) return bytes;
     this.#noMemory ??= this.#timers.after(NO_MEMORY_MS, () => {
       this.#noMemory = undefined;

@@ -1,16 +1,17 @@
 import { assert } from '../../model/assert.ts';
-import { UnreadResponses } from './unread-responses.ts';
+import { MemoryPool } from '../../model/memory-pool.ts';
+import { MEMORY_SHARES } from '../../model/memory-shares.ts';
+import type { UnreadResponse } from '../../rpc/transport.ts';
 
 /**
- * The memory that the requests and answers of all connections may take. The broker accepts requests
- * up to the limit. Arriving bytes may take a quarter more, so that it can refuse a request with a
- * response before it has to end the stream. Outgoing bytes may take another quarter. Only answers
- * that their clients do not read can exceed that.
+ * Counts the memory of the requests and responses of all listeners against
+ * `queued.max.request.bytes`. The broker accepts requests up to that limit; `MEMORY_SHARES` has the
+ * other thresholds. Every request passes here, so it counts only a sum, and no owners.
  */
 export class MemoryBudget {
   readonly limitBytes: number;
-  /** They may take half, so that they never make the broker refuse a request. */
-  readonly unread: UnreadResponses;
+  readonly unread: MemoryPool<UnreadResponse>;
+  readonly #waitingLimitBytes: number;
   readonly #arrivingLimitBytes: number;
   readonly #leavingLimitBytes: number;
   #usedBytes = 0;
@@ -20,9 +21,10 @@ export class MemoryBudget {
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
-    this.unread = new UnreadResponses(limitBytes / 2);
-    this.#arrivingLimitBytes = limitBytes + Math.floor(limitBytes / 4);
-    this.#leavingLimitBytes = limitBytes + Math.floor(limitBytes / 2);
+    this.unread = new MemoryPool(MEMORY_SHARES.unreadResponses * limitBytes);
+    this.#waitingLimitBytes = MEMORY_SHARES.waitingConnections * limitBytes;
+    this.#arrivingLimitBytes = limitBytes + Math.floor(MEMORY_SHARES.arrivingExtra * limitBytes);
+    this.#leavingLimitBytes = limitBytes + Math.floor(MEMORY_SHARES.leavingExtra * limitBytes);
   }
 
   get usedBytes(): number {
@@ -31,7 +33,7 @@ export class MemoryBudget {
 
   /** Whether half of the budget is free. */
   get hasCapacity(): boolean {
-    return this.#usedBytes <= this.limitBytes / 2;
+    return this.#usedBytes <= this.#waitingLimitBytes;
   }
 
   /**
@@ -57,7 +59,7 @@ export class MemoryBudget {
       return true;
     }
     this.stopWaiting(proceed);
-    if (this.#waitingBytes + heldBytes > this.limitBytes / 2) return false;
+    if (this.#waitingBytes + heldBytes > this.#waitingLimitBytes) return false;
     this.#waiting.set(proceed, heldBytes);
     this.#waitingBytes += heldBytes;
     return true;

@@ -16,6 +16,7 @@ import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { REPEAT_LEVEL, SCHEDULES_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
+import { MEMORY_SHARES } from '../../model/memory-shares.ts';
 import { orThrow } from '../../model/refusal.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import {
@@ -186,7 +187,7 @@ export class Schedules implements TopicListener {
     checkRequest(request);
     let bytes = 0;
     for (const entry of request.entries) bytes += scheduleEntryBytes(entry) + ITEM_OVERHEAD_BYTES;
-    bytes = Math.min(bytes, memory.limitBytes / 2);
+    bytes = Math.min(bytes, memory.limitBytes * MEMORY_SHARES.scheduleRequest);
     if (!memory.tryTake(bytes)) throw new ApiError(Errors.BROKER_OVERLOADED);
     try {
       return await this.#distribute(request, onRepeats);

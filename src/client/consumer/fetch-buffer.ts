@@ -54,6 +54,12 @@ export class FetchBuffer {
     return sum;
   }
 
+  /** The readers of those batches, in the order of their arrival. */
+  get readers(): Set<PartitionReader> {
+    const batches = [...this.#arrivals].filter(({ bytes }) => bytes.length > 0);
+    return new Set(batches.map(({ reader }) => reader));
+  }
+
   /** Adds whole batches. Throws a `VarveError` if malformed; the owner then keeps the bytes. */
   push(reader: PartitionReader, bytes: Uint8Array, owner: BytesOwner): void {
     try {

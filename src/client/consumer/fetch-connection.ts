@@ -23,8 +23,10 @@ export interface FetchConnectionSettings {
   readonly readCommitted: boolean;
   /** Shared with the other streams of the consumer. */
   readonly budget: PrefetchBudget;
-  /** As in `FetchRequest`. */
-  readonly announceAboveBytes?: number;
+  /** As in `FetcherDeps`. */
+  readonly control?:
+    | { readonly announceAboveBytes: number; readonly maxPartitionBytes: number }
+    | undefined;
 }
 
 /** The smallest grant, so that not every batch is followed by one. */
@@ -37,11 +39,7 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
   readonly nodeId: number;
   /** A silent broker has no new records, or hangs. */
   readonly silence: Silence = new Silence();
-  /** Of records that the broker holds back until `sendAnnounced`. */
-  announcedBytes = 0;
-  /** Of those records, from `sendAnnounced` until they arrive or may no longer come. */
-  dueBytes = 0;
-  readonly #announceAboveBytes: number;
+  readonly #control: FetchConnectionSettings['control'];
   readonly #isolationLevel: IsolationLevel;
   readonly #events: FetchConnectionEvents;
   readonly #stream: TypedStream<FetchRequest>;
@@ -62,7 +60,7 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
   ) {
     this.nodeId = nodeId;
     this.#budget = settings.budget;
-    this.#announceAboveBytes = settings.announceAboveBytes ?? 0;
+    this.#control = settings.control;
     this.#isolationLevel = settings.readCommitted
       ? IsolationLevel.readCommitted
       : IsolationLevel.readUncommitted;
@@ -111,14 +109,10 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
   }
 
   stop({ topic, partition }: TopicPartition): void {
-    this.dueBytes = 0;
     this.#send({ correlationId: ++this.#correlationId, stops: [{ topic, partition }] });
   }
 
   sendAnnounced(): void {
-    if (this.announcedBytes === 0) return;
-    this.dueBytes = this.announcedBytes;
-    this.announcedBytes = 0;
     this.#send({ correlationId: ++this.#correlationId, sendAnnounced: true });
   }
 
@@ -136,8 +130,6 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
       const bytes = fetched.records[0]?.length ?? 0;
       this.#creditBytes -= bytes;
       this.#heldBytes += bytes;
-      if (bytes > 0 || fetched.error !== undefined) this.dueBytes = 0;
-      this.announcedBytes += fetched.announcedBytes ?? 0;
       this.#events.onFetched(this, fetched);
     }
   }
@@ -165,11 +157,13 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
 
   #send(request: Partial<FetchRequest> & { readonly correlationId: number }): void {
     if (this.#isClosed) return;
+    const announceAboveBytes = this.#control?.announceAboveBytes ?? 0;
     this.#stream.send({
       creditBytes: 0,
       isolationLevel: this.#isolationLevel,
-      maxPartitionBytes: 0,
-      announceAboveBytes: this.#announceAboveBytes,
+      maxPartitionBytes: this.#control?.maxPartitionBytes ?? 0,
+      announceAboveBytes,
+      pullAboveBytes: announceAboveBytes,
       positions: [],
       stops: [],
       ...request,

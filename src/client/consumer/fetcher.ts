@@ -19,7 +19,6 @@ import { firstTimes } from '../warnings.ts';
 import type { ConsumerSettings } from './consumer-options.ts';
 import { FetchBuffer } from './fetch-buffer.ts';
 import { FetchConnection } from './fetch-connection.ts';
-import { HeadStart } from './head-start.ts';
 import type { OffsetLookup } from './offset-lookup.ts';
 import type { PartitionReader, ReaderTable } from './partition-reader.ts';
 import { PrefetchBudget } from './prefetch-budget.ts';
@@ -29,8 +28,17 @@ export interface FetcherDeps {
   readonly metadata: ClusterMetadata;
   readonly offsets: OffsetLookup;
   readonly logger: Logger;
-  /** Brokers hold back more than this until `sendAnnounced`, and the buffer wakes its reader. */
-  readonly announceAboveBytes?: number;
+  readonly control?: FetchControl;
+}
+
+/** Lets the gateway decide when brokers send records. Without it, they send up to their credit. */
+export interface FetchControl {
+  /** Brokers hold back more than this until `FetchConnection.sendAnnounced`. */
+  readonly announceAboveBytes: number;
+  /** The most bytes of one read, unless its first batch is larger. */
+  readonly maxPartitionBytes: number;
+  /** Called after the fetcher has handled a response. One from before a seek has no reader. */
+  onFetched(from: FetchConnection, fetched: FetchedPartition, reader?: PartitionReader): void;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -55,15 +63,11 @@ export class Fetcher {
   readonly #leaders: LeaderFinder;
   readonly #budget: PrefetchBudget;
   readonly #connections = new Map<number, FetchConnection>();
-  readonly #headStart = new HeadStart();
-  /** The reader of which each stream has last announced records. */
-  readonly #announcers = new WeakMap<FetchConnection, PartitionReader | undefined>();
   readonly #reconnects: Reconnects;
   readonly #watch: FenceWatch;
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
-  #isSuspended = false;
   #closed = false;
 
   /** @param readers may grow; call `wake` after adding or moving one */
@@ -91,66 +95,10 @@ export class Fetcher {
     return this.#readers.all.every((reader) => reader.isFinished);
   }
 
-  /** The size of the records that brokers hold back. */
-  get announcedBytes(): number {
-    let sum = 0;
-    for (const { announcedBytes } of this.#connections.values()) sum += announcedBytes;
-    return sum;
-  }
-
-  /** The size of announced records that are on their way. */
-  get dueBytes(): number {
-    let sum = 0;
-    for (const { dueBytes } of this.#connections.values()) sum += dueBytes;
-    return sum;
-  }
-
-  sendAnnounced(): void {
-    for (const connection of this.#connections.values()) {
-      if (connection.announcedBytes === 0) continue;
-      connection.sendAnnounced();
-      // The stream must go on, though the records of a stopped reader never come.
-      if (this.#announcers.get(connection)?.link?.connection !== connection)
-        connection.dueBytes = 0;
-      this.#headStart.renew(this.#env.clock.monotonicMs());
-      this.#wakeInHeadStart();
-    }
-  }
-
   /** Stops reading a partition, and drops what was fetched of it and not taken. */
   stop(reader: PartitionReader): void {
     reader.link?.connection.stop(reader);
     this.buffer.drop(reader);
-    this.#wakeInHeadStart();
-  }
-
-  /**
-   * Drops all that was fetched and not taken, and fetches nothing until `resume`. It ends the
-   * streams, as only new ones announce again.
-   */
-  suspend(): void {
-    this.#isSuspended = true;
-    const connections = [...this.#connections.values()];
-    this.#connections.clear();
-    for (const connection of connections) connection.close();
-    for (const reader of this.#readers.all) this.buffer.drop(reader);
-  }
-
-  /** The partitions that were not served in this round get a head start. */
-  resume(): void {
-    this.#isSuspended = false;
-    this.#headStart.begin(this.#env.clock.monotonicMs());
-    this.wake();
-  }
-
-  /** The reader has had its turn in this round. */
-  markServed(reader: PartitionReader): void {
-    this.#wakeInHeadStart();
-    this.#headStart.serve(reader);
-  }
-
-  #wakeInHeadStart(): void {
-    if (this.#headStart.isRunning) this.wake();
   }
 
   /** Starts fetching idle partitions, at the end of this turn of the event loop. */
@@ -159,7 +107,7 @@ export class Fetcher {
     this.#turnIsDue = true;
     this.#env.timers.nextTurn(() => {
       this.#turnIsDue = false;
-      if (!this.#closed && !this.#isSuspended) this.#position();
+      if (!this.#closed) this.#position();
     });
   }
 
@@ -190,11 +138,7 @@ export class Fetcher {
       if (typeof found === 'number') wakeMs = Math.min(wakeMs, found);
       else idle.set(reader, found);
     }
-    // The streams of the others are open already, and so get their shares of the budget.
-    const admitted = this.#headStart.admit(idle, nowMs);
-    const { timeoutMs } = this.#headStart;
-    if (timeoutMs > nowMs) wakeMs = Math.min(wakeMs, timeoutMs);
-    for (const [connection, readers] of Map.groupBy(admitted, (reader) => idle.get(reader)!)) {
+    for (const [connection, readers] of Map.groupBy(idle.keys(), (reader) => idle.get(reader)!)) {
       const positions = readers.map((reader) => this.#positionOf(reader));
       const ids = connection.begin(positions);
       for (const [at, reader] of readers.entries()) {
@@ -277,10 +221,9 @@ export class Fetcher {
     const channel = this.#deps.channels.channelOf(nodeId);
     if (channel === undefined) return undefined;
     const { readCommitted } = this.#settings;
-    const { announceAboveBytes = 0 } = this.#deps;
     const connection = new FetchConnection(
       nodeId,
-      { readCommitted, budget: this.#budget, announceAboveBytes },
+      { readCommitted, budget: this.#budget, control: this.#deps.control },
       channel,
       {
         onFetched: (from, fetched) => this.#fetched(from, fetched),
@@ -329,21 +272,15 @@ export class Fetcher {
     const reader = this.#readers.get(topic, partition);
     const link = reader?.link;
     this.#reconnects.reached(connection.nodeId);
-    if (fetched.announcedBytes) this.#announcers.set(connection, reader);
-    if (connection.announcedBytes > 0) this.buffer.wake();
-    this.#wakeInHeadStart();
-    if (link?.connection !== connection || link.correlationId !== correlationId) {
+    const isCurrent = link?.connection === connection && link.correlationId === correlationId;
+    if (!isCurrent) {
       // These records were requested before a seek or a pause.
       connection.release(bytes.length);
     } else if (error !== undefined) {
       connection.release(bytes.length);
       this.#refused(reader!, error, fetched);
-    } else {
-      if (bytes.length > 0) this.#arrived(reader!, bytes, connection);
-      const nextOffset = Math.max(fetched.nextOffset ?? -1, reader!.fetchOffset);
-      const isAtEnd = nextOffset >= fetched.lastStableOffset;
-      this.#headStart.hear(reader!, isAtEnd, this.#env.clock.monotonicMs());
-    }
+    } else if (bytes.length > 0) this.#arrived(reader!, bytes, connection);
+    this.#deps.control?.onFetched(connection, fetched, isCurrent ? reader : undefined);
   }
 
   #arrived(reader: PartitionReader, bytes: Uint8Array, connection: FetchConnection): void {

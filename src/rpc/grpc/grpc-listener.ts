@@ -13,9 +13,10 @@ import type {
 } from '@grpc/grpc-js';
 import type { Timer, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
+import { memoryOwnerOf } from '../../model/memory-pool.ts';
 import { formatAddress, parseAddress } from '../address.ts';
 import { admit } from '../admit.ts';
-import { hostOf, onBehalfOf } from '../callers.ts';
+import { hostOf } from '../callers.ts';
 import { isOutcome, refusalOf, rpcStatusOf, rpcStatusOfError } from '../error-message.ts';
 import { CallDemultiplexer } from '../multiplex/call-demultiplexer.ts';
 import { streamPathOf } from '../multiplex/frequent-calls.ts';
@@ -330,7 +331,7 @@ class GrpcListener implements Listener {
               const whenLeft = (left: () => void): void => sendQueue.whenLeft(left);
               this.#admissions.set(metadata, { admission, lowerReserve, whenLeft });
               sendQueue.ownerOf = () =>
-                admission === undefined ? hostOf(sendQueue.call.peer) : onBehalfOf(admission);
+                admission === undefined ? [hostOf(sendQueue.call.peer)] : memoryOwnerOf(admission);
               if (!isOver) pass(metadata);
             };
             if (isHealth(path)) pass(metadata);

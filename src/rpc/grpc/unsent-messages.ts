@@ -1,4 +1,5 @@
 import { Errors } from '../../model/errors.ts';
+import type { MemoryOwner, MemoryPool } from '../../model/memory-pool.ts';
 import { rpcStatusOfError } from '../error-message.ts';
 import type { ListenOptions, RpcStatus, UnreadResponse } from '../transport.ts';
 
@@ -56,16 +57,18 @@ export class UnsentMessages {
 
   remove(message: UnsentMessage): void {
     this.#messages.delete(message);
-    if (message.unread !== undefined) this.#limits.memory.unread?.delete(message.unread);
+    if (message.unread !== undefined) this.#limits.memory.unread?.release(message.unread);
     this.#limits.memory.give(message.bytes);
   }
 
   /** Counts a message against the limit for the unread responses of all listeners, too. */
-  addUnread(message: UnsentMessage, owner: string): void {
-    if (!this.#messages.has(message)) return;
-    const destroy = (): void => this.#cut(message.sendQueue, 'has left most answers unread');
-    message.unread = { owner, bytes: message.bytes, destroy };
-    this.#limits.memory.unread?.add(message.unread);
+  addUnread(message: UnsentMessage, owner: MemoryOwner): void {
+    const pool = this.#limits.memory.unread;
+    if (pool === undefined || !this.#messages.has(message)) return;
+    const destroy = (): void => this.#destroy(message.sendQueue, 'has left most answers unread');
+    message.unread = { destroy };
+    pool.reserve(message.unread, owner, message.bytes);
+    evictUnread(pool);
   }
 
   /** How often `tick` was called. */
@@ -79,11 +82,11 @@ export class UnsentMessages {
   shed(): void {
     for (const { sendQueue } of this.#messages) {
       if (this.#limits.memory.hold(0)) return;
-      this.#cut(sendQueue, 'has left an answer unread longest');
+      this.#destroy(sendQueue, 'has left an answer unread longest');
     }
   }
 
-  #cut({ call }: SendQueue, why: string): void {
+  #destroy({ call }: SendQueue, why: string): void {
     this.#limits.onRefused('queued.max.request.bytes', call.peer);
     const detail = `requests and answers take all the memory that they may, and this client ${why}`;
     call.destroy(rpcStatusOfError(Errors.BROKER_OVERLOADED, detail));
@@ -117,7 +120,7 @@ export class SendQueue {
   /** The client was told that it reads too slowly. */
   isStalled = false;
   /** Set for a unary call: names the program that has made it. */
-  ownerOf: (() => string) | undefined;
+  ownerOf: (() => MemoryOwner) | undefined;
 
   constructor(call: SendingCall, all: UnsentMessages) {
     this.call = call;
@@ -165,4 +168,14 @@ export class SendQueue {
     if (message !== undefined) this.#all.remove(message);
     this.#tellLeft();
   };
+}
+
+/** One response may pass the limit, so that no response is too large to be sent. */
+export function evictUnread(pool: MemoryPool<UnreadResponse>): void {
+  while (pool.freeBytes < 0) {
+    const victim = pool.evictionOrder().next().value!;
+    if (pool.freeBytes + pool.bytesOf(victim)! >= 0) return;
+    pool.release(victim);
+    victim.destroy();
+  }
 }

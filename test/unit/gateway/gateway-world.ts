@@ -14,7 +14,7 @@ export const keyed = (texts: string[]) =>
 export const valuesOf = ({ jobs, records = jobs }): string[] =>
   records.map(({ value }) => value && Buffer.from(value).toString());
 
-/** The turns of the next calls last until their time is up. */
+/** The permits of the next calls last until their time is up. */
 export function withSlowCallers() {
   const { permitOf } = LargeResponses.prototype;
   return vi.spyOn(LargeResponses.prototype, 'permitOf').mockImplementation(function (...call) {
@@ -38,11 +38,11 @@ export async function gatewayWorld(partitionCount = 1, options: ClusterOptions =
     const logged = [...cluster.servers.nodes.values()].flatMap(({ log }) => log);
     expect([...cluster.errors, ...logged.filter(({ level }) => level === 'error')]).toEqual([]);
   });
-  let permit = 0;
+  let calls = 0;
   function begin(
     name,
     {
-      node = (permit++ % cluster.addresses.length) + 1,
+      node = (calls++ % cluster.addresses.length) + 1,
       user = 'root',
       signal = undefined,
       ...fields

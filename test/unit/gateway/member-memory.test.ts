@@ -7,6 +7,8 @@ import { delay } from '../../../src/env/abortable.ts';
 import { Sessions } from '../../../src/gateway/sessions.ts';
 import { memberCursor } from '../../../src/gateway/tokens.ts';
 import { fetchMethod } from '../../../src/rpc/api/log-service.ts';
+import { withDistances } from '../../support/distances.ts';
+import { hostOf } from '../../support/server-cluster.ts';
 import { gatewayWorld, numbers, withSlowCallers } from './gateway-world.ts';
 
 const MIB = 2 ** 20;
@@ -39,9 +41,11 @@ const memberOf = ({ cursor }): number => memberCursor.read(cursor).member;
 
 function withOldLeaders() {
   const { decode } = fetchMethod.request;
-  return vi
-    .spyOn(fetchMethod.request, 'decode')
-    .mockImplementation((bytes) => ({ ...decode(bytes), announceAboveBytes: 0 }));
+  return vi.spyOn(fetchMethod.request, 'decode').mockImplementation((bytes) => ({
+    ...decode(bytes),
+    announceAboveBytes: 0,
+    pullAboveBytes: 0,
+  }));
 }
 
 test.for([
@@ -130,7 +134,7 @@ test('partitions of one leader take turns under a quota', async () => {
   expect(partitions.sort()).toEqual([0, 0, 0, 1, 1, 1]);
 });
 
-test('a partition whose next records are deleted keeps its turn', async () => {
+test('a partition whose next records are deleted is served once it has found its offset', async () => {
   const { ask, pass, fill, run, admin, env } = await smallNode({ partitions: 2, memoryBytes: MIB });
   await fill(6, 6);
   const first = await ask('consume', { limit: 1 });
@@ -142,8 +146,15 @@ test('a partition whose next records are deleted keeps its turn', async () => {
     await delay(100, env.timers);
     return await find.apply(this, call);
   });
-  const next = await ask('consume', { cursor: first.cursor, limit: 1 });
-  expect(placesOf(next)).toEqual([`${partition}.6`]);
+  let { cursor } = first;
+  const places = [];
+  for (const _ of numbers(3)) {
+    const next = await ask('consume', { cursor, limit: 1 });
+    ({ cursor } = next);
+    places.push(...placesOf(next));
+    await pass(1_100);
+  }
+  expect(places).toContain(`${partition}.6`);
 });
 
 test('records of a topic that is deleted after their announcement count no longer', async () => {
@@ -160,22 +171,57 @@ test('records of a topic that is deleted after their announcement count no longe
   expect(touch.mock.lastCall[0].recordBytes).toBe(0);
 });
 
-test('announced records of a partition that a member has lost count no longer', async () => {
-  const { ask, begin, run, pass, fill, admin } = await smallNode({ memoryBytes: 64 * MIB });
-  const { cursor } = await ask('consume', { waitMs: 1 });
+test('a leader that hangs after its announcement holds up the others only once', async () => {
+  const world = await smallNode({ nodes: 3, partitions: 3, memoryBytes: 64 * MIB });
+  const { ask, fill, elapsedMs } = world;
+  let { cursor } = await ask('consume', { waitMs: 1 });
+  await fill(9);
+  using _ = vi.spyOn(FetchConnection.prototype, 'sendAnnounced').mockImplementationOnce(() => {});
+  const [places, startMs] = [[], elapsedMs()];
+  for (const _ of numbers(6)) {
+    const response = await ask('consume', { cursor });
+    ({ cursor } = response);
+    places.push(...placesOf(response));
+  }
+  expect(places).toEqual(['1.0', '2.0', '1.1', '2.1', '1.2', '2.2']);
+  expect(elapsedMs() - startMs).toBeLessThan(2_000);
+});
+
+test('small writes that outpace the caller starve no announced batch', async () => {
+  const { ask, fill } = await smallNode({ nodes: 3, partitions: 2, memoryBytes: 64 * MIB });
+  let { cursor } = await ask('consume', { waitMs: 1 });
   await fill(1);
+  const places = [];
+  for (const _ of numbers(4)) {
+    await ask('send', { records: Array(2).fill({ value: Buffer.alloc(1), partition: 1 }) });
+    const response = await ask('consume', { cursor, limit: 1 });
+    ({ cursor } = response);
+    places.push(...placesOf(response));
+  }
+  expect(places).toContain('0.0');
+});
+
+test('a near backlog starves no small record of a far leader that is evicted with it', async () => {
+  const distancesMs = new Map<string, number>();
+  using _far = withDistances(distancesMs);
+  const { ask, pass, run, admin } = await smallNode({ nodes: 3, partitions: 3, memoryBytes: MIB });
+  const { partitions } = await run(admin.describeTopic('t'));
+  const [near, far] = [1, 3].map((id) => partitions.findIndex(({ leaderId }) => leaderId === id));
+  const value = Buffer.alloc(50_000);
+  await ask('send', { records: Array(20).fill({ value, partition: near }) });
+  let { cursor } = await ask('consume', { node: 1, limit: 1 });
   using touch = vi.spyOn(Sessions.prototype, 'touch');
-  const { sendAnnounced } = FetchConnection.prototype;
-  using _ = vi.spyOn(FetchConnection.prototype, 'sendAnnounced').mockImplementation(function () {
-    using _ = vi.spyOn(fetchMethod.request, 'encode').mockReturnValue(new Uint8Array(0));
-    sendAnnounced.call(this);
-  });
-  await run(begin('consume', { cursor, waitMs: 1 }));
-  const [[member]] = touch.mock.calls;
-  expect(member.recordBytes).toBeGreaterThan(LARGE);
-  await run(admin.deleteTopic('t'));
-  await pass(5_000);
-  expect(member.recordBytes).toBe(0);
+  distancesMs.set(hostOf(3), 50);
+  const places = [];
+  for (const at of numbers(4)) {
+    const response = await ask('consume', { node: 1, cursor, limit: 1 });
+    ({ cursor } = response);
+    places.push(...placesOf(response));
+    if (at === '0') await ask('send', { records: [{ value, partition: far }] });
+    await pass(500);
+    touch.mock.lastCall[0].dropRecords();
+  }
+  expect(places).toContain(`${far}.0`);
 });
 
 describe.each(['consume', 'take'])('%s', (name) => {
@@ -271,12 +317,12 @@ test('the worker keeps no copy of a job that its caller has', async () => {
   expect(finish.mock.calls[0][0].job.record).toMatchObject({ offset: 0, value: undefined });
 });
 
-test('while there is room, a member fetches ahead, and each batch once', async () => {
+test('a member fetches a backlog only for a call, and each batch once', async () => {
   const { ask, pass, fill } = await smallNode({ memoryBytes: 64 * MIB });
-  await fill(4);
+  await fill(4, 2);
   using pushes = vi.spyOn(FetchBuffer.prototype, 'push');
   let cursor = '';
-  for (const fetched of [2, 3, 4, 4]) {
+  for (const fetched of [1, 1, 2, 2, 3, 3, 4, 4]) {
     ({ cursor } = await ask('consume', { cursor, limit: 1 }));
     await pass(1_500);
     expect(pushes).toHaveBeenCalledTimes(fetched);

@@ -1,0 +1,134 @@
+import type { FetchConnection } from '../client/consumer/fetch-connection.ts';
+import type { FetchControl, Fetcher } from '../client/consumer/fetcher.ts';
+import type { PartitionReader, ReaderLink } from '../client/consumer/partition-reader.ts';
+import type { Timer, Timers } from '../env/ports.ts';
+import type { FetchedPartition } from '../rpc/api/log-messages.ts';
+import { type NeedsPermit, type Permit, SMALL_RESPONSE_BYTES } from './large-responses.ts';
+
+/** The most that a request brings, unless one batch is larger. */
+const READ_BYTES = 512 * 1024;
+/** Shared by the streams of a session. Three leaders can each send a whole read. */
+export const CREDIT_BYTES: number = 3 * READ_BYTES;
+/** A leader that hangs holds up the others for so long. */
+const RESPONSE_TIMEOUT_MS = 1_000;
+
+interface Announcement {
+  readonly connection: FetchConnection;
+  readonly reader: PartitionReader | undefined;
+  /** The records no longer come once the reader has another link. */
+  readonly link: ReaderLink | undefined;
+  readonly bytes: number;
+}
+
+/**
+ * Makes the fetcher of a `Read` or `Consume` session fetch on demand. Leaders send small writes at
+ * once, and only announce the rest. A call requests the oldest announcement and waits for its
+ * records, so a near leader cannot starve a far one. `RecordCache` drives it.
+ */
+export class FetchQueue implements FetchControl {
+  readonly maxPartitionBytes: number = READ_BYTES;
+  /** From an eviction until the next call has ended. That call waits for the evicted records. */
+  isRefetching = false;
+  readonly #timers: Timers;
+  readonly #fetcher: () => Fetcher;
+  readonly #onRecords: () => void;
+  /** By node id, the oldest first. */
+  readonly #announcements = new Map<number, Announcement>();
+  /** With their generations. A reader that has moved since is fetching again by itself. */
+  readonly #suspended = new Map<PartitionReader, number>();
+  #awaited:
+    | { readers: Set<PartitionReader>; timer: Timer; ended: PromiseWithResolvers<void> }
+    | undefined;
+  #lastRequested: { readonly reader: PartitionReader; endOffset: number } | undefined;
+
+  constructor(timers: Timers, fetcher: () => Fetcher, onRecords: () => void) {
+    this.#timers = timers;
+    this.#fetcher = fetcher;
+    this.#onRecords = onRecords;
+  }
+
+  /** Records that are sent unasked may arrive after the call, and be evicted again and again. */
+  get announceAboveBytes(): number {
+    return this.isRefetching ? 1 : SMALL_RESPONSE_BYTES;
+  }
+
+  /** Set while a leader's response is due. */
+  get response(): Promise<void> | undefined {
+    return this.#awaited?.ended.promise;
+  }
+
+  /** Whether the records of the last request have been handed out. */
+  get isConsumed(): boolean {
+    const last = this.#lastRequested;
+    return (
+      last === undefined ||
+      last.reader.position >= Math.min(last.endOffset, last.reader.fetchOffset)
+    );
+  }
+
+  onFetched(
+    connection: FetchConnection,
+    { announcedBytes: bytes = 0, records }: FetchedPartition,
+    reader: PartitionReader | undefined,
+  ): void {
+    const hasRecords = (records[0]?.length ?? 0) > 0;
+    if (bytes > 0) {
+      this.#announcements.set(connection.nodeId, { connection, reader, link: reader?.link, bytes });
+      this.#fetcher().buffer.wake();
+    }
+    if (reader !== undefined && this.#awaited?.readers.delete(reader)) {
+      if (hasRecords) this.#lastRequested = { reader, endOffset: reader.fetchOffset };
+      if (hasRecords || bytes > 0 || this.#awaited.readers.size === 0) this.stopWaiting();
+    }
+    if (hasRecords) this.#onRecords();
+  }
+
+  /** Requests the records of the oldest announcement, if there is one and no response is due. */
+  requestNext(permit: Permit): NeedsPermit | undefined {
+    if (this.#awaited !== undefined) return undefined;
+    this.#resume();
+    for (const [nodeId, { connection, reader, link, bytes }] of this.#announcements) {
+      const isCurrent = reader !== undefined && reader.link === link;
+      // More may have been written since the announcement.
+      const neededBytes = Math.max(bytes, READ_BYTES);
+      if (isCurrent && !permit.tryTake(neededBytes)) return { neededBytes };
+      this.#announcements.delete(nodeId);
+      // Also an outdated announcement holds up its stream until then.
+      connection.sendAnnounced();
+      if (!isCurrent) continue;
+      this.waitFor([reader]);
+      break;
+    }
+    return undefined;
+  }
+
+  /** Requests nothing until one of these readers has records, or all have none. */
+  waitFor(readers: readonly PartitionReader[]): void {
+    const timer = this.#timers.after(RESPONSE_TIMEOUT_MS, () => this.stopWaiting());
+    this.#awaited = { readers: new Set(readers), timer, ended: Promise.withResolvers() };
+  }
+
+  stopWaiting(): void {
+    this.#awaited?.timer.cancel();
+    this.#awaited?.ended.resolve();
+    this.#awaited = undefined;
+    this.#fetcher().buffer.wake();
+  }
+
+  /** Drops what was fetched of these readers, and fetches none of them until `requestNext`. */
+  suspend(readers: Iterable<PartitionReader>): void {
+    for (const reader of readers) {
+      this.#fetcher().stop(reader);
+      reader.isHalted = true;
+      this.#suspended.set(reader, reader.generation);
+    }
+  }
+
+  #resume(): void {
+    for (const [reader, generation] of this.#suspended) {
+      if (reader.generation === generation) reader.isHalted = false;
+      this.#fetcher().wake();
+    }
+    this.#suspended.clear();
+  }
+}

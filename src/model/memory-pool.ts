@@ -1,0 +1,99 @@
+import type { Caller } from './caller.ts';
+
+/** Whose memory it is: a user, a client id of that user, and a host. A prefix names all below it. */
+export type MemoryOwner = readonly string[];
+
+export const memoryOwnerOf = ({
+  principal,
+  clientId,
+  host,
+}: Omit<Caller, 'signal'>): MemoryOwner => [principal, clientId, host];
+
+interface Account<Holder> {
+  readonly name: string;
+  readonly parent: Account<Holder> | undefined;
+  readonly children: Map<string, Account<Holder>>;
+  /** With their bytes, the least recently reserved first. */
+  readonly holders: Map<Holder, number>;
+  /** Including the children. */
+  bytes: number;
+}
+
+/**
+ * Counts one kind of memory by owner, so that a shared limit falls on whoever uses most of it. The
+ * listeners keep unread responses in one, and the gateway its writes, responses and sessions. A
+ * holder is any object that stands for one reservation. Pure.
+ */
+export class MemoryPool<Holder> {
+  readonly limitBytes: number;
+  readonly #root = newAccount<Holder>('', undefined);
+  readonly #accounts = new Map<Holder, Account<Holder>>();
+
+  constructor(limitBytes: number) {
+    this.limitBytes = limitBytes;
+  }
+
+  /** Below zero while the pool is over its limit. */
+  get freeBytes(): number {
+    return this.limitBytes - this.#root.bytes;
+  }
+
+  /** The number of reservations. */
+  get size(): number {
+    return this.#accounts.size;
+  }
+
+  /** The bytes of one owner, or of all. */
+  usedBytes(owner: MemoryOwner = []): number {
+    let account: Account<Holder> | undefined = this.#root;
+    for (const name of owner) account = account?.children.get(name);
+    return account?.bytes ?? 0;
+  }
+
+  /** Undefined if it has no reservation. */
+  bytesOf(holder: Holder): number | undefined {
+    return this.#accounts.get(holder)?.holders.get(holder);
+  }
+
+  /** Replaces the holder's reservation. It never fails: check the limit before, or evict after. */
+  reserve(holder: Holder, owner: MemoryOwner, bytes: number): void {
+    this.release(holder);
+    let account = this.#root;
+    account.bytes += bytes;
+    for (const name of owner) {
+      const child = account.children.get(name) ?? newAccount(name, account);
+      account.children.set(name, child);
+      child.bytes += bytes;
+      account = child;
+    }
+    account.holders.set(holder, bytes);
+    this.#accounts.set(holder, account);
+  }
+
+  release(holder: Holder): void {
+    let account = this.#accounts.get(holder);
+    const bytes = account?.holders.get(holder) ?? 0;
+    this.#accounts.delete(holder);
+    account?.holders.delete(holder);
+    for (; account !== undefined; account = account.parent) {
+      account.bytes -= bytes;
+      if (account.holders.size + account.children.size === 0)
+        account.parent?.children.delete(account.name);
+    }
+  }
+
+  /** All holders: those of the largest owner first, and of one owner the oldest first. */
+  evictionOrder(): IteratorObject<Holder, void> {
+    return holdersOf(this.#root);
+  }
+}
+
+function newAccount<Holder>(name: string, parent: Account<Holder> | undefined): Account<Holder> {
+  return { name, parent, children: new Map(), holders: new Map(), bytes: 0 };
+}
+
+function* holdersOf<Holder>({ holders, children }: Account<Holder>): Generator<Holder, void> {
+  yield* holders.keys();
+  for (const child of [...children.values()].sort((a, b) => b.bytes - a.bytes))
+    yield* holdersOf(child);
+}

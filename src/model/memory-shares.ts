@@ -1,0 +1,24 @@
+/**
+ * How a node divides `queued.max.request.bytes`, in fractions of it. All that waits for more memory,
+ * or for a client, has a share below 1, so that the requests that free memory can still run.
+ */
+export const MEMORY_SHARES = {
+  /** Beyond the limit, for arriving bytes: a request can then be refused without ending its stream. */
+  arrivingExtra: 0.25,
+  /** Beyond the limit, for leaving bytes. Past it, the call with the oldest unread message ends. */
+  leavingExtra: 0.5,
+  /** Connections that wait for memory hold at most this, and go on when no more is in use. */
+  waitingConnections: 0.5,
+  /** Unread responses of unary calls. Past it, the largest owner loses its oldest. */
+  unreadResponses: 0.5,
+  /** One read of a fetch stream. */
+  streamRead: 0.125,
+  /** The most that one request to schedule records counts for. */
+  scheduleRequest: 0.5,
+  /** Running calls of `Send` and `Append`, which need memory again at their leaders. */
+  gatewayWrites: 0.5,
+  /** One such call, while no other runs. */
+  loneGatewayWrite: 0.75,
+  /** Large responses that the gateway is making. It holds a few copies of each meanwhile. */
+  gatewayResponses: 0.125,
+} as const;

@@ -8,13 +8,7 @@ import { RolldownMagicString } from 'rolldown';
 const installation = fileURLToPath(new URL('installation.mjs', import.meta.url));
 
 /** These have native code, or read files of their own. See `requireInstalled`. */
-const NEVER_BUNDLED = new Set([
-  'level',
-  '@node-rs/crc32',
-  'grpc-health-check',
-  '@grpc/reflection',
-  '@grpc/proto-loader',
-]);
+const NEVER_BUNDLED = new Set(['level', '@node-rs/crc32', 'grpc-health-check', '@grpc/reflection']);
 
 /** Jest cannot `require` an ES module, so the package carries this library as CommonJS. */
 export const WASM_CODECS = { name: '@platformatic/wasm-utils', file: 'wasm-codecs.cjs' };

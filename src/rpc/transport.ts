@@ -107,10 +107,8 @@ export interface ListenOptions extends ConnectOptions {
   readonly memory: MemoryAccount;
   /** Called for connections and calls that the server has ended, with the limit or reason. */
   readonly onRefused: OnRefused;
-  /**
-   * Root `.proto` files, relative to `proto/`, that reflection describes. Without them it is off.
-   */
-  readonly reflection?: readonly string[];
+  /** Whether to serve gRPC reflection, which describes the public API. Off by default. */
+  readonly reflection?: boolean;
   /** Other limits for the calls of some methods. Calls that share limits get the same object. */
   readonly limitsOf?: (path: string) => CallLimits | undefined;
   /** A connection carries the calls of many callers, so it may cancel any number of them. */

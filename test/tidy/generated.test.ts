@@ -11,11 +11,11 @@ function generatedIn(base: string) {
   return Object.fromEntries(names.map((name) => [name, readFileSync(join(folder, name), 'utf8')]));
 }
 
-test('the generated types follow the .proto files; if not, run `npm run generate`', () => {
+test('the generated files follow the .proto files; if not, run `npm run generate`', () => {
   const fresh = mkdtempSync(join(tmpdir(), 'varve-generated-'));
   onTestFinished(() => rmSync(fresh, { recursive: true }));
-  const buf = join(root, 'node_modules/@bufbuild/buf/bin/buf');
-  const args = [buf, 'generate', '--template', '.ci/buf.gen.yaml', '--output', fresh];
-  execFileSync(process.execPath, args, { cwd: root });
+  execFileSync(process.execPath, ['.ci/generate.mjs', fresh], { cwd: root });
   expect(generatedIn(root)).toEqual(generatedIn(fresh));
+  const descriptorsIn = (base: string) => readFileSync(join(base, 'proto/descriptors.binpb'));
+  expect(descriptorsIn(root).equals(descriptorsIn(fresh)), 'descriptors are current').toBe(true);
 });

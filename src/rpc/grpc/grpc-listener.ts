@@ -134,7 +134,7 @@ class GrpcListener implements Listener {
     this.#stops = [this.#every(options.messageTimeoutMs / TICKS, () => this.#endLateMessages())];
     this.#register(service);
     const names = () => [...service.unary.keys(), ...service.streams.keys()].map(serviceOf);
-    this.#standard = addStandardServices(this.#server, names, options.reflection);
+    this.#standard = addStandardServices(this.#server, names, options.reflection ?? false);
   }
 
   get address(): string {

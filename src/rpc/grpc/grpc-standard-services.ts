@@ -1,9 +1,12 @@
 import { createRequire } from 'node:module';
+import { join } from 'node:path';
 import type { Server } from '@grpc/grpc-js';
-import type * as protoLoader from '@grpc/proto-loader';
+import type { AnyDefinition } from '@grpc/proto-loader';
 import type * as grpcReflection from '@grpc/reflection';
 import type * as grpcHealth from 'grpc-health-check';
+import { readOwnFile } from '../../env/own-file.ts';
 import { protoDirectory } from '../proto-directory.ts';
+import { ProtobufReader } from '../protobuf/protobuf.ts';
 import { addLazyServices, type MethodShape } from './grpc-lazy-service.ts';
 
 /** The services that every gRPC server is expected to have. */
@@ -12,17 +15,15 @@ export interface StandardServices {
 }
 
 /**
- * Adds health (grpc.health.v1, for the whole server and for each service) and, if root files are
- * given, reflection. Their libraries parse protos for 0.2 s, so each is loaded by the first call of
- * its service.
+ * Adds health (grpc.health.v1, for the whole server and for each service) and, optionally,
+ * reflection. Their libraries are slow to load, so each is loaded by the first call of its service.
  */
 export function addStandardServices(
   server: Server,
   serviceNames: () => readonly string[],
-  reflection: readonly string[] | undefined,
+  reflection: boolean,
 ): StandardServices {
   const require = createRequire(import.meta.url);
-  const loadHealth = (): typeof grpcHealth => require('grpc-health-check');
   let serving = true;
   let health: grpcHealth.HealthImplementation | undefined;
   const tellHealth = (): void => {
@@ -31,18 +32,17 @@ export function addStandardServices(
       health.setStatus(name, serving ? 'SERVING' : 'NOT_SERVING');
   };
   addLazyServices(server, healthMethods, (library) => {
-    health = new (loadHealth().HealthImplementation)();
+    const { HealthImplementation }: typeof grpcHealth = require('grpc-health-check');
+    health = new HealthImplementation();
     tellHealth();
     health.addToServer(library);
   });
-  if (reflection !== undefined) {
+  if (reflection) {
     addLazyServices(server, reflectionMethods, (library) => {
-      const { loadSync }: typeof protoLoader = require('@grpc/proto-loader');
       const { ReflectionService }: typeof grpcReflection = require('@grpc/reflection');
-      const files = [...reflection, loadHealth().protoPath];
-      new ReflectionService(loadSync(files, { includeDirs: [protoDirectory()] })).addToServer(
-        library,
-      );
+      // The library reads only `fileDescriptorProtos` from the entries of a package definition.
+      const api = { fileDescriptorProtos: fileDescriptors() } as AnyDefinition;
+      new ReflectionService({ api }).addToServer(library);
     });
   }
   return {
@@ -51,6 +51,21 @@ export function addStandardServices(
       tellHealth();
     },
   };
+}
+
+/**
+ * The descriptor of each public `.proto` file, as compiled by `npm run generate`. protobufjs can
+ * derive descriptors too, but renames fields and map entries, so tools such as grpcurl reject them.
+ */
+function fileDescriptors(): Uint8Array[] {
+  // A `FileDescriptorSet`, whose only field is the list of files.
+  const reader = new ProtobufReader(readOwnFile(join(protoDirectory(), 'descriptors.binpb')));
+  const files: Uint8Array[] = [];
+  while (reader.hasMore) {
+    reader.tag();
+    files.push(reader.bytes());
+  }
+  return files;
 }
 
 export const isHealth = (path: string): boolean => path.startsWith('/grpc.health.v1.Health/');

@@ -10,7 +10,6 @@ import { httpApiSettings } from '../../http/http-config.ts';
 import { kafkaSettings } from '../../kafka/kafka-config.ts';
 import { topicLogDefaultSettings } from '../../log/topic-config.ts';
 import type { LoginConfig } from '../../login/login-config.ts';
-import { RECORDS_PROTO } from '../../rpc/api/record-service.ts';
 import type { NodeChannels } from '../../rpc/node-channels.ts';
 import type {
   CallLimits,
@@ -49,21 +48,6 @@ export interface ListenersDeps {
   /** Called after each `await` of a start. */
   throwIfEnding(): void;
 }
-
-/** The files that reflection serves. */
-const PROTOS: readonly string[] = [
-  'varve/v1/log.proto',
-  'varve/v1/admin.proto',
-  'varve/v1/backup.proto',
-  'varve/v1/copy.proto',
-  'varve/v1/group.proto',
-  'varve/v1/job.proto',
-  'varve/v1/key.proto',
-  'varve/v1/queue.proto',
-  'varve/v1/schedule.proto',
-  'varve/v1/transaction.proto',
-  RECORDS_PROTO,
-];
 
 /** A node's listeners for clients and operators. `Server` says when each step is due. */
 export class Listeners {
@@ -186,7 +170,7 @@ export class Listeners {
       proxies,
       takesPlain: tlsMode === 'optional',
       isCertificateOptional: tlsClientAuth === 'requested',
-      ...(grpc.reflectionEnabled ? { reflection: PROTOS } : {}),
+      reflection: grpc.reflectionEnabled,
       ...(tls === undefined ? {} : { tls }),
     };
     const listener = transport.listen(grpcListener, handlers, options);

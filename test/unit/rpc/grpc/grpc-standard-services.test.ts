@@ -1,9 +1,20 @@
 import { once } from 'node:events';
+import { globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { fromBinary } from '@bufbuild/protobuf';
+import {
+  type FileDescriptorProto,
+  FileDescriptorProtoSchema,
+  FileDescriptorSetSchema,
+} from '@bufbuild/protobuf/wkt';
 import * as grpc from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
 import { protoPath as healthProto, service as healthService } from 'grpc-health-check';
 import { afterEach, describe, expect, test } from 'vitest';
+import { protoDirectory } from '../../../../src/rpc/proto-directory.ts';
+import { protoText } from '../../../../src/rpc/protobuf/proto-text.ts';
+import { packageOf } from '../../../../src/rpc/protobuf/proto-types.ts';
 import { until } from '../transport-world.ts';
 import { closeOpened, opened, openGrpc } from './grpc-world.ts';
 
@@ -76,20 +87,22 @@ describe('the standard services', () => {
     expect(told).toEqual([SERVING, NOT_SERVING, grpc.status.UNAVAILABLE]);
   });
 
+  async function openReflection(version: string): Promise<AnyClient> {
+    const { listener } = await openGrpc({ reflection: true });
+    const file = import.meta.resolve(
+      `@grpc/reflection/build/proto/grpc/reflection/${version}/reflection.proto`,
+    );
+    const client = clientOf(
+      listener.address,
+      fileURLToPath(file),
+      `grpc.reflection.${version}.ServerReflection`,
+    );
+    return client.serverReflectionInfo();
+  }
+
   for (const version of ['v1', 'v1alpha']) {
     test(`tell what the server serves by reflection ${version}`, async () => {
-      const { listener } = await openGrpc({
-        reflection: ['varve/v1/log.proto', 'varve/v1/admin.proto'],
-      });
-      const file = import.meta.resolve(
-        `@grpc/reflection/build/proto/grpc/reflection/${version}/reflection.proto`,
-      );
-      const client = clientOf(
-        listener.address,
-        fileURLToPath(file),
-        `grpc.reflection.${version}.ServerReflection`,
-      );
-      const call = client.serverReflectionInfo();
+      const call = await openReflection(version);
       const responses: AnyClient[] = [];
       call.on('data', (response: AnyClient) => responses.push(response));
       call.write({ listServices: '*' });
@@ -106,6 +119,46 @@ describe('the standard services', () => {
         ]),
       );
       expect(responses[1].fileDescriptorResponse.fileDescriptorProto.length).toBeGreaterThan(0);
+    });
+
+    test(`describe each public service as the compiler does, by reflection ${version}`, async () => {
+      const call = await openReflection(version);
+      const request = async (message: object): Promise<AnyClient> => {
+        call.write(message);
+        return (await once(call, 'data'))[0];
+      };
+      const compiled = fromBinary(
+        FileDescriptorSetSchema,
+        readFileSync(join(protoDirectory(), 'descriptors.binpb')),
+      ).file;
+      const declared = globSync('varve/{v1,records}/**/*.proto', { cwd: protoDirectory() })
+        .map(protoText)
+        .flatMap((text) =>
+          [...text.matchAll(/^service (\w+)/gm)].map(([, name]) => `${packageOf(text)}.${name}`),
+        );
+      const { listServicesResponse } = await request({ listServices: '*' });
+      const names: string[] = listServicesResponse.service.map((one: AnyClient) => one.name);
+      expect(names.toSorted()).toEqual([...declared, 'grpc.health.v1.Health'].sort());
+
+      const served = new Map<string, FileDescriptorProto>();
+      for (const name of names) {
+        const { fileDescriptorResponse } = await request({ fileContainingSymbol: name });
+        const encoded: Buffer[] = fileDescriptorResponse.fileDescriptorProto;
+        // The listener charges this much memory for a response.
+        expect(Buffer.concat(encoded).length).toBeLessThan(64 * 1024);
+        for (const file of encoded.map((one) => fromBinary(FileDescriptorProtoSchema, one)))
+          served.set(file.name, file);
+      }
+      call.end();
+      await once(call, 'end');
+
+      const messages = [...served.values()].flatMap((file) => file.messageType);
+      const maps = messages.flatMap((one) => one.nestedType).filter((one) => one.options?.mapEntry);
+      expect(maps.map(({ name }) => name)).toContain('StatusesEntry');
+      expect(
+        messages.flatMap((one) => one.field).find(({ name }) => name === 'expected_version'),
+      ).toMatchObject({ jsonName: 'expectedVersion', proto3Optional: true });
+      for (const file of compiled) expect(served.get(file.name)).toEqual(file);
     });
   }
 });

@@ -1,5 +1,5 @@
 # `npm run generate` writes the TypeScript types of these files, in the form that
-# src/rpc/protobuf/proto-codec.ts decodes. The other files have hand-written codecs.
+# src/rpc/protobuf/proto-codec.ts decodes. The other files have hand-written types.
 version: v2
 inputs:
   - directory: proto

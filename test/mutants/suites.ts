@@ -227,6 +227,7 @@ const all: readonly Suite[] = [
   property('access', 1),
   vitest('logins', ['test/unit/login']),
   vitest('access-schedules', ['test/unit/broker/access']),
+  vitest('protobuf', ['test/unit/rpc/protobuf']),
   vitest('grpc-rights', [
     'test/unit/grpc/every-method',
     'test/unit/grpc/login-gate',

@@ -18,7 +18,7 @@ import type { MessageCodec } from '../../src/rpc/method.ts';
 import { effort } from '../support/effort.ts';
 import { loadProto } from '../support/load-proto.ts';
 
-/** The hand-written codecs against protobufjs, on messages of every kind and on bytes of none. */
+/** The codecs of src/rpc/api against protobufjs, on messages of every kind and on bytes of none. */
 const roots = {
   log: loadProto('varve/v1/log.proto'),
   key: loadProto('varve/v1/key.proto'),
@@ -202,6 +202,7 @@ const kinds: Kind[] = [
           conflicts: keyVersions,
           duplicate: fc.boolean(),
           endOffset: int64,
+          timestampMs: version,
         }),
       ),
     }),

@@ -1,101 +1,79 @@
-import { CorruptError } from '../../codec/reader.ts';
-import type {
-  KeyRead,
-  KeyService,
-  ReadKeyRequest,
-  WithdrawnRead,
-} from '../generated/varve/v1/key.ts';
-import type { MessageCodec } from '../method.ts';
+import type { KeyHeader, KeyRecord, KeyService } from '../generated/varve/v1/key.ts';
 import type { MethodsOf } from '../protobuf/proto-codec.ts';
+import { ProtoTables } from '../protobuf/proto-table.ts';
+import { protoTypes } from '../protobuf/proto-types.ts';
 import {
+  bytesFieldSize,
   bytesTag,
   type EntryCodec,
   entriesSize,
-  ProtobufReader,
-  ProtobufWriter,
+  integerFieldSize,
+  integerTag,
+  presentBytesFieldSize,
 } from '../protobuf/protobuf.ts';
-import {
-  keyAppendCodec,
-  keyAppendedCodec,
-  keyReadCodec,
-  keyRecordsCodec,
-  withdrawnReadCodec,
-} from './key-codecs.ts';
 import { MAX_ENTRIES } from './log-codecs.ts';
+import { headerCodec } from './plain-record-codec.ts';
 
 const MIB = 1024 * 1024;
 
 /**
  * The transport limits the size of a request. Its decoded form may have some 200,000 small records.
  */
-const requestHeapBytes = (messageBytes: number): number =>
+const heapBytes = (messageBytes: number): number =>
   Math.min(32 * messageBytes + 8 * MIB, 2 * messageBytes + 64 * MIB);
 
-/** A message whose only field is a list of items. */
-function listCodec<Name extends string, Item>(
-  name: Name,
-  codec: EntryCodec<Item>,
-  heapBytes?: (messageBytes: number) => number,
-): MessageCodec<Readonly<Record<Name, readonly Item[]>>> {
-  return {
-    encode({ [name]: items }) {
-      const writer = new ProtobufWriter(entriesSize(codec, items));
-      writer.entries(1, codec, items);
-      return writer.finish();
-    },
+const NO_BYTES: Uint8Array = new Uint8Array(0);
 
-    decode(bytes) {
-      const reader = new ProtobufReader(bytes, heapBytes?.(bytes.length));
-      const items: Item[] = [];
-      while (reader.hasMore) {
-        const tag = reader.tag();
-        if (tag !== bytesTag(1)) reader.skip(tag);
-        else add(items, reader.entry(codec), name);
-      }
-      return { [name]: items } as Record<Name, Item[]>;
-    },
-  };
-}
+const recordCodec: EntryCodec<KeyRecord> = {
+  size: (record) =>
+    bytesFieldSize(record.key.length) +
+    presentBytesFieldSize(record.value) +
+    entriesSize(headerCodec, record.headers) +
+    integerFieldSize(record.offset) +
+    integerFieldSize(record.timestampMs),
 
-const readRequestCodec: MessageCodec<ReadKeyRequest> = {
-  encode({ reads, withdrawn = [] }) {
-    const size = entriesSize(keyReadCodec, reads) + entriesSize(withdrawnReadCodec, withdrawn);
-    const writer = new ProtobufWriter(size);
-    writer.entries(1, keyReadCodec, reads);
-    writer.entries(2, withdrawnReadCodec, withdrawn);
-    return writer.finish();
+  write(writer, record) {
+    writer.bytesField(1, record.key);
+    writer.presentBytesField(2, record.value);
+    writer.entries(3, headerCodec, record.headers);
+    writer.integerField(4, record.offset);
+    writer.integerField(5, record.timestampMs);
   },
 
-  decode(bytes) {
-    const reader = new ProtobufReader(bytes, requestHeapBytes(bytes.length));
-    const reads: KeyRead[] = [];
-    const withdrawn: WithdrawnRead[] = [];
+  read(reader) {
+    let key = NO_BYTES;
+    let value: Uint8Array | undefined;
+    let offset = 0;
+    let timestampMs = 0;
+    const headers: KeyHeader[] = [];
     while (reader.hasMore) {
       const tag = reader.tag();
-      if (tag === bytesTag(1)) add(reads, reader.entry(keyReadCodec), 'reads');
-      else if (tag === bytesTag(2))
-        add(withdrawn, reader.entry(withdrawnReadCodec), 'withdrawn reads');
+      if (tag === bytesTag(1)) key = reader.bytes();
+      else if (tag === bytesTag(2)) value = reader.bytes();
+      else if (tag === bytesTag(3)) headers.push(reader.entry(headerCodec));
+      else if (tag === integerTag(4)) offset = reader.int64();
+      else if (tag === integerTag(5)) timestampMs = reader.int64();
       else reader.skip(tag);
     }
-    return { reads, withdrawn };
+    return { key, value, headers, offset, timestampMs };
   },
 };
 
-function add<Item>(items: Item[], item: Item, name: string): void {
-  if (items.push(item) > MAX_ENTRIES)
-    throw new CorruptError(`a message has more than ${MAX_ENTRIES} ${name}`);
-}
+const tables = new ProtoTables(protoTypes('varve/v1/key.proto', 'varve.v1'), {
+  KeyRecord: recordCodec,
+});
+const max = { appends: MAX_ENTRIES, reads: MAX_ENTRIES, withdrawn: MAX_ENTRIES };
 
 /** The streams of `varve.v1.KeyService`. */
 export const keyMethods: MethodsOf<KeyService> = {
   append: {
     path: '/varve.v1.KeyService/Append',
-    request: listCodec('appends', keyAppendCodec, requestHeapBytes),
-    response: listCodec('appends', keyAppendedCodec),
+    request: tables.codec('AppendRequest', { max, heapBytes }),
+    response: tables.codec('AppendResponse', { max }),
   },
   readKey: {
     path: '/varve.v1.KeyService/ReadKey',
-    request: readRequestCodec,
-    response: listCodec('reads', keyRecordsCodec),
+    request: tables.codec('ReadKeyRequest', { max, heapBytes }),
+    response: tables.codec('ReadKeyResponse', { max }),
   },
 };

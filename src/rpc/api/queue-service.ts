@@ -1,5 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
-import type { MessageCodec, Method } from '../method.ts';
+import type { Method } from '../method.ts';
+import { ProtoTables } from '../protobuf/proto-table.ts';
+import { protoTypes } from '../protobuf/proto-types.ts';
 import {
   boolFieldSize,
   bytesTag,
@@ -7,8 +9,6 @@ import {
   entriesSize,
   integerFieldSize,
   integerTag,
-  ProtobufReader,
-  ProtobufWriter,
   packedFieldSize,
   presentIntegerFieldSize,
   requestHeapBytes,
@@ -163,6 +163,7 @@ const partitionClaimsCodec: EntryCodec<PartitionClaims> = {
   },
 };
 
+/** Written by hand for its limit, which spans the lists of all partitions. */
 const claimsCodec: EntryCodec<Claims> = {
   size: ({ partitions }) => entriesSize(partitionClaimsCodec, partitions),
 
@@ -182,26 +183,6 @@ const claimsCodec: EntryCodec<Claims> = {
         throw new CorruptError(`a worker claims more than ${MAX_CLAIMS} jobs`);
     }
     return { partitions };
-  },
-};
-
-const reclaimCodec: EntryCodec<Reclaim> = {
-  size: ({ lockId, deliveryId }) => integerFieldSize(lockId) + integerFieldSize(deliveryId),
-
-  write(writer, { lockId, deliveryId }) {
-    writer.integerField(1, lockId);
-    writer.integerField(2, deliveryId);
-  },
-
-  read(reader) {
-    const reclaim = { lockId: 0, deliveryId: 0 };
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      if (tag === integerTag(1)) reclaim.lockId = reader.int64();
-      else if (tag === integerTag(2)) reclaim.deliveryId = reader.int64();
-      else reader.skip(tag);
-    }
-    return reclaim;
   },
 };
 
@@ -270,111 +251,18 @@ const jobCodec: EntryCodec<DeliveredJob> = {
   },
 };
 
-const requestCodec: MessageCodec<WorkRequest> = {
-  encode(request) {
-    const { queue, capacity, acknowledgements, holdsSuspect } = request;
-    const { workerId = '', version = 0, lockMs = 0, batchSize = 0 } = request;
-    const claims = request.claims === undefined ? [] : [request.claims];
-    const writer = new ProtobufWriter(
-      textFieldSize(queue) +
-        integerFieldSize(capacity) +
-        boolFieldSize(holdsSuspect) +
-        entriesSize(acknowledgementCodec, acknowledgements) +
-        textFieldSize(workerId) +
-        integerFieldSize(version) +
-        integerFieldSize(lockMs) +
-        entriesSize(claimsCodec, claims) +
-        integerFieldSize(batchSize),
-    );
-    writer.textField(1, queue);
-    writer.integerField(2, capacity);
-    writer.entries(3, acknowledgementCodec, acknowledgements);
-    writer.boolField(4, holdsSuspect);
-    writer.textField(5, workerId);
-    writer.integerField(6, version);
-    writer.integerField(7, lockMs);
-    writer.entries(8, claimsCodec, claims);
-    writer.integerField(9, batchSize);
-    return writer.finish();
-  },
-
-  decode(bytes) {
-    const reader = new ProtobufReader(bytes, requestHeapBytes(bytes.length));
-    const request = {
-      queue: '',
-      capacity: 0,
-      acknowledgements: [] as Acknowledgement[],
-      holdsSuspect: false,
-      workerId: '',
-      version: 0,
-      lockMs: 0,
-      claims: undefined as Claims | undefined,
-      batchSize: 0,
-    };
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      if (tag === bytesTag(1)) request.queue = reader.text();
-      else if (tag === integerTag(2)) request.capacity = reader.int32();
-      else if (tag === integerTag(4)) request.holdsSuspect = reader.bool();
-      else if (tag === bytesTag(5)) request.workerId = reader.text();
-      else if (tag === integerTag(6)) request.version = reader.int32();
-      else if (tag === integerTag(7)) request.lockMs = reader.int64();
-      else if (tag === bytesTag(8)) request.claims = reader.entry(claimsCodec);
-      else if (tag === integerTag(9)) request.batchSize = reader.int32();
-      else if (tag !== bytesTag(3)) reader.skip(tag);
-      else if (request.acknowledgements.push(reader.entry(acknowledgementCodec)) > MAX_ENTRIES)
-        throw new CorruptError(`a message has more than ${MAX_ENTRIES} acknowledgements`);
-    }
-    return request;
-  },
-};
-
-const responseCodec: MessageCodec<WorkResponse> = {
-  encode({ jobs, confirmed, lost, lockMs, backlog, reclaims }) {
-    const writer = new ProtobufWriter(
-      entriesSize(jobCodec, jobs) +
-        packedFieldSize(confirmed) +
-        packedFieldSize(lost) +
-        integerFieldSize(lockMs) +
-        integerFieldSize(backlog) +
-        entriesSize(reclaimCodec, reclaims),
-    );
-    writer.entries(1, jobCodec, jobs);
-    writer.packedField(2, confirmed);
-    writer.packedField(3, lost);
-    writer.integerField(4, lockMs);
-    writer.integerField(5, backlog);
-    writer.entries(6, reclaimCodec, reclaims);
-    return writer.finish();
-  },
-
-  decode(bytes) {
-    const reader = new ProtobufReader(bytes);
-    const response = {
-      jobs: [] as DeliveredJob[],
-      confirmed: [],
-      lost: [],
-      lockMs: 0,
-      backlog: 0,
-      reclaims: [] as Reclaim[],
-    };
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      if (tag === bytesTag(1)) response.jobs.push(reader.entry(jobCodec));
-      else if (tag >>> 3 === 2) reader.int64s(tag, response.confirmed);
-      else if (tag >>> 3 === 3) reader.int64s(tag, response.lost);
-      else if (tag === integerTag(4)) response.lockMs = reader.int64();
-      else if (tag === integerTag(5)) response.backlog = reader.int32();
-      else if (tag === bytesTag(6)) response.reclaims.push(reader.entry(reclaimCodec));
-      else reader.skip(tag);
-    }
-    return response;
-  },
-};
+const tables = new ProtoTables(protoTypes('varve/v1/queue.proto', 'varve.v1'), {
+  Acknowledgement: acknowledgementCodec,
+  Claims: claimsCodec,
+  Job: jobCodec,
+});
 
 /** The stream of `varve.v1.QueueService`. */
 export const workMethod: Method<WorkRequest, WorkResponse> = {
   path: '/varve.v1.QueueService/Work',
-  request: requestCodec,
-  response: responseCodec,
+  request: tables.codec('WorkRequest', {
+    max: { acknowledgements: MAX_ENTRIES },
+    heapBytes: requestHeapBytes,
+  }),
+  response: tables.codec('WorkResponse'),
 };

@@ -1,22 +1,13 @@
 import type * as messages from '../generated/varve/records/v1/records.ts';
-import type { MessageCodec } from '../method.ts';
-import {
-  bool,
-  entries,
-  type Fields,
-  int64,
-  MessageTable,
-  text,
-  texts,
-} from '../protobuf/message-table.ts';
 import { type MethodsOf, reflectedMethods } from '../protobuf/proto-codec.ts';
+import { ProtoTables } from '../protobuf/proto-table.ts';
+import { protoTypes } from '../protobuf/proto-types.ts';
 import {
   bytesTag,
   type EntryCodec,
   entriesSize,
   integerFieldSize,
   integerTag,
-  ProtobufReader,
   presentBytesFieldSize,
   presentIntegerFieldSize,
   requestHeapBytes,
@@ -28,7 +19,7 @@ import { headerCodec } from './plain-record-codec.ts';
 // `log-codecs.ts`.
 
 export const RECORDS_PROTO = 'varve/records/v1/records.proto';
-/** The most records of one request or answer. */
+/** The most records of one request or response. */
 export const MAX_RECORDS = 10_000;
 /** The cursor of a topic with 100,000 partitions fits. */
 export const MAX_CURSOR_BYTES: number = 1024 * 1024;
@@ -139,37 +130,6 @@ const recordCodec: EntryCodec<messages.Record> = {
   },
 };
 
-const positionCodec: EntryCodec<messages.Position> = {
-  size: ({ partition, offset }) => integerFieldSize(partition) + integerFieldSize(offset),
-
-  write(writer, { partition, offset }) {
-    writer.integerField(1, partition);
-    writer.integerField(2, offset);
-  },
-
-  read(reader) {
-    const position = { partition: 0, offset: 0 };
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      if (tag === integerTag(1)) position.partition = reader.int32();
-      else if (tag === integerTag(2)) position.offset = reader.int64();
-      else reader.skip(tag);
-    }
-    return position;
-  },
-};
-
-function codecOf<T extends object>(
-  fields: Fields<T>,
-  heapBytes?: (messageBytes: number) => number,
-): MessageCodec<T> {
-  const table = new MessageTable(fields);
-  return {
-    encode: (message) => table.encode(message),
-    decode: (bytes) => table.read(new ProtobufReader(bytes, heapBytes?.(bytes.length))),
-  };
-}
-
 /** The most records fit, however small they are, with a few headers each. */
 const sendHeapBytes = (messageBytes: number): number =>
   requestHeapBytes(messageBytes) + 1_500 * MAX_RECORDS;
@@ -181,40 +141,20 @@ const { send, append, read, consume, take } = reflectedMethods<RecordMethods>(RE
   maxFields: 2 * MAX_RECORDS,
   heapBytes: requestHeapBytes,
 });
-const records = entries(1, recordCodec);
-const cursor = text(2, MAX_CURSOR_BYTES, 'the cursor');
-const warnings = texts(3);
+const tables = new ProtoTables(protoTypes(RECORDS_PROTO, 'varve.records.v1'), {
+  NewRecord: newRecordCodec,
+  Record: recordCodec,
+});
+const max = { topic: 1024, id: 1024, nextId: 1024, cursor: MAX_CURSOR_BYTES };
 
 export const recordMethods: RecordMethods = {
   send: {
     path: send.path,
-    request: codecOf<messages.SendRequest>(
-      {
-        topic: text(1, 1024, 'the name of the topic'),
-        records: entries(2, newRecordCodec),
-        id: text(3, 1024, 'the id'),
-      },
-      sendHeapBytes,
-    ),
-    response: codecOf<messages.SendResponse>({
-      positions: entries(1, positionCodec),
-      nextId: text(2, 1024, 'the id'),
-    }),
+    request: tables.codec('SendRequest', { max, heapBytes: sendHeapBytes }),
+    response: tables.codec('SendResponse', { max }),
   },
   append,
-  read: {
-    ...read,
-    response: codecOf<messages.ReadResponse>({
-      records,
-      cursor,
-      warnings,
-      version: int64(4),
-      erased: bool(5),
-    }),
-  },
-  consume: {
-    ...consume,
-    response: codecOf<messages.ConsumeResponse>({ records, cursor, warnings }),
-  },
-  take: { ...take, response: codecOf<messages.TakeResponse>({ jobs: records, cursor, warnings }) },
+  read: { ...read, response: tables.codec('ReadResponse', { max }) },
+  consume: { ...consume, response: tables.codec('ConsumeResponse', { max }) },
+  take: { ...take, response: tables.codec('TakeResponse', { max }) },
 };

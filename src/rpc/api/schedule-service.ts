@@ -10,17 +10,15 @@ import type {
 } from '../generated/varve/v1/schedule.ts';
 import type { MessageCodec, Method } from '../method.ts';
 import { reflectedCodec, reflectedRequestCodec } from '../protobuf/proto-codec.ts';
+import { ProtoTables } from '../protobuf/proto-table.ts';
 import { protoTypes } from '../protobuf/proto-types.ts';
 import {
   boolFieldSize,
-  bytesFieldSize,
   bytesTag,
   type EntryCodec,
   entriesSize,
   integerFieldSize,
   integerTag,
-  ProtobufReader,
-  ProtobufWriter,
   presentBytesFieldSize,
   presentIntegerFieldSize,
   requestHeapBytes,
@@ -30,7 +28,7 @@ import { MAX_ENTRIES } from './log-codecs.ts';
 import { headerCodec } from './plain-record-codec.ts';
 import { topicIdIn } from './topic-id.ts';
 
-// The calls of `proto/varve/v1/schedule.proto`. The codec of `ScheduleRequest` follows the rules of
+// The calls of `proto/varve/v1/schedule.proto`. The codec of `ScheduleEntry` follows the rules of
 // `log-codecs.ts`.
 
 export const MAX_SCHEDULE_REQUEST_BYTES: number = 5 * 1024 * 1024;
@@ -132,56 +130,25 @@ const entryCodec: EntryCodec<ScheduleEntry> = {
 /** The bytes of an entry in a request, without its tag and length. */
 export const scheduleEntryBytes: (entry: ScheduleEntry) => number = entryCodec.size;
 
-const requestCodec: MessageCodec<ScheduleRequest> = {
-  encode({ topic, topicId, producerId, serial, entries, fingerprint }) {
-    const writer = new ProtobufWriter(
-      textFieldSize(topic) +
-        bytesFieldSize(topicId.length) +
-        presentIntegerFieldSize(producerId) +
-        integerFieldSize(serial) +
-        entriesSize(entryCodec, entries) +
-        presentIntegerFieldSize(fingerprint),
-    );
-    writer.textField(1, topic);
-    writer.bytesField(2, topicId);
-    writer.presentIntegerField(3, producerId);
-    writer.integerField(4, serial);
-    writer.entries(5, entryCodec, entries);
-    writer.presentIntegerField(6, fingerprint);
-    return writer.finish();
-  },
+const typeOf = protoTypes('varve/v1/schedule.proto', 'varve.v1');
+const tables = new ProtoTables(typeOf, { ScheduleEntry: entryCodec });
+const { encode, decode } = tables.codec<ScheduleRequest>('ScheduleRequest', {
+  max: { entries: MAX_ENTRIES },
+  heapBytes: requestHeapBytes,
+});
 
+const requestCodec: MessageCodec<ScheduleRequest> = {
+  encode,
   decode(bytes) {
     if (bytes.length > MAX_SCHEDULE_REQUEST_BYTES) {
       throw new CorruptError(
         `${bytes.length} bytes are more than the ${MAX_SCHEDULE_REQUEST_BYTES} allowed`,
       );
     }
-    const reader = new ProtobufReader(bytes, requestHeapBytes(bytes.length));
-    const request = {
-      topic: '',
-      topicId: new Uint8Array(0) as Uint8Array,
-      producerId: undefined as number | undefined,
-      serial: 0,
-      entries: [] as ScheduleEntry[],
-      fingerprint: undefined as number | undefined,
-    };
-    while (reader.hasMore) {
-      const tag = reader.tag();
-      if (tag === bytesTag(1)) request.topic = reader.name();
-      else if (tag === bytesTag(2)) request.topicId = topicIdIn(reader.bytes());
-      else if (tag === integerTag(3)) request.producerId = reader.int64();
-      else if (tag === integerTag(4)) request.serial = reader.int32();
-      else if (tag === integerTag(6)) request.fingerprint = reader.int64();
-      else if (tag !== bytesTag(5)) reader.skip(tag);
-      else if (request.entries.push(reader.entry(entryCodec)) > MAX_ENTRIES)
-        throw new CorruptError(`a request has more than ${MAX_ENTRIES} entries`);
-    }
-    return request;
+    const request = decode(bytes);
+    return { ...request, topicId: topicIdIn(request.topicId) };
   },
 };
-
-const typeOf = protoTypes('varve/v1/schedule.proto', 'varve.v1');
 
 export const scheduleMethod: Method<ScheduleRequest, ScheduleResponse> = {
   path: '/varve.v1.ScheduleService/Schedule',

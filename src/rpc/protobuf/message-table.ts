@@ -10,37 +10,58 @@ import {
   messageFieldSize,
   type ProtobufReader,
   ProtobufWriter,
+  packedFieldSize,
+  presentIntegerFieldSize,
   textFieldSize,
 } from './protobuf.ts';
 
 /** How a field of a message is written and read. Its number is below 16. */
 export interface Field<V> {
   readonly tag: number;
+  /** A list of numbers may also arrive unpacked, with this tag before each. */
+  readonly unpackedTag?: number;
   /** The value of a field that is not in the message; `MISSING` if the field must be there. */
   readonly absent: V | typeof MISSING;
   size(value: V): number;
   write(writer: ProtobufWriter, value: V): void;
   /** @param before what was read of the field so far */
-  read(reader: ProtobufReader, before: V): V;
+  read(reader: ProtobufReader, before: V, tag: number): V;
 }
 
 export type Fields<T> = { readonly [K in keyof T]-?: Field<T[K]> };
 
+interface NamedField {
+  readonly name: string;
+  readonly field: Field<unknown>;
+}
+
 const MISSING: unique symbol = Symbol('missing');
 
 /**
- * A protobuf message as a table of its fields, mostly for those between nodes. These have too many
- * kinds to write each codec by hand as in `log-codecs.ts`, and are read too often to load
- * protobufjs for them. Fields come in any order, unknown ones are skipped, and if a field is given
- * twice, the last one counts.
+ * Encodes and decodes a protobuf message from a table of its fields. `ProtoTables` fills such
+ * tables from `proto/`; the quorum and the multiplexer declare their own.
+ *
+ * Fields may come in any order, unknown ones are skipped, and if a field is given twice, the last
+ * one counts. An undefined field is encoded like its default value.
  */
-export class MessageTable<T extends object> {
-  readonly #fields: readonly (readonly [name: string, field: Field<unknown>])[];
-  readonly #byTag: ReadonlyMap<number, readonly [name: string, field: Field<unknown>]>;
+export class MessageTable<T extends object> implements EntryCodec<T> {
+  readonly heapObjects: number;
+  readonly #fields: readonly NamedField[];
+  readonly #required: readonly NamedField[];
+  readonly #byTag: (NamedField | undefined)[] = [];
+  readonly #defaults: Readonly<Record<string, unknown>>;
 
-  constructor(fields: Fields<T>) {
-    this.#fields = Object.entries<Field<unknown>>(fields as Fields<Record<string, unknown>>);
-    this.#byTag = new Map(this.#fields.map((each) => [each[1].tag, each]));
+  constructor(fields: Fields<T>, heapObjects = 1) {
+    this.heapObjects = heapObjects;
+    const named = Object.entries<Field<unknown>>(fields as Fields<Record<string, unknown>>);
+    this.#fields = named.map(([name, field]) => ({ name, field }));
+    this.#required = this.#fields.filter(({ field }) => field.absent === MISSING);
+    for (const each of this.#fields) {
+      const { tag, unpackedTag = tag } = each.field;
+      this.#byTag[tag] = each;
+      this.#byTag[unpackedTag] = each;
+    }
+    this.#defaults = Object.fromEntries(named.map(([name, field]) => [name, field.absent]));
   }
 
   encode(message: T): Uint8Array {
@@ -52,13 +73,13 @@ export class MessageTable<T extends object> {
   size(message: T): number {
     const values = message as Record<string, unknown>;
     let size = 0;
-    for (const [name, field] of this.#fields) size += field.size(values[name]);
+    for (const { name, field } of this.#fields) size += field.size(values[name] ?? field.absent);
     return size;
   }
 
   write(writer: ProtobufWriter, message: T): void {
     const values = message as Record<string, unknown>;
-    for (const [name, field] of this.#fields) field.write(writer, values[name]);
+    for (const { name, field } of this.#fields) field.write(writer, values[name] ?? field.absent);
   }
 
   /**
@@ -67,15 +88,14 @@ export class MessageTable<T extends object> {
    * @throws CorruptError if the bytes are not such a message
    */
   read(reader: ProtobufReader): T {
-    const values: Record<string, unknown> = {};
-    for (const [name, field] of this.#fields) values[name] = field.absent;
+    const values = { ...this.#defaults };
     while (reader.hasMore) {
       const tag = reader.tag();
-      const known = this.#byTag.get(tag);
+      const known = this.#byTag[tag];
       if (known === undefined) reader.skip(tag);
-      else values[known[0]] = known[1].read(reader, values[known[0]]);
+      else values[known.name] = known.field.read(reader, values[known.name], tag);
     }
-    for (const [name] of this.#fields) {
+    for (const { name } of this.#required) {
       if (values[name] === MISSING) throw new CorruptError(`${name} is missing`);
     }
     return values as T;
@@ -101,6 +121,30 @@ const integer = <V extends number>(
   read,
 });
 
+/** An `optional` integer, which is written even if it is 0. */
+export const optionalInteger = (
+  number: number,
+  kind: (number: number) => Field<number>,
+): Field<number | undefined> => ({
+  ...kind(number),
+  absent: undefined,
+  size: presentIntegerFieldSize,
+  write: (writer, value) => writer.presentIntegerField(number, value),
+});
+
+export const int64s = (number: number): Field<readonly number[]> => ({
+  tag: bytesTag(number),
+  unpackedTag: integerTag(number),
+  absent: [],
+  size: packedFieldSize,
+  write: (writer, values) => writer.packedField(number, values),
+  read: (reader, before, tag) => {
+    const values = writable(before);
+    reader.int64s(tag, values);
+    return values;
+  },
+});
+
 export const bool = (number: number): Field<boolean> => ({
   tag: integerTag(number),
   absent: false,
@@ -109,12 +153,18 @@ export const bool = (number: number): Field<boolean> => ({
   read: (reader) => reader.bool(),
 });
 
-/** Refuses longer texts; `what` names the text in the error. */
-export const text = (number: number, maxBytes: number, what: string): Field<string> => ({
+/** A text of any length, read by the given method of the reader. */
+export const anyText = (number: number, method: 'text' | 'name'): Field<string> => ({
   tag: bytesTag(number),
   absent: '',
   size: textFieldSize,
   write: (writer, value) => writer.textField(number, value),
+  read: (reader) => reader[method](),
+});
+
+/** Refuses longer texts; `what` names the text in the error. */
+export const text = (number: number, maxBytes: number, what: string): Field<string> => ({
+  ...anyText(number, 'text'),
   read: (reader) => {
     const value = reader.text();
     if (textFieldSize(value) > bytesFieldSize(maxBytes)) {
@@ -136,47 +186,37 @@ export const bytes = (number: number): Field<Uint8Array> => ({
 const NO_BYTES = new Uint8Array(0);
 
 /** A message that must be there. */
-export const message = <T extends object>(number: number, table: MessageTable<T>): Field<T> => ({
-  tag: bytesTag(number),
+export const message = <T>(number: number, codec: EntryCodec<T>): Field<T> => ({
+  ...optional(number, codec),
   absent: MISSING,
-  size: (value) => messageFieldSize(table.size(value)),
-  write: (writer, value) => writeMessage(writer, number, table, value),
-  read: (reader) => readMessage(reader, table),
+  read: (reader) => reader.entry(codec),
 });
 
-export const optional = <T extends object>(
-  number: number,
-  table: MessageTable<T>,
-): Field<T | undefined> => ({
+export const optional = <T>(number: number, codec: EntryCodec<T>): Field<T | undefined> => ({
   tag: bytesTag(number),
   absent: undefined,
-  size: (value) => (value === undefined ? 0 : messageFieldSize(table.size(value))),
+  size: (value) => (value === undefined ? 0 : messageFieldSize(codec.size(value))),
   write: (writer, value) => {
-    if (value !== undefined) writeMessage(writer, number, table, value);
+    if (value !== undefined) writer.entries(number, codec, [value]);
   },
-  read: (reader) => readMessage(reader, table),
+  read: (reader) => reader.entry(codec),
 });
 
-export const repeated = <T extends object>(
+/** A list of at most `max` messages; `what` names them in the error. */
+export const repeated = <T>(
   number: number,
-  table: MessageTable<T>,
+  codec: EntryCodec<T>,
+  max: number = Number.POSITIVE_INFINITY,
+  what = 'entries',
 ): Field<readonly T[]> => ({
-  tag: bytesTag(number),
-  absent: [],
-  size: (values) => values.reduce((sum, one) => sum + messageFieldSize(table.size(one)), 0),
-  write: (writer, values) => {
-    for (const value of values) writeMessage(writer, number, table, value);
-  },
-  read: (reader, before) => pushed(before, readMessage(reader, table)),
-});
-
-/** Like `repeated`, for entries so many that their codec is written by hand. */
-export const entries = <T>(number: number, codec: EntryCodec<T>): Field<readonly T[]> => ({
   tag: bytesTag(number),
   absent: [],
   size: (values) => entriesSize(codec, values),
   write: (writer, values) => writer.entries(number, codec, values),
-  read: (reader, before) => pushed(before, reader.entry(codec)),
+  read: (reader, before) => {
+    if (before.length >= max) throw new CorruptError(`a message has more than ${max} ${what}`);
+    return pushed(before, reader.entry(codec));
+  },
 });
 
 /** A list of texts, none of which is empty. */
@@ -190,28 +230,13 @@ export const texts = (number: number): Field<readonly string[]> => ({
   read: (reader, before) => pushed(before, reader.text()),
 });
 
-/** The first element makes a new list, as all messages share the empty one in `absent`. */
+/** The first element needs a new list, as all messages share the empty one in `absent`. */
+const writable = <T>(list: readonly T[]): T[] => (list.length === 0 ? [] : (list as T[]));
+
 function pushed<T>(before: readonly T[], value: T): T[] {
-  const values = before.length === 0 ? [] : (before as T[]);
+  const values = writable(before);
   values.push(value);
   return values;
-}
-
-function writeMessage<T extends object>(
-  writer: ProtobufWriter,
-  number: number,
-  table: MessageTable<T>,
-  value: T,
-): void {
-  writer.startBytes(number, table.size(value));
-  table.write(writer, value);
-}
-
-function readMessage<T extends object>(reader: ProtobufReader, table: MessageTable<T>): T {
-  const outer = reader.enter();
-  const value = table.read(reader);
-  reader.leave(outer);
-  return value;
 }
 
 function unchecked<V extends number>(value: number): V {

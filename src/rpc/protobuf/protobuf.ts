@@ -55,6 +55,8 @@ export const bytesTag = (field: number): number => (field << 3) | WIRE_BYTES;
 
 /** The codec of a message that is an entry of a repeated field. */
 export interface EntryCodec<T> {
+  /** How many objects a decoded entry is charged as. By default 2: its own, and its lists. */
+  readonly heapObjects?: number;
   size(entry: T): number;
   write(writer: ProtobufWriter, entry: T): void;
   /** Reads to the end of the message that the reader has entered. */
@@ -161,8 +163,7 @@ export class ProtobufReader {
 
   /** Reads the message that is the value of a field. */
   entry<T>(codec: EntryCodec<T>): T {
-    // Counts its object, and the lists in it.
-    const outer = this.enter(2);
+    const outer = this.enter(codec.heapObjects ?? 2);
     const entry = codec.read(this);
     this.leave(outer);
     return entry;

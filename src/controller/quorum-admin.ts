@@ -31,8 +31,7 @@ const TRIES = 100;
  */
 const MAJORITY_TRIES = 10;
 /** Tries while waiting for a silent broker to be fenced; about 8 s. */
-const FENCE_TRIES = 20;
-const DESCRIBE_TRIES = 4;
+const FENCE_TRIES = 80;
 
 /**
  * Administers the quorum on the node that leads it. On other nodes it refuses with NOT_CONTROLLER.
@@ -49,20 +48,11 @@ export class QuorumAdmin implements QuorumApi {
     this.#timers = timers;
   }
 
-  async describeQuorum(): Promise<QuorumDescription> {
-    const heardOf = new Set<NodeId>([this.#selfId]);
-    for (let tries = 1; ; tries++) {
-      const { followers } = this.#leading();
-      for (const { member, isActive } of followers) if (isActive) heardOf.add(member.id);
-      if (tries === DESCRIBE_TRIES || heardOf.size > followers.length) break;
-      await this.#pause();
-    }
-    const { members, ...rest } = this.here;
-    const described = members.map((member) => ({
-      ...member,
-      isHeardOf: heardOf.has(member.nodeId),
-    }));
-    return { ...rest, members: described };
+  describeQuorum(): Promise<QuorumDescription> {
+    return new Promise((resolve) => {
+      this.#leading();
+      resolve(this.here);
+    });
   }
 
   /** The quorum as this node knows it, even if it does not lead. */

@@ -2,20 +2,9 @@ import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { valuesOf } from '../support/every-feature.ts';
+import { expectRefusal } from '../support/expect-refusal.ts';
 
 // An operator makes the usual mistakes while setting up a cluster, and does what each message says.
-
-/** Some refusals end the node, and after others it waits for the operator. */
-async function expectRefusal(node, advice) {
-  let isOver = false;
-  const outcome = Promise.allSettled([node.start()]).finally(() => {
-    isOver = true;
-  });
-  await until('it says why', () => isOver || advice.test(node.log)).catch(() => {});
-  await node.kill();
-  expect(node.log).toMatch(advice);
-  expect(await outcome).toMatchObject([{ status: 'rejected' }]);
-}
 
 test('the advice for each mistake leads to a healthy cluster', async () => {
   await using cluster = await ClusterProcesses.prepared([1, 2, 3], ...LONG_SESSIONS);

@@ -2,6 +2,7 @@ import { cpSync, globSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { afterAll, expect, test } from 'vitest';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
 import { valuesOf } from '../support/every-feature.ts';
+import { expectRefusal } from '../support/expect-refusal.ts';
 import { run } from '../support/processes.ts';
 
 // Node 3 of a cluster refuses to start, and an operator does what its message says.
@@ -54,26 +55,14 @@ async function expectNoLoss() {
   expect((await valuesOf(client, 't')).sort()).toEqual(sent.toSorted());
 }
 
-/** Returns what the node logs. Some refusals end it, and after others it waits for the operator. */
+/** Returns what the node logs. */
 async function refusalAfter(damage, problem) {
   const node = cluster.node(3);
   await send();
   await node.kill();
   await damage();
-  let isOver = false;
-  const started = node
-    .start()
-    .then(
-      () => 'it serves',
-      () => 'refused',
-    )
-    .finally(() => {
-      isOver = true;
-    });
-  await until('it says why', () => isOver || problem.test(node.log));
-  await node.kill();
+  await expectRefusal(node, problem);
   node.variables = {};
-  expect([await started, node.log]).toEqual(['refused', expect.stringMatching(problem)]);
   return node.log;
 }
 

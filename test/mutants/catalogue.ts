@@ -18,7 +18,7 @@ export function allMutants(): Mutant[] {
 
 /** Keeps the seed under which a mutant was caught. */
 export function keepSeed({ name }: Mutant, seed: number): void {
-  const seeds = Object.fromEntries(allMutants().map((each) => [each.name, each.seed]));
+  const seeds = Object.fromEntries(allMutants().map((each) => [each.name, each.seed ?? undefined]));
   writeFileSync(SEEDS, `${JSON.stringify({ ...seeds, [name]: seed }, null, 2)}\n`);
 }
 

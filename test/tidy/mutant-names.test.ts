@@ -4,11 +4,11 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { allMutants } from '../mutants/catalogue.ts';
 import { mutated } from '../mutants/mutant.ts';
+import { ROOT } from '../runner/tiers.ts';
 import { TemporaryFolder } from '../support/processes.ts';
 
 // After a rename, a mutant may use a name that is gone. It then crashes, and any check catches it.
 
-const ROOT = join(import.meta.dirname, '../..');
 /** An unknown name, property or export. Unreachable code has the type `never`. */
 const UNKNOWN_NAME = /^.*error TS(?:2304|2305|2339|2551|2552|2724|18004):(?!.*type 'never').*$/gm;
 

@@ -188,12 +188,13 @@ test('a leader that hangs after its announcement holds up the others only once',
 });
 
 test('small writes that outpace the caller starve no announced batch', async () => {
-  const { ask, fill } = await smallNode({ nodes: 3, partitions: 2, memoryBytes: 64 * MIB });
+  const { ask, fill, pass } = await smallNode({ nodes: 3, partitions: 2, memoryBytes: 64 * MIB });
   let { cursor } = await ask('consume', { waitMs: 1 });
   await fill(1);
   const places = [];
   for (const _ of numbers(4)) {
     await ask('send', { records: Array(2).fill({ value: Buffer.alloc(1), partition: 1 }) });
+    await pass(100);
     const response = await ask('consume', { cursor, limit: 1 });
     ({ cursor } = response);
     places.push(...placesOf(response));

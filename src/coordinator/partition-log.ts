@@ -68,7 +68,11 @@ export interface LedPartition {
   ): { readonly ok: true; readonly lastOffset: Offset } | Refused;
   read(
     from: Offset,
-    options: { readonly maxBytes: number; readonly isolation: 'read_uncommitted' },
+    options: {
+      readonly purpose: 'sequential';
+      readonly maxBytes: number;
+      readonly isolation: 'read_uncommitted';
+    },
   ): ReadBatches | Refused | Promise<ReadBatches | Refused>;
   subscribe(listener: PartitionListener): void;
   unsubscribe(listener: PartitionListener): void;

@@ -153,6 +153,7 @@ export class PartitionShard<State, Rec> {
     let state = this.#shard.initial;
     for (let from = log.logStartOffset; from < end; ) {
       const read = await this.#partition.read(from, {
+        purpose: 'sequential',
         maxBytes: READ_BYTES,
         isolation: 'read_uncommitted',
       });

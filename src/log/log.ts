@@ -39,7 +39,8 @@ import type { LogIdentity } from './log-identity.ts';
 import type { LogShared } from './log-shared.ts';
 import { type LogContent, LogState } from './log-state.ts';
 import type { AbortedBatches } from './read/aborted-batches.ts';
-import { LogReader, type LogReadOutcome } from './read/log-reader.ts';
+import { LogReader } from './read/log-reader.ts';
+import type { LogReadOutcome, ReadPurpose } from './read/read-types.ts';
 import type { RecoveredLog } from './recovery/log-recovery.ts';
 import { type ScrubTarget, scrubTargets } from './recovery/scrub-target.ts';
 import type { Segment } from './segment/segment.ts';
@@ -399,10 +400,12 @@ export class Log {
     from: Offset,
     maxBytes: number,
     endOffset: Offset,
+    purpose: ReadPurpose = 'sequential',
   ): LogReadOutcome | Promise<LogReadOutcome> {
     const refusal = this.#refusal(Errors.CORRUPT_MESSAGE);
     if (refusal !== null) return refusal;
-    return this.#reader.read({ from, maxBytes, endOffset }, this.#state.config.indexIntervalBytes);
+    const { indexIntervalBytes } = this.#state.config;
+    return this.#reader.read({ from, maxBytes, endOffset }, indexIntervalBytes, purpose);
   }
 
   /** Whether batches stay in memory for readers once the files have them. At first they do. */

@@ -1,9 +1,9 @@
 import { Errors } from '../model/errors.ts';
 import type { Offset, TopicId, TopicPartition } from '../model/ids.ts';
-import type { Refused } from '../model/refusal.ts';
 import { StorageError } from './disk/disk-health.ts';
 import type { BatchRange } from './format/batch-slice.ts';
 import type { TimedOffset } from './format/time-lookup.ts';
+import type { LogReadOutcome, RemotePurpose } from './read/read-types.ts';
 
 export interface LogName {
   readonly topicId: TopicId;
@@ -13,20 +13,6 @@ export interface LogName {
 /** The bucket cannot give some records now. Clients may see the message. */
 export class RemoteReadError extends StorageError {}
 
-export interface RemoteRefusal extends Refused {
-  /** Nothing is known to be damaged, so a reader does best to wait. */
-  readonly isOutage?: boolean;
-}
-
-export type RemoteRead =
-  | RemoteRefusal
-  | {
-      readonly ok: true;
-      readonly batches: readonly Uint8Array[];
-      readonly bytes: number;
-      readonly nextOffset: Offset;
-    };
-
 export interface OffsetRange {
   readonly from: Offset;
   /** Exclusive. */
@@ -35,8 +21,12 @@ export interface OffsetRange {
 
 /** Serves the records that logs have evicted from the disk. */
 export interface RemoteLogs {
-  /** As `Log.read`. What a read has loaded is then at hand for a while, without a promise. */
-  read(log: LogName, range: BatchRange): RemoteRead | Promise<RemoteRead>;
+  /** As `Log.read`. What a read has loaded is cached for a while, and comes without a promise. */
+  read(
+    log: LogName,
+    range: BatchRange,
+    purpose: RemotePurpose,
+  ): LogReadOutcome | Promise<LogReadOutcome>;
   /** As `Log.offsetForTime`. Throws `RemoteReadError`. */
   offsetForTime(
     log: LogName,

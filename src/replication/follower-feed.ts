@@ -1,5 +1,5 @@
 import type { Timers } from '../env/ports.ts';
-import type { LogReadOutcome } from '../log/read/log-reader.ts';
+import type { LogReadOutcome } from '../log/read/read-types.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { BrokerEpoch, NodeId, Offset } from '../model/ids.ts';
 import { Credit } from '../rpc/credit.ts';

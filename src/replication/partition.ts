@@ -1,5 +1,5 @@
 import type { AppendOrigin, AppendOutcome, Log } from '../log/log.ts';
-import type { LogReadOutcome } from '../log/read/log-reader.ts';
+import type { LogReadOutcome, ReadPurpose } from '../log/read/read-types.ts';
 import type { TierPointer } from '../metadata/tiers.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
@@ -39,6 +39,7 @@ export interface PartitionOffsets {
 export type Isolation = 'read_uncommitted' | 'read_committed';
 
 export interface ReadOptions {
+  readonly purpose: ReadPurpose;
   /** Most bytes of the read, unless its first batch is larger. */
   readonly maxBytes: number;
   readonly isolation: Isolation;
@@ -57,12 +58,6 @@ export const UNCONFIRMED: Refused = {
   error: Errors.NOT_LEADER_OR_FOLLOWER,
   detail:
     'the offset is beyond the end of this replica, which cannot confirm that it is up to date',
-};
-
-const EVICTED: Refused = {
-  ok: false,
-  error: Errors.OFFSET_MOVED_TO_TIERED_STORAGE,
-  detail: Errors.OFFSET_MOVED_TO_TIERED_STORAGE.message,
 };
 
 const ignore = (): void => {};
@@ -287,14 +282,7 @@ export class Partition {
   /** Reads up to the end of the log: records become safe only after the followers have them. */
   readForFollower(from: Offset, maxBytes: number): LogReadOutcome | Promise<LogReadOutcome> {
     // The bucket lacks aborted batches, from which a follower derives the state of producers.
-    if (this.log.isEvicted(from)) return EVICTED;
-    const outcome = this.#read(from, maxBytes, this.log.logEndOffset);
-    if (!(outcome instanceof Promise) || !this.log.config.isTiered) return outcome;
-    return outcome.then((read) => {
-      if (from >= this.log.localStartOffset) return read;
-      if (read.ok) read.release?.();
-      return EVICTED;
-    });
+    return this.#read(from, maxBytes, this.log.logEndOffset, 'local');
   }
 
   /**
@@ -383,11 +371,11 @@ export class Partition {
 
   #readIsolated(
     from: Offset,
-    { maxBytes, isolation, keepsAborted }: ReadOptions,
+    { purpose, maxBytes, isolation, keepsAborted }: ReadOptions,
   ): LogReadOutcome | Promise<LogReadOutcome> {
     const filters = isolation === 'read_committed' && keepsAborted !== true;
     const aborted = filters ? this.log.abortedBatches : undefined;
-    const outcome = this.#read(from, maxBytes, this.readableEnd(isolation));
+    const outcome = this.#read(from, maxBytes, this.readableEnd(isolation), purpose);
     if (aborted === undefined) return outcome;
     const filter = (read: LogReadOutcome) => (read.ok ? aborted.leaveOut(read, from) : read);
     return outcome instanceof Promise ? outcome.then(filter) : filter(outcome);
@@ -397,9 +385,10 @@ export class Partition {
     from: Offset,
     maxBytes: number,
     endOffset: Offset,
+    purpose: ReadPurpose,
   ): LogReadOutcome | Promise<LogReadOutcome> {
     if (this.readableEpoch === null) return this.refused();
-    const outcome = this.log.read(from, maxBytes, endOffset);
+    const outcome = this.log.read(from, maxBytes, endOffset, purpose);
     if (!(outcome instanceof Promise)) return this.#redirectIfDamaged(outcome);
     const { lastTruncation } = this.follower;
     // Meanwhile the role may end, and the log may be truncated or deleted. Neither the batches nor

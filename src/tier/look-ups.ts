@@ -1,5 +1,5 @@
 import type { Timers } from '../env/ports.ts';
-import type { RemoteRead } from '../log/remote-logs.ts';
+import type { LogReadOutcome } from '../log/read/read-types.ts';
 import { Errors } from '../model/errors.ts';
 import type { Loaded } from './load-cache.ts';
 
@@ -7,7 +7,7 @@ const WAIT_MS = 1_000;
 /** Not at once, or a fetch that waits for the load would be repeated without a pause. */
 const STALLED_MS = 50;
 
-const LOADING: RemoteRead = {
+const LOADING: LogReadOutcome = {
   ok: false,
   error: Errors.KAFKA_STORAGE_ERROR,
   detail:
@@ -16,19 +16,20 @@ const LOADING: RemoteRead = {
 };
 
 /**
- * Keeps reads of single records from waiting for a bucket that hangs. Their callers hold places that
- * reads of local records need, too. The load goes on, so a caller that asks again finds it done.
+ * The timeout that `Tiers` puts on `point` and `nearby` reads. Their callers hold permits that reads
+ * of local records need, too, so they must not wait for a bucket that hangs. The load continues
+ * after a timeout, and a retry finds it in the cache.
  */
 export class LookUps {
   readonly #timers: Timers;
-  /** One has waited in vain, and none has had a response since. */
+  /** A read has timed out, and none has had a response since. */
   #isStalled = false;
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
-  limit(read: Loaded<RemoteRead>): Loaded<RemoteRead> {
+  limit(read: Loaded<LogReadOutcome>): Loaded<LogReadOutcome> {
     if (!(read instanceof Promise)) return read;
     return new Promise((resolve, reject) => {
       const timer = this.#timers.after(this.#isStalled ? STALLED_MS : WAIT_MS, () => {

@@ -1,13 +1,8 @@
 import type { Clock } from '../env/ports.ts';
 import { type BatchRange, sliceBatches } from '../log/format/batch-slice.ts';
 import type { TimedOffset } from '../log/format/time-lookup.ts';
-import {
-  type LogName,
-  type OffsetRange,
-  type RemoteRead,
-  RemoteReadError,
-  type RemoteRefusal,
-} from '../log/remote-logs.ts';
+import type { LogReadOutcome, RemotePurpose, RemoteRefusal } from '../log/read/read-types.ts';
+import { type LogName, type OffsetRange, RemoteReadError } from '../log/remote-logs.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import { pointerOf, type TierPointer } from '../metadata/tiers.ts';
 import { Errors } from '../model/errors.ts';
@@ -16,7 +11,7 @@ import { RecentMap } from '../model/recent-map.ts';
 import { DamageError, StoreError } from '../object-store/store.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import type { Bucket } from './bucket.ts';
-import { BLOCK_BYTES, type Block } from './format/chunk.ts';
+import type { Block } from './format/chunk.ts';
 import { bytesOf, type ChunkEntry, endOf, indexAt, type Root } from './format/manifest.ts';
 import { LoadCache, type Loaded, when } from './load-cache.ts';
 import { PartitionObjects } from './partition-objects.ts';
@@ -26,8 +21,8 @@ import { firstFrom, largestIn } from './time-search.ts';
 
 /** The reader of a quiet topic need not wait behind the ranges of large replays. */
 const UNTHROTTLED_BYTES = 128 * 1024;
-/** So many small reads in a row may still be those of one key. */
-const LOOK_UP_READS = 16;
+/** After so many consecutive `nearby` reads, large ranges are cheaper than a request per block. */
+const NEARBY_READS_MAX = 16;
 const LOGGED_MAX = 4_096;
 const LOGGED_EVERY_MS = 60_000;
 
@@ -45,7 +40,10 @@ export interface RemoteReaderDeps {
   image(): MetadataImage;
 }
 
-/** Serves evicted records from the bucket, through one cache for all partitions. */
+/**
+ * Serves evicted records from the bucket to the logs of a broker, through one cache for all
+ * partitions. The purpose of a read decides whether it loads one block or a range of them.
+ */
 export class RemoteReader {
   readonly #deps: RemoteReaderDeps;
   /** Apart from the records, so that those never push out the way to themselves. */
@@ -86,11 +84,13 @@ export class RemoteReader {
     return isRecent ? `at a read, ${damage.message}` : undefined;
   }
 
-  read(log: LogName, range: BatchRange): Loaded<RemoteRead> {
+  read(log: LogName, range: BatchRange, purpose: RemotePurpose): Loaded<LogReadOutcome> {
     try {
       const pointer = this.#covering(log, range.from, range.from + 1);
       const objects = this.objectsOf(log);
-      const read = when(objects.rootOf(pointer), (root) => this.#readUnder(objects, root, range));
+      const read = when(objects.rootOf(pointer), (root) =>
+        this.#readUnder(objects, root, range, purpose),
+      );
       return read instanceof Promise ? read.catch((error) => this.#refusal(log, error)) : read;
     } catch (error) {
       return this.#refusal(log, error);
@@ -130,16 +130,21 @@ export class RemoteReader {
     throw new StoreError(`the manifest does not cover offsets ${from} to ${to - 1}`);
   }
 
-  #readUnder(objects: PartitionObjects, root: Root, range: BatchRange): Loaded<RemoteRead> {
-    const { from, maxBytes } = range;
-    // Look-ups by key ask for one batch, and may meet neighbours by chance.
-    const replay = maxBytes > 1 ? this.#replays.at(objects.folder, from) : undefined;
-    const wantsMany = maxBytes > BLOCK_BYTES || (replay?.reads ?? 0) >= LOOK_UP_READS;
+  #readUnder(
+    objects: PartitionObjects,
+    root: Root,
+    range: BatchRange,
+    purpose: RemotePurpose,
+  ): Loaded<LogReadOutcome> {
+    const { from } = range;
+    // Point reads follow each other only by chance, so they never add up to a replay.
+    const replay = purpose !== 'point' ? this.#replays.at(objects.folder, from) : undefined;
+    const isReplay = purpose === 'sequential' || (replay?.reads ?? 0) >= NEARBY_READS_MAX;
     return when(objects.chunkAt(root, from), (chunk) =>
       when(objects.index(chunk), (index) => {
-        if (wantsMany) this.#replays.count(objects.folder, chunk.bytes);
+        if (isReplay) this.#replays.count(objects.folder, chunk.bytes);
         const wide = blocksAround(index, from, this.#replays.rangeBytes);
-        const isWide = wantsMany || this.#records.isAtHand(keyOf(chunk, wide));
+        const isWide = isReplay || this.#records.isAtHand(keyOf(chunk, wide));
         const block = index[indexAt(index, from)]!;
         const blocks = isWide ? wide : [block];
         const key = keyOf(chunk, blocks);
@@ -150,19 +155,19 @@ export class RemoteReader {
           ({ length }) => length,
         );
         // The reader's own request reports a failure.
-        if (replay && wantsMany) this.#readAhead(objects, root, endOffset, replay).catch(() => {});
-        return when(loaded, (bytes): RemoteRead => {
+        if (replay && isReplay) this.#readAhead(objects, root, endOffset, replay).catch(() => {});
+        return when(loaded, (bytes): LogReadOutcome => {
           const { start, end, nextOffset } = sliceBatches(
             bytes,
             block.position - blocks[0]!.position,
             range,
           );
-          if (maxBytes > 1)
+          if (purpose !== 'point')
             this.#replays.advance(
               objects.folder,
               nextOffset,
               replay,
-              wantsMany && nextOffset === endOffset,
+              isReplay && nextOffset === endOffset,
             );
           // A fetch that had to wait comes back for what it has loaded.
           if (nextOffset === endOffset && loaded === bytes) this.#records.passed(key);

@@ -19,7 +19,7 @@ export interface Replay {
   readonly readMs: number;
 }
 
-/** Recognises the readers that go through a log, and decides how much to load for them. */
+/** Tracks the position and pace of each replay, and tells `RemoteReader` how much to load for it. */
 export class Replays {
   readonly #cacheBytes: number;
   readonly #throttle: ReadThrottle;

@@ -9,7 +9,6 @@ import { rateOf, type TierRates, tierRateSettings } from '../replication/dynamic
 import type { Partition } from '../replication/partition.ts';
 import type { VerifyTierRequest, VerifyTierResponse } from '../rpc/generated/varve/v1/admin.ts';
 import { Bucket, NO_URL } from './bucket.ts';
-import { BLOCK_BYTES } from './format/chunk.ts';
 import type { SharedDeps } from './leader/tier-leader.ts';
 import { Uploader } from './leader/uploader.ts';
 import { LookUps } from './look-ups.ts';
@@ -67,9 +66,9 @@ export class Tiers {
     this.#purging = new Task('remove the objects of a purged topic', deps);
     const lookUps = new LookUps(timers);
     this.remoteLogs = {
-      read(log, range) {
-        const read = reader.read(log, range);
-        return range.maxBytes > BLOCK_BYTES ? read : lookUps.limit(read);
+      read(log, range, purpose) {
+        const read = reader.read(log, range, purpose);
+        return purpose === 'sequential' ? read : lookUps.limit(read);
       },
       offsetForTime: (log, time, range) => reader.offsetForTime(log, time, range),
       checkRetention: ({ topicPartition: { topic, partition } }, nowMs) =>

@@ -106,6 +106,7 @@ export async function readBatches(
     for (let from = offset(fromOffset), bytes = 0; from < endOffset && bytes < wanted; ) {
       const aborted = log.abortedBatches;
       const read = await partition.read(from, {
+        purpose: 'sequential',
         maxBytes: Math.min(READ_BYTES, wanted),
         isolation: 'read_uncommitted',
       });

@@ -1,5 +1,6 @@
 import { nextTurn } from '../../env/abortable.ts';
 import { SerialQueue } from '../../env/concurrency.ts';
+import { scanLog } from '../../log/read/scan.ts';
 import { topicByName } from '../../metadata/image.ts';
 import type { LetterRange } from '../../metadata/metadata-records.ts';
 import { joinRanges, rangesFrom, sharedEndOf } from '../../metadata/settled-dead-letters.ts';
@@ -14,7 +15,7 @@ import type {
   SettleLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
 import type { Peers } from '../peers/peer-services.ts';
-import { deadLetterHeadersAt, walkLog } from '../queues/record-walk.ts';
+import { deadLetterHeadersAt, RecordWalk } from '../queues/record-walk.ts';
 import {
   awaitMetadata,
   type DeadLetterDeps,
@@ -127,21 +128,20 @@ export class Settler {
     const end = await this.#committedEnd();
     await awaitMetadata(this.#deps);
     const { log } = this.#partition;
-    for (let at = this.checkpoint; at < end; ) {
-      let ranges: LetterRange[] = [];
-      while (at < end && ranges.length < RANGES_PER_NOTE) {
-        this.#checkLeading();
-        const walk = await walkLog(log, Math.max(at, log.logStartOffset));
-        for (const cursor of walk.records(at)) {
-          const deadLetter = deadLetterOfJob(deadLetterHeadersAt(cursor));
-          if (deadLetter !== undefined && cursor.offset < end) ranges.push(deadLetter);
-        }
-        ranges = joinRanges(ranges);
-        at = Math.min(walk.nextOffset, end);
-        await nextTurn(this.#deps.timers);
+    this.#checkLeading();
+    const from = this.checkpoint;
+    const pause = () => nextTurn(this.#deps.timers).then(() => this.#checkLeading());
+    let ranges: LetterRange[] = [];
+    for await (const { batches, bytes, nextOffset } of scanLog(log, { from, to: end, pause })) {
+      for (const cursor of new RecordWalk(batches, bytes, nextOffset).records(from)) {
+        const deadLetter = deadLetterOfJob(deadLetterHeadersAt(cursor));
+        if (deadLetter !== undefined && cursor.offset < end) ranges.push(deadLetter);
       }
-      await this.#note(ranges, at);
+      ranges = joinRanges(ranges);
+      if (ranges.length >= RANGES_PER_NOTE && nextOffset < end)
+        await this.#note(ranges.splice(0), nextOffset);
     }
+    if (from < end) await this.#note(ranges, end);
     // The response of the controller does not wait long for the metadata of this broker.
     if (this.checkpoint < end) await awaitMetadata(this.#deps);
     this.#checkLeading();

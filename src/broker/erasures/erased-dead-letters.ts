@@ -1,11 +1,12 @@
 import type { Pace } from '../../log/compaction/compaction-pass.ts';
 import type { Log } from '../../log/log.ts';
+import { scanLog } from '../../log/read/scan.ts';
 import { isActive, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { Origin } from '../../queue/origin.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
-import { originAt, walkLog } from '../queues/record-walk.ts';
+import { originAt, RecordWalk } from '../queues/record-walk.ts';
 import type { Copy, Erasures } from './erasures.ts';
 
 /** It bounds the memory of a search. The next one finds the rest. */
@@ -55,27 +56,26 @@ export class ErasedDeadLetters {
   async #search(pace: Pace): Promise<void> {
     const log = this.#log;
     const end = log.logEndOffset;
-    for (let from = 0; Math.max(from, log.logStartOffset) < end; ) {
+    const reads = scanLog(log, { from: log.logStartOffset, to: end, pause: pace });
+    for await (const { from, batches, bytes, nextOffset } of reads) {
       if (this.#signal.aborted) throw new ApiError(Errors.BROKER_STOPPING);
       if (this.#found.size >= MAX_FOUND)
         throw new ApiError(Errors.BROKER_OVERLOADED, 'there are too many for one pass');
-      from = Math.max(from, log.logStartOffset);
-      const walk = await walkLog(log, from);
+      const walk = new RecordWalk(batches, bytes, nextOffset);
       let count = 0;
       const copies: Copy[] = [];
       for (const cursor of walk.records(from)) {
         const { offset, key } = cursor;
         count++;
         const origin = originAt(cursor);
-        if (key !== null && origin !== undefined) copies.push({ offset, key, origin });
+        if (key !== null && origin !== undefined)
+          copies.push({ offset, key: new Uint8Array(key), origin });
       }
       await this.#askStores(copies);
       await this.#askReplicas(copies);
       // `gaps` decodes the read again, to tell removed records from the markers of transactions.
       const isDense = count === walk.nextOffset - from;
       this.hasGaps ||= this.#found.size > 0 || (!isDense && walk.gaps(from, end) > 0);
-      await pace(walk.bytes);
-      from = walk.nextOffset;
     }
     this.isComplete = true;
   }

@@ -1,5 +1,6 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { Log } from '../../log/log.ts';
+import { scanLog } from '../../log/read/scan.ts';
 import { hasLifeCycle, type TopicImage, topicState } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { EMPTY_SNAPSHOT, snapshotHead, snapshotTableOf } from '../../model/snapshot-table.ts';
@@ -7,7 +8,7 @@ import { storesByName } from '../../queue/origin.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import { type AppendDeps, appendToKeys } from '../keys/append-to-keys.ts';
-import { walkLog } from '../queues/record-walk.ts';
+import { RecordWalk } from '../queues/record-walk.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { ErasureSchedule, type ErasureScheduleDeps } from './erasure-schedule.ts';
 import type { Copy, Erasures, KeyedRecord } from './erasures.ts';
@@ -62,9 +63,11 @@ export class SnapshotEraser implements TopicListener {
     const { erasures, logs } = this.#deps;
     // A partition of a store that does not answer must not hold up the others.
     const failures = new Map<string, string>();
-    for (let from: number = log.logStartOffset, end = log.logEndOffset; from < end; ) {
+    const pause = (bytes: number) => logs.cleaner.pace(bytes);
+    const reads = scanLog(log, { from: log.logStartOffset, to: log.logEndOffset, pause });
+    for await (const { from, batches, bytes, nextOffset } of reads) {
       if (signal.aborted) throw new ApiError(Errors.BROKER_STOPPING);
-      const walk = await walkLog(log, from);
+      const walk = new RecordWalk(batches, bytes, nextOffset);
       const copies: Copy[] = [];
       for (const record of walk.records(from)) copies.push(...this.#copiesAt(log, record));
       const bySource = Map.groupBy(copies, ({ origin }) => `${origin.topicId}/${origin.partition}`);
@@ -79,8 +82,6 @@ export class SnapshotEraser implements TopicListener {
           failures.set(source, reasonOf(error));
         }
       }
-      await logs.cleaner.pace(walk.bytes);
-      from = walk.nextOffset;
     }
     return [...failures.values()][0];
   }
@@ -97,7 +98,7 @@ export class SnapshotEraser implements TopicListener {
       if (!isOwn && snapshotTableOf(name) !== log.topicPartition.topic) return [];
       const partition = partitionForKey(key, partitions.length);
       const origin = { topic: name, topicId, partition, offset: isOwn ? head.version : -1 };
-      return { key, offset, origin };
+      return { key: new Uint8Array(key), offset, origin };
     });
   }
 

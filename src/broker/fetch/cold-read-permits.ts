@@ -1,7 +1,7 @@
 /** A fetch waits for so many loads from the bucket at most. More would push each other out of the cache. */
 export const COLD_READS_MAX = 8;
 
-/** Lets the readers of one session take turns at loading from the bucket. */
+/** Limits how many partitions of a `FetchSession` load from the bucket at once. The rest queue up. */
 export class ColdReadPermits<Reader> {
   readonly #holders = new Set<Reader>();
   readonly #waiting = new Set<Reader>();

@@ -1,5 +1,6 @@
 import type { Clock, Timers } from '../../env/ports.ts';
 import type { Abort } from '../../log/derived/producers/abort-list.ts';
+import { EVICTED, type LogReadOutcome } from '../../log/read/read-types.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import {
   type LeaderEpoch,
@@ -13,7 +14,12 @@ import {
 import { RecentMap } from '../../model/recent-map.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import { hasRecordFrom } from '../../records/compacted-batches.ts';
-import type { Isolation, Partition, PartitionOffsets } from '../../replication/partition.ts';
+import type {
+  Isolation,
+  Partition,
+  PartitionOffsets,
+  ReadOptions,
+} from '../../replication/partition.ts';
 import {
   type PartitionClaim,
   type PartitionLookup,
@@ -72,7 +78,7 @@ interface Reading {
   readonly hasMore: boolean;
   /** A batch was read in vain, as the response had no space for it. */
   readonly isWasted?: boolean;
-  /** Its records are in the bucket, and not at hand yet. */
+  /** Its records are in the bucket, and not cached yet. */
   readonly isCold?: boolean;
 }
 
@@ -95,7 +101,7 @@ type Skipping = PartitionFetchRequest & { readonly skippedFrom?: number };
  * for the next request.
  *
  * A partition whose records are in the bucket holds up no other. Its read only begins a load, and a
- * later read finds the records at hand.
+ * later read finds the records cached.
  */
 export class FetchOnce {
   /**
@@ -224,31 +230,18 @@ export class FetchOnce {
     if (maxBytes === 0 && isInside && !mayExceed) return nothing(partition, from, isolation);
     const endOffset = partition.readableEnd(isolation);
     const aborted = isolation === 'read_committed' ? partition.log.abortedBatches : undefined;
-    const cold = partition.log.isEvicted(from) && {
-      ...nothing(partition, from, isolation),
-      isCold: true,
-    };
-    const { skippedFrom = from } = request;
-    const skippedTo = cold && emptyRuns.get(partition)?.get(from);
-    if (skippedTo) return { ...request, offset: skippedTo, skippedFrom };
-    if (cold && this.#loads.length >= COLD_READS_MAX) return cold;
-    const outcome = partition.read(from, { maxBytes, isolation, keepsAborted: true });
-    if (cold && outcome instanceof Promise) {
-      // The next read of the partition reports a failure.
-      this.#loads.push(outcome.catch(() => {}));
-      return cold;
-    }
-    const take = (read: Awaited<typeof outcome>): Step => {
-      // After an error some clients drop the other partitions of the response, too.
-      if (!read.ok) return (read.isOutage && cold) || this.#refuse(request, read);
+    const options: ReadOptions = { purpose: 'local', maxBytes, isolation, keepsAborted: true };
+    const outcome = partition.read(from, options);
+    const take = (read: LogReadOutcome): Step => {
+      if (read === EVICTED) return this.#readCold(request, partition, options, take);
+      if (!read.ok) return this.#refuse(request, read);
       const { batches, bytes, nextOffset, release: giveBack } = read;
       const hasMore = nextOffset < endOffset;
       if (hasMore && nextOffset > from && !hasRecordFrom(batches, from)) {
         // Without a record in the response, some clients, such as kafkajs, would ask for the same
         // offset again.
         giveBack?.();
-        if (cold) noteEmptyRun(partition, skippedFrom, nextOffset);
-        return { ...request, offset: nextOffset, skippedFrom };
+        return { ...request, offset: nextOffset };
       }
       if (bytes > maxBytes && !mayExceed) {
         giveBack?.();
@@ -260,6 +253,33 @@ export class FetchOnce {
       return { response, end: { partition, nextOffset, isolation }, hasMore };
     };
     return outcome instanceof Promise ? outcome.then(take) : take(outcome);
+  }
+
+  /** Takes evicted records from the cache. If it lacks them, this only starts their load. */
+  #readCold(
+    request: Skipping,
+    partition: Partition,
+    options: ReadOptions,
+    take: (read: LogReadOutcome) => Step,
+  ): Step {
+    const from = offset(request.offset);
+    const { skippedFrom = from } = request;
+    const skippedTo = emptyRuns.get(partition)?.get(from);
+    if (skippedTo) return { ...request, offset: skippedTo, skippedFrom };
+    const notYet = { ...nothing(partition, from, options.isolation), isCold: true };
+    if (this.#loads.length >= COLD_READS_MAX) return notYet;
+    const read = partition.read(from, { ...options, purpose: 'sequential' });
+    if (read instanceof Promise) {
+      // The next read of the partition reports a failure.
+      this.#loads.push(read.catch(() => {}));
+      return notYet;
+    }
+    // After an error some clients drop the other partitions of the response, too.
+    if (!read.ok && read.isOutage) return notYet;
+    const step = take(read);
+    if ('response' in step) return step;
+    noteEmptyRun(partition, skippedFrom, step.offset);
+    return { ...step, skippedFrom };
   }
 
   /** Leadership may have moved during the read. A second lookup then names the new leader. */

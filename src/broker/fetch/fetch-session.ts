@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../../env/ports.ts';
-import type { LogRead, LogReadOutcome } from '../../log/read/log-reader.ts';
+import { EVICTED, type LogRead, type LogReadOutcome } from '../../log/read/read-types.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import {
   type LeaderEpoch,
@@ -341,25 +341,16 @@ export class FetchSession {
    */
   #read(reader: Reader, heldBytes: number): void {
     const { start, partition } = reader;
-    const maxBytes = Math.min(start.maxBytes, this.#creditBytes, this.sliceBytes);
+    const maxBytes = this.#maxBytesOf(reader);
     // Credit is reserved before the read, so that concurrent reads do not overdraw it. Even the
     // smallest read returns a whole batch.
     const largestBytes = Math.max(maxBytes, partition.log.config.maxMessageBytes);
     const reservedBytes = Math.min(largestBytes, this.#creditBytes);
-    const isCold = partition.log.isEvicted(reader.nextOffset);
-    if (isCold && !this.#coldReadPermits.take(reader)) {
-      this.#memory.give(heldBytes);
-      return;
-    }
-    const outcome = partition.read(reader.nextOffset, { maxBytes, isolation: start.isolation });
+    const { isolation } = start;
+    const outcome = partition.read(reader.nextOffset, { purpose: 'local', maxBytes, isolation });
     if (!(outcome instanceof Promise)) {
       this.#memory.give(heldBytes);
       this.#deliver(reader, outcome);
-      return;
-    }
-    if (isCold) {
-      this.#memory.give(heldBytes);
-      this.#awaitBucket(reader, outcome);
       return;
     }
     this.#creditBytes -= reservedBytes;
@@ -383,12 +374,26 @@ export class FetchSession {
     );
   }
 
-  /** The bucket may hang, so this wait holds neither credit nor memory that other readers need. */
-  #awaitBucket(reader: Reader, outcome: Promise<LogReadOutcome>): void {
+  #maxBytesOf({ start }: Reader): number {
+    return Math.min(start.maxBytes, this.#creditBytes, this.sliceBytes);
+  }
+
+  /** Reads evicted records. The bucket may hang, so this holds neither credit nor memory. */
+  #readCold(reader: Reader): void {
+    if (!this.#coldReadPermits.take(reader)) return;
+    const outcome = reader.partition.read(reader.nextOffset, {
+      purpose: 'sequential',
+      maxBytes: this.#maxBytesOf(reader),
+      isolation: reader.start.isolation,
+    });
+    if (!(outcome instanceof Promise)) {
+      this.#deliver(reader, outcome);
+      return;
+    }
     outcome.then(
       (read) => {
         if (reader.closed) return;
-        // Without credit it reads again later, and then finds the records at hand.
+        // Without credit it reads again later, and then finds the records cached.
         if (read.ok && (read.bytes > this.#creditBytes || this.#sinkIsFull))
           this.#ready.add(reader);
         else this.#deliver(reader, read);
@@ -405,6 +410,10 @@ export class FetchSession {
   }
 
   #deliver(reader: Reader, outcome: LogReadOutcome): void {
+    if (outcome === EVICTED) {
+      this.#readCold(reader);
+      return;
+    }
     this.#coldReadPermits.end(reader);
     if (!outcome.ok) {
       this.#drop(reader);

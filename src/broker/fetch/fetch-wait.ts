@@ -1,5 +1,5 @@
 import type { Timer, Timers } from '../../env/ports.ts';
-import type { LogReadOutcome } from '../../log/read/log-reader.ts';
+import type { LogReadOutcome } from '../../log/read/read-types.ts';
 import { type Offset, offsetAfter } from '../../model/ids.ts';
 import { BATCH_HEADER_BYTES } from '../../records/batch-view.ts';
 import type { OffsetWaiter } from '../../replication/offset-waiters.ts';
@@ -67,6 +67,7 @@ export class FetchWait {
   #count(end: PartitionEnd): void {
     const { partition, nextOffset, isolation } = end;
     const outcome = partition.read(nextOffset, {
+      purpose: 'local',
       maxBytes: this.#missingBytes,
       isolation,
       keepsAborted: true,

@@ -71,7 +71,11 @@ export async function readStore(
 ): Promise<ReadStoreResponse> {
   if (fromOffset < 0) throw new ApiError(Errors.INVALID_REQUEST, `${fromOffset} is no offset`);
   const keyed = storeAt(services, place);
-  const options = { maxBytes: READ_BYTES, isolation: 'read_uncommitted' } as const;
+  const options = {
+    purpose: 'sequential',
+    maxBytes: READ_BYTES,
+    isolation: 'read_uncommitted',
+  } as const;
   const read = await keyed.partition.read(offset(fromOffset), options);
   if (!read.ok) throw new ApiError(read.error, read.detail);
   const batches = Buffer.concat(read.batches);

@@ -4,15 +4,16 @@ import { beginsAppend } from '../../records/append-id.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
-import type { Partition } from '../../replication/partition.ts';
+import type { Partition, ReadOptions } from '../../replication/partition.ts';
 import type { KeyRecord, KeyVersion } from '../../rpc/generated/varve/v1/key.ts';
 import { type CachedRecords, sizeOf } from './record-cache.ts';
 
 /** A response ends with the record that reaches this size. */
 const RESPONSE_BYTES = 1024 * 1024;
-/** Records that are at most this many offsets apart share a read of `JOINED_BYTES`. */
+/** Records that are at most this many offsets apart share a read. */
 const NEAR = 32;
-const JOINED_BYTES = 64 * 1024;
+const ONE_BATCH: ReadOptions = { purpose: 'point', maxBytes: 1, isolation: 'read_committed' };
+const NEIGHBOURS: ReadOptions = { ...ONE_BATCH, purpose: 'nearby', maxBytes: 64 * 1024 };
 /** Each read of a file waits for a thread, so the reads for one response overlap. */
 const READS_AT_A_TIME = 16;
 
@@ -57,8 +58,8 @@ export async function readRecords(
         next.filter((each) => find(each) === undefined),
         span,
       );
-      const readOne = ({ from, maxBytes }: PointRead) =>
-        readFrom(partition, from, maxBytes, nextAmong(ascending));
+      const readOne = ({ from, options }: PlannedRead) =>
+        readFrom(partition, from, options, nextAmong(ascending));
       for (const found of await Promise.all(reads.map(readOne))) {
         span = Math.max(span, found.span);
         for (const each of found.records) {
@@ -79,21 +80,21 @@ export async function readRecords(
   return { records, count, missing };
 }
 
-interface PointRead {
+interface PlannedRead {
   readonly from: Offset;
-  maxBytes: number;
+  options: ReadOptions;
 }
 
 /**
  * The first read is that of the first offset. Offsets that may share a batch of `span` offsets get
  * one read.
  */
-function readsFor(offsets: readonly Offset[], span: number): PointRead[] {
-  const reads: PointRead[] = [];
+function readsFor(offsets: readonly Offset[], span: number): PlannedRead[] {
+  const reads: PlannedRead[] = [];
   for (const [index, from] of offsets.entries()) {
     const distance = from - (offsets[index - 1] ?? Number.NEGATIVE_INFINITY);
-    if (Math.abs(distance) > Math.max(NEAR, span)) reads.push({ from, maxBytes: 1 });
-    else if (distance > 0 && distance <= NEAR) reads.at(-1)!.maxBytes = JOINED_BYTES;
+    if (Math.abs(distance) > Math.max(NEAR, span)) reads.push({ from, options: ONE_BATCH });
+    else if (distance > 0 && distance <= NEAR) reads.at(-1)!.options = NEIGHBOURS;
   }
   return reads;
 }
@@ -103,7 +104,9 @@ export async function readAppend(
   partition: Partition,
   at: Offset,
 ): Promise<{ readonly records: KeyRecord[]; readonly endOffset: number }> {
-  const { records, nextOffset } = await readFrom(partition, at, 1, (from) => Math.max(from, at));
+  const { records, nextOffset } = await readFrom(partition, at, ONE_BATCH, (from) =>
+    Math.max(from, at),
+  );
   // In a copy of a topic, one batch has many appends. Each begins with its id.
   const next = records.find((record) => record.offset > at && beginsAppend(record));
   const endOffset = next?.offset ?? nextOffset;
@@ -142,10 +145,10 @@ function nextAmong(ascending: readonly number[]): NextWanted {
 async function readFrom(
   partition: Partition,
   from: Offset,
-  maxBytes: number,
+  options: ReadOptions,
   nextWanted: NextWanted,
 ): Promise<{ readonly records: KeyRecord[]; readonly span: number; readonly nextOffset: number }> {
-  const read = await partition.read(from, { maxBytes, isolation: 'read_committed' });
+  const read = await partition.read(from, options);
   const records: KeyRecord[] = [];
   let span = 1;
   // Retention may have deleted the record since the index was asked.

@@ -1,16 +1,24 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { Log } from '../../log/log.ts';
+import { EVICTED, type LogReadOutcome } from '../../log/read/read-types.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
-import type { Isolation, Partition } from '../../replication/partition.ts';
+import type { Partition, ReadOptions } from '../../replication/partition.ts';
 
-const EXACT_BYTES = 128 * 1024;
+const EXACT: ReadOptions = {
+  purpose: 'sequential',
+  maxBytes: 128 * 1024,
+  isolation: 'read_committed',
+  // Empty batches in the place of aborted ones would hide how many bytes were read.
+  keepsAborted: true,
+};
+const HELD_BACK: ReadOptions = { ...EXACT, isolation: 'read_uncommitted' };
+const RANGE: ReadOptions = { ...EXACT, maxBytes: 256 * 1024 };
+const SAMPLE: ReadOptions = { ...EXACT, purpose: 'nearby', maxBytes: 16 * 1024 };
 const SAMPLES = 4;
-const SAMPLE_BYTES = 16 * 1024;
-const RANGE_BYTES = 256 * 1024;
 const RANGES_PER_CALL = 32;
 
 interface Counted {
@@ -41,14 +49,14 @@ export async function countRecords(partition: Partition, offset: number): Promis
   if (!hasGaps && end - from > 1) return end - from;
   const exact = log.config.hasDeadLetters
     ? await countLetters(partition, from, end)
-    : await countSome(partition, from, end, EXACT_BYTES);
+    : await countSome(partition, from, end, EXACT);
   const rest = end - exact.end;
   let count = exact.count;
   for (let sample = 0; sample < SAMPLES; sample++) {
     const first = exact.end + Math.floor((rest * sample) / SAMPLES);
     const next = exact.end + Math.floor((rest * (sample + 1)) / SAMPLES);
     if (first === next) continue;
-    const some = await countSome(partition, first, next, SAMPLE_BYTES);
+    const some = await countSome(partition, first, next, SAMPLE);
     count += (next - first) * (some.end === first ? 1 : some.count / (some.end - first));
   }
   // The samples may miss all records, and a program takes 0 for done.
@@ -62,7 +70,7 @@ export async function countRecords(partition: Partition, offset: number): Promis
 export async function countHeldBack(partition: Partition): Promise<number> {
   const { lastStableOffset: from, highWatermark: end } = partition;
   if (from >= end) return 0;
-  const { count, end: at } = await countSome(partition, from, end, EXACT_BYTES, 'read_uncommitted');
+  const { count, end: at } = await countSome(partition, from, end, HELD_BACK);
   return at === from ? 0 : Math.round((count * (end - from)) / (at - from));
 }
 
@@ -80,7 +88,7 @@ async function countLetters(partition: Partition, from: number, end: number): Pr
       if (left-- === 0) break;
       let next = end;
       for (const first of ranges.keys()) if (first > at && first < next) next = first;
-      range = await countSome(partition, at, next, RANGE_BYTES);
+      range = await countSome(partition, at, next, RANGE);
       if (range.end === at) break;
       // Short ranges are not kept, as each call might add one.
       if (range.end < next) ranges.set(at, range);
@@ -96,21 +104,18 @@ async function countSome(
   partition: Partition,
   from: number,
   end: number,
-  maxBytes: number,
-  isolation: Isolation = 'read_committed',
+  options: ReadOptions,
 ): Promise<Counted> {
-  let [count, at, left] = [0, from, maxBytes];
+  let [count, at, left] = [0, from, options.maxBytes];
   while (at < end && left > 0) {
     const { abortedBatches } = partition.log;
-    // Empty batches in the place of aborted ones would hide how many bytes were read.
-    const options = { maxBytes: left, isolation, keepsAborted: true } as const;
-    const reading = partition.read(at as Offset, options);
-    if (reading instanceof Promise && partition.log.isEvicted(at)) {
-      // A look at the lag must not wait for the bucket. The next one finds the records at hand.
-      reading.catch(() => {});
-      break;
-    }
-    const read = await reading;
+    // A second sequential read would start a read-ahead that nobody uses.
+    const purpose = at === from ? options.purpose : 'nearby';
+    const read = await readWithoutWait(partition, at as Offset, {
+      ...options,
+      purpose,
+      maxBytes: left,
+    });
     if (!read.ok) break;
     for (const batch of read.batches.flatMap(splitBatches)) {
       if (batch.isControl || abortedBatches?.has(batch) || isOpen(batch, partition.log)) continue;
@@ -122,6 +127,19 @@ async function countSome(
     left -= read.bytes;
   }
   return { count, end: at };
+}
+
+/** A count must not wait for the bucket. It only starts the load, which the next count finds cached. */
+async function readWithoutWait(
+  partition: Partition,
+  from: Offset,
+  options: ReadOptions,
+): Promise<LogReadOutcome> {
+  const local = await partition.read(from, { ...options, purpose: 'local' });
+  const read = local === EVICTED ? partition.read(from, options) : local;
+  if (!(read instanceof Promise)) return read;
+  read.catch(() => {});
+  return EVICTED;
 }
 
 const isOpen = ({ isTransactional, producerId, baseOffset }: BatchView, log: Log): boolean =>

@@ -6,12 +6,13 @@ import type { Job } from '../../queue/job-chunks.ts';
 import type { Origin } from '../../queue/origin.ts';
 import { isEraseMarker } from '../../records/erase-marker.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
-import type { Partition } from '../../replication/partition.ts';
+import type { Partition, ReadOptions } from '../../replication/partition.ts';
 import type { PlainRecord } from '../../rpc/api/log-messages.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
 import { originAt, RecordWalk } from './record-walk.ts';
 
-const READ_BYTES = 64 * 1024;
+const ONE_BATCH: ReadOptions = { purpose: 'point', maxBytes: 1, isolation: 'read_committed' };
+const NEXT_JOBS: ReadOptions = { ...ONE_BATCH, purpose: 'nearby', maxBytes: 64 * 1024 };
 /** A read of scattered jobs ends after this much of their records, or of the log. */
 const MAX_FOUND_BYTES = 1024 * 1024;
 const MAX_SCANNED_BYTES = 4 * 1024 * 1024;
@@ -47,15 +48,14 @@ export class JobRecords {
     this.isRedrive = partition.topicPartition.topic === redriveTopicOf(queue);
   }
 
-  async walk(from: number, maxBytes: number = READ_BYTES): Promise<RecordWalk> {
-    const options = { maxBytes, isolation: 'read_committed' } as const;
+  async walk(from: number, options: ReadOptions = NEXT_JOBS): Promise<RecordWalk> {
     // Nobody releases the read, as the records are views of its memory.
     const read = await this.#partition.read(from as Offset, options);
     if (read.ok) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
     const { logStartOffset } = this.#partition.log;
     if (from < logStartOffset) return new RecordWalk([], 0, logStartOffset);
     // The operator needs the offset to drop a job whose object is lost.
-    const place = this.#partition.log.isEvicted(from) ? `offset ${from}: ` : '';
+    const place = read.error === Errors.KAFKA_STORAGE_ERROR ? `offset ${from}: ` : '';
     throw new ApiError(read.error, place + read.detail);
   }
 
@@ -75,7 +75,7 @@ export class JobRecords {
    */
   async timestampAt(from: number): Promise<number | undefined> {
     for (let at = from, reads = 0; reads < MAX_TIMESTAMP_READS; reads++) {
-      const walk = await this.walk(at, reads === 0 ? 1 : READ_BYTES);
+      const walk = await this.walk(at, reads === 0 ? ONE_BATCH : NEXT_JOBS);
       const cursor = walk.seek(at);
       if (cursor !== undefined || walk.nextOffset <= at) return cursor?.timestamp;
       at = walk.nextOffset;

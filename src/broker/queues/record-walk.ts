@@ -1,5 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
 import type { Log } from '../../log/log.ts';
+import { SCAN_BYTES } from '../../log/read/scan.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import { type Origin, originOf } from '../../queue/origin.ts';
@@ -7,8 +8,6 @@ import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
-
-const LOG_READ_BYTES = 256 * 1024;
 
 /** The records of one read, in order. A record is decoded only when it is asked for. */
 export class RecordWalk {
@@ -79,7 +78,7 @@ function* cursorsOf(batches: readonly Uint8Array[]): Generator<RecordCursor, und
  * @throws ApiError
  */
 export async function walkLog(log: Log, from: number): Promise<RecordWalk> {
-  const read = await log.read(from as Offset, LOG_READ_BYTES, log.logEndOffset);
+  const read = await log.read(from as Offset, SCAN_BYTES, log.logEndOffset);
   if (!read.ok) throw new ApiError(read.error, read.detail);
   if (read.nextOffset > from) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
   throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} cannot be read yet`);

@@ -6,6 +6,7 @@ import type { LeaderEpochs } from '../format/leader-epochs.ts';
 import type { LogConfig } from '../log-config.ts';
 import type { LogIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
+import type { LogReadOutcome } from '../read/read-types.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
 import type { Snapshot } from './snapshot-files.ts';
 
@@ -58,12 +59,8 @@ export interface LiveLog {
   readonly tombstonesFrom: Offset;
   readonly tombstoneDrops: number;
   readonly compactedTo: Offset;
-  read(from: Offset, maxBytes: number, endOffset: Offset): LiveRead | Promise<LiveRead>;
+  read(from: Offset, maxBytes: number, endOffset: Offset): LogReadOutcome | Promise<LogReadOutcome>;
 }
-
-type LiveRead =
-  | { readonly ok: true; readonly batches: readonly Uint8Array[]; readonly release?: () => void }
-  | { readonly ok: false; readonly detail: string };
 
 /** The class of a derived state. */
 export interface DerivedKind<State extends DerivedState = DerivedState> {

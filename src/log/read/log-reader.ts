@@ -10,7 +10,7 @@ import { DamagedError } from '../format/segment-inspection.ts';
 import type { TimedOffset } from '../format/time-lookup.ts';
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
-import type { LogName, RemoteRefusal } from '../remote-logs.ts';
+import type { LogName } from '../remote-logs.ts';
 import {
   chunkBytes,
   type LentSegmentRead,
@@ -18,23 +18,8 @@ import {
   type SegmentRead,
 } from '../segment/segment-read.ts';
 import type { LentBuffer } from './read-buffers.ts';
+import { EVICTED, type LogReadOutcome, type ReadPurpose } from './read-types.ts';
 import { TimeSearch } from './time-search.ts';
-
-/** Whole batches in order. They may be sent but not changed. */
-export interface LogRead {
-  readonly ok: true;
-  readonly batches: readonly Uint8Array[];
-  readonly bytes: number;
-  /** Where the next read begins. It may lie beyond the offset of this read even if `bytes` is 0. */
-  readonly nextOffset: Offset;
-  /**
-   * Call it once when `batches` are no longer needed: other reads may then overwrite their memory.
-   * A caller that keeps the batches never calls it. Missing if there is no memory to reuse.
-   */
-  readonly release?: () => void;
-}
-
-export type LogReadOutcome = LogRead | RemoteRefusal;
 
 /** Reads a log: recent batches from memory, others from the segments or the bucket. */
 export class LogReader {
@@ -48,12 +33,16 @@ export class LogReader {
     this.#shared = shared;
     this.#state = state;
     this.#times = new TimeSearch(shared, state, (range, intervalBytes) =>
-      this.read(range, intervalBytes),
+      this.read(range, intervalBytes, 'sequential'),
     );
   }
 
   // Hot path: recent batches are returned without waiting.
-  read(range: BatchRange, intervalBytes: number): LogReadOutcome | Promise<LogReadOutcome> {
+  read(
+    range: BatchRange,
+    intervalBytes: number,
+    purpose: ReadPurpose,
+  ): LogReadOutcome | Promise<LogReadOutcome> {
     const { logStartOffset, logEndOffset, tail } = this.#state;
     const { from, maxBytes } = range;
     if (from < logStartOffset || from > logEndOffset) {
@@ -64,13 +53,15 @@ export class LogReader {
     const endOffset = offset(Math.min(range.endOffset, logEndOffset));
     if (from >= endOffset) return { ok: true, batches: [], bytes: 0, nextOffset: from };
     if (from < this.#state.evictedTo)
-      return this.#shared.remote.read(this.#name, { from, maxBytes, endOffset });
+      return purpose === 'local'
+        ? EVICTED
+        : this.#shared.remote.read(this.#name, { from, maxBytes, endOffset }, purpose);
     const recent = tail.read(from, maxBytes, endOffset);
     if (recent !== null) {
       const { batches, bytes, nextOffset } = recent;
       return { ok: true, batches, bytes, nextOffset };
     }
-    return this.#readFromDisk({ from, maxBytes, endOffset }, intervalBytes);
+    return this.#readFromDisk({ from, maxBytes, endOffset }, intervalBytes, purpose);
   }
 
   /** See `Log.offsetForTime`. */
@@ -96,20 +87,26 @@ export class LogReader {
     return time === 'largest' && local.timestampMs > remote.timestampMs ? local : remote;
   }
 
-  async #readFromDisk(range: BatchRange, intervalBytes: number): Promise<LogReadOutcome> {
+  async #readFromDisk(
+    range: BatchRange,
+    intervalBytes: number,
+    purpose: ReadPurpose,
+  ): Promise<LogReadOutcome> {
     const { generation } = this.#state;
     try {
       const ahead = await this.#shared.readAhead.take(this.#state, range);
       // The log was truncated. Reading on could report damage in bytes that are just being removed.
-      if (generation !== this.#state.generation) return await this.read(range, intervalBytes);
+      if (generation !== this.#state.generation)
+        return await this.read(range, intervalBytes, purpose);
       const read = ahead ?? (await this.#readSegment(range, intervalBytes));
       // A truncation during the read may have replaced those bytes.
-      if (generation !== this.#state.generation) return await this.read(range, intervalBytes);
+      if (generation !== this.#state.generation)
+        return await this.read(range, intervalBytes, purpose);
       if (read.isContinued) this.#readNextAhead(range, read, intervalBytes);
       return { ok: true, ...read };
     } catch (error) {
       if (generation !== this.#state.generation || range.from < this.#state.localStartOffset) {
-        return await this.read(range, intervalBytes);
+        return await this.read(range, intervalBytes, purpose);
       }
       return this.#refuse(error);
     }

@@ -7,21 +7,12 @@ import { findByTime, findLargest, type TimedOffset } from '../format/time-lookup
 import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import { maxTimestampOf, provedSearchFrom } from '../segment/time-proof.ts';
+import type { LogReadOutcome } from './read-types.ts';
 
 /** The size of one read while searching for a record by time. */
 const LOOKUP_BYTES = 256 * 1024;
 
-/** The part of a `LogReader.read` result that the search needs. */
-type Outcome =
-  | {
-      readonly ok: true;
-      readonly batches: readonly Uint8Array[];
-      readonly bytes: number;
-      readonly nextOffset: Offset;
-    }
-  | { readonly ok: false; readonly detail: string };
-
-type Read = (range: BatchRange, intervalBytes: number) => Outcome | Promise<Outcome>;
+type Read = (range: BatchRange, intervalBytes: number) => LogReadOutcome | Promise<LogReadOutcome>;
 
 /** What the index tells about the largest timestamp of a segment. */
 interface Peak {

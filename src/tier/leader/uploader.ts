@@ -1,14 +1,14 @@
 import { nextTurn } from '../../env/abortable.ts';
 import { Semaphore } from '../../env/concurrency.ts';
 import { latestTimestampOf } from '../../log/format/latest-timestamp.ts';
+import { scan } from '../../log/read/scan.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { offset } from '../../model/ids.ts';
-import { errorOf } from '../../model/refusal.ts';
 import { BatchView } from '../../records/batch-view.ts';
 import { emptyBatch } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { CopyThrottle } from '../../replication/copy-throttle.ts';
-import type { Partition } from '../../replication/partition.ts';
+import type { Partition, ReadOptions } from '../../replication/partition.ts';
 import { ChunkWriter } from '../format/chunk.ts';
 import { type ChunkEntry, endOf } from '../format/manifest.ts';
 import type { ReadThrottle } from '../read-throttle.ts';
@@ -20,7 +20,12 @@ const CHUNK_BYTES = 8 * 1024 * 1024;
 const CHUNKS_AT_A_TIME = 4;
 /** A change of the leader wastes at most so many. */
 const CHUNKS_PER_COMMIT = 16;
-const READ_BYTES = 1024 * 1024;
+/** Aborted batches become empty ones, so the bucket needs no list of aborts. */
+const READ: ReadOptions = {
+  purpose: 'sequential',
+  maxBytes: 1024 * 1024,
+  isolation: 'read_committed',
+};
 
 /** Writes the chunks of all partitions of a broker, within one limit of memory and rate. */
 export class Uploader {
@@ -87,14 +92,11 @@ export class Uploader {
     const writer = new ChunkWriter(chunkBytes, log.config.keyIndex === 'events');
     let at = offset(from);
     const wantsMore = (): boolean => at < to && writer.bytes < chunkBytes;
-    while (wantsMore()) {
-      // Aborted batches become empty ones, so the bucket needs no list of aborts.
-      const read = await partition.read(at, { maxBytes: READ_BYTES, isolation: 'read_committed' });
-      if (!read.ok) throw errorOf(read);
+    const pause = () => nextTurn(this.#deps.timers);
+    for await (const read of scan((next) => partition.read(next, READ), { from, to, pause })) {
       // The log of a follower may have other batches by now.
       if (leader === null || partition.leader !== leader)
         throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
-      if (read.nextOffset <= at) throw new ApiError(Errors.OFFSET_NOT_AVAILABLE);
       for (const batch of read.batches.flatMap(splitBatches)) {
         if (!wantsMore()) break;
         const latestMs = at < log.uncheckedBefore ? latestTimestampOf(batch) : batch.maxTimestamp;
@@ -104,9 +106,7 @@ export class Uploader {
         );
         at = batch.nextOffset;
       }
-      read.release?.();
-      // Recent batches come from memory, without a turn of the event loop.
-      await nextTurn(this.#deps.timers);
+      if (!wantsMore()) break;
     }
     return { writer, endOffset: at };
   }

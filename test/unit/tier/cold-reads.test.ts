@@ -95,7 +95,7 @@ test.for([
   else bucket.objects.set(name, { ...whole, bytes });
   const { damaged } = await run(admin.verifyTier({ topic: 't', partition: 0 }));
   expect(damaged).toMatchObject([{ name }]);
-  const read = await run(replica().log.read(damaged[0].fromOffset, 1, 50));
+  const read = await run(replica().log.read(damaged[0].fromOffset, 1, 50, 'point'));
   expect(read).toMatchObject({
     error: { name: 'KAFKA_STORAGE_ERROR' },
     detail: expect.stringContaining(name),

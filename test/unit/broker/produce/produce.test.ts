@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { LogRead } from '../../../../src/log/read/log-reader.ts';
+import type { LogRead } from '../../../../src/log/read/read-types.ts';
 import { Errors } from '../../../../src/model/errors.ts';
 import { offset, producerId } from '../../../../src/model/ids.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';

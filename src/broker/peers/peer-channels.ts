@@ -1,28 +1,30 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId } from '../../model/ids.ts';
+import { ConnectionPool } from '../../rpc/connection-pool.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import { call, type Method } from '../../rpc/method.ts';
 import { type Channel, RpcError } from '../../rpc/transport.ts';
 
 const TIMEOUT_MS = 5_000;
 
-/** One connection to each other broker, for the calls of all services. */
+/** Calls other brokers for a broker's services, such as queues, over one connection to each. */
 export class PeerChannels {
-  readonly #connect: (nodeId: NodeId) => Channel | undefined;
-  readonly #channels = new Map<NodeId, Channel>();
-  /** The running calls of each open connection, also of one that was replaced. */
-  readonly #callCounts = new Map<Channel, number>();
+  readonly #pool: ConnectionPool<NodeId>;
   #isClosed = false;
 
   constructor(connect: (nodeId: NodeId) => Channel | undefined) {
-    this.#connect = connect;
+    const open = (nodeId: NodeId): Channel => {
+      const channel = connect(nodeId);
+      if (channel !== undefined) return channel;
+      throw new ApiError(Errors.NETWORK_EXCEPTION, `the address of broker ${nodeId} is not known`);
+    };
+    // Without a response, the broker may have a new address, or the connection may be dead.
+    this.#pool = new ConnectionPool(open, ({ errorCode }) => errorCode === undefined);
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const channel of this.#callCounts.keys()) void channel.close();
-    this.#callCounts.clear();
-    this.#channels.clear();
+    void this.#pool.close();
   }
 
   /** Rejects with `ApiError`. */
@@ -32,35 +34,12 @@ export class PeerChannels {
     request: Request,
   ): Promise<Response> {
     if (this.#isClosed) throw new ApiError(Errors.BROKER_STOPPING);
-    const channel = this.#channels.get(nodeId) ?? this.#connect(nodeId);
-    if (channel === undefined)
-      throw new ApiError(Errors.NETWORK_EXCEPTION, `the address of broker ${nodeId} is not known`);
-    this.#channels.set(nodeId, channel);
-    this.#callCounts.set(channel, (this.#callCounts.get(channel) ?? 0) + 1);
     try {
-      return await call(channel, method, request, { timeoutMs: TIMEOUT_MS });
+      return await call(this.#pool.get(nodeId), method, request, { timeoutMs: TIMEOUT_MS });
     } catch (cause) {
       if (!(cause instanceof RpcError)) throw cause;
-      // The broker may have a new address, or the connection may be dead.
-      if (cause.status.errorCode === undefined && this.#channels.get(nodeId) === channel)
-        this.#channels.delete(nodeId);
       const detail = `broker ${nodeId}: ${cause.message}`;
       throw new ApiError(errorOfRpcStatus(cause.status), detail, { cause });
-    } finally {
-      this.#release(nodeId, channel);
     }
-  }
-
-  /**
-   * A replaced connection closes only after its last call. A cancelled append of dead letters would
-   * be repeated, and store them twice.
-   */
-  #release(nodeId: NodeId, channel: Channel): void {
-    if (this.#isClosed) return;
-    const count = this.#callCounts.get(channel)! - 1;
-    this.#callCounts.set(channel, count);
-    if (count > 0 || this.#channels.get(nodeId) === channel) return;
-    this.#callCounts.delete(channel);
-    void channel.close();
   }
 }

@@ -131,16 +131,16 @@ export class PeerServer {
     const tls = options.gate.peerTlsMode === 'accept' ? undefined : options.tls;
     const { incarnationId } = options;
     this.#address = advertised || (voters.get(this.#self.id) ?? listener);
-    const channelsFor = (maxMessageBytes: number, timers?: Env['timers']): NodeChannels => {
+    const channelsFor = (maxMessageBytes: number): NodeChannels => {
       const channels = new NodeChannels(
         deps.transport,
         { maxMessageBytes, ...(tls === undefined ? {} : { tls }) },
         (id) => this.#peers.addressOf(id),
       );
-      tls?.whenRenewed?.(() => channels.renew(timers));
+      tls?.whenRenewed?.(() => channels.renew());
       return channels;
     };
-    this.channels = channelsFor(PEER_MESSAGE_BYTES_MAX, deps.env.timers);
+    this.channels = channelsFor(PEER_MESSAGE_BYTES_MAX);
     this.relayChannels = channelsFor(MAX_RESPONSE_BYTES);
     const own = {
       self: this.#self,

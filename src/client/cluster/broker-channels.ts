@@ -1,5 +1,6 @@
 import { orAbort } from '../../env/abortable.ts';
 import type { ErrorName } from '../../model/errors.ts';
+import { adminMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
 import type { Broker } from '../../rpc/generated/varve/v1/admin.ts';
 import { call, type Method } from '../../rpc/method.ts';
@@ -7,9 +8,10 @@ import { type Channel, RpcCode, RpcError } from '../../rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError, closedError, errorOfCall, VarveError } from '../errors.ts';
 import { Retry } from '../retry.ts';
+import { BrokerHealth } from './broker-health.ts';
 import { BrokerRoutes, type BrokerRoutesSettings, type HostNode } from './broker-routes.ts';
 import type { LoginTransport } from './client-login.ts';
-import { FenceWatch } from './fence-watch.ts';
+import { FenceWatch, REQUEST_WATCH_MS, type Watcher } from './fence-watch.ts';
 
 export interface BrokerCallOptions {
   /** Called when an attempt that a broker may have got is repeated or given up. */
@@ -20,10 +22,8 @@ export interface BrokerCallOptions {
    * are safe to repeat. With it, an attempt also ends when its broker is fenced.
    */
   readonly attemptTimeoutMs?: number;
-  /** Nodes that are asked only if there are no others. */
-  readonly doubted?: ReadonlySet<number>;
-  /** How many brokers to skip, starting at the one that answered last. */
-  readonly skipped?: number;
+  /** Asks the brokers round-robin, as the one that responded last may be cut off and stale. */
+  readonly rotate?: boolean;
   /** An error that ends this call, although others are repeated after it. */
   readonly final?: ErrorName;
   readonly signal?: AbortSignal | undefined;
@@ -31,28 +31,25 @@ export interface BrokerCallOptions {
 
 type AttemptOptions = Pick<BrokerCallOptions, 'timeoutMs' | 'attemptTimeoutMs' | 'signal'>;
 
-/** How long to wait for one broker before calling the next in parallel. */
-const HEAD_START_MS = 500;
-/** How often a call that has waited for `HEAD_START_MS` asks whether its broker is fenced. */
-const WATCH_MS = 200;
+/** After this, the first call also tries the next broker, and others ask if theirs is fenced. */
+const SLOW_MS = 500;
+const WITNESS_TIMEOUT_MS = 1_000;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
 /** How long a call keeps trying while a node of a different cluster answers. */
 const STRANGER_MAX_WAIT_MS = 10_000;
 
 /**
- * A client's connections to the brokers. Also makes the calls that any broker can answer, and fails
- * over to the next broker.
+ * How all parts of a client reach the brokers: a channel to each, and calls that fail over from one
+ * to the next. It owns the client's one `BrokerHealth` and one `FenceWatch`.
  */
 export class BrokerChannels {
+  readonly health: BrokerHealth;
+  readonly fenceWatch: FenceWatch;
   readonly #settings: BrokerRoutesSettings;
   readonly #env: ClientEnv;
   readonly #transport: LoginTransport;
   readonly #routes: BrokerRoutes;
-  /** Address of the broker that has answered last. */
-  #answered = '';
-  /** The address that has failed last, unless one has answered since, or all have failed. */
-  #failed = '';
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
   /** Empty until a response has named it. */
@@ -67,6 +64,13 @@ export class BrokerChannels {
     this.#env = env;
     this.#transport = transport;
     this.#routes = new BrokerRoutes(settings, env.clock, transport);
+    this.health = new BrokerHealth(settings.bootstrap, this.#routes, env.random);
+    this.fenceWatch = new FenceWatch({
+      timers: env.timers,
+      host: settings.host,
+      nodeIds: () => this.nodeIds,
+      fencedAt: (witness) => this.#fencedAt(witness).catch(() => []),
+    });
   }
 
   get host(): HostNode | undefined {
@@ -113,7 +117,7 @@ export class BrokerChannels {
     let refusal: RpcError | undefined;
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       if (this.#closed) throw closedError('client');
-      const order = this.#order(options);
+      const order = options.rotate ? this.health.leastRecentFirst() : this.health.healthyFirst();
       const address = order.find((each) => !tried.has(each)) ?? order[0]!;
       const channel = this.#routes.at(address);
       try {
@@ -125,7 +129,7 @@ export class BrokerChannels {
           // The cluster was replaced or recovered if none of its nodes is left.
           strangers.add(address);
           strangersFromMs ??= this.#env.clock.monotonicMs() + maxWaitMs;
-          const isAnyLeft = this.#candidates.some((each) => !strangers.has(each));
+          const isAnyLeft = this.health.addresses.some((each) => !strangers.has(each));
           if (isAnyLeft && this.#env.clock.monotonicMs() < strangersFromMs)
             throw otherCluster(clusterId);
         }
@@ -135,13 +139,12 @@ export class BrokerChannels {
       } catch (error) {
         signal?.throwIfAborted();
         if (this.#closed) throw closedError('client');
-        this.#failed = address;
+        this.health.failed(address);
         tried.add(address);
-        // The call pauses only when each broker has had its turn.
-        if (this.#candidates.every((each) => tried.has(each))) {
+        // The call pauses only when it has tried each broker.
+        if (this.health.addresses.every((each) => tried.has(each))) {
           tried.clear();
-          // A failure of all tells other calls nothing about any one of them.
-          this.#failed = '';
+          this.health.forgetFailures();
         } else retry.pauseMs = 0;
         const subject = `${nameOf(method)} at ${address}`;
         if (!isRetriable(error) || errorOfRpcStatus(error.status).name === options.final)
@@ -194,7 +197,7 @@ export class BrokerChannels {
         if (at + 1 < bootstrap.length && !asked.has(at + 1)) void ask(at + 1);
       };
       asked.add(at);
-      const headStart = this.#env.timers.after(HEAD_START_MS, next);
+      const headStart = this.#env.timers.after(SLOW_MS, next);
       try {
         const channel = this.#routes.at(bootstrap[at]!);
         const response = await callOnce(channel, method, request, { ...options, signal });
@@ -238,17 +241,20 @@ export class BrokerChannels {
   ): Promise<Response> {
     const { attemptTimeoutMs, signal } = options;
     if (attemptTimeoutMs === undefined) return await callOnce(channel, method, request, options);
-    const { clock } = this.#env;
-    const silentFromMs = clock.monotonicMs() + HEAD_START_MS;
     const over = new AbortController();
     const abort = (): void => over.abort();
-    const watch = new FenceWatch(WATCH_MS, this.#env, this, {
-      silent: () => (nodeId === undefined || clock.monotonicMs() < silentFromMs ? [] : [nodeId]),
-      onFenced: abort,
-    });
+    const watcher: Watcher = {
+      intervalMs: REQUEST_WATCH_MS,
+      silent: () => (nodeId === undefined ? [] : [nodeId]),
+      onFenced: (fencedId) => {
+        this.health.suspect(fencedId);
+        abort();
+      },
+    };
     signal?.throwIfAborted();
     signal?.addEventListener('abort', abort);
-    watch.begin();
+    const slow = this.#env.timers.after(SLOW_MS, () => this.fenceWatch.add(watcher));
+    slow.unref();
     try {
       const timeoutMs = Math.min(options.timeoutMs, attemptTimeoutMs);
       return await callOnce(channel, method, request, { timeoutMs, signal: over.signal });
@@ -257,44 +263,24 @@ export class BrokerChannels {
       const message = `no answer, and broker ${nodeId} is out of service`;
       throw new RpcError({ code: RpcCode.UNAVAILABLE, message });
     } finally {
-      watch.close();
+      slow.cancel();
+      this.fenceWatch.remove(watcher);
       signal?.removeEventListener('abort', abort);
     }
   }
 
   #hasResponded(address: string): void {
     this.#routes.hasResponded(address);
-    this.#answered = address;
-    this.#failed = '';
+    this.health.responded(address);
   }
 
-  /** The known brokers, then the bootstrap addresses: all brokers may have moved. */
-  get #candidates(): readonly string[] {
-    return [...new Set([...this.#routes.names, ...this.#settings.bootstrap])];
-  }
-
-  /**
-   * The order in which a call tries the candidates. They form a ring, and each failure moves all
-   * calls on to the next. So every address gets its turn, also if a call has time for only one.
-   */
-  #order({ doubted = new Set(), skipped = 0 }: BrokerCallOptions): string[] {
-    const avoided = new Set([...doubted].map((nodeId) => this.#routes.nameOf(nodeId)));
-    const candidates = this.#candidates;
-    // A given address may be another name of a doubted node.
-    const isAlias = doubted.size > 0 && !this.#routes.names.includes(this.#answered);
-    const isDoubted = isAlias || avoided.has(this.#answered);
-    const first = isDoubted ? 0 : Math.max(0, candidates.indexOf(this.#answered));
-    const others = rotated(candidates, first).filter((address) => !avoided.has(address));
-    // When all others have failed, only a doubted node can still name the brokers that have
-    // replaced them.
-    const last = candidates.filter((address) => avoided.has(address));
-    const ring = [...rotated(others, skipped), ...last];
-    return rotated(ring, ring.indexOf(this.#failed) + 1);
+  /** The response is small, however many partitions there are. */
+  async #fencedAt(witness: number): Promise<number[]> {
+    const limits = { timeoutMs: WITNESS_TIMEOUT_MS };
+    const cluster = await this.callNode(witness, adminMethods.describeCluster, {}, limits);
+    return cluster.fencedBrokers.map(({ nodeId }) => nodeId);
   }
 }
-
-const rotated = (all: readonly string[], by: number): string[] =>
-  all.map((_, at) => all[(at + by) % all.length]!);
 
 const unreachable = (addresses: readonly string[], errors: readonly unknown[]): VarveError => {
   const failures = addresses.map((address, at) => `${address} (${(errors[at] as Error).message})`);

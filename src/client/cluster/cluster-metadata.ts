@@ -69,11 +69,10 @@ export class ClusterMetadata {
   /** By topic: consecutive responses that were older than the cache. */
   readonly #older = new Map<string, { count: number; readonly sinceMs: number }>();
   readonly #wanted = new Set<string>();
-  /** Nodes that the next call does not trust to name the leaders. */
-  #doubted = new Set<number>();
-  /** How many brokers the next call skips. */
-  #skipped = 0;
-  #call: { readonly doubted: ReadonlySet<number>; readonly over: AbortController } | undefined;
+  /** The brokers that were suspected since the last call ended. Each restarts a call only once. */
+  readonly #suspects = new Set<number>();
+  #rotatesNext = false;
+  #call: AbortController | undefined;
   #refreshing: Promise<void> | undefined;
   #closed = false;
 
@@ -105,15 +104,16 @@ export class ClusterMetadata {
   /**
    * Refreshes a topic soon. Never rejects: the caller checks the cache again afterwards.
    *
-   * @param doubted a leader that may have been replaced without knowing, if it is cut off from the
+   * @param suspect a leader that may have been replaced without knowing, if it is cut off from the
    *   other nodes
    */
-  refresh(name: string, doubted?: number): Promise<void> {
+  refresh(name: string, suspect?: number): Promise<void> {
     this.#wanted.add(name);
-    if (doubted !== undefined) {
-      this.#doubted.add(doubted);
+    if (suspect !== undefined) {
+      this.#channels.health.suspect(suspect);
       // The running call may be waiting for that very broker.
-      if (this.#call?.doubted.has(doubted) === false) this.#call.over.abort();
+      if (!this.#suspects.has(suspect)) this.#call?.abort();
+      this.#suspects.add(suspect);
     }
     this.#refreshing ??= this.#run();
     return this.#refreshing;
@@ -152,17 +152,16 @@ export class ClusterMetadata {
     return true;
   }
 
-  /** Makes the next call skip `count` brokers, starting at the one that answered last. */
-  skipBrokers(count: number): void {
-    this.#skipped = count;
+  /** Sends the next call to another broker: the last one may be cut off, and stay stale. */
+  rotateBroker(): void {
+    this.#rotatesNext = true;
   }
 
   /** Refreshes the topics in use periodically. Returns a function that stops it. */
   keepFresh(names: () => Iterable<string>): () => void {
     // Each response wakes all readers, so their topics share a call.
     return every(this.#env.timers, this.#settings.maxAgeMs, () => {
-      // The broker that answered last may be cut off from the other nodes, and stay stale.
-      this.skipBrokers(this.#env.random.uint32());
+      this.rotateBroker();
       for (const name of names()) void this.refresh(name);
     });
   }
@@ -186,12 +185,10 @@ export class ClusterMetadata {
     const askedMs = this.#env.clock.monotonicMs();
     const names = [...this.#wanted];
     this.#wanted.clear();
-    const doubted = this.#doubted;
-    this.#doubted = new Set();
-    const skipped = this.#skipped;
-    this.#skipped = 0;
-    this.#call = { doubted, over: new AbortController() };
-    const { signal } = this.#call.over;
+    const rotate = this.#rotatesNext;
+    this.#rotatesNext = false;
+    this.#call = new AbortController();
+    const { signal } = this.#call;
     try {
       const asking = this.#channels.callAny(
         adminMethods.describeTopics,
@@ -199,8 +196,7 @@ export class ClusterMetadata {
         {
           timeoutMs: this.#settings.requestTimeoutMs,
           attemptTimeoutMs: ATTEMPT_TIMEOUT_MS,
-          doubted,
-          skipped,
+          rotate,
           signal,
         },
       );
@@ -210,11 +206,11 @@ export class ClusterMetadata {
     } catch (error) {
       if (signal.aborted) {
         for (const name of names) this.#wanted.add(name);
-        for (const nodeId of doubted) this.#doubted.add(nodeId);
         return;
       }
       for (const name of names) this.#failed(name, asVarveError(error, name));
     }
+    this.#suspects.clear();
     for (const listener of this.#listeners) listener();
   }
 

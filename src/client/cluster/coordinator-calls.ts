@@ -88,9 +88,9 @@ export class CoordinatorCalls {
     request: Request,
     options: CoordinatorCallOptions<Response>,
   ): Promise<Response> {
-    const attempt = async (limits: Limits, skipped: number): Promise<Response> => {
+    const attempt = async (limits: Limits, retries: number): Promise<Response> => {
       // The broker that named the wrong coordinator may be cut off from the other nodes.
-      const search = { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped };
+      const search = { ...limits, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, rotate: retries > 0 };
       const nodeId = coordinator.nodeId ?? (await coordinator.find(this.#channels, search)).nodeId;
       coordinator.nodeId = undefined;
       await this.#reach(nodeId, coordinator.role, limits);

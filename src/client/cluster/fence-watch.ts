@@ -1,96 +1,84 @@
-import { adminMethods } from '../../rpc/api/services.ts';
-import type { Method } from '../../rpc/method.ts';
-import type { ClientEnv } from '../client-env.ts';
+import type { Timers } from '../../env/ports.ts';
 import { every } from '../every.ts';
 import type { HostNode } from './broker-routes.ts';
 
-/** The part of `BrokerChannels` that a watch uses. */
-interface Witnesses {
-  readonly host: HostNode | undefined;
-  readonly nodeIds: readonly number[];
-  callNode<Request, Response>(
-    nodeId: number,
-    method: Method<Request, Response>,
-    request: Request,
-    options: { readonly timeoutMs: number },
-  ): Promise<Response>;
-}
+/** The interval for a request whose response is due. */
+export const REQUEST_WATCH_MS: number = 100;
+/** The interval for a fetch or a long poll, which is also silent when there is nothing to read. */
+export const IDLE_WATCH_MS: number = 1_000;
 
-export interface Watched {
-  /** The brokers that have been silent for a while; undefined ends the watch until `begin`. */
+/** Something that waits for brokers. */
+export interface Watcher {
+  readonly intervalMs: number;
+  /** The brokers that have been silent for a while; `undefined` removes the watcher. */
   silent(): readonly number[] | undefined;
-  /** Called again and again while a silent broker is out of service. */
+  /** Called at each interval while a silent broker is fenced. */
   onFenced(nodeId: number): void;
 }
 
-const ASK_TIMEOUT_MS = 1000;
-
-/**
- * A broker that hangs or is cut off closes no connection. While one is silent, this asks the others
- * whether the cluster has fenced it. The response is small, however many partitions there are.
- */
-export class FenceWatch {
-  readonly #everyMs: number;
-  readonly #env: ClientEnv;
-  readonly #channels: Witnesses;
-  readonly #watched: Watched;
-  #stop: (() => void) | undefined;
-  #nextIndex = 0;
-
-  constructor(everyMs: number, env: ClientEnv, channels: Witnesses, watched: Watched) {
-    this.#everyMs = everyMs;
-    this.#env = env;
-    this.#channels = channels;
-    this.#watched = watched;
-  }
-
-  begin(): void {
-    this.#stop ??= every(this.#env.timers, this.#everyMs, () => {
-      const silent = this.#watched.silent();
-      if (silent === undefined) this.close();
-      else if (silent.length > 0) this.#ask(silent);
-    });
-  }
-
-  close(): void {
-    this.#stop?.();
-    this.#stop = undefined;
-  }
-
-  #ask(silent: readonly number[]): void {
-    const { host } = this.#channels;
-    if (host !== undefined) {
-      for (const nodeId of silent) if (!host.isInService(nodeId)) this.#watched.onFenced(nodeId);
-      return;
-    }
-    // Rotates, since the broker that is asked may hang, too. No broker reports its own fencing.
-    const witnesses = this.#channels.nodeIds.filter((id) => silent.some((other) => other !== id));
-    const witness = witnesses[this.#nextIndex++ % witnesses.length];
-    if (witness === undefined) return;
-    void fencedAt(this.#channels, witness).then((fenced) => {
-      for (const nodeId of fenced) if (silent.includes(nodeId)) this.#watched.onFenced(nodeId);
-    });
-  }
+export interface FenceWatchDeps {
+  readonly timers: Timers;
+  /** A client inside a node reads that node's metadata, and makes no call. */
+  readonly host: HostNode | undefined;
+  nodeIds(): readonly number[];
+  /** Asks one broker which brokers are fenced. Never rejects. */
+  fencedAt(witness: number): Promise<readonly number[]>;
 }
 
-/** By client and witness, the requests of this turn of the event loop. */
-const requests = new WeakMap<Witnesses, Map<number, Promise<number[]>>>();
+/**
+ * Tells a client's producers, consumers, key streams and retriable calls when to stop waiting for
+ * a broker. One that hangs or is cut off closes no connection. So while it is silent, the watch
+ * asks another broker, the witness, whether the cluster has fenced it.
+ */
+export class FenceWatch {
+  readonly #deps: FenceWatchDeps;
+  readonly #byInterval = new Map<number, { readonly watchers: Set<Watcher>; stop(): void }>();
 
-/** All watches of a client that ask a broker in the same turn share one call. Never rejects. */
-function fencedAt(channels: Witnesses, witness: number): Promise<number[]> {
-  if (!requests.has(channels)) {
-    requests.set(channels, new Map());
-    void Promise.resolve().then(() => requests.delete(channels));
+  constructor(deps: FenceWatchDeps) {
+    this.#deps = deps;
   }
-  const asked = requests.get(channels)!;
-  const response =
-    asked.get(witness) ??
-    channels
-      .callNode(witness, adminMethods.describeCluster, {}, { timeoutMs: ASK_TIMEOUT_MS })
-      .then(
-        ({ fencedBrokers }) => fencedBrokers.map(({ nodeId }) => nodeId),
-        () => [],
-      );
-  asked.set(witness, response);
-  return response;
+
+  /** Adding a watcher again has no effect. */
+  add(watcher: Watcher): void {
+    const { intervalMs } = watcher;
+    if (!this.#byInterval.has(intervalMs)) {
+      const watchers = new Set<Watcher>();
+      let round = 0;
+      const stop = every(this.#deps.timers, intervalMs, () => {
+        if (this.#check(watchers, round)) round++;
+      });
+      this.#byInterval.set(intervalMs, { watchers, stop });
+    }
+    this.#byInterval.get(intervalMs)!.watchers.add(watcher);
+  }
+
+  remove(watcher: Watcher): void {
+    const group = this.#byInterval.get(watcher.intervalMs);
+    if (!group?.watchers.delete(watcher) || group.watchers.size > 0) return;
+    group.stop();
+    this.#byInterval.delete(watcher.intervalMs);
+  }
+
+  /** Returns whether it has asked a witness. */
+  #check(watchers: ReadonlySet<Watcher>, round: number): boolean {
+    const { host, nodeIds, fencedAt } = this.#deps;
+    const callsByWitness = new Map<number, Promise<readonly number[]>>();
+    for (const watcher of watchers) {
+      const silent = watcher.silent();
+      if (silent === undefined) this.remove(watcher);
+      else if (host !== undefined) {
+        for (const nodeId of silent) if (!host.isInService(nodeId)) watcher.onFenced(nodeId);
+      } else if (silent.length > 0) {
+        // Round-robin, as a witness may hang, too. No broker reports its own fencing.
+        const witnesses = nodeIds().filter((id) => silent.some((other) => other !== id));
+        const witness = witnesses[round % witnesses.length];
+        if (witness === undefined) continue;
+        if (!callsByWitness.has(witness)) callsByWitness.set(witness, fencedAt(witness));
+        void callsByWitness.get(witness)!.then((fenced) => {
+          for (const nodeId of fenced) if (silent.includes(nodeId)) watcher.onFenced(nodeId);
+        });
+      }
+    }
+    return callsByWitness.size > 0;
+  }
 }

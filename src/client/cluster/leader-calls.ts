@@ -112,7 +112,7 @@ export class LeaderCalls {
         }
       }
       if (again.length === 0 || isOver) return responses;
-      if (asksAround) this.#metadata.skipBrokers(retry.attempt);
+      if (asksAround) this.#metadata.rotateBroker();
       for (const at of again) void this.#metadata.refresh(items[at]!.topic);
       left = again;
     }
@@ -149,10 +149,10 @@ export class LeaderCalls {
     request: Request,
     options: LeaderCallOptions,
   ): Promise<Response | VarveError> {
-    const timeoutMs = Math.min(options.timeoutMs, ATTEMPT_TIMEOUT_MS);
+    const limits = { ...options, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS };
     try {
       if (leaderId === undefined) return await this.#channels.callAny(method, request, options);
-      return await this.#channels.callNode(leaderId, method, request, { ...options, timeoutMs });
+      return await this.#channels.callNode(leaderId, method, request, limits);
     } catch (error) {
       options.signal?.throwIfAborted();
       if (VarveError.is(error)) return error;

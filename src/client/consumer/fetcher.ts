@@ -10,9 +10,8 @@ import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
-import { FenceWatch } from '../cluster/fence-watch.ts';
+import { IDLE_WATCH_MS, type Watcher } from '../cluster/fence-watch.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
-import { Reconnects } from '../cluster/reconnects.ts';
 import { SUSPECT_MS } from '../cluster/silence.ts';
 import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { firstTimes } from '../warnings.ts';
@@ -63,8 +62,11 @@ export class Fetcher {
   readonly #leaders: LeaderFinder;
   readonly #budget: PrefetchBudget;
   readonly #connections = new Map<number, FetchConnection>();
-  readonly #reconnects: Reconnects;
-  readonly #watch: FenceWatch;
+  readonly #watcher: Watcher = {
+    intervalMs: IDLE_WATCH_MS,
+    silent: () => this.#silentBrokers(),
+    onFenced: (nodeId) => this.#fenced(nodeId),
+  };
   readonly #unlisten: () => void;
   #turnIsDue = false;
   #timer: Timer | undefined;
@@ -77,15 +79,10 @@ export class Fetcher {
     this.#deps = deps;
     this.#readers = readers;
     this.#leaders = new LeaderFinder(env, deps.metadata);
-    this.#reconnects = new Reconnects(env.random);
     this.#budget = new PrefetchBudget(settings.prefetchBytes);
     this.buffer = new FetchBuffer(settings.checkCrcs, (reader) =>
       reader.link?.connection.stop(reader),
     );
-    this.#watch = new FenceWatch(SUSPECT_MS, env, deps.channels, {
-      silent: () => this.#silentBrokers(),
-      onFenced: (nodeId) => this.#fenced(nodeId),
-    });
     this.#unlisten = deps.metadata.onChange(() => this.wake());
     this.wake();
   }
@@ -115,7 +112,7 @@ export class Fetcher {
   close(): void {
     this.#closed = true;
     this.#unlisten();
-    this.#watch.close();
+    this.#deps.channels.fenceWatch.remove(this.#watcher);
     this.#timer?.cancel();
     for (const connection of this.#connections.values()) connection.close();
     this.#connections.clear();
@@ -209,14 +206,14 @@ export class Fetcher {
     const connection = this.#connectionTo(leaderId, nowMs);
     if (connection !== undefined) return connection;
     void this.#deps.metadata.refresh(topic);
-    return this.#reconnects.postpone(leaderId, nowMs);
+    return this.#deps.channels.health.streamFailed(leaderId, nowMs);
   }
 
   /** The stream to a node, or the time of the next attempt; undefined without an address. */
   #connectionTo(nodeId: number, nowMs: number): FetchConnection | number | undefined {
     const open = this.#connections.get(nodeId);
     if (open !== undefined) return open;
-    const reconnectMs = this.#reconnects.atMs(nodeId);
+    const reconnectMs = this.#deps.channels.health.reconnectAtMs(nodeId);
     if (nowMs < reconnectMs) return reconnectMs;
     const channel = this.#deps.channels.channelOf(nodeId);
     if (channel === undefined) return undefined;
@@ -231,14 +228,14 @@ export class Fetcher {
       },
     );
     this.#connections.set(nodeId, connection);
-    this.#watch.begin();
+    this.#deps.channels.fenceWatch.add(this.#watcher);
     return connection;
   }
 
   #silentBrokers(): number[] | undefined {
     if (this.#connections.size === 0) return undefined;
     return [...this.#connections.values()].flatMap(({ nodeId, hasSpoken, silence }) => {
-      silence.tick(SUSPECT_MS, this.#env.clock.monotonicMs(), SUSPECT_MS);
+      silence.tick(IDLE_WATCH_MS, this.#env.clock.monotonicMs(), SUSPECT_MS);
       return !hasSpoken || silence.exceeds(SUSPECT_MS) ? nodeId : [];
     });
   }
@@ -271,7 +268,6 @@ export class Fetcher {
     const bytes = fetched.records[0] ?? NO_BYTES;
     const reader = this.#readers.get(topic, partition);
     const link = reader?.link;
-    this.#reconnects.reached(connection.nodeId);
     const isCurrent = link?.connection === connection && link.correlationId === correlationId;
     if (!isCurrent) {
       // These records were requested before a seek or a pause.
@@ -402,9 +398,8 @@ export class Fetcher {
     const nowMs = this.#env.clock.monotonicMs();
     const error = errorOfStatus(status, this.#deps.channels.streamName(nodeId));
     this.#deps.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
-    if (connection.hasSpoken) this.#reconnects.reached(nodeId);
     this.#connections.delete(nodeId);
-    this.#reconnects.postpone(nodeId, nowMs);
+    this.#deps.channels.health.streamFailed(nodeId, nowMs, connection.hasSpoken);
     for (const reader of this.#readers.all) {
       if (reader.link?.connection !== connection) continue;
       reader.link = undefined;

@@ -2,7 +2,7 @@ import { partitionName } from '../../model/ids.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
-import { FenceWatch } from '../cluster/fence-watch.ts';
+import { IDLE_WATCH_MS, REQUEST_WATCH_MS, type Watcher } from '../cluster/fence-watch.ts';
 import { SUSPECT_MS } from '../cluster/silence.ts';
 import type { Deadline } from '../deadline.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
@@ -18,7 +18,6 @@ import {
   type StreamKind,
 } from './key-stream.ts';
 
-const WATCH_MS = 100;
 /** A stream that owes responses and brings none for this long is replaced. */
 const DEAD_MS = 10_000;
 /** An open stream keeps the process alive, so one that nobody uses is closed. */
@@ -32,9 +31,9 @@ export class KeyRouter {
   readonly #channels: BrokerChannels;
   readonly #metadata: ClusterMetadata;
   readonly #maxMessageBytes: number;
-  readonly #watch: FenceWatch;
+  readonly #requestWatcher = this.#watcherOf(REQUEST_WATCH_MS, (kind) => kind !== POLLS);
+  readonly #pollWatcher = this.#watcherOf(IDLE_WATCH_MS, (kind) => kind === POLLS);
   #streams: KeyStream[] = [];
-  #ticks = 0;
 
   constructor(
     env: ClientEnv,
@@ -46,10 +45,6 @@ export class KeyRouter {
     this.#channels = channels;
     this.#metadata = metadata;
     this.#maxMessageBytes = maxMessageBytes;
-    this.#watch = new FenceWatch(WATCH_MS, env, channels, {
-      silent: () => this.#inspect(),
-      onFenced: (nodeId) => void this.#leave(nodeId),
-    });
   }
 
   /** Returns a response without an error, or one with VERSION_CONFLICT. */
@@ -73,14 +68,15 @@ export class KeyRouter {
         throw outcome;
       deadline.lastError = outcome;
       const asked = stream instanceof KeyStream ? stream.nodeId : undefined;
-      if (asked === undefined) this.#metadata.skipBrokers(retry.attempt);
+      if (asked === undefined) this.#metadata.rotateBroker();
       const refreshed = this.#metadata.refresh(item.topic, asked);
       await this.#backOff(retry.next(), refreshed, item, asked, deadline);
     }
   }
 
   close(): void {
-    this.#watch.close();
+    this.#channels.fenceWatch.remove(this.#requestWatcher);
+    this.#channels.fenceWatch.remove(this.#pollWatcher);
     for (const stream of this.#streams.splice(0)) stream.abandon('the client is closed');
   }
 
@@ -118,29 +114,36 @@ export class KeyRouter {
       kind === READS || kind === POLLS ? undefined : this.onAbandoned,
     );
     this.#streams.push(stream);
-    this.#watch.begin();
+    this.#channels.fenceWatch.add(kind === POLLS ? this.#pollWatcher : this.#requestWatcher);
     return stream;
+  }
+
+  #watcherOf(intervalMs: number, covers: (kind: StreamKind) => boolean): Watcher {
+    return {
+      intervalMs,
+      silent: () => this.#inspect(intervalMs, covers),
+      onFenced: (nodeId) => void this.#leave(nodeId),
+    };
   }
 
   /**
    * Closes the streams that are idle or dead. Returns the silent brokers, or undefined if no stream
    * is left.
    */
-  #inspect(): number[] | undefined {
+  #inspect(intervalMs: number, covers: (kind: StreamKind) => boolean): number[] | undefined {
     const nowMs = this.#env.clock.monotonicMs();
-    // A long poll is silent on purpose, so it causes only one request a second.
-    const pollsCount = ++this.#ticks % (SUSPECT_MS / WATCH_MS) === 0;
     const silent = new Set<number>();
     for (const stream of this.#streams) {
+      if (!covers(stream.kind)) continue;
       const isIdle = !stream.awaits(() => true);
       const limitMs = isIdle ? IDLE_MS : stream.kind.waitMs + DEAD_MS;
-      stream.silence.tick(WATCH_MS, nowMs, limitMs);
+      stream.silence.tick(intervalMs, nowMs, limitMs);
       if (stream.silence.exceeds(limitMs)) stream.abandon(`no answer within ${limitMs} ms`);
-      else if (!stream.awaits(({ sinceMs }) => nowMs - sinceMs >= SUSPECT_MS)) continue;
-      else if (stream.kind !== POLLS || pollsCount) silent.add(stream.nodeId);
+      else if (stream.awaits(({ sinceMs }) => nowMs - sinceMs >= SUSPECT_MS))
+        silent.add(stream.nodeId);
     }
     this.#streams = this.#streams.filter(({ isClosed }) => !isClosed);
-    return this.#streams.length === 0 ? undefined : [...silent];
+    return this.#streams.some(({ kind }) => covers(kind)) ? [...silent] : undefined;
   }
 
   /**

@@ -7,9 +7,8 @@ import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
-import { FenceWatch } from '../cluster/fence-watch.ts';
+import { REQUEST_WATCH_MS, type Watcher } from '../cluster/fence-watch.ts';
 import { LeaderFinder } from '../cluster/leader-finder.ts';
-import { Reconnects } from '../cluster/reconnects.ts';
 import { SUSPECT_MS } from '../cluster/silence.ts';
 import { errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import type { PartitionQueue } from './partition-queue.ts';
@@ -33,7 +32,6 @@ export interface SenderSettings extends ProduceConnectionSettings {
 const MAX_ENTRIES = 1000;
 /** Scanning thousands of queues takes milliseconds. The next scan waits 1 ms per this many. */
 const QUEUES_PER_REST_MS = 100;
-const WATCH_MS = 100;
 
 const overQuota = (): VarveError =>
   new VarveError(
@@ -61,8 +59,11 @@ export class Sender {
   /** `undefined` for a producer that is not idempotent, and for a transactional one. */
   readonly #ids: ProducerIds | undefined;
   readonly #connections = new Map<number, ProduceConnection>();
-  readonly #reconnects: Reconnects;
-  readonly #watch: FenceWatch;
+  readonly #watcher: Watcher = {
+    intervalMs: REQUEST_WATCH_MS,
+    silent: () => this.#silentLeaders(),
+    onFenced: (nodeId) => this.#fenced(nodeId),
+  };
   readonly #unlisten: () => void;
   /** The epoch of the newest transaction. */
   #transaction: ProducerIdentity | undefined;
@@ -83,11 +84,6 @@ export class Sender {
       settings.isIdempotent && settings.transactionalId === undefined
         ? new ProducerIds(settings.requestTimeoutMs, env, deps.channels, () => this.wake())
         : undefined;
-    this.#reconnects = new Reconnects(env.random);
-    this.#watch = new FenceWatch(WATCH_MS, env, deps.channels, {
-      silent: () => this.#silentLeaders(),
-      onFenced: (nodeId) => this.#fenced(nodeId),
-    });
     this.#unlisten = deps.metadata.onChange(() => this.wake());
   }
 
@@ -116,7 +112,7 @@ export class Sender {
   async close(error: VarveError): Promise<void> {
     this.#closed = true;
     this.#unlisten();
-    this.#watch.close();
+    this.#deps.channels.fenceWatch.remove(this.#watcher);
     this.#timer?.cancel();
     for (const queue of this.#deps.accumulator.active) queue.failAll(error);
     await Promise.all(
@@ -171,11 +167,11 @@ export class Sender {
     for (const [leaderId, queues] of ready) {
       const connection = this.#connectionTo(leaderId, nowMs);
       if (connection !== undefined) this.#fill(connection, queues, nowMs);
-      else wakeMs = Math.min(wakeMs, this.#reconnects.atMs(leaderId));
+      else wakeMs = Math.min(wakeMs, this.#deps.channels.health.reconnectAtMs(leaderId));
     }
     this.#restsUntilMs = nowMs + Math.floor(active.size / QUEUES_PER_REST_MS);
     this.#wakeAt(Math.max(wakeMs, this.#restsUntilMs), nowMs);
-    this.#watch.begin();
+    this.#deps.channels.fenceWatch.add(this.#watcher);
   }
 
   #silentLeaders(): number[] | undefined {
@@ -224,23 +220,20 @@ export class Sender {
     return false;
   }
 
-  /** The stream to a node; `undefined` while it has to wait, until the time in `#reconnects`. */
+  /** The stream to a node; `undefined` during its reconnect backoff. */
   #connectionTo(nodeId: number, nowMs: number): ProduceConnection | undefined {
     const open = this.#connections.get(nodeId);
     if (open !== undefined) return open;
-    if (nowMs < this.#reconnects.atMs(nodeId)) return undefined;
+    if (nowMs < this.#deps.channels.health.reconnectAtMs(nodeId)) return undefined;
     const channel = this.#deps.channels.channelOf(nodeId);
     if (channel === undefined) {
-      this.#reconnects.postpone(nodeId, nowMs);
+      this.#deps.channels.health.streamFailed(nodeId, nowMs);
       void this.#refreshTopicsOf(nodeId);
       return undefined;
     }
     const connection = new ProduceConnection(this.#settings, this.#env, channel, {
       onResponse: (entries, responses) => this.#handleResponse(nodeId, entries, responses),
-      onWritable: () => {
-        if (connection.isWelcomed) this.#reconnects.reached(nodeId);
-        this.wake();
-      },
+      onWritable: () => this.wake(),
       onLost: (unanswered, status) => this.#lost(nodeId, unanswered, status),
     });
     this.#connections.set(nodeId, connection);
@@ -318,10 +311,11 @@ export class Sender {
   #lost(nodeId: number, unanswered: readonly ProduceEntry[], status: RpcStatus): void {
     const nowMs = this.#env.clock.monotonicMs();
     const error = errorOfStatus(status, this.#deps.channels.streamName(nodeId));
+    const wasEstablished = this.#connections.get(nodeId)?.isWelcomed;
     this.#connections.delete(nodeId);
-    // The backoff applies to the node. A partition that gets another leader continues at once.
-    this.#reconnects.postpone(nodeId, nowMs);
     if (this.#closed) return;
+    // The backoff applies to the node. A partition that gets another leader continues at once.
+    this.#deps.channels.health.streamFailed(nodeId, nowMs, wasEstablished);
     this.#deps.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
     for (const { queue, batch } of unanswered) {
       void this.#deps.metadata.refresh(queue.topic, nodeId);

@@ -96,7 +96,7 @@ export class QueueDirectory {
       [this.#hurry, this.#hasNewWatcher] = [hurry, false];
       // Each time another broker, as one that is cut off knows only old leaders.
       for (const names of partsOf([...this.#entries.keys()]))
-        await this.#ask(names, round === 0 ? 0 : 1, signal);
+        await this.#ask(names, round > 0, signal);
       // The first response after a change may come from a broker that lags, so one more is asked
       // for.
       const before = image;
@@ -111,10 +111,10 @@ export class QueueDirectory {
     }
   }
 
-  async #ask(names: readonly string[], skipped: number, signal: AbortSignal): Promise<void> {
+  async #ask(names: readonly string[], rotate: boolean, signal: AbortSignal): Promise<void> {
     const positions = new Set(names.map((name) => this.#entries.get(name)?.known?.position ?? 0));
     const [knownPosition = 0] = positions.size === 1 ? positions : [];
-    const limits = { timeoutMs: OUTAGE_MS, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, skipped, signal };
+    const limits = { timeoutMs: OUTAGE_MS, attemptTimeoutMs: ATTEMPT_TIMEOUT_MS, rotate, signal };
     try {
       const request = { names, knownPosition };
       const response = await this.#channels.callAny(adminMethods.listQueues, request, limits);
@@ -131,8 +131,8 @@ export class QueueDirectory {
       if (VarveError.is(error) && error.retriable) this.#noteOutage(error);
       // One queue that the caller may not describe fails the whole call.
       else if (names.length > 1) {
-        await this.#ask(names.slice(0, names.length >> 1), 0, signal);
-        await this.#ask(names.slice(names.length >> 1), 0, signal);
+        await this.#ask(names.slice(0, names.length >> 1), false, signal);
+        await this.#ask(names.slice(names.length >> 1), false, signal);
       } else this.#fail(names[0]!, error);
     }
   }

@@ -186,11 +186,11 @@ test.each(['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_A
     const { env, scheduler } = simulatedEnv({ seed: 1 });
     const place = { topic: 't', partition: 0 };
     const rows = [Errors[name], Errors[name], Errors.GROUP_SUBSCRIBED_TO_TOPIC].values();
-    const skipped = [];
+    const rotates = [];
     const channels = {
       channelOf: () => ({}),
       callAny: async (_, __, options) => {
-        skipped.push(options.skipped);
+        rotates.push(options.rotate);
         return { nodeId: 1 };
       },
       callNode: async (_, { path }) =>
@@ -201,6 +201,6 @@ test.each(['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS', 'COORDINATOR_NOT_A
     const groups = new GroupAdmin(30_000, new CoordinatorCalls(30_000, env, channels), {});
     const [refused] = await scheduler.complete(groups.deleteOffsets('g', ['t'], {}));
     expect(refused.error.code).toBe('GROUP_SUBSCRIBED_TO_TOPIC');
-    expect(skipped).toEqual([0, 0, 1, 2]);
+    expect(rotates).toEqual([false, false, true, true]);
   },
 );

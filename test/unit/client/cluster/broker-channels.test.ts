@@ -139,14 +139,15 @@ test('after the close calls are refused, and no brokers at all is an error', asy
   await expect(setUp([])).rejects.toThrow('option `brokers` is empty');
 });
 
-test('a doubted node is not asked under the name that the program has given', async () => {
+test('a suspected node is not asked under the name that the program has given', async () => {
   const { ask, channels, run } = await setUp(['127.0.0.1:9095']);
   await ask();
   channels.learn([
     { nodeId: 1, host: 'advertised', port: 9095, rack: '' },
     { nodeId: 2, host: '127.0.0.2', port: 9095, rack: '' },
   ]);
-  const options = { timeoutMs: 1000, doubted: new Set([1]) };
+  channels.health.suspect(1);
+  const options = { timeoutMs: 1000 };
   expect((await run(channels.callAny(adminMethods.getCapabilities, {}, options))).nodeId).toBe(2);
 });
 
@@ -206,18 +207,20 @@ test('a program that calls seldom leaves a silent broker', async () => {
   expect(asked).toEqual(['a:1', 'b:1', 'b:1']);
 });
 
-test('a known broker is asked before an address that may be the doubted node', async () => {
+test('a known broker is asked before an address that may be the suspected node', async () => {
   const { asked, ask, channels, run } = await withSilentBroker();
   channels.learn(['d', 'e'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
-  await run(ask({ timeoutMs: 1000, skipped: 1 }));
-  await run(ask({ timeoutMs: 1000, doubted: new Set([2]) }));
-  expect(asked).toEqual(['e:1', 'd:1']);
+  await run(ask({ timeoutMs: 1000 }));
+  await run(ask({ timeoutMs: 1000, rotate: true }));
+  channels.health.suspect(2);
+  await run(ask({ timeoutMs: 1000 }));
+  expect(asked).toEqual(['d:1', 'e:1', 'd:1']);
 });
 
 test.each([
   ['plain', {}],
-  ['that skip one', { skipped: 1 }],
-  ['that doubt a node', { doubted: new Set([2]) }],
+  ['that rotate', { rotate: true }],
+  ['that suspect a node', { suspect: 2 }],
 ])('calls %s reach the only address that works, with one attempt each', async (_, options) => {
   const { env, wire, run, pass } = await brokerWorld();
   const addresses = ['a:1', 'b:1', 'c:1', 'given:1'];
@@ -233,11 +236,15 @@ test.each([
     }),
   });
   channels.learn(['a', 'b', 'c'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
-  const works = () =>
-    run(channels.callAny(adminMethods.getCapabilities, {}, { ...options, timeoutMs: 100 })).then(
+  const works = () => {
+    if (options.suspect) channels.health.suspect(options.suspect);
+    return run(
+      channels.callAny(adminMethods.getCapabilities, {}, { ...options, timeoutMs: 100 }),
+    ).then(
       () => true,
       () => false,
     );
+  };
   const missed = [];
   for (code of [RpcCode.DEADLINE_EXCEEDED, RpcCode.UNIMPLEMENTED])
     for (const pauseMs of [0, 20_000])
@@ -252,7 +259,7 @@ test.each([
   expect(missed).toEqual([]);
 });
 
-test('a call that all brokers refuse sends no other call to a doubted node', async () => {
+test('a call that all brokers refuse sends no other call to a suspected node', async () => {
   const { env, wire, run, pass } = await brokerWorld();
   const asked: string[] = [];
   const refusal = new RpcError({ code: RpcCode.UNAVAILABLE, message: 'not yet' });
@@ -268,8 +275,8 @@ test('a call that all brokers refuse sends no other call to a doubted node', asy
   channels.learn(['a', 'b'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
   const refused = channels.callAny(adminMethods.describeCluster, {}, { timeoutMs: 1000 });
   await pass(5);
-  const doubted = new Set([1]);
-  await run(channels.callAny(adminMethods.getCapabilities, {}, { timeoutMs: 1000, doubted }));
+  channels.health.suspect(1);
+  await run(channels.callAny(adminMethods.getCapabilities, {}, { timeoutMs: 1000 }));
   await expect(run(refused)).rejects.toThrow('not yet');
   expect(asked).toEqual(['b:1']);
 });

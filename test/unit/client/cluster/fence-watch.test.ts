@@ -106,6 +106,12 @@ test.each([1, 2, 3])('a schedule leaves broker %i once it is fenced', async (id)
   expect(await goesOn(() => producer.schedule({ topic: 't', value: 'x', delayMs: 1 }))).toBe(true);
 });
 
+test('a call to the leaders leaves one that is fenced', async () => {
+  const { client, goesOn } = await clientAt(1);
+  const ends = [0, 1, 2].map((partition) => ({ topic: 't', partition, at: 'latest' }));
+  expect(await goesOn(() => client.admin().listOffsets(ends))).toBe(true);
+});
+
 test.each([1, 2, 3])('a commit leaves broker %i once it is fenced', async (id) => {
   const { cluster, client } = await clientAt(id);
   let frozenMs = 0;

@@ -12,7 +12,7 @@ export interface QuotaClient {
 
 /** A bucket holds what its rate brings in this time. */
 const BURST_MS = 1_000;
-/** Clients choose their ids, so the buckets that were used longest ago make room. */
+/** Clients choose their ids, so the buckets that were used longest ago are evicted. */
 const MAX_BUCKETS = 100_000;
 const DEFAULT = '';
 

@@ -51,7 +51,7 @@ async function backUp(deps: BackupDeps, how: Omit<Job, 'clusterId'>): Promise<Ma
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
     const manifest = await underLease(deps, job).catch(async (error: unknown) => {
       if (error instanceof LapsedError && attempt < MAX_ATTEMPTS) return undefined;
-      const hasSpace = isOutOfSpace(error) && (await freeSpace(deps));
+      const hasSpace = isOutOfSpace(error) && (await removeUnfinishedBackups(deps));
       if (!hasSpace || job.writer === 'full') throw error;
       return undefined;
     });
@@ -69,7 +69,7 @@ async function backUp(deps: BackupDeps, how: Omit<Job, 'clusterId'>): Promise<Ma
  * Removes what unfinished backups have copied. It may be of a topic that is deleted next, and would
  * then block all backups. Returns whether a `--full` was in the way.
  */
-async function freeSpace(deps: BackupDeps): Promise<boolean> {
+async function removeUnfinishedBackups(deps: BackupDeps): Promise<boolean> {
   const { archive, warn } = deps;
   if ((await archive.ids()).length === 0) return false;
   const begun = (await archive.unfinished('full')) ?? (await archive.unfinished('create'));
@@ -200,7 +200,7 @@ async function catchUp(deps: BackupDeps, job: Job, finish: Lease, copies: Copies
       await deps.archive.checkSizes(filesOf(copied.content.topics));
     }
     const newest = await newestOf(deps, job, before.manifest, before.lastId);
-    // It would bring back the files that a --full has just replaced.
+    // A backup on an older base would bring back the files that a --full has just replaced.
     if (job.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;
     if (newest.lastId === before.lastId) return { ...copied, newest };
     const tookMs = clock.monotonicMs() - beganMs;

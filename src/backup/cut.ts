@@ -5,7 +5,7 @@ import { backoffMs } from '../env/backoff.ts';
 import { randomId } from '../env/random-id.ts';
 import {
   COORDINATOR_TOPICS,
-  hasLifeCycle,
+  hasLifeCycleLevel,
   type MetadataImage,
   SCHEDULED_TOPIC,
   type TopicImage,
@@ -39,7 +39,7 @@ export interface Cut extends Snapshot {
   readonly timeMs: number;
   /** The moment lies between `timeMs` and this time. */
   readonly cutEndMs: number;
-  /** Those of groups, queues and schedules come first. */
+  /** The partitions of groups, queues and schedules come first. */
   readonly partitions: readonly CutPartition[];
   /** Set if the partitions end at different moments: why the brokers could not fix one. */
   readonly whyLoose?: string;
@@ -60,7 +60,7 @@ export async function takeCut(cluster: Cluster, copiedTo: (place: Place) => numb
   const state = copied.filter(({ topic }) => COORDINATOR_TOPICS.has(topic.name));
   const data = copied.filter(({ topic }) => !COORDINATOR_TOPICS.has(topic.name));
   const findEnds = (some: readonly Place[], cutId = '') => endsOf(cluster, some, copiedTo, cutId);
-  const moment = hasLifeCycle(image)
+  const moment = hasLifeCycleLevel(image)
     ? await fixMoment(cluster, places)
     : {
         whyLoose:

@@ -3,7 +3,7 @@ import { folderOf, type Manifest, partitionsOf, type TopicBackup } from './manif
 
 export interface TopicLoss {
   readonly topic: string;
-  /** It counts offsets. Compaction and transactions leave fewer records. */
+  /** The number of lost offsets. Compaction and transactions leave fewer records. */
   readonly records: number;
 }
 

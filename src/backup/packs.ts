@@ -9,7 +9,7 @@ const SHARED_BYTES = 128 * 1024;
 const PACK_BYTES = 2 * 1024 * 1024;
 /** A shared pack lasts so many times as long as one of the level below. */
 const LEVEL_FACTOR = 8;
-/** So many small packs of one partition become one. */
+/** How many small packs of one partition are merged into one. */
 const MERGED_PACKS = PACK_BYTES / SHARED_BYTES;
 
 interface OpenPack {

@@ -133,7 +133,7 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
     if (uses.needed.has(name)) return false;
     if (!uses.released.has(name) && !(isOld && OWN_FILE.test(name))) return false;
     if (isPack) return uses.released.has(name) || !holds((claim) => mayOwn(claim, modifiedMs));
-    // Such a backup may write the same records again, under the same name.
+    // A running `create` or `full` backup may write the same records again, under the same name.
     return !(isChunk && holds(({ kind }) => kind === 'create' || kind === 'full'));
   });
   return {

@@ -34,7 +34,7 @@ export function summaryOf({ id, timeMs, clusterId, topics }: Manifest): BackupSu
 export interface Damage {
   readonly file: string;
   readonly problem: string;
-  /** The records in it, if it is no manifest. */
+  /** The records in it, if it is not a manifest. */
   readonly records?: string;
   /** The backups that need it. */
   readonly backups: readonly string[];

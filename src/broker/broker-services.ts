@@ -5,7 +5,7 @@ import type { QuorumApi } from '../controller/api/quorum-api.ts';
 import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { Semaphore } from '../env/concurrency.ts';
-import type { Patience } from '../env/patience.ts';
+import type { PauseStats } from '../env/pause-watch.ts';
 import type { Clock, FileSystem, PasswordHashing, Random, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
@@ -82,7 +82,7 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   readonly groupConfig: GroupConfig;
   /** The controller fences a broker that has sent no heartbeat for this long. */
   readonly sessionTimeoutMs: number;
-  readonly patience: Patience;
+  readonly pauseStats: PauseStats;
   /** All settings of the node, for clients that ask for them. */
   settings(): readonly SettingValue[];
   /**

@@ -129,7 +129,7 @@ export class Broker {
 
   /** Resolves when the controller has brought the broker into service. */
   async #live(brokerEpoch: BrokerEpoch): Promise<void> {
-    const { timers, logger, controller, metadata, events, patience } = this.services;
+    const { timers, logger, controller, metadata, events, pauseStats } = this.services;
     const identity = { nodeId: this.nodeId, brokerEpoch };
     this.#lifecycle = new BrokerLifecycle(identity, this.services.config.heartbeatIntervalMs, {
       timers,
@@ -140,7 +140,7 @@ export class Broker {
           .heartbeat({
             ...beat,
             lastEventId: events.lastId,
-            pauseMs: patience.pauseMs,
+            pauseMs: pauseStats.pauseMs,
             disk: this.#probeDisk(),
           })
           .finally(stopProbing);

@@ -4,7 +4,9 @@ import type { Env } from '../env/ports.ts';
 
 const BETWEEN_ATTEMPTS: Backoff = { firstMs: 10, maxMs: 500 };
 
-/** So many failures in a row take some seconds, which is longer than a failover. */
+/**
+ * Consecutive failures before a warning. They take some seconds, which is longer than a failover.
+ */
 export const FAILURES_UNTIL_WARNING = 15;
 
 /** Paces work that a broker repeats until it succeeds. */

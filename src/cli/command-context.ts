@@ -40,7 +40,7 @@ export interface NodeProcess {
   readonly ready: Promise<boolean>;
   /** Known when it is ready, if its console is on. */
   readonly consoleUrl?: string | undefined;
-  /** The same for its HTTP API. */
+  /** The URL of the node's HTTP API, if enabled. Known when the node is ready. */
   readonly httpApiUrl?: string | undefined;
   /** Its exit code, or the name of the signal that ended it. */
   readonly ended: Promise<number | string>;

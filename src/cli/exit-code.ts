@@ -89,7 +89,7 @@ function exitCodeOfError(name: string): number {
     case 'OUT_OF_RANGE':
     case 'PERMISSION_DENIED':
     case 'UNAUTHENTICATED':
-      // A retriable error is no refusal.
+      // A retriable error is not a refusal.
       return error.retriable ? ExitCode.failure : ExitCode.refused;
     default:
       return ExitCode.failure;

@@ -21,7 +21,7 @@ export async function runCommandLine(
 }
 
 function reportError(error: unknown, { errors, variables }: CommandContext): number {
-  // Commander has printed its message already. Help and version are no errors.
+  // Commander has printed its message already. Help and version are not errors.
   if (error instanceof CommanderError) return isResponse(error) ? ExitCode.ok : ExitCode.usage;
   if (error instanceof OutputClosedError) return ExitCode.ok;
   if (error instanceof Interrupted) return error.exitCode;

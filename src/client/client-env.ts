@@ -7,7 +7,7 @@ import type { Puller } from './consumer/pull-iterator.ts';
 /** The parts of the machine that a client uses beside a transport. */
 export interface ClientEnv extends Pick<Env, 'clock' | 'timers' | 'random'> {
   readonly tracing?: Tracing | undefined;
-  /** The same for all clients of a process. */
+  /** Reports uncaught errors. All clients of a process share it. */
   readonly uncaughtErrors?: UncaughtErrors | undefined;
 }
 

@@ -32,8 +32,8 @@ import { withLogin } from './cluster/client-login.ts';
 import { ClusterMetadata } from './cluster/cluster-metadata.ts';
 import { LeaderCalls } from './cluster/leader-calls.ts';
 import { Consumer, type ConsumerDeps } from './consumer/consumer.ts';
+import { EventLoopYielder } from './consumer/event-loop-yielder.ts';
 import { OffsetLookup } from './consumer/offset-lookup.ts';
-import { Pacer } from './consumer/pacer.ts';
 import { argumentError, closedError } from './errors.ts';
 import { Election } from './group/election.ts';
 import { GroupConsumer } from './group/group-consumer.ts';
@@ -90,7 +90,7 @@ class Client implements api.Client {
   readonly #limits: ProducerLimits;
   readonly #leaders: LeaderCalls;
   readonly #admin: Admin;
-  readonly #pacer: Pacer;
+  readonly #yielder: EventLoopYielder;
   readonly #unknown: UnknownOptions;
   readonly #open = new Set<Closable>();
   #keys: KeyClient | undefined;
@@ -121,7 +121,7 @@ class Client implements api.Client {
     this.#channels = deps.channels;
     this.#metadata = deps.metadata;
     this.#logger = deps.logger;
-    this.#pacer = new Pacer(env);
+    this.#yielder = new EventLoopYielder(env);
     this.#unknown = new UnknownOptions(deps.logger);
     this.#leaders = new LeaderCalls(env, deps.channels, deps.metadata);
     this.#admin = createAdmin(
@@ -240,7 +240,7 @@ class Client implements api.Client {
           channels: this.#channels,
           logger: this.#logger.child({ component: 'queue', queue: name }),
           unknown: this.#unknown,
-          pacer: this.#pacer,
+          yielder: this.#yielder,
           replies: () => this.#replyProducer(),
           onClosed,
         }),
@@ -349,7 +349,7 @@ class Client implements api.Client {
           channels: this.#channels,
           metadata: this.#metadata,
           logger: this.#logger.child({ component: 'keys' }),
-          pacer: this.#pacer,
+          yielder: this.#yielder,
           limits: this.#limits,
         }),
     );
@@ -399,7 +399,7 @@ class Client implements api.Client {
       metadata: this.#metadata,
       offsets: new OffsetLookup(this.#leaders, this.#metadata),
       logger: this.#logger.child({ component: 'consumer' }),
-      pacer: this.#pacer,
+      yielder: this.#yielder,
       unknown: this.#unknown,
       requestTimeoutMs: this.#limits.requestTimeoutMs,
       onClosed,

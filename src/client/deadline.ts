@@ -24,7 +24,7 @@ function endCalls(this: AbortSignal): void {
 /**
  * Ends the waits of one call at its time limit, at its signal, or when the client closes. It is
  * much cheaper than an `AbortSignal` for each call. Its timer keeps the process alive while the
- * program awaits the call.
+ * application awaits the call.
  */
 export class Deadline {
   /** Why the last attempt has failed. A timeout reports it. */

@@ -2,7 +2,10 @@ import { isDeepStrictEqual, types } from 'node:util';
 
 /** A place where two values differ. */
 export interface Difference {
-  /** Such as `.items[].price`. It has no index, so all items of a list share one warning. */
+  /**
+   * The path of the value, such as `.items[].price`. It has no index, so all items of a list share
+   * one warning.
+   */
   readonly place: string;
   readonly was: unknown;
   readonly is: unknown;
@@ -12,7 +15,7 @@ export interface Difference {
 const MAX_DEPTH = 1_000;
 const MAX_DIFFERENCES = 100;
 
-/** Under Jest, `Object.prototype` of the program is not ours. */
+/** Under Jest, `Object.prototype` of the application is not ours. */
 export function isPlain(value: object): value is Record<string, unknown> {
   const prototype: object | null = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
@@ -94,11 +97,14 @@ export function differences(before: unknown, after: unknown): Difference[] {
 const ownField = (object: Record<string, unknown>, name: string): unknown =>
   Object.hasOwn(object, name) ? object[name] : undefined;
 
-/** The step to a field, as a program would write it. */
+/** The step to a field, as an application would write it. */
 export const stepTo = (name: string): string =>
   /^[a-z_$][\w$]*$/i.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
 
-/** Such as `a Map` or `NaN`. It never shows the data, which may be personal. */
+/**
+ * Describes the type of a value, such as `a Map` or `NaN`. It never shows the data, which may be
+ * personal.
+ */
 export function kindOf(value: unknown): string {
   if (value === null || value === undefined) return `${value}`;
   if (typeof value === 'number' && !Number.isFinite(value)) return `${value}`;

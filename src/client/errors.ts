@@ -47,7 +47,10 @@ export const VarveErrorCode: { readonly [code in KnownErrorCode]: code } = Objec
   ...clientCodes,
 });
 
-/** The same in every copy of the package that a program has loaded. */
+/**
+ * Marks a `VarveError`. The symbol is the same in every copy of the package that an application has
+ * loaded.
+ */
 const brand = Symbol.for('varve.VarveError');
 
 /** What a `VarveError` has beside its code and message. */
@@ -64,7 +67,7 @@ export interface VarveErrorOptions extends ErrorOptions {
 
 /** A key that did not have the expected version. */
 export interface VersionConflict {
-  /** As the program gave it. */
+  /** As the application gave it. */
   readonly key: unknown;
   /** The version that the write has asked for. */
   readonly expected: number | 'none';
@@ -89,7 +92,7 @@ export class VarveError extends Error {
     return typeof value === 'object' && value !== null && brand in value;
   }
 
-  /** The same for every code. */
+  /** Always `VarveError`, whatever the code. */
   override readonly name = 'VarveError';
   /** What has happened. Compare this, not the message. A newer broker may send other codes. */
   readonly code: KnownErrorCode | (string & {});

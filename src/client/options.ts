@@ -2,7 +2,7 @@ import type { Logger } from '../telemetry/logger.ts';
 import { argumentError } from './errors.ts';
 import { firstTimes } from './warnings.ts';
 
-/** Options come from programs that may not be type-checked; each check names the option. */
+/** Options come from applications that may not be type-checked; each check names the option. */
 export function wholeNumber(
   name: string,
   value: number,
@@ -125,7 +125,7 @@ const LENIENT_CALLS: ReadonlySet<string> = new Set([
   'upgradeCluster',
 ]);
 
-/** Warns once of each unknown option. Used where a refusal would break existing programs. */
+/** Warns once of each unknown option. Used where a refusal would break existing applications. */
 export class UnknownOptions {
   readonly #logger: Logger;
   readonly #isNew = firstTimes();

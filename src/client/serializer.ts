@@ -6,14 +6,14 @@ import { jsonEncoder, jsonText, type ReadBack, schemaEncoder, wrongType } from '
 import { oneOf, onlyKnown } from './options.ts';
 import { describeIssues } from './standard-schema.ts';
 
-/** It marks the schemas that `json` returns, also for another copy of this package. */
+/** This symbol marks the schemas that `json` returns, also for another copy of this package. */
 const STORE = Symbol.for('varve.json.store');
 
 const serializeJson = (value: unknown): Uint8Array => encodeUtf8(jsonText(value, 'value'));
 
 /**
- * Like `'json'`, for values of a type that the program vouches for. A Standard Schema checks them,
- * too.
+ * Like `'json'`, for values of a type that the application vouches for. A Standard Schema checks
+ * them, too.
  */
 export function json<T>(): Serializer<T>;
 /** JSON that a Standard Schema checks, with a choice of what is stored. */
@@ -84,7 +84,7 @@ const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 const decodeUtf8 = (bytes: Uint8Array): string => utf8.decode(bytes);
 const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(utf8.decode(bytes));
 
-/** Programs that are not type-checked may give anything. */
+/** Applications that are not type-checked may give anything. */
 function isSerializer(
   serialization: Serializer<unknown> | object,
 ): serialization is Serializer<unknown> {

@@ -8,12 +8,15 @@ import { headerText } from './consumer/record-headers.ts';
 type Api = typeof OpenTelemetry;
 type AnyBatch = ConsumedBatch<unknown, unknown>;
 
-/** Where every copy of the API 1.x keeps the tracer provider that a program has registered. */
+/** Where every copy of the API 1.x keeps the tracer provider that an application has registered. */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 /** The default limit of the SDK. */
 const MAX_LINKS = 128;
 
-/** Undefined unless the program has registered a tracer provider. Other programs load nothing. */
+/**
+ * Undefined unless the application has registered a tracer provider. Other applications load
+ * nothing.
+ */
 export async function loadTracing(): Promise<Tracing | undefined> {
   if (Reflect.get(globalThis, REGISTRY)?.trace === undefined) return undefined;
   const api = await import('@opentelemetry/api').catch(() => undefined);

@@ -17,7 +17,7 @@ export function warningLogger(write: (line: string) => void): Logger {
 export const endOfHoldText = ({ queue, topic }: RetentionHold): string =>
   `queue ${queue} loses the last user who may work on ${topic}, so retention may delete its unfinished jobs there`;
 
-/** A program may pass objects with ever new keys. */
+/** An application may pass objects with ever new keys. */
 const MAX_WARNINGS = 100;
 
 /** Returns a function that says whether a text is new, and so worth a warning. */

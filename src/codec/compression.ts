@@ -82,7 +82,7 @@ function inflate(decode: ZlibDecoder, bytes: Uint8Array, maxBytes: number): Uint
   let content: Uint8Array;
   try {
     // zlib accepts no limit of 0. High zstd levels claim a window of up to 128 MiB for any content.
-    // That memory is reserved, but only used as far as there is content.
+    // The output memory is reserved, but only used as far as there is content.
     content = decode(bytes, {
       maxOutputLength: Math.max(maxBytes, 1),
       chunkSize: chunkSizeFor(bytes),

@@ -17,7 +17,7 @@ let Library: typeof Cron | undefined;
  */
 export function nextCronTime(cron: string, timeZone: string, afterMs: number): number | string {
   if (cron.length > MAX_LENGTH || !EXPRESSION.test(cron))
-    return `cron ${JSON.stringify(cron.slice(0, MAX_LENGTH))} is no expression of up to ${MAX_LENGTH} characters, such as "30 2 * * *"`;
+    return `cron ${JSON.stringify(cron.slice(0, MAX_LENGTH))} is not an expression of up to ${MAX_LENGTH} characters, such as "30 2 * * *"`;
   if (timeZone !== '' && !isKnown(timeZone))
     return `this broker knows no time zone ${JSON.stringify(timeZone.slice(0, 64))}; give an IANA name such as Europe/Berlin, or update the broker's Node.js`;
   // Loaded at the first use, as most processes never need it.

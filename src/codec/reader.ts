@@ -7,7 +7,7 @@ export class CorruptError extends Error {
 
 /**
  * Runs a decoder that makes ids. The id types assert that their value is valid. In bytes from
- * outside the program an invalid id is no bug, so the assertion becomes a `CorruptError`.
+ * outside the program an invalid id is not a bug, so the assertion becomes a `CorruptError`.
  */
 export function corruptIfBroken<T>(decode: () => T): T {
   try {

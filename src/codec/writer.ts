@@ -100,7 +100,7 @@ export class ByteWriter {
   }
 
   /**
-   * Makes room for `count` bytes and returns their position. This may replace `#view`, so call it
+   * Reserves `count` bytes and returns their position. This may replace `#view`, so call it
    * first: `this.#view.setInt8(this.reserve(1), …)` could write into the old buffer.
    */
   reserve(count: number): number {
@@ -142,7 +142,7 @@ export function putVarint(bytes: Uint8Array, from: number, value: number): numbe
   return at + 1;
 }
 
-/** The same for `ByteWriter.varlong`. */
+/** Like `putVarint`, but for `ByteWriter.varlong`. */
 export const putVarlong = (bytes: Uint8Array, at: number, value: number): number =>
   (value | 0) === value ? putVarint(bytes, at, value) : putUvarint(bytes, at, zigZagLong(value));
 

@@ -3,7 +3,7 @@
  */
 const double = /^([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)[dDfF]?$/;
 
-/** Returns `undefined` if `text` is no number. */
+/** Returns `undefined` if `text` is not a number. */
 export function parseDouble(text: string): number | undefined {
   const digits = double.exec(text)?.[1];
   return digits === undefined ? undefined : Number(digits);

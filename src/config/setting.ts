@@ -35,7 +35,7 @@ export interface Setting<T> {
   readonly type: string;
   /** The valid values, for the documentation. Empty if every value of the type is valid. */
   readonly valid: string;
-  /** The largest valid number; missing if the setting is no number. */
+  /** The largest valid number; missing if the setting is not a number. */
   readonly max?: number;
   /** Whether the value must never be shown. */
   readonly isSecret: boolean;

@@ -35,7 +35,7 @@ export const noUnits: Units = { noun: 'a whole number', factors: new Map() };
 
 const quantity = /^([+-]?\d+) ?([A-Za-z]*)$/;
 
-/** The number in the smallest unit; `undefined` if `text` is no exact number. */
+/** The number in the smallest unit; `undefined` if `text` is not an exact number. */
 export function parseQuantity(text: string, units: Units): number | undefined {
   const match = quantity.exec(text.trim());
   if (match === null) return undefined;

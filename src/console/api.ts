@@ -20,7 +20,7 @@ import type { ClusterEvent, PartitionDescription } from '../rpc/generated/varve/
 
 /**
  * The calls of the page: `POST api/NAME` with JSON in both directions. Page and node come from one
- * build, so this is no public API. A number that is not known is `null`.
+ * build, so this is not a public API. A number that is not known is `null`.
  */
 export interface Api extends LoginApi, UserApi {}
 
@@ -210,7 +210,7 @@ export interface BrokerView extends BrokerRow {
   /** Bytes a second from producers, and to readers. */
   readonly incoming: Series;
   readonly outgoing: Series;
-  /** Those with problems first, then the largest. `replicas` counts all. */
+  /** The partitions with problems first, then the largest. `replicas` counts all. */
   readonly partitions: readonly ReplicaRow[];
 }
 
@@ -300,7 +300,7 @@ export interface QueueRow {
   readonly running: number | null;
   readonly retrying: number | null;
   readonly dead: number | null;
-  /** It has an obstacle. */
+  /** Whether an obstacle holds up the queue. */
   readonly isHeldUp: boolean;
 }
 

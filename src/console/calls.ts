@@ -83,14 +83,14 @@ const ofLeaders = {
   ...scheduleChanges,
   ...groupChanges,
   ...jobChanges,
-  // It looks for the controller by itself.
+  // A redrive looks for the controller by itself.
   redrive: true,
   ...transactionChanges,
 };
 const changeNames = Object.keys(changes) as ChangeName[];
 const offsets = v.optional(
   v.record(
-    v.pipe(v.string(), v.regex(/^\d{1,10}$/, 'is no partition')),
+    v.pipe(v.string(), v.regex(/^\d{1,10}$/, 'is not a partition')),
     offset,
     'must be offsets by partition',
   ),

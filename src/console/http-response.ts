@@ -13,7 +13,7 @@ export interface Route {
   readonly host: string;
   /** The browser speaks TLS, to the node or to a trusted proxy. */
   readonly isEncrypted: boolean;
-  /** It is encrypted, or comes from this machine. */
+  /** Whether the connection is encrypted, or comes from this machine. */
   readonly isPrivate: boolean;
   /** The settings ask for a login, whatever `access.mode` is. */
   readonly needsLogin: boolean;

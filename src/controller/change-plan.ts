@@ -73,7 +73,7 @@ export class ChangePlan {
   }
 
   /** Adds changes that must accompany those so far, without a limit. */
-  addConsequences(records: readonly MetadataRecord[]): void {
+  addWithoutLimit(records: readonly MetadataRecord[]): void {
     this.#image = replayAll(this.#image, records, this.position);
     for (const record of records) this.#records.push(record);
   }

@@ -45,7 +45,9 @@ export interface MetadataLog extends ShardLog {
    * NOT_CONTROLLER if this node cannot tell.
    */
   read(): Promise<number>;
-  /** Whether a majority has answered this leader's last heartbeat. It is no proof, as `read` is. */
+  /**
+   * Whether a majority has answered this leader's last heartbeat. It is not proof, as `read` is.
+   */
   readonly isFollowed?: boolean;
 }
 
@@ -119,7 +121,7 @@ export class Controller {
    * Starts to fence brokers that are silent for the session timeout, and to return partitions to
    * their preferred leaders. For clusters of several nodes.
    */
-  keepSessions(deps: Pick<SessionKeeperDeps, 'clock' | 'timers' | 'patience' | 'self'>): void {
+  keepSessions(deps: Pick<SessionKeeperDeps, 'clock' | 'timers' | 'pauseStats' | 'self'>): void {
     const { replica } = this;
     const { sessionTimeoutMs } = this.#context.config;
     const why = (first: NodeId) => ({
@@ -150,8 +152,8 @@ export class Controller {
       ),
     );
     replica.whenActive((isActive) => {
-      sessions.activeIs(isActive);
-      balancer.activeIs(isActive);
+      sessions.setActive(isActive);
+      balancer.setActive(isActive);
       // If this is refused, another node has become the active controller and writes its own
       // defaults.
       if (isActive) this.keepTopicDefaults().catch(() => {});
@@ -231,7 +233,7 @@ export class Controller {
    * Reports that the process at a peer address has ended. If a broker is registered there, it is
    * fenced at once.
    */
-  processIsGone(nodeId: NodeId, address: string): void {
+  onProcessExit(nodeId: NodeId, address: string): void {
     if (this.image.brokers.get(nodeId)?.peerAddress === address) this.#sessions?.gone(nodeId);
   }
 

@@ -15,7 +15,7 @@ import {
 } from '../metadata/image.ts';
 import { decodeMetadataRecord, encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../metadata/metadata-records.ts';
-import { isOtherHistory } from '../metadata/other-history.ts';
+import { hasDiverged } from '../metadata/other-history.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { LeaderEpoch, NodeId } from '../model/ids.ts';
 import type { MetadataMachine } from '../quorum/metadata-quorum.ts';
@@ -45,9 +45,8 @@ const shard: Shard<MetadataImage, MetadataRecord> = {
 };
 
 /**
- * This node's copy of the cluster's metadata: everything committed that has reached it. On the
- * leader of the log the metadata are also changed here. That begins when everything that was in the
- * log at its election is applied, and ends when it no longer leads.
+ * This node's copy of the cluster's metadata: everything committed that has reached it. The leader
+ * also writes metadata here, once it has applied all entries up to its election.
  */
 export class MetadataReplica implements MetadataMachine {
   readonly #log: ShardLog;
@@ -138,45 +137,45 @@ export class MetadataReplica implements MetadataMachine {
     this.#activeListeners.push(listener);
   }
 
-  /** @throws NewerFormatError if a newer version of the program wrote the entries */
+  /** @throws NewerFormatError if a newer version of Varve wrote the entries */
   apply(entries: readonly Entry[]): void {
     const members = entries.findLast((entry) => entry.kind === 'configuration');
-    if (members !== undefined) this.#membersAre(members.configuration);
+    if (members !== undefined) this.#setMembers(members.configuration);
     if (this.#runtime !== null) {
       // The runtime wrote all commands since it began, and has applied them already.
       this.#runtime.committedTo(entries.at(-1)!.index + 1);
-      this.#positionIs(entries.at(-1)!.index + 1);
+      this.#setPosition(entries.at(-1)!.index + 1);
       return;
     }
     let image = this.#image;
     for (const entry of entries) {
       if (entry.kind !== 'command') continue;
-      image = replayed(image, decodeRecords(entry.bytes), entry.index);
+      image = replayEncoded(image, decodeRecords(entry.bytes), entry.index);
     }
-    this.#imageIs(image);
-    this.#positionIs(entries.at(-1)!.index + 1);
+    this.#setImage(image);
+    this.#setPosition(entries.at(-1)!.index + 1);
     if (this.#role === 'leader' && entries.at(-1)!.index >= this.#electedAt) this.#lead();
   }
 
-  /** @throws NewerFormatError if a newer version of the program wrote the snapshot */
+  /** @throws NewerFormatError if a newer version of Varve wrote the snapshot */
   restore({ last, configuration }: SnapshotMeta, records: readonly Uint8Array[]): void {
-    this.#membersAre(configuration);
-    this.#imageIs(replayed(emptyImage, records, last.index));
-    this.#positionIs(last.index + 1);
+    this.#setMembers(configuration);
+    this.#setImage(replayEncoded(emptyImage, records, last.index));
+    this.#setPosition(last.index + 1);
   }
 
-  isOtherHistory({ last }: SnapshotMeta, records: readonly Uint8Array[]): boolean {
-    // A late snapshot is older than the image, and Raft passes over it.
+  hasDiverged({ last }: SnapshotMeta, records: readonly Uint8Array[]): boolean {
+    // Raft ignores a snapshot that is older than the image.
     if (last.index < this.#position || this.#image.cluster === null) return false;
     try {
-      return isOtherHistory(this.#image, replayed(emptyImage, records, last.index));
+      return hasDiverged(this.#image, replayEncoded(emptyImage, records, last.index));
     } catch {
-      // `restore` fails in the same way, and its error says why the node ends.
+      // `restore` fails in the same way, and its error says why the node exits.
       return false;
     }
   }
 
-  became(role: RoleName, _epoch: LeaderEpoch, leader: Member | null): void {
+  onRoleChange(role: RoleName, _epoch: LeaderEpoch, leader: Member | null): void {
     this.#role = role;
     this.#leader = leader;
     if (role === 'leader') this.#elected();
@@ -219,14 +218,17 @@ export class MetadataReplica implements MetadataMachine {
       this.#log,
       shard,
       start,
-      notKnown,
+      outcomeUnknownError,
     );
-    this.#runtime.onCommitted((_, after) => this.#imageIs(after));
+    this.#runtime.onCommitted((_, after) => this.#setImage(after));
     // The first leader may have lost its leadership before its first record reached the others.
     if (image.cluster === null) {
-      const named = this.#runtime.write(() => ({ records: this.#firstRecords, response: null }));
+      const bootstrapWrite = this.#runtime.write(() => ({
+        records: this.#firstRecords,
+        response: null,
+      }));
       // If this fails, the next leader does it.
-      named.catch(() => {});
+      bootstrapWrite.catch(() => {});
     }
     for (const listener of this.#activeListeners) listener(true);
   }
@@ -235,17 +237,17 @@ export class MetadataReplica implements MetadataMachine {
     return bootstrapRecords(this.#identity.clusterId, this.#identity.directoryId);
   }
 
-  #membersAre(members: Configuration): void {
+  #setMembers(members: Configuration): void {
     this.#voters = members.voters.map(({ id }) => id);
     this.#onMembers(members);
   }
 
-  #positionIs(position: number): void {
+  #setPosition(position: number): void {
     this.#position = position;
     for (const one of this.#waiting) if (one.position <= position) one.resolve();
   }
 
-  #imageIs(image: MetadataImage): void {
+  #setImage(image: MetadataImage): void {
     const before = this.#image;
     if (image === before) return;
     this.#image = image;
@@ -256,13 +258,13 @@ export class MetadataReplica implements MetadataMachine {
 /** The position of the first record of a log, which describes the new cluster. */
 const FIRST_POSITION = 1;
 
-/** One record at a time: to encode a large cluster in one step would block others. */
+/** One record at a time: to encode a large cluster in one step would block the event loop. */
 export function* encodedRecords(image: MetadataImage): Generator<Uint8Array> {
   for (const record of imageRecords(image)) yield encodeMetadataRecord(record);
 }
 
 /** The image after encoded records, which all count as written at `position`. */
-export function replayed(
+export function replayEncoded(
   image: MetadataImage,
   records: Iterable<Uint8Array>,
   position: number,
@@ -278,7 +280,7 @@ export function replayed(
  * REQUEST_TIMED_OUT instead of NOT_CONTROLLER: the change may have been made, so callers must not
  * simply repeat it.
  */
-const notKnown = (cause: unknown): ApiError =>
+const outcomeUnknownError = (cause: unknown): ApiError =>
   new ApiError(
     Errors.REQUEST_TIMED_OUT,
     'this node is no longer the active controller; it is not known whether the change was made',

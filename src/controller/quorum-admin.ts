@@ -17,7 +17,7 @@ export type AdministeredQuorum = Pick<
 >;
 
 /** Why the members cannot be changed. */
-type Hindrance = RefusalReason | 'no-majority' | 'given-up';
+type ChangeRefusal = RefusalReason | 'no-majority' | 'given-up';
 
 /**
  * The pause between tries, and their number, for obstacles that may pass. For example, an observer
@@ -88,7 +88,7 @@ export class QuorumAdmin implements QuorumApi {
   removeVoter(id: NodeId, force: boolean): Promise<void> {
     return this.#untilDone(id, (status) => {
       const member = memberOf(status.configuration, id);
-      if (member === undefined) throw hindered('unknown-member', id);
+      if (member === undefined) throw refusalError('unknown-member', id);
       return this.#remove(member, force, status);
     });
   }
@@ -105,7 +105,7 @@ export class QuorumAdmin implements QuorumApi {
     return this.#leaving.has(id) ? this.whileLeaving(id, async () => {}) : undefined;
   }
 
-  /** Like `removeVoter`, but does nothing if this data directory is no member. */
+  /** Like `removeVoter`, but does nothing if this data directory is not a member. */
   removeMember(member: Member): Promise<void> {
     return this.#untilDone(member.id, (status) =>
       isMember(status.configuration, member) ? this.#remove(member, false, status) : null,
@@ -136,20 +136,20 @@ export class QuorumAdmin implements QuorumApi {
       if (to === this.#selfId) return null;
       const voter = configuration.voters.find(({ id }) => id === to);
       if (voter === undefined) {
-        const detail = `node ${to} is no voter of the metadata quorum, so it cannot lead it`;
+        const detail = `node ${to} is not a voter of the metadata quorum, so it cannot lead it`;
         throw new ApiError(Errors.VOTER_NOT_FOUND, detail);
       }
       return this.#quorum.transferLeadership(voter);
     });
   }
 
-  async #promote(member: Member, { configuration }: RaftStatus): Promise<Hindrance | null> {
+  async #promote(member: Member, { configuration }: RaftStatus): Promise<ChangeRefusal | null> {
     if (!isMember(configuration, member)) return 'unknown-member';
     if (isVoter(configuration, member)) return null;
     return await this.#quorum.changeMembership({ kind: 'promote', member });
   }
 
-  async #remove(member: Member, force: boolean, status: RaftStatus): Promise<Hindrance | null> {
+  async #remove(member: Member, force: boolean, status: RaftStatus): Promise<ChangeRefusal | null> {
     const { configuration } = status;
     if (isVoter(configuration, member)) {
       if (configuration.voters.length === 1) return 'last-voter';
@@ -163,7 +163,7 @@ export class QuorumAdmin implements QuorumApi {
    * Hands the leadership over if the leader itself is to be removed. It would otherwise stop in the
    * middle, without knowing the outcome. The caller is told to ask the new leader.
    */
-  async #handOver(status: RaftStatus): Promise<Hindrance> {
+  async #handOver(status: RaftStatus): Promise<ChangeRefusal> {
     const [next] = successors(status);
     if (next === undefined) return 'no-majority';
     const outcome = await this.#quorum.transferLeadership(next.member);
@@ -180,15 +180,15 @@ export class QuorumAdmin implements QuorumApi {
   /** Repeats `step` until it returns `null`, while the obstacle may pass. */
   async #untilDone(
     id: NodeId,
-    step: (status: RaftStatus) => Promise<Hindrance | null> | Hindrance | null,
+    step: (status: RaftStatus) => Promise<ChangeRefusal | null> | ChangeRefusal | null,
   ): Promise<void> {
     for (let tries = 1; ; tries++) {
       const status = this.#leading();
       // An uncommitted change may still be undone.
       const isSettled = status.configurationIndex <= status.commitIndex;
-      const hindrance = isSettled ? await step(status) : 'change-in-progress';
-      if (hindrance === null) return;
-      if (tries >= (mostTries[hindrance] ?? 1)) throw hindered(hindrance, id);
+      const reason = isSettled ? await step(status) : 'change-in-progress';
+      if (reason === null) return;
+      if (tries >= (mostTries[reason] ?? 1)) throw refusalError(reason, id);
       await this.#pause();
     }
   }
@@ -232,7 +232,7 @@ export const successors = ({ followers, configuration }: RaftStatus): RaftStatus
     .toSorted((a, b) => b.matchIndex - a.matchIndex);
 
 /** Obstacles that may pass. All others are reported at once. */
-const mostTries: { readonly [hindrance in Hindrance]?: number } = {
+const mostTries: { readonly [reason in ChangeRefusal]?: number } = {
   'unknown-member': TRIES,
   'not-caught-up': TRIES,
   'change-in-progress': TRIES,
@@ -243,12 +243,12 @@ const mostTries: { readonly [hindrance in Hindrance]?: number } = {
 };
 
 const sentences: Readonly<
-  Record<Hindrance, readonly [error: ProtocolError, sentence: (id: NodeId) => string]>
+  Record<ChangeRefusal, readonly [error: ProtocolError, sentence: (id: NodeId) => string]>
 > = {
   'unknown-member': [
     Errors.VOTER_NOT_FOUND,
     (id) =>
-      `node ${id} is no member of the metadata quorum; a node that runs is one, as an observer at first`,
+      `node ${id} is not a member of the metadata quorum; a node that runs is one, as an observer at first`,
   ],
   'not-caught-up': [
     Errors.REQUEST_TIMED_OUT,
@@ -289,11 +289,11 @@ const sentences: Readonly<
   'no-majority': [
     Errors.INVALID_REQUEST,
     (id) =>
-      `without node ${id} those that answer are no majority of the voters, and nothing could be changed any more; start the others first, or force it`,
+      `without node ${id} those that answer are not a majority of the voters, and nothing could be changed any more; start the others first, or force it`,
   ],
 };
 
-function hindered(hindrance: Hindrance, id: NodeId): ApiError {
-  const [error, sentence] = sentences[hindrance];
+function refusalError(reason: ChangeRefusal, id: NodeId): ApiError {
+  const [error, sentence] = sentences[reason];
   return new ApiError(error, `${sentence(id)}; nothing was changed`);
 }

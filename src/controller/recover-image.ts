@@ -21,9 +21,9 @@ export function recoverImage(
   const plan = new ChangePlan(image, position);
   // The lost metadata may have said that another broker lacks records, so none stays eligible
   // where the survivor can lead.
-  plan.addConsequences(resignLeaderships(image, new Set(others), () => true));
-  plan.addConsequences(fenceBrokers(plan.image, others).records);
-  plan.addConsequences([...skipNumbers(plan.image)]);
+  plan.addWithoutLimit(resignLeaderships(image, new Set(others), () => true));
+  plan.addWithoutLimit(fenceBrokers(plan.image, others).records);
+  plan.addWithoutLimit([...skipNumbers(plan.image)]);
   return plan.image;
 }
 

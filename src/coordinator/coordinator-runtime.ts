@@ -6,7 +6,7 @@ import type { ShardLog } from './shard-log.ts';
 export interface Shard<State, Rec, Encoded = Uint8Array> {
   /** The state after a record; `position` is that of the entry the record is in. */
   replay(state: State, record: Rec, position: number): State;
-  /** The same as `replay` for each record, where that can be done faster. */
+  /** An optional, faster equivalent of calling `replay` for each record. */
   replayAll?(state: State, records: readonly Rec[], position: number): State;
   encode(record: Rec): Encoded;
 }
@@ -40,7 +40,7 @@ interface Waiter {
 /**
  * Runs one event-sourced shard for as long as this node leads its log. A write reads
  * the latest state and returns records; only replaying records changes the state. They are
- * replayed when they are appended, so that the next write sees them; answers and outside reads
+ * replayed when they are appended, so that the next write sees them; responses and outside reads
  * wait until what they rest on is committed.
  *
  * After a lost leadership or a failed append the runtime is retired: its uncommitted states are

@@ -1,7 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 
 /**
- * Code of the program that the client runs and waits for: a handler, a hook, or the body of a loop.
+ * Code of the application that the client runs and waits for: a handler, a hook, or the body of a
+ * loop.
  */
 export interface AsyncScope {
   readonly isOver: boolean;

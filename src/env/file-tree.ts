@@ -16,6 +16,7 @@ export class FileNode {
   }
 }
 
+/** A folder of the in-memory file system. */
 export class FolderNode {
   readonly kind = 'directory';
   entries: Map<string, TreeNode> = new Map();

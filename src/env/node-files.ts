@@ -262,7 +262,7 @@ function firstOf(buffers: readonly Uint8Array[], next: number, done: number): Ui
 
 const INTERRUPTED = -1;
 
-/** EINTR and EAGAIN are no failures. They only mean "try again". */
+/** EINTR and EAGAIN are not failures. They only mean "try again". */
 async function orInterrupted(attempt: Promise<number>, response = 0): Promise<number> {
   try {
     return await attempt;

@@ -1,6 +1,7 @@
 import { randomFillSync, randomInt } from 'node:crypto';
 import type { Random } from './ports.ts';
 
+/** The `Random` port of a real process. */
 export class NodeRandom implements Random {
   uint32(): number {
     return randomInt(0x1_0000_0000);

@@ -1,7 +1,7 @@
-/** Tells of the errors that a program has not caught, and changes nothing about them. */
+/** Tells of the errors that an application has not caught, and changes nothing about them. */
 export interface UncaughtErrors {
   /**
-   * The listener runs before the program's own, in the async context of the error. Returns the
+   * The listener runs before the application's own, in the async context of the error. Returns the
    * function that removes it.
    */
   watch(listener: (error: unknown) => void): () => void;
@@ -15,7 +15,7 @@ function tell(error: unknown): void {
 
 /**
  * Node has no monitor for rejections, and any listener keeps them from ending the process. So this
- * one is there only while the program has one, too.
+ * one is there only while the application has one, too.
  */
 function follow(hasOthers: boolean): void {
   const isThere = process.listeners('unhandledRejection').includes(tell);

@@ -20,6 +20,7 @@ type MemberFacts = Pick<
   'instanceId' | 'clientId' | 'clientHost' | 'rebalanceTimeoutMs' | 'sessionTimeoutMs' | 'protocols'
 >;
 
+/** The coordinator's state of one member of a group that uses Kafka's classic protocol. */
 export class ClassicMember {
   readonly memberId: string;
   readonly instanceId: string | null;

@@ -1,6 +1,6 @@
 import {
   hasEpochMarkers,
-  hasLifeCycle,
+  hasLifeCycleLevel,
   type MetadataImage,
   topicByName,
 } from '../metadata/image.ts';
@@ -59,7 +59,7 @@ export function commitOffsets(
         committedMs,
         expiresMs,
         topicId,
-        isOfKafka: hasLifeCycle(image) ? isOfKafka : undefined,
+        isOfKafka: hasLifeCycleLevel(image) ? isOfKafka : undefined,
         hasOwnEpoch: (leaderEpoch >= 0 && !isOfKafka && hasEpochMarkers(image)) || undefined,
       };
       records.push({ type: 'offset', groupId, partition, committed });

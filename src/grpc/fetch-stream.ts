@@ -161,7 +161,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
       this.#throttle.charge(sentBytes);
     this.#session!.sliceBytes = this.#throttle.sliceBytes;
     if (this.#keepsUp && !this.#throttle.isWaiting) return true;
-    // Error answers take memory, too, so the stream reads no request until the client has caught
+    // Error responses take memory, too, so the stream reads no request until the client has caught
     // up.
     this.#stream.pause();
     return false;

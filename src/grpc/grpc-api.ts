@@ -205,8 +205,8 @@ export class GrpcApi {
       // The signal of the call fires only if the client breaks off. What watches rights must stop
       // at every end.
       const over = new AbortController();
-      // It begins first, so that a client whose login has ended is told that, and not that it lacks
-      // a right.
+      // The login watch begins first, so that a client whose login has ended is told that, and not
+      // that it lacks a right.
       const unwatch = context.admission?.watch((reason) => stream.shutdown(reason));
       const caller = { ...callerOf(context), signal: over.signal };
       const stream = open(typed, caller, peerOf(context), context.caller !== undefined);

@@ -34,7 +34,7 @@ interface ItemWait {
 /** What an `ItemStream` serves. */
 export interface ItemService<Request, Item, Result, Response> {
   readonly name: string;
-  /** At most this many items run at a time. Further ones wait for their turn. */
+  /** At most this many items run at a time. Further ones are queued. */
   readonly concurrency: number;
   /** The bytes that a quota counts: those of the items, or those of the responses. */
   readonly written?: (item: Item) => number;

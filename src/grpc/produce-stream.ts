@@ -47,7 +47,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   /** The memory of all unanswered requests, so that many small ones count, too. */
   #unansweredBytes = 0;
   #unansweredRequests = 0;
-  #responsesWait = false;
+  #isBackpressured = false;
   /** Runs while the stream reads nothing from a client that was refused. */
   #holdOffTimer: Timer | undefined;
   #paused = false;
@@ -130,7 +130,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   }
 
   onDrain(): void {
-    this.#responsesWait = false;
+    this.#isBackpressured = false;
     this.#regulate();
   }
 
@@ -210,7 +210,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
   }
 
   #send(response: ProduceResponse): void {
-    if (!this.#stream.send(response)) this.#responsesWait = true;
+    if (!this.#stream.send(response)) this.#isBackpressured = true;
   }
 
   /** Pauses or resumes reading, by how much is unanswered and how much the client has not read. */
@@ -218,7 +218,7 @@ export class ProduceStream implements TypedStreamEvents<ProduceRequest> {
     const mustPause =
       this.#stopReason !== undefined ||
       this.#holdOffTimer !== undefined ||
-      this.#responsesWait ||
+      this.#isBackpressured ||
       this.#throttle.isWaiting ||
       this.#unansweredBytes >= this.#config.produceCreditBytes;
     if (mustPause === this.#paused || this.#closed) return;

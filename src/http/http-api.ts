@@ -132,7 +132,7 @@ export class HttpApi {
   #connected(socket: Socket): Set<Exchange> {
     const open = new Set<Exchange>();
     this.#open.set(socket, open);
-    // Node does not tell a pipelined response that still waits for its turn.
+    // Node does not tell a pipelined response that is still queued.
     socket.once('close', () => {
       this.#open.delete(socket);
       for (const exchange of open) exchange.close();

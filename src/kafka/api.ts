@@ -26,7 +26,7 @@ export interface ApiSchema<Request extends Fields, Response extends Fields> {
    */
   readonly overlaps?: boolean;
   /**
-   * Answers of such an API are not searched for refusals to log: they are on the path of every
+   * Responses of such an API are not searched for refusals to log: they are on the path of every
    * record.
    */
   readonly carriesRecords?: boolean;

@@ -130,7 +130,7 @@ export class Connection {
   #refusal: { readonly reason: string; readonly detail: string; readonly lingers: boolean } | null =
     null;
   #isStopping = false;
-  /** The client has closed the connection: no more bytes come, and answers are dropped. */
+  /** The client has closed the connection: no more bytes come, and responses are dropped. */
   #isClientGone = false;
   /** Fires when no more responses can reach the client. */
   readonly #gone = new AbortController();
@@ -391,7 +391,7 @@ export class Connection {
         if (!this.#deps.broker.memory.hasCapacity) this.#refuse('queued.max.request.bytes');
         return;
       }
-      // The session may have expired while the request waited for its turn.
+      // The session may have expired while the request was queued.
       const objection = this.#login.objectionTo(slot.api);
       if (objection !== undefined) {
         if (isAlone) this.#refuse('no login', objection);
@@ -484,7 +484,7 @@ export class Connection {
     return writer.finish();
   }
 
-  /** Sends every response whose turn has come. */
+  /** Sends the responses that are next in request order. */
   #send(): void {
     while (this.#slots[0]?.response !== undefined && !this.#isClosed) {
       const slot = this.#slots.shift()!;
@@ -496,7 +496,7 @@ export class Connection {
     }
     if (this.#isClosed) return;
     this.#restartFrameClock();
-    // Other connections get their turn first. Otherwise a long run of requests that are answered at
+    // Other connections are served first. Otherwise a long run of requests that are answered at
     // once could block them for seconds.
     const hasMore = this.#begun < this.#slots.length || this.#intake.hasRest;
     if (hasMore) this.#deps.timers.nextTurn(() => this.#advance());

@@ -1,7 +1,7 @@
 import { PARTITIONS_AT_A_TIME } from '../broker/offsets/offsets.ts';
 import { mapLimited } from '../env/concurrency.ts';
 
-/** Calls `work` for every partition, several at a time. Answers keep the request's order. */
+/** Calls `work` for every partition, several at a time. Responses keep the request's order. */
 export async function mapPartitions<In, Out>(
   topics: readonly { readonly name: string; readonly partitions: readonly In[] }[],
   work: (topic: string, partition: In) => Promise<Out>,

@@ -50,7 +50,7 @@ export function controllerOf({
   return wanted ?? reachable[0] ?? -1;
 }
 
-/** Answers that may name the current leader of each partition. */
+/** Responses that may name the current leader of each partition. */
 type Responses = readonly {
   readonly [of in 'partitionResponses' | 'partitions']?: readonly {
     readonly currentLeader: { readonly leaderId: number } | null;

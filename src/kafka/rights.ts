@@ -17,8 +17,8 @@ export function authorizedOperations(broker: UseCases, resource: Resource, name?
 }
 
 /**
- * For a part of a response that is left out without the right. That is no denial, so the audit log
- * does not get it.
+ * For a part of a response that is left out without the right. That is not a denial, so the audit
+ * log does not get it.
  */
 export const may = (
   broker: UseCases,

@@ -11,7 +11,7 @@ export const NO_VERSIONS: VersionRange = { first: Number.POSITIVE_INFINITY, last
 export function versions(text: string): VersionRange {
   if (text === 'none') return NO_VERSIONS;
   const match = /^(\d+)(?:-(\d+)|(\+))?$/.exec(text);
-  if (match === null) throw new Error(`"${text}" is no range of versions, write 3, 3-11 or 3+`);
+  if (match === null) throw new Error(`"${text}" is not a range of versions, write 3, 3-11 or 3+`);
   const [, first, last, open] = match;
   if (open !== undefined) return { first: Number(first), last: Number.POSITIVE_INFINITY };
   return { first: Number(first), last: Number(last ?? first) };

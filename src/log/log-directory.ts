@@ -74,30 +74,33 @@ export interface LogDirectoryOwner extends LoaderOwner {
   onFlushStall(stalledMs: number): void;
 }
 
-/** This many logs take a few milliseconds. A log with nothing to delete never yields by itself. */
-const RETAINED_PER_TURN = 1_000;
+/**
+ * Retention yields to the event loop after this many logs (a few ms). A log with nothing to delete
+ * never yields by itself.
+ */
+const RETENTION_LOGS_PER_TURN = 1_000;
 /** How many logs save their indexes at a time before the checkpoints are written. */
 const PREPARE_LIMIT = 2;
-/** How many logs are closed at a time. The disk does many fsyncs in the time of a few. */
+/** How many logs are closed at a time. Concurrent fsyncs cost little more than one. */
 const CLOSED_AT_A_TIME = 64;
 /**
  * How many logs are closed or recovered at a time for a new name. Other logs need the threads, too.
  */
 const RENAMED_AT_A_TIME = 4;
 /**
- * How long a stop saves indexes and snapshots, at six fsyncs a log. Docker kills a process after 10
- * s.
+ * Time budget for saving indexes and snapshots at shutdown (six fsyncs per log). Docker kills a
+ * process after 10 s.
  */
 const SAVING_MS = 4_000;
 /** How many idle files are closed at a time when there is no free file handle. */
-const GIVEN_BACK = 16;
+const IDLE_FILES_TO_CLOSE = 16;
 
 const isDeleted = ({ topicPartition }: Log): boolean => isHiddenName(topicPartition.topic);
 
 /**
  * The logs of a broker in its data directory. It opens, recovers and flushes them, records in
- * `durable-marks` what is durable, and deletes old segments. The caller first checks the identity
- * of the directory and locks it.
+ * the checkpoint file (`durable-marks`) what is durable, and deletes old segments. The caller first
+ * checks the identity of the directory and locks it.
  */
 export class LogDirectory {
   readonly #settings: LogDirectorySettings;
@@ -109,7 +112,9 @@ export class LogDirectory {
   readonly #logs = new Map<string, Log>();
   /** Logs whose checkpoints have changed since the timer last wrote the checkpoints. */
   readonly #changed = new Set<Checkpointable>();
-  /** Folders that are leaving their name, by that name in lower case: a disk may ignore case. */
+  /**
+   * Pending renames and deletions, by the old folder name in lower case: a disk may ignore case.
+   */
   readonly #leaving = new Map<string, Promise<void>>();
   /** Logs that are not open under their new name yet, by that name. */
   readonly #renamed = new Map<string, RenamedLog>();
@@ -121,8 +126,9 @@ export class LogDirectory {
   readonly probe: DiskProbe;
   readonly #retention: RetentionChecks;
   /**
-   * How the last process has stopped, until the owner replaces it with what `close` is to record.
-   * Undefined after the clean stop of a version that kept no such record.
+   * The broker epoch and unchecked replicas saved at the last clean shutdown. The owner overwrites
+   * this with the values for `close` to save. Undefined after the clean stop of a version that kept
+   * no such record.
    */
   cleanStop: CleanStop | undefined;
   #isClosed = false;
@@ -138,7 +144,7 @@ export class LogDirectory {
     reporter: LogReports,
   ) {
     this.#settings = settings;
-    const retrying = retryingFiles(ports, reporter, () => this.#giveBackHandles());
+    const retrying = retryingFiles(ports, reporter, () => this.#closeIdleFiles());
     const fsyncs = ports.metrics.histogram('varve_log_fsync_seconds', 'Time of fsyncs.').labels();
     const files: FileSystem = {
       ...retrying,
@@ -171,7 +177,7 @@ export class LogDirectory {
         files,
         clock,
         reporter,
-        owedBytes: () => this.#shared.flusher.queuedBytes + this.#shared.journal.heldBytes,
+        unwrittenBytes: () => this.#shared.flusher.queuedBytes + this.#shared.journal.heldBytes,
         onChecked: (spareBytes) => this.#shared.journal.fitInto(spareBytes),
       },
     );
@@ -179,7 +185,7 @@ export class LogDirectory {
     this.#shared = {
       config,
       space,
-      reserveHandle: (topicId, partition) =>
+      removeDamagedCopy: (topicId, partition) =>
         this.#retired.removeDamaged(
           'the new copy needs the space',
           (id) => id.topicId === topicId && id.partition === partition,
@@ -280,7 +286,7 @@ export class LogDirectory {
     gauge('varve_log_disk_stalled', '1 while a write or fsync hangs.', () => this.isStalled);
     ports.metrics.beforeExpose(() => {
       // Refreshes the value for the next scrape, as no append may have checked the disk for long.
-      if (!this.#isClosed) void space.look();
+      if (!this.#isClosed) void space.refresh();
     });
   }
 
@@ -303,7 +309,7 @@ export class LogDirectory {
   }
 
   /** Call it when the controller knows `lossyTopics`. The next start need not report them again. */
-  lossIsKnown(): void {
+  markLossReported(): void {
     if (this.#lossyTopics.length === 0) return;
     this.#lossyTopics = [];
     this.#checkpointFile.changed();
@@ -315,7 +321,7 @@ export class LogDirectory {
   }
 
   /** Call it when every log with a truncated tail was compared with the other replicas. */
-  async tailsAreChecked(): Promise<void> {
+  async markTailsChecked(): Promise<void> {
     if (!this.#isClosed) await this.#truncatedTails.clear();
   }
 
@@ -329,7 +335,7 @@ export class LogDirectory {
     return this.#shared.stalls.isStalled;
   }
 
-  /** Whether the last look at the disk found no space for records. */
+  /** Whether the last check of the disk found no space for records. */
   get isFull(): boolean {
     return this.#shared.space.isShort;
   }
@@ -344,7 +350,7 @@ export class LogDirectory {
 
   /** The space of the disk now; infinite if it is not known. */
   async space(): Promise<Space> {
-    await this.#shared.space.look();
+    await this.#shared.space.refresh();
     return this.#shared.space.lastSeen;
   }
 
@@ -368,25 +374,24 @@ export class LogDirectory {
     this.#retention.hasten();
   }
 
-  /** Whether a log is on its way to this name. It cannot be opened meanwhile. */
+  /** Whether a rename to this name is in progress. The log cannot be opened meanwhile. */
   isArriving(topicPartition: TopicPartition): boolean {
     return this.#renamed.size > 0 && this.#renamed.has(partitionName(topicPartition));
   }
 
   /**
-   * How many bytes the disk lacks to be well clear of its reserve, after all deleted logs are
-   * removed.
+   * The bytes to free until twice the reserve is free, after pending deletions.
    */
   async missingBytes(): Promise<number> {
     await Promise.allSettled(this.#leaving.values());
     await this.#retired.settled();
-    await this.#shared.space.look();
+    await this.#shared.space.refresh();
     return this.#shared.space.missingBytes;
   }
 
   /** See `DiskSpace.bytesToEvict`. */
   async bytesToEvict(): Promise<number> {
-    await this.#shared.space.look();
+    await this.#shared.space.refresh();
     return this.#shared.space.bytesToEvict;
   }
 
@@ -442,7 +447,7 @@ export class LogDirectory {
    * nothing if the partition has no log of that topic.
    *
    * @param isDamaged the files stay until `removeDamaged`, or until the next log of the partition
-   *   needs their space. Those of a log that was given up stay for good
+   *   needs their space. The files of a stray log (see `Log.markAsStray`) are never deleted
    */
   async delete(topicPartition: TopicPartition, topicId: TopicId, isDamaged = false): Promise<void> {
     const name = partitionName(topicPartition);
@@ -451,13 +456,13 @@ export class LogDirectory {
     const earlier = this.#whenFree(name);
     let isKept = false;
     const retired = this.#shared.health.guard(async () => {
-      // The files that stay may be the last copy, also of what only the journal has.
+      // Write journaled records to the segments first: the kept files may be the last copy.
       const settled = isDamaged && log instanceof Log ? log.writer.settleJournal() : undefined;
       // Before any wait, so that the log refuses everything from now on.
       await Promise.all([settled, log.discard()]);
       // An older log of the same name may still be on its way out of this folder.
       await earlier;
-      if (log instanceof Log && log.isGivenUp) await this.#setAside(name);
+      if (log instanceof Log && log.isStray) await this.#setAside(name);
       isKept = isDamaged && (await this.#retired.retire(name, topicId, 'damaged'));
       if (!isKept) await this.#retired.retire(name, topicId, 'delete');
       // This also makes the new folder name durable. If a power cut keeps only the rename or only
@@ -469,7 +474,7 @@ export class LogDirectory {
     const id = { topicId, partition: topicPartition.partition };
     if (isKept) this.#retired.keepDamaged(retiredFolder(name, topicId, 'damaged'), id);
     else this.#retired.removeLater(retiredFolder(name, topicId, 'delete'));
-    // A later erasure reaches only the logs that the partition has then.
+    // Remove the log's records from the journal now: a later erasure will not visit a deleted log.
     if (!this.#isClosed) await (log instanceof Log ? log : log.log).leaveJournal();
   }
 
@@ -539,7 +544,7 @@ export class LogDirectory {
     this.#shared.journal.begin(loaded.nextJournalNumber);
     await this.#checkpointFile.save();
     await loaded.cleanUp();
-    await this.#shared.space.look();
+    await this.#shared.space.refresh();
     this.#retention.start();
     if (config.scrubBytesPerSecond > 0) this.#scrubber.start();
     this.cleaner.start();
@@ -564,7 +569,7 @@ export class LogDirectory {
     this.#reporter.warn({ folder }, 'the files of a replica are set aside');
   }
 
-  /** Takes the log of this topic away from its name. */
+  /** Unregisters and returns the log, if its topic id matches. */
   #take(name: string, topicId: TopicId): Log | RenamedLog | undefined {
     const log = this.#logs.get(name) ?? this.#renamed.get(name);
     if (log?.topicId !== topicId) return undefined;
@@ -623,9 +628,9 @@ export class LogDirectory {
   /**
    * Closes idle files to free their handles. Returns false if waiting for a handle is pointless.
    */
-  #giveBackHandles(): boolean {
+  #closeIdleFiles(): boolean {
     this.#shared.readers.closeIdle();
-    this.#shared.writers.letGo(GIVEN_BACK);
+    this.#shared.writers.closeIdle(IDLE_FILES_TO_CLOSE);
     return this.failure === null;
   }
 
@@ -650,7 +655,7 @@ export class LogDirectory {
   async #applyRetention(nowMs: number | null): Promise<boolean> {
     try {
       for (const [at, log] of this.liveLogs().entries()) {
-        if ((at + 1) % RETAINED_PER_TURN === 0) {
+        if ((at + 1) % RETENTION_LOGS_PER_TURN === 0) {
           await nextTurn(this.#ports.timers);
         }
         // The directory may have been closed meanwhile. A deleted log ignores the call.

@@ -17,7 +17,7 @@ export function logIdentity(
   return { topicPartition, topicId, root, folder: `${root}/${partitionName(topicPartition)}` };
 }
 
-/** The same for a log under each of its names. */
+/** The id of a log, which does not change when the log is renamed. */
 export const idOf = ({
   topicId,
   topicPartition,

@@ -22,7 +22,7 @@ export interface Checkpointable {
   prepareCheckpoint(): Promise<void>;
 }
 
-/** The parts that all logs of a data directory share. */
+/** The dependencies that all logs of a data directory share. */
 export interface LogShared {
   readonly config: LogConfig;
   readonly clock: Clock;
@@ -35,7 +35,7 @@ export interface LogShared {
   /**
    * Removes the files that are kept of a partition's damaged log, as its new log needs the space.
    */
-  reserveHandle(topicId: TopicId, partition: number): void;
+  removeDamagedCopy(topicId: TopicId, partition: number): void;
   readonly flusher: Flusher;
   readonly journal: CommitJournal;
   readonly writeBehind: WriteBehind;

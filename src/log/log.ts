@@ -85,7 +85,7 @@ export class Log {
   #isClosed = false;
   /** The log was closed cleanly, and everything is on disk. */
   #isClean = false;
-  #isGivenUp = false;
+  #isStray = false;
   #rewrites = 0;
   /** The marker that is on its way to the disk. */
   #unsavedMarker: EpochStart | undefined;
@@ -296,14 +296,17 @@ export class Log {
     return this.#state.corrupt !== null || this.#state.isDamaged;
   }
 
-  /** The log counts as damaged from now on, and its deletion only sets the files aside. */
-  giveUp(): void {
+  /**
+   * Marks a log that conflicts with its leader. It counts as damaged from now on, and deleting it
+   * only renames its folder to `-stray`.
+   */
+  markAsStray(): void {
     this.#state.isDamaged = true;
-    this.#isGivenUp = true;
+    this.#isStray = true;
   }
 
-  get isGivenUp(): boolean {
-    return this.#isGivenUp;
+  get isStray(): boolean {
+    return this.#isStray;
   }
 
   updateConfig(config: TopicLogConfig): void {
@@ -381,7 +384,7 @@ export class Log {
     const shortage = this.#shared.space.take(records.length);
     if (shortage !== null) {
       const isFull = this.#shared.space.refused(records.length);
-      if (isFull) this.#shared.reserveHandle(this.topicId, this.topicPartition.partition);
+      if (isFull) this.#shared.removeDamagedCopy(this.topicId, this.topicPartition.partition);
       const isFollower = epoch === NO_LEADER_EPOCH;
       if (!this.#shared.space.takeFromReserve(records.length, this.diskUseOf(records), isFollower))
         return { ok: false, error: Errors.DISK_FULL, detail: shortage };
@@ -563,7 +566,7 @@ export class Log {
    * start. Returns false if some may be left, and throws as `compact` does.
    */
   async removeRecords(find: RecordSearch, context: CleaningContext): Promise<boolean> {
-    // It is made first, so that a truncation during the search ends it.
+    // The pass is made first, so that a truncation during the search ends it.
     const pass = this.#newPass(context);
     const offsets = await find(context.pace);
     const state = this.#state;

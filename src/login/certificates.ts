@@ -53,7 +53,7 @@ function parseRules(text: string): Rule[] {
     if (whole === undefined)
       throw new SettingError(
         key,
-        `${JSON.stringify(rest)} is no rule; give DEFAULT, or one such as RULE:^CN=([^,]+).*$/$1/L`,
+        `${JSON.stringify(rest)} is not a rule; give DEFAULT, or one such as RULE:^CN=([^,]+).*$/$1/L`,
       );
     try {
       rules.push(
@@ -65,7 +65,7 @@ function parseRules(text: string): Rule[] {
       if (!(error instanceof ExpressionError)) throw error;
       throw new SettingError(
         key,
-        `${JSON.stringify(expression)} is no expression of RE2: ${error.message}`,
+        `${JSON.stringify(expression)} is not an expression of RE2: ${error.message}`,
       );
     }
   }

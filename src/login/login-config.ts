@@ -22,7 +22,7 @@ export interface LoginSettings extends IssuerConfig {
 }
 
 export interface LoginConfig extends LoginSettings {
-  /** Those of `issuersFile`. */
+  /** The issuers listed in `issuersFile`. */
   readonly moreIssuers?: readonly IssuerConfig[];
 }
 

@@ -39,7 +39,7 @@ export class LoginError extends ApiError {
 /** A client that can get another token need not give up. */
 export class ExpiredToken extends LoginError {}
 
-/** The same for an unknown user and for a wrong password. */
+/** The login error. Clients get the same one for an unknown user and for a wrong password. */
 export const wrongPassword = (user: User | undefined): LoginError =>
   new LoginError('the user name or the password is wrong', user && `User:${user.name}`);
 

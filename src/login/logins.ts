@@ -19,7 +19,7 @@ export interface AccessState {
   readonly mode: 'off' | 'audit' | 'enforce';
   /** Set while the broker may have missed a revocation. */
   readonly staleness: ApiError | undefined;
-  /** Calls `listener` when one of these changes, or a user. The result removes it. */
+  /** Calls `listener` when one of these changes, or a user. The returned function removes it. */
   onChange(listener: () => void): () => void;
 }
 

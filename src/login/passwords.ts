@@ -29,7 +29,7 @@ export class Passwords {
   #secret: Uint8Array | undefined;
   /**
    * The verifier that a password has passed, by a keyed hash of address, name and password. With
-   * the address in it, a guess from elsewhere always costs a turn in the queue.
+   * the address in it, a guess from elsewhere always costs a wait in the queue.
    */
   readonly #passed = new RecentMap<string, Verifier>(MAX_REMEMBERED);
 
@@ -50,7 +50,8 @@ export class Passwords {
     // The user may have been deleted, or have got another password, meanwhile.
     if (!isPassed()) throw wrongPassword(userNow());
     const login = loginOfUser(userNow()!);
-    // A program shows its password for each new call or connection. A browser shows only a cookie.
+    // An application shows its password for each new call or connection. A browser shows only a
+    // cookie.
     if (listener !== 'console') return login;
     return { ...login, storedKey: this.#passed.get(key)!.storedKey };
   }

@@ -142,5 +142,5 @@ function refusalFor(error: unknown, { errors }: Jose): ApiError {
   if (error instanceof errors.JWTClaimValidationFailed) return wrongClaim(error.claim);
   if (error instanceof errors.JWSSignatureVerificationFailed)
     return new LoginError('the signature of the token is wrong');
-  return new LoginError('the token is no signed JSON Web Token');
+  return new LoginError('the token is not a signed JSON Web Token');
 }

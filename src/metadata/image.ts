@@ -188,7 +188,10 @@ export const hasEpochMarkers = ({ features }: MetadataImage): boolean =>
 export const canUndelete = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= UNDELETE_LEVEL;
 
-export const hasLifeCycle = ({ features }: MetadataImage): boolean =>
+/**
+ * Whether `metadata.version` has reached `LIFE_CYCLE_LEVEL`. Gates every feature of that release.
+ */
+export const hasLifeCycleLevel = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= LIFE_CYCLE_LEVEL;
 
 export const hasJobDetails = ({ features }: MetadataImage): boolean =>
@@ -547,7 +550,7 @@ function withFeatureLevel(
     !has(image) && has({ ...image, features });
   const marksEpochs = gains(canTransact);
   const keepsNames =
-    gains(hasLifeCycle) &&
+    gains(hasLifeCycleLevel) &&
     [SCHEDULED_TOPIC, QUEUE_STATE_TOPIC].some((name) => topicByName(image, name));
   if (!marksEpochs && !keepsNames) return { features };
   let { topics } = image;

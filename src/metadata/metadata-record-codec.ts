@@ -75,7 +75,7 @@ import {
   writeTierRecord,
 } from './tier-record-codec.ts';
 
-/** A newer version of the program has written the metadata. */
+/** A newer version of Varve has written the metadata. */
 export class NewerFormatError extends Error {
   override readonly name = 'NewerFormatError';
 

@@ -223,7 +223,7 @@ export interface QueueRecord {
 /** The dead letters that were redriven or discarded, and that their log could not delete yet. */
 export interface SettledDeadLetters {
   readonly ranges: readonly LetterRange[];
-  /** The ranges have all letters whose jobs lie before this place in the redrive topic. */
+  /** The ranges have all dead letters whose jobs lie before this place in the redrive topic. */
   readonly checkpoint: {
     readonly topicId: string;
     readonly leaderEpoch: number;

@@ -5,7 +5,7 @@ import { REMOVED_TOPICS_LIMIT } from './removed-topics.ts';
  * Whether an image of a later position cannot have come from `image` by further changes. Copies of
  * the voters that have elected a leader of their own make such images.
  */
-export function isOtherHistory(image: MetadataImage, later: MetadataImage): boolean {
+export function hasDiverged(image: MetadataImage, later: MetadataImage): boolean {
   // A recovered cluster has another history on purpose, and a new id that says so.
   if (later.cluster?.clusterId !== image.cluster?.clusterId) return false;
   return hasOtherRegistrations(image, later) || lacksChanges(image, later);

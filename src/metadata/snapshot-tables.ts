@@ -1,8 +1,8 @@
 import type { TopicId } from '../model/ids.ts';
 
 /**
- * The controller has deleted, undeleted or purged this table with its store. A program may go on to
- * ask the same for the table, and that must succeed under any later controller.
+ * The controller has deleted, undeleted or purged this table with its store. An application may go
+ * on to ask the same for the table, and that must succeed under any later controller.
  */
 export interface SnapshotTableRecord {
   readonly type: 'snapshot-table';

@@ -33,7 +33,7 @@ export interface TierPointer {
 export interface PendingSweep {
   readonly revision: number;
   readonly root: string;
-  /** That of the claim when the delete delay began. */
+  /** The generation of the claim when the delete delay began. */
   readonly generation: number;
 }
 

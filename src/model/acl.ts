@@ -49,7 +49,7 @@ export interface Right {
 export interface Acl extends Right {
   /** Whether `name` is a whole name or the beginning of names. */
   readonly pattern: 'literal' | 'prefixed';
-  /** Such as `User:alice`, or `User:*` for everybody. */
+  /** A principal, such as `User:alice`, or `User:*` for everybody. */
   readonly principal: string;
   /** An IP address, or `*`. */
   readonly host: string;

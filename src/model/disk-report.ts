@@ -2,7 +2,7 @@
 export interface DiskReport {
   /** The median time of its latest small durable writes, in whole ms. */
   readonly latencyMs: number;
-  /** It refuses records for lack of space. */
+  /** Whether the broker refuses records for lack of space. */
   readonly isFull: boolean;
   /** Twice its reserve is free. */
   readonly hasSpace: boolean;

@@ -1,6 +1,6 @@
 import { counted } from './quantities.ts';
 
-/** The parts of a `ClusterEvent` that say what has happened. */
+/** The fields of a `ClusterEvent` that say what has happened. */
 interface Told {
   readonly kind: string;
   readonly subject: string;

@@ -30,7 +30,7 @@ export const METADATA_VERSION = 'metadata.version';
 
 export const NEWEST_LEVEL = 7;
 
-/** The levels that this version of the program knows. */
+/** The levels that this version of Varve knows. */
 export const supportedFeatures: readonly FeatureRange[] = [
   { name: METADATA_VERSION, min: 2, max: NEWEST_LEVEL },
 ];

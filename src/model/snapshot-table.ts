@@ -1,7 +1,10 @@
 /** The table in which the entities of an event store keep their snapshots. */
 export const snapshotTableOf = (store: string): string => `${store}.snapshots`;
 
-/** It replaces an erased snapshot. A deletion would not do: a slow writer may expect no version. */
+/**
+ * The value that replaces an erased snapshot. A deletion would not do: a slow writer may expect no
+ * version.
+ */
 export const EMPTY_SNAPSHOT = '{}';
 
 /** Reads the store and the version from the start of a snapshot. Undefined for any other value. */

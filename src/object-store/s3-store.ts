@@ -146,7 +146,7 @@ export class S3Store implements Store {
       const page = textOf(this.#check(response, 'list', folder));
       // Any web server answers with 200, and an empty list would say that there are no objects.
       if (!page.includes('<ListBucketResult'))
-        throw new StoreError(`cannot list ${this.location}: ${this.#bucket} is no bucket of S3`);
+        throw new StoreError(`cannot list ${this.location}: ${this.#bucket} is not a bucket of S3`);
       const nowMs = Date.parse(response.headers.date ?? '');
       const entries: string[] = page.match(/<Contents>.*?<\/Contents>/gs) ?? [];
       yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) =>

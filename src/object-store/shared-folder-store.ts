@@ -38,7 +38,7 @@ export class SharedFolderStore implements Store {
     return this.#run(options?.signal, () => this.#folder.get(name, options));
   }
 
-  /** It holds no permit between two objects, as the caller may need one then. */
+  /** The listing holds no permit between two objects, as the caller may need one then. */
   async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
     // Brokers list before they write, so a mistyped path never gets the only copy of records.
     if (!(await this.#run(signal, () => this.#folder.exists())))

@@ -37,9 +37,9 @@ export interface StoredObject {
   readonly name: string;
   readonly bytes: number;
   readonly modifiedMs: number;
-  /** It cannot be read at once, as it is in an archive class of S3. */
+  /** The object cannot be read at once, as it is in an archive class of S3. */
   readonly isArchived?: boolean;
-  /** It was restored from an archive class. It can be read, but only for some days. */
+  /** The object was restored from an archive class. It can be read, but only for some days. */
   readonly isTemporary?: boolean;
 }
 

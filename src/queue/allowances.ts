@@ -27,11 +27,11 @@ export interface Demand {
 }
 
 export interface Allowance {
-  /** It may begin so many jobs, */
+  /** How many jobs the broker may start. */
   readonly tokens: number;
-  /** while it runs fewer than these. */
+  /** The broker starts a job only while it runs fewer than this many. */
   readonly slots: number;
-  /** It asks again after this long, unless it needs nothing. */
+  /** The broker asks again after this long, unless it needs nothing. */
   readonly waitMs: number;
 }
 
@@ -64,7 +64,7 @@ interface Leader {
   granted: number;
   /** When it began its first job of this time slice. Undefined while it waits for that. */
   sliceStartMs: number | undefined;
-  /** The same for its last time slice that is over. */
+  /** `sliceStartMs` of the last completed time slice. */
   lastSliceMs: number;
   /** The tokens that it gets with its next demand. */
   credit: number;

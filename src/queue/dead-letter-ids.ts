@@ -16,7 +16,7 @@ export const deadLetterIdOf = ({ topicId, partition, leaderEpoch, from }: Letter
 export function placeOfDeadLetter(id: string): { partition: number; offset: number } {
   const [, partition, offset] = /^(\d{1,9})-(\d{1,15})-[\da-z]{1,7}$/.exec(id) ?? [];
   if (partition !== undefined) return { partition: Number(partition), offset: Number(offset) };
-  const detail = `${JSON.stringify(id.slice(0, 100))} is no id of a dead letter; the list of dead letters has them, such as 0-17-1x9k3fa`;
+  const detail = `${JSON.stringify(id.slice(0, 100))} is not an id of a dead letter; the list of dead letters has them, such as 0-17-1x9k3fa`;
   throw new ApiError(Errors.INVALID_REQUEST, detail);
 }
 

@@ -1,7 +1,7 @@
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 
-/** A record whose turn has come, and that is not finished. */
+/** A record that the queue has reached, and that is not finished. */
 export interface Job {
   readonly offset: number;
   /** The attempts that have ended without success. */
@@ -27,7 +27,7 @@ export interface Job {
   erasableKeyHash: number | undefined;
   /** Whether a worker holds it, or may still reclaim it. This and the rest are not stored. */
   isRunning: boolean;
-  /** That of its record, once it has been read. */
+  /** The timestamp of its record, once it has been read. */
   timestampMs: number;
   /** How many workers in a row were lost while they held it. */
   losses: number;
@@ -35,10 +35,10 @@ export interface Job {
   maxSuspects: number;
 }
 
-/** A record that an operator has dropped before its turn. */
+/** A record that an operator has dropped before the queue reached it. */
 export interface Drop {
   readonly offset: number;
-  /** That of the record. After an unclean election the offset may have another one. */
+  /** The leader epoch of the record. After an unclean election the offset may have another one. */
   readonly leaderEpoch: number;
 }
 

@@ -9,7 +9,10 @@ export interface Origin {
   readonly topicId: string;
   readonly partition: number;
   readonly offset: number;
-  /** That of the record. After an unclean election, later records may have lower offsets. */
+  /**
+   * The leader epoch of the record. After an unclean election, later records may have lower
+   * offsets.
+   */
   readonly leaderEpoch?: number | undefined;
 }
 
@@ -18,7 +21,7 @@ type Headers = readonly { readonly key: string; readonly value?: Uint8Array | nu
 export const originText = ({ topic, topicId, partition, offset, leaderEpoch }: Origin): string =>
   `${topic}/${topicId}/${partition}/${offset}${leaderEpoch === undefined ? '' : `/${leaderEpoch}`}`;
 
-/** Undefined for a record that is no dead letter. */
+/** Undefined for a record that is not a dead letter. */
 export const originOf = (headers: Headers): Origin | undefined =>
   parseOrigin(textOf(headers, DeadLetterHeader.origin)) ?? jobPlaceOf(headers);
 

@@ -73,8 +73,8 @@ export class PartitionJobs {
   /**
    * Offers everything again that was unfinished and has no lock.
    *
-   * @param endOffset where the log parts from the one that the state describes. Later offsets have
-   *   other records now.
+   * @param endOffset where the log diverges from the one that the state describes. Later offsets
+   *   have other records now.
    * @throws CorruptError
    */
   constructor(nextOffset: number, chunks: readonly Chunk[], endOffset: number) {
@@ -131,7 +131,7 @@ export class PartitionJobs {
     return this.#waiting;
   }
 
-  /** By offset, the records that are to end when their turn comes. */
+  /** By offset, the records that are to end when the queue reaches them. */
   get drops(): ReadonlyMap<number, Drop> {
     return this.#drops;
   }
@@ -158,7 +158,10 @@ export class PartitionJobs {
     return job;
   }
 
-  /** Takes a new record if its key is busy. It waits with the other jobs when its turn has come. */
+  /**
+   * Takes a new record if its key is busy. It waits with the other jobs once it is the next of its
+   * key.
+   */
   block(offset: number, keyHash: number): boolean {
     const key = this.#keys.get(keyHash);
     if (key === undefined) return false;
@@ -362,7 +365,7 @@ export class PartitionJobs {
    */
   takeChanges(stored: Stored): JobChanges {
     const { startOffset } = this;
-    // A filter passes over some records, so they never have their turn.
+    // A filter passes over some records, so they are never reached.
     for (const drop of this.#drops.values()) if (drop.offset < startOffset) this.removeDrop(drop);
     const drops = Map.groupBy(this.#drops.values(), ({ offset }) => chunkOf(offset));
     const hasErrors = stored === 'details and errors';

@@ -17,7 +17,7 @@ interface Head {
   readonly leaderEpoch: number;
   readonly stateEpoch: number;
   readonly serial: number;
-  /** That of the start in the metadata from which the state has grown. */
+  /** The epoch of the start in the metadata from which the state has grown. */
   readonly startEpoch: number;
   readonly nextOffset: number;
   readonly epochs: readonly EpochStart[];

@@ -52,7 +52,7 @@ export class WaitingJobs {
     return this.#suspects.splice(0, limit);
   }
 
-  /** It looks at every job. */
+  /** Removes and returns the chosen jobs. Scans every job. */
   takeAll(isChosen: (job: Job) => boolean): Job[] {
     const chosen: Job[] = [];
     const stays = (job: Job): boolean => !isChosen(job) || chosen.push(job) === 0;

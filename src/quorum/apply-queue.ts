@@ -29,7 +29,7 @@ type Work =
 
 /**
  * Hands entries to the state machine in order. Many entries are spread over several turns of the
- * event loop, so that other work gets its turn.
+ * event loop, so that other work can run.
  */
 export class ApplyQueue {
   readonly #timers: Timers;

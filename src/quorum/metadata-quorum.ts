@@ -1,5 +1,5 @@
 import type { ShardLog } from '../coordinator/shard-log.ts';
-import type { Patience } from '../env/patience.ts';
+import type { PauseStats } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -32,7 +32,7 @@ export interface QuorumOptions {
   readonly snapshotIntervalEntries: number;
   readonly timing?: QuorumTiming;
   /** Stretches the election timeout. */
-  readonly patience?: Patience | undefined;
+  readonly pauseStats?: PauseStats | undefined;
   /** These replace the defaults of Raft. */
   readonly limits?: RaftLimits;
   /** The metadata can no longer be stored or read, and the process has to end. Called once. */
@@ -81,7 +81,7 @@ export class MetadataQuorum implements ShardLog {
    *
    * @throws StoreLockedError if another process uses the data directory
    * @throws DamagedMetadataError if the disk has lost or changed something
-   * @throws NewerFormatError if a newer version of the program has written it
+   * @throws NewerFormatError if a newer version of Varve has written it
    */
   static async open(options: QuorumOptions, env: Env, logger: Logger): Promise<MetadataQuorum> {
     const opened = await RaftStorage.open(env, options.dataDirectory);
@@ -121,7 +121,7 @@ export class MetadataQuorum implements ShardLog {
       {
         self,
         tickMs,
-        patience: this.#options.patience,
+        pauseStats: this.#options.pauseStats,
         raft: { ...raft, ...limits },
         snapshotIntervalEntries,
         onFatal,

@@ -1,5 +1,5 @@
 import { nextTurn } from '../env/abortable.ts';
-import type { Patience } from '../env/patience.ts';
+import type { PauseStats } from '../env/pause-watch.ts';
 import type { Clock, Random, Timers } from '../env/ports.ts';
 import { assert } from '../model/assert.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -16,7 +16,7 @@ import { IndexWaiters } from './index-waiters.ts';
 import { collectInSlices } from './peers/collect-in-slices.ts';
 import { snapshotChunks } from './peers/snapshot-chunks.ts';
 import { IncomingSnapshot } from './peers/snapshot-stream.ts';
-import { cannotStore, notKnown, refusal } from './quorum-errors.ts';
+import { cannotStore, outcomeUnknownError, refusal } from './quorum-errors.ts';
 import type { RaftStorage, StartState } from './storage/raft-storage.ts';
 import { groupWrites, type WaitingWrite } from './storage/write-groups.ts';
 import { Ticker } from './ticker.ts';
@@ -47,9 +47,9 @@ export interface StateMachine {
   /** Replaces the whole state with this one. */
   restore(snapshot: SnapshotMeta, records: readonly Uint8Array[]): void;
   /** Whether a snapshot from a leader cannot have come from the present state. */
-  isOtherHistory?(snapshot: SnapshotMeta, records: readonly Uint8Array[]): boolean;
+  hasDiverged?(snapshot: SnapshotMeta, records: readonly Uint8Array[]): boolean;
   /** The role, epoch or leader has changed. A leader may append from here on. */
-  became(role: RoleName, epoch: LeaderEpoch, leader: Member | null): void;
+  onRoleChange(role: RoleName, epoch: LeaderEpoch, leader: Member | null): void;
 }
 
 /** A state that can be stored as records. */
@@ -64,7 +64,7 @@ export interface DriverOptions {
   readonly self: Member;
   readonly raft: RaftConfig;
   readonly tickMs: number;
-  readonly patience?: Patience | undefined;
+  readonly pauseStats?: PauseStats | undefined;
   /** After this many new entries, a snapshot replaces them. */
   readonly snapshotIntervalEntries: number;
   /** Storing or applying failed, and the process has to end. Called once. */
@@ -144,7 +144,7 @@ export class QuorumDriver {
       ticksAtOnce: () => (this.#stoppedBy === null ? this.#node.ticksAtOnce : 0),
       tick: (isLate) => {
         if (this.#stoppedBy === null)
-          this.#perform(this.#node.tick(isLate, options.patience?.factor));
+          this.#perform(this.#node.tick(isLate, options.pauseStats?.factor));
       },
     });
   }
@@ -198,7 +198,7 @@ export class QuorumDriver {
       return;
     }
     const whole = message.kind === 'snapshot-chunk' ? this.#incoming.whole : null;
-    if (whole !== null && this.#deps.machine.isOtherHistory?.(whole.meta, whole.records)) {
+    if (whole !== null && this.#deps.machine.hasDiverged?.(whole.meta, whole.records)) {
       this.#deps.network.expel?.(from);
       return;
     }
@@ -238,8 +238,8 @@ export class QuorumDriver {
    */
   committed(index: number): Promise<void> {
     if (index <= this.appliedIndex) return Promise.resolve();
-    if (this.#stoppedBy !== null) return Promise.reject(notKnown(this.#stoppedBy));
-    if (this.#role !== 'leader') return Promise.reject(notKnown());
+    if (this.#stoppedBy !== null) return Promise.reject(outcomeUnknownError(this.#stoppedBy));
+    if (this.#role !== 'leader') return Promise.reject(outcomeUnknownError());
     return this.#waiters.wait(index);
   }
 
@@ -349,7 +349,7 @@ export class QuorumDriver {
         this.#readFailed(effect.requestId, refusal('not-leader', this.#leader));
         return;
       case 'became':
-        this.#became(effect);
+        this.#onRoleChange(effect);
         return;
       case 'transfer-given-up':
         this.#endTransfer('given-up');
@@ -504,12 +504,12 @@ export class QuorumDriver {
     this.#reads.delete(requestId);
   }
 
-  #became({ role, epoch, leader }: Extract<RaftEffect, { kind: 'became' }>): void {
+  #onRoleChange({ role, epoch, leader }: Extract<RaftEffect, { kind: 'became' }>): void {
     const isNews = role !== this.#role || leader?.id !== this.#leader?.id;
     this.#role = role;
     this.#leader = leader;
     if (role !== 'leader') {
-      this.#waiters.fail(notKnown());
+      this.#waiters.fail(outcomeUnknownError());
       this.#endTransfer(null);
     }
     // A voter that finds no majority campaigns again every second; that is logged at debug.
@@ -517,7 +517,7 @@ export class QuorumDriver {
       { role, epoch, leader: leader?.id ?? null },
       'the role in the metadata quorum has changed',
     );
-    this.#deps.machine.became(role, epoch, leader);
+    this.#deps.machine.onRoleChange(role, epoch, leader);
   }
 
   #endTransfer(outcome: TransferOutcome): void {
@@ -542,13 +542,13 @@ export class QuorumDriver {
    * Fails all waiting callers, as this node will not learn the outcome, and ends its leadership.
    */
   #failAll(error: ApiError): void {
-    this.#waiters.fail(notKnown(error));
+    this.#waiters.fail(outcomeUnknownError(error));
     for (const requestId of this.#reads.keys()) this.#readFailed(requestId, error);
     this.#endTransfer('given-up');
     if (this.#role !== 'leader') return;
     this.#role = 'follower';
     this.#leader = null;
-    this.#deps.machine.became('follower', this.#node.status.epoch, null);
+    this.#deps.machine.onRoleChange('follower', this.#node.status.epoch, null);
   }
 }
 

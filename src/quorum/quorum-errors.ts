@@ -7,7 +7,7 @@ export const cannotStore = (cause: unknown): ApiError =>
   new ApiError(Errors.NOT_CONTROLLER, `this node cannot store the metadata: ${cause}`, { cause });
 
 /** For a caller that has appended something. Only a leader knows whether it is committed. */
-export const notKnown = (cause?: ApiError): ApiError => {
+export const outcomeUnknownError = (cause?: ApiError): ApiError => {
   const why = cause?.message ?? 'this node leads the metadata quorum no longer';
   const detail = `${why}; it is not known here whether the change was made`;
   return new ApiError(Errors.REQUEST_TIMED_OUT, detail, { cause });

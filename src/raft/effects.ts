@@ -40,7 +40,7 @@ export type IgnoreReason =
   | 'other-history'
   /** Its epoch is over. */
   | 'stale'
-  /** It is addressed to a directory that this node does not have, or no longer has. */
+  /** The message is addressed to a directory that this node does not have, or no longer has. */
   | 'wrong-directory'
   /** A response from a node that is not a member, or no longer one. */
   | 'unknown-sender'

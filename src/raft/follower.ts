@@ -59,8 +59,8 @@ export class Follower implements Role {
 
   tick(): void {
     this.#ticks++;
-    const patience = this.#leader === null ? 1 : this.#context.patience;
-    if (this.#ticks < this.#timeoutTicks * patience) return;
+    const timeoutFactor = this.#leader === null ? 1 : this.#context.timeoutFactor;
+    if (this.#ticks < this.#timeoutTicks * timeoutFactor) return;
     if (this.#context.mayCampaign) this.#transitions.becomePreCandidate();
     else if (this.#leader !== null) this.#transitions.becomeFollower(this.#context.epoch, null);
   }

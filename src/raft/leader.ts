@@ -101,14 +101,14 @@ export class Leader implements Role {
       this.#transitions.becomeFollower(this.#context.epoch, null);
       return;
     }
-    const { config, patience } = this.#context;
+    const { config, timeoutFactor } = this.#context;
     if (++this.#ticksSinceQuorumCheck >= this.#quorumCheckTicks) {
       if (!this.#hasQuorum()) {
         this.#transitions.becomeFollower(this.#context.epoch, null);
         return;
       }
       this.#ticksSinceQuorumCheck = 0;
-      this.#quorumCheckTicks = Math.ceil(config.electionTicks * patience);
+      this.#quorumCheckTicks = Math.ceil(config.electionTicks * timeoutFactor);
     }
     const interval = this.#isQuiet ? config.quietHeartbeatTicks : config.heartbeatTicks;
     if (++this.#ticksSinceHeartbeat >= interval) this.#sendHeartbeats();

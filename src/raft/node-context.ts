@@ -26,7 +26,7 @@ export class NodeContext {
   /** For how many more ticks this node counts as overloaded. See `RaftNode.tick`. */
   overloadedTicks = 0;
   /** See `RaftNode.tick`. */
-  patience = 1;
+  timeoutFactor = 1;
 
   constructor(self: Member, config: RaftConfig, stored: StoredState, random: () => number) {
     this.self = self;

@@ -11,7 +11,10 @@ export interface RaftConfig {
   readonly electionTicks: number;
   /** Ticks between two heartbeats of a leader. */
   readonly heartbeatTicks: number;
-  /** The same while all members have the whole log, and no read or transfer is under way. */
+  /**
+   * Ticks between heartbeats while all members have the whole log, and no read or transfer is under
+   * way.
+   */
   readonly quietHeartbeatTicks: number;
   /**
    * Most bytes of entries in one message, and of a piece of a snapshot. A larger entry is sent

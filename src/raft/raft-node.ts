@@ -152,12 +152,12 @@ export class RaftNode {
    *
    * @param isLate the process is overloaded. For a while it then saves neither heartbeats nor
    * wake-ups: the delays of single ticks add up, and so lengthen its timeouts.
-   * @param patience stretches how long a follower waits for its leader, and a leader for a
+   * @param timeoutFactor stretches how long a follower waits for its leader, and a leader for a
    * majority. Elections keep their pace, and this node votes for others as early as ever.
    */
-  tick(isLate = false, patience = 1): readonly RaftEffect[] {
+  tick(isLate = false, timeoutFactor = 1): readonly RaftEffect[] {
     const context = this.#context;
-    context.patience = patience;
+    context.timeoutFactor = timeoutFactor;
     if (isLate) context.overloadedTicks = OVERLOADED_TIMEOUTS * context.config.electionTicks;
     else if (context.overloadedTicks > 0) context.overloadedTicks--;
     this.#role.tick();

@@ -117,7 +117,7 @@ export class BatchView {
     // The format is checked before the size, as old formats have batches that are smaller than this
     // header.
     if (magic < BATCH_MAGIC) throw new UnsupportedMagicError(magic);
-    if (magic > BATCH_MAGIC) throw new CorruptError(`${magic} is no record format; 2 is`);
+    if (magic > BATCH_MAGIC) throw new CorruptError(`${magic} is not a record format; 2 is`);
     if (size < BATCH_HEADER_BYTES || size > available) {
       throw new CorruptError(`a batch claims ${size} bytes where ${available} are there`);
     }
@@ -135,7 +135,7 @@ export class BatchView {
 
   get leaderEpoch(): LeaderEpoch {
     const epoch = this.#view.getInt32(BatchField.leaderEpoch);
-    if (epoch < -1) throw new CorruptError(`${epoch} is no leader epoch; -1 and up are`);
+    if (epoch < -1) throw new CorruptError(`${epoch} is not a leader epoch; -1 and up are`);
     return leaderEpoch(epoch);
   }
 

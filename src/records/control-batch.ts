@@ -119,5 +119,5 @@ export function readMarker(
  * Newer versions only add fields at the end, so they can be read. Versions below 0 do not exist.
  */
 function requireVersion(version: number): void {
-  if (version < VERSION) throw new CorruptError(`${version} is no version of a control record`);
+  if (version < VERSION) throw new CorruptError(`${version} is not a version of a control record`);
 }

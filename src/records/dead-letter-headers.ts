@@ -20,7 +20,7 @@ export const DeadLetterHeader: {
   error: `${PREFIX}message`,
   // All others are Kafka's (KIP-1191).
   origin: `${PREFIX}origin`,
-  // That of the job. The copies have their own, or retention would delete them early.
+  // The timestamp of the job. The copies have their own, or retention would delete them early.
   timestamp: `${PREFIX}timestamp`,
 };
 

@@ -197,7 +197,7 @@ export class RecordCursor {
   #readTimestamp(delta: number): void {
     const timestamp = this.#isAppendTime ? this.#maxTimestamp : this.#baseTimestamp + delta;
     if (!Number.isSafeInteger(timestamp)) {
-      throw new CorruptError(`${timestamp} is no timestamp; up to 2^53 is right`);
+      throw new CorruptError(`${timestamp} is not a timestamp; up to 2^53 is right`);
     }
     this.#timestamp = timestamp;
   }

@@ -40,7 +40,7 @@ const NO_HEADERS: readonly RecordHeader[] = [];
  *     header count, then each header: name length, name in UTF-8, value length (-1 = null), value
  */
 export function writeRecord(writer: ByteWriter, record: NewRecord, place: RecordPlace): void {
-  // Hot path: it makes room once for the whole record.
+  // Hot path: it reserves space once for the whole record.
   const headers = record.headers ?? NO_HEADERS;
   const body = bodyBytes(record, place);
   let at = writer.reserve(varintBytes(body) + body);

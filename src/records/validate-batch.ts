@@ -136,7 +136,7 @@ function checkRecords(batch: BatchView, limits: ClientBatchLimits): Refusal | nu
   for (const timestamp of [earliestMs, latestMs]) {
     if (timestamp === -1) continue;
     if (timestamp < 0) {
-      return refuse(Errors.INVALID_TIMESTAMP, `${timestamp} is no timestamp; -1 and up are`);
+      return refuse(Errors.INVALID_TIMESTAMP, `${timestamp} is not a timestamp; -1 and up are`);
     }
     if (timestamp < limits.earliestTimestampMs || timestamp > limits.latestTimestampMs) {
       return refuse(

@@ -1,6 +1,6 @@
 import type { Timers } from '../env/ports.ts';
 
-/** This many steps take a few milliseconds. */
+/** How many steps run before yielding to the event loop: a few milliseconds of work. */
 const STEPS_PER_TURN = 500;
 
 /**

@@ -78,7 +78,7 @@ export class DamagedReplicas {
     const { leader, leaderEpoch, isr, eligible } = state;
     if (leader === null || [leader, ...isr, ...eligible].includes(this.#self)) return 'keep';
     if (follower.newestEpoch === leaderEpoch) return 'keep';
-    if (log.isGivenUp || this.#redundant.has(replica)) return 'refill';
+    if (log.isStray || this.#redundant.has(replica)) return 'refill';
     const end = safeEndOf(log);
     if (isEmpty(end) || !follower.protects(end)) return 'refill';
     this.#waiting.set(replica, state);
@@ -118,7 +118,7 @@ export class DamagedReplicas {
       const to = requests[at]!.end.nextOffset;
       if (continues || logStartOffset >= to) this.#redundant.add(replica);
       if (continues && logStartOffset < to) follower.conflict = undefined;
-      if (this.#redundant.has(replica) || log.isGivenUp) this.#deps.refill(replica);
+      if (this.#redundant.has(replica) || log.isStray) this.#deps.refill(replica);
       else if (!unchecked && !damaged && follower.conflict === undefined) {
         follower.conflict = { from: log.logStartOffset, to };
         this.#deps.logger.error(

@@ -221,7 +221,7 @@ export class FollowedPartition {
     // Whatever ends the protection later, this may still be the only copy of those records.
     if (partition.follower.conflict !== undefined && fields.from < highWatermark) {
       this.#isOver = true;
-      log.giveUp();
+      log.markAsStray();
       return;
     }
     if (target === undefined) {

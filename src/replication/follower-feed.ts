@@ -60,12 +60,12 @@ interface Session extends Subscription {
   readonly id: number;
   readonly partition: Partition;
   nextOffset: Offset;
-  /** The ends of both logs at the session's last turn in the copy window, or at its start. */
+  /** The ends of both logs when the session was last served in the copy window, or at its start. */
   lastServed: { readonly follower: Offset; readonly leader: Offset };
   /** The follower does not know the newest high watermark or log start offset. */
   hasStaleOffsets: boolean;
   isReading: boolean;
-  /** The session waits in the throttle for its turn to copy old records. */
+  /** The session waits in the throttle for permission to copy old records. */
   isQueued: boolean;
   isOver: boolean;
 }
@@ -81,18 +81,18 @@ export class FollowerFeed {
   readonly #sessions = new Map<number, Session>();
   /** The newest session of each partition. */
   readonly #newest = new Map<Partition, Session>();
-  /** Partitions with something to send, in the order in which they get their turn. */
+  /** Partitions with something to send, in the order in which they are served. */
   readonly #ready = new Set<Session>();
   /** Sessions whose follower lacks only the newest high watermark or log start offset. */
   readonly #withStaleOffsets = new Set<Session>();
-  /** Partitions with old records to send, which get their turn after the ready ones. */
+  /** Partitions with old records to send, which are served after the ready ones. */
   readonly #copying = new Set<Session>();
   readonly #copyWindow = new CopyWindow();
   readonly #credit = new Credit();
   #gathered: ReplicaPush[] = [];
   #gatheredBytes = 0;
   #releases: (() => void)[] = [];
-  /** The session of `#copying` that had the last turn. */
+  /** The session of `#copying` that was served last. */
   #copier: Session | undefined;
   #diskReads = 0;
   #isPumpDue = false;
@@ -215,7 +215,7 @@ export class FollowerFeed {
   ): void {
     this.#releaseCopies(id, flushedOffset);
     const { leader } = partition;
-    leader?.followerIsAt(this.#follower, {
+    leader?.onFollowerProgress(this.#follower, {
       brokerEpoch: this.#brokerEpoch,
       flushedOffset: leader.countedOffset(flushedOffset, hasMarker),
       logStartOffset,
@@ -303,7 +303,7 @@ export class FollowerFeed {
   }
 
   /**
-   * Whether a session must wait for its turn to copy old records. If so, it is queued in the
+   * Whether a session must wait for permission to copy old records. If so, it is queued in the
    * throttle.
    */
   #isHeldBack(session: Session): boolean {
@@ -322,7 +322,7 @@ export class FollowerFeed {
         this.#pumpSoon();
         return bytes;
       }
-      // The session asks for another turn when the stream accepts messages again.
+      // The session queues up again when the stream accepts messages again.
       this.#ready.add(session);
       return 0;
     });

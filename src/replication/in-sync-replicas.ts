@@ -252,7 +252,7 @@ export class InSyncReplicas {
     if (partitionEpoch === this.#sets.partitionEpoch && !this.#isUncertain) this.#proposed.clear();
   }
 
-  /** It is not known whether the controller has committed a proposal. */
+  /** Records that it is not known whether the controller has committed a proposal. */
   uncertain({ partitionEpoch }: IsrProposal): void {
     if (partitionEpoch === this.#sets.partitionEpoch) this.#isUncertain = true;
   }

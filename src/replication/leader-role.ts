@@ -131,7 +131,7 @@ export class LeaderRole {
    * deleted keys would come back.
    */
   mayContinue(node: NodeId, end: ReplicaPosition): boolean {
-    // Such a replica has only heard of a deletion before this one, and must keep its end offset.
+    // A current replica has only heard of a deletion before this one, and must keep its end offset.
     const isCurrent = this.#safeAtStart.includes(node) && !end.predatesUnclean;
     if (skipsRecords(this.#log, end) && !isCurrent) return false;
     const { nextOffset, lastEpoch } = end;
@@ -148,7 +148,7 @@ export class LeaderRole {
   }
 
   /** Takes in the progress of a follower whose log agrees with this one. */
-  followerIsAt(node: NodeId, report: FollowerReport): void {
+  onFollowerProgress(node: NodeId, report: FollowerReport): void {
     this.inSync.report(node, report);
     this.advance();
   }

@@ -18,7 +18,7 @@ export interface ReplicaEnd extends MarkedEnd {
   readonly damaged: boolean;
   /** See `TailReport`; false if the request has no end. */
   readonly continues: boolean;
-  /** It may lack safe records. If it is elected, it does not lead yet. */
+  /** The replica may lack safe records. If it is elected, it does not lead yet. */
   readonly unchecked: boolean;
 }
 

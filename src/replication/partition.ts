@@ -287,7 +287,7 @@ export class Partition {
 
   /**
    * Whether this replica has every record that was safe before the call. Only then may it say that
-   * an offset does not exist, because a reader gives up its position after that answer.
+   * an offset does not exist, because a reader gives up its position after that response.
    */
   isCurrent(): true | Promise<boolean> {
     if (this.#leader === null) return this.#confirm(this);

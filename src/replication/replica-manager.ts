@@ -1,4 +1,4 @@
-import type { Patience } from '../env/patience.ts';
+import type { PauseStats } from '../env/pause-watch.ts';
 import type { Clock, Random, Timer, Timers } from '../env/ports.ts';
 import type { Log } from '../log/log.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
@@ -61,7 +61,9 @@ import { type TailCheckDeps, TailChecks } from './tail-checks.ts';
  * late.
  */
 const TICK_MS = 500;
-/** This many partitions take a few milliseconds. */
+/**
+ * How many partitions are visited before yielding to the event loop: a few milliseconds of work.
+ */
 const VISITED_PER_TURN = 5_000;
 
 export interface ReplicaManagerSettings {
@@ -90,7 +92,7 @@ export interface ReplicaManagerDeps
   readonly logger: Logger;
   readonly background: Background;
   readonly controller: IsrController;
-  readonly patience: Patience;
+  readonly pauseStats: PauseStats;
   /** When the controller last answered a heartbeat, in monotonic ms. */
   controllerHeardMs(): number;
   /** Called inside each change in which a replica begins to lead in a new epoch. */
@@ -403,7 +405,8 @@ export class ReplicaManager implements LookupState {
     const state = end && this.#image.topics.get(end.topicId as TopicId)?.partitions[partition];
     if (!state) return true;
     const replica = this.partition(topic, partition);
-    // It is about to be opened. To say that it is missing would cost the asker its witness.
+    // The replica is about to be opened. To say that it is missing would cost the asker its
+    // witness.
     if (replica === undefined && state.replicas.includes(this.nodeId)) return false;
     return state.leaderEpoch === end.leaderEpoch && !replica?.follower.isTruncating;
   }
@@ -459,7 +462,7 @@ export class ReplicaManager implements LookupState {
 
   /** The session timeout, stretched by the recent pauses of this process. */
   get #sessionMs(): number {
-    return this.#settings.sessionTimeoutMs * this.#deps.patience.factor;
+    return this.#settings.sessionTimeoutMs * this.#deps.pauseStats.factor;
   }
 
   #isCatchingUp({ topicId, partition }: PartitionId): boolean {
@@ -697,7 +700,7 @@ export class ReplicaManager implements LookupState {
     const partition = this.partition(name, index);
     if (partition !== undefined) {
       // This may be the only copy of some acknowledged records.
-      if (partition.follower.conflict !== undefined) log.giveUp();
+      if (partition.follower.conflict !== undefined) log.markAsStray();
       this.#network?.unfollow(partition);
       partition.resign(Errors.NOT_LEADER_OR_FOLLOWER);
       this.#damaged.forget(partition);

@@ -21,7 +21,7 @@ import {
 } from './replicate-messages.ts';
 
 const SILENT_TICKS_MAX = 6;
-/** This many ticks may pass between two pings of a healthy follower. */
+/** The most ticks between two pings of a healthy follower. */
 const PING_TICKS = 3;
 
 /** This broker as the others know it. */

@@ -9,7 +9,7 @@ import type { Partition } from './partition.ts';
 
 export interface UncheckedDeps {
   readonly background: Background;
-  readonly logs: Pick<LogDirectory, 'cleanStop' | 'hasTruncatedTail' | 'tailsAreChecked'>;
+  readonly logs: Pick<LogDirectory, 'cleanStop' | 'hasTruncatedTail' | 'markTailsChecked'>;
   image(): MetadataImage;
 }
 
@@ -92,6 +92,6 @@ export class UncheckedReplicas {
   #clearIfDone(): void {
     if (this.#brokerEpoch === undefined || this.#ids.size > 0) return;
     this.#announced.clear();
-    this.#deps.background('forget the cut tails', this.#deps.logs.tailsAreChecked());
+    this.#deps.background('forget the cut tails', this.#deps.logs.markTailsChecked());
   }
 }

@@ -54,7 +54,7 @@ export class StreamOwner {
   }
 }
 
-/** The same events, but `onClose` first sees the status, and may replace it. */
+/** Wraps stream events so that `onClose` sees the status first, and may replace it. */
 export const closingWith = (
   events: StreamEvents,
   onClose: (status: RpcStatus) => RpcStatus,

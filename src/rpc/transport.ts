@@ -123,7 +123,7 @@ export type CallLimits = Pick<
 /** `detail` is the part that differs each time. */
 export type OnRefused = (limit: string, peer: string, detail?: string) => void;
 
-/** The memory that requests and answers of all connections share. */
+/** The memory that requests and responses of all connections share. */
 export interface MemoryAccount {
   /**
    * Takes memory for a message that arrives or leaves. Returns false, and takes none, if that is
@@ -234,6 +234,7 @@ export interface RpcStatus {
   readonly cause?: Error;
 }
 
+/** A call or stream has failed with a gRPC status. */
 export class RpcError extends Error {
   override readonly name = 'RpcError';
   readonly status: RpcStatus;

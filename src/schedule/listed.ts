@@ -39,11 +39,11 @@ export function startOf({ cursor, limit, id }: ListSchedulesRequest): Cursor {
   if (kind === 'r' || (kind === 'o' && /^\d{0,15}$/.test(position)))
     return { repeating: kind === 'r', shard: Number(shard), position };
   throw invalid(
-    `${JSON.stringify(cursor.slice(0, 100))} is no cursor; give that of the page before, or none`,
+    `${JSON.stringify(cursor.slice(0, 100))} is not a cursor; give that of the page before, or none`,
   );
 }
 
-/** It keeps no view of the bytes. */
+/** Decodes a schedule for a listing. The result keeps no view of the bytes. */
 export function listedOf(name: Uint8Array, entry: Uint8Array): ListedSchedule {
   const reader = bodyReaderOf(entry);
   const [key, value] = [readNullable(reader), readNullable(reader)];

@@ -13,7 +13,7 @@ const LOAD = { least: 0.4, usual: 0.7, most: 0.875 };
  */
 const WORDS = 4;
 const [LOW, REST] = [2, 3];
-/** It stands for all weights from here on. */
+/** The largest weight that a slot can hold. It also stands for all larger ones. */
 const HEAVY = 0xffff;
 
 /** A record that was live. */
@@ -81,7 +81,7 @@ export class LiveRecords {
     return words[at + REST] === 0 ? undefined : offsetAt(words, at);
   }
 
-  /** It leaves the hash of the key in `#hash`. */
+  /** Finds the table of a key, and leaves the hash of the key in `#hash`. */
   #tableOf(key: Uint8Array): number {
     keyHash(key, this.#seed, this.#hash);
     return this.#hash[3]! % TABLES;

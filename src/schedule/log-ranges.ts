@@ -91,7 +91,7 @@ export class LogRanges {
     return { from: Math.max(from, first.from), bytes: Math.min(bytes, maxBytes) };
   }
 
-  /** Those that lie wholly between two offsets. */
+  /** The ranges that lie wholly between two offsets. */
   within(from: number, to: number): LogRange[] {
     const first = this.#indexOf(from);
     return this.#all.slice(first, this.#indexOf(to)).filter((range) => range.from >= from);
@@ -108,7 +108,10 @@ export class LogRanges {
     return low;
   }
 
-  /** So the weight that may wait in a shard limits the number of its ranges. */
+  /**
+   * Drops empty ranges and merges light ones, so that a shard's weight limit also bounds its number
+   * of ranges.
+   */
   #tidy(): void {
     const holding = this.#all.filter(({ weight }) => weight > 0);
     const mostWeight = holding.length < this.#many ? 0 : this.#rangeBytes;

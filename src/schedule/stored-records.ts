@@ -1,6 +1,6 @@
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter, varintBytes } from '../codec/writer.ts';
-import { hasLifeCycle, type MetadataImage, type TopicImage } from '../metadata/image.ts';
+import { hasLifeCycleLevel, type MetadataImage, type TopicImage } from '../metadata/image.ts';
 import type { TopicId } from '../model/ids.ts';
 import type { Repeat, ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
 
@@ -68,7 +68,7 @@ export const idPrefix = (topicId: string): string => `~${topicId}`;
  * A topic from that time keeps the name that it had at the upgrade, so no entry has to move.
  */
 export const prefixOf = (image: MetadataImage, topic: TopicImage): string =>
-  hasLifeCycle(image)
+  hasLifeCycleLevel(image)
     ? (topic.nameAtUpgrade ?? idPrefix(topic.topicId))
     : (topic.deletion?.name ?? topic.name);
 
@@ -78,7 +78,7 @@ export const entryName = (prefix: string, id: string): string => `${prefix}/${id
 export const prefixIn = (key: Uint8Array): string =>
   textOf(key, 0, Math.max(0, key.indexOf(SLASH)));
 
-/** The same as `prefixIn(key) === prefix`, without a new string. Hot path of a scan. */
+/** Tests `prefixIn(key) === prefix` without allocating a string. Hot path of a scan. */
 export function hasPrefix(key: Uint8Array, prefix: string): boolean {
   for (let at = 0; at < prefix.length; at++) if (key[at] !== prefix.charCodeAt(at)) return false;
   return key[prefix.length] === SLASH;

@@ -49,12 +49,12 @@ const LEAD_MS = 10_000;
 /** Later entries are not worth their memory: a refill costs little if it is that rare. */
 const LOOKAHEAD_MS = 600_000;
 /**
- * Shares of the budget: below which a refill begins, what it aims at, and what a cut leaves. A
- * refill that knows nothing of the entries' density cuts deep, or it would cut a dozen times.
+ * Shares of the budget: below which a refill begins, what it aims at, and what a trim leaves. A
+ * refill that knows nothing of the entries' density trims deep, or it would trim a dozen times.
  */
 const FILL = { low: 0.5, aim: 0.9, trim: 0.75, deepTrim: 0.25 };
 const MIN_BUFFER_BYTES = 64 * 1024;
-/** So many entries are sorted to place a cut. Sorting all would pause the event loop. */
+/** How many entries are sampled to decide where to trim. Sorting all would pause the event loop. */
 const SAMPLE = 2_000;
 const NEVER = Number.POSITIVE_INFINITY;
 /** When the entries of a purged topic are due. They leave at once, but are not late. */
@@ -65,7 +65,7 @@ export const PURGED_MS = 0;
  * all entries, and the earliest entries themselves.
  *
  * Each live entry is in the window, or parked, or not due before the `dueMs` of its range. When
- * the entries outgrow their budget, the window parks the targets that are held, and then cuts off
+ * the entries outgrow their budget, the window parks the targets that are held, and then aborts
  * the latest entries. A *refill* gets them back from the log.
  */
 export class Window {

@@ -6,7 +6,7 @@ import type { ControllerConfig } from '../controller/controller-config.ts';
 import { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { QuorumAdmin, successors } from '../controller/quorum-admin.ts';
-import type { Patience } from '../env/patience.ts';
+import type { PauseStats } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
 import { clusterDefaults, type TopicLogConfig, topicLogSettings } from '../log/topic-config.ts';
 import { isActive } from '../metadata/image.ts';
@@ -91,7 +91,7 @@ export class MetadataNode {
    * Forms or joins a cluster if the directory belongs to none, without a time limit. Resolves when
    * this node has all committed metadata. Rejects after `giveUp`.
    */
-  async enter(broker: () => Broker | undefined, patience: Patience): Promise<void> {
+  async enter(broker: () => Broker | undefined, pauseStats: PauseStats): Promise<void> {
     const { quorum, identity } = this.#data;
     this.#data.checkRecoveryEnded();
     const registrations = lastRegistrations(quorum.storedRecords());
@@ -105,7 +105,7 @@ export class MetadataNode {
     await this.#peers.listen(this.#local, broker);
     await this.#peers.enter(registrations);
     const self = { ...identity, incarnationId: this.#peers.incarnationId };
-    this.#local.controller.keepSessions({ ...this.#env, patience, self });
+    this.#local.controller.keepSessions({ ...this.#env, pauseStats, self });
     this.#local.controller.watchDisks({
       clock: this.#env.clock,
       transferLeadership: (isSuitable) => this.handOver(isSuitable),

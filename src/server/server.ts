@@ -6,7 +6,7 @@ import { checkUnknown, type GivenSettings, parseSettings } from '../config/parse
 import { lazySettingValues } from '../config/setting-values.ts';
 import { withoutUnitKeys } from '../config/unit-keys.ts';
 import { controllerSettings } from '../controller/controller-config.ts';
-import { PauseWatch } from '../env/patience.ts';
+import { PauseWatch } from '../env/pause-watch.ts';
 import type { Env } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
 import type { LogDirectoryOwner } from '../log/log-directory.ts';
@@ -68,7 +68,7 @@ export interface ServerOptions {
   readonly killed?: AbortSignal;
 }
 
-/** The parts of a server beside its settings. Tests and simulations give their own. */
+/** The components of a server beside its settings. Tests and simulations give their own. */
 export interface ServerDeps {
   readonly env: Env;
   readonly transport: Transport;
@@ -284,7 +284,7 @@ export class Server {
         hasPeers: plan.voters.size > 0,
         settings: options.settings,
         ioThreads: options.ioThreads ?? DEFAULT_IO_THREADS,
-        patience: this.#pauses,
+        pauseStats: this.#pauses,
       },
       env,
       logger,
@@ -339,7 +339,7 @@ export class Server {
         whyNotEnforce: () => this.#peers?.gate.whyNotEnforce,
         background: makeBackground(logger, metrics),
         sessionTimeoutMs: parseSettings(controllerSettings, options.settings).sessionTimeoutMs,
-        patience: this.#pauses,
+        pauseStats: this.#pauses,
         tierConfig,
         remoteStore,
         groupConfig: parseSettings(groupSettings, options.settings),
@@ -363,7 +363,7 @@ export class Server {
       lossyTopics: logs.lossyTopics,
       isFenced: this.#peers !== undefined,
     });
-    logs.lossIsKnown();
+    logs.markLossReported();
     // The disk may have failed during the registration. Then the node must not report that it is
     // ready.
     this.#throwIfEnding();

@@ -23,7 +23,8 @@ const WINDOW_MS = 60_000;
  */
 const MAX_DIFFERENT = 10_000;
 /**
- * Those of one principal, or of one address if there is none, so that one caller hides no other.
+ * The limit for one principal, or for one address if there is none, so that one caller hides no
+ * other.
  */
 const MAX_DIFFERENT_OF_CALLER = 500;
 

@@ -24,7 +24,7 @@ export function unfailingLogger(logger: Logger): Logger {
     info: line('info'),
     warn: line('warn'),
     error: line('error'),
-    // JavaScript programs pass `console`, which has no `child`.
+    // JavaScript applications pass `console`, which has no `child`.
     child: (bindings) => unfailingLogger(logger.child?.(bindings) ?? logger),
   };
 }

@@ -70,7 +70,9 @@ export class NodeLife {
     };
   }
 
-  /** The same object, with some methods replaced. After `kill` its methods hang for ever. */
+  /**
+   * A wrapper of the object, with some methods replaced. After `kill` its methods hang for ever.
+   */
   #mortal<T extends object>(target: T, replaced: Partial<T> = {}): T {
     return new Proxy(target, {
       get: (_, name) => {

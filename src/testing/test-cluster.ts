@@ -36,7 +36,7 @@ export interface TestClusterOptions extends TestOptions {
 export interface TestCluster extends AsyncDisposable {
   /** `HOST:PORT` of each node for `connect({ brokers })`, node 1 first. They never change. */
   readonly addresses: string[];
-  /** The same for Kafka clients. */
+  /** The addresses for Kafka clients. */
   readonly kafkaAddresses: string[];
   /** `http://HOST:PORT` of the HTTP API of each node; none without the option `httpApi`. */
   readonly httpApiUrls: string[];

@@ -1,4 +1,4 @@
-import { PATIENCE_MAX } from '../env/patience.ts';
+import { MAX_TIMEOUT_FACTOR } from '../env/pause-watch.ts';
 import { randomId } from '../env/random-id.ts';
 import { type BrokerImage, listedBrokers, sortedBrokers } from '../metadata/image.ts';
 import type { BucketClaim } from '../metadata/tiers.ts';
@@ -168,10 +168,11 @@ export class Ownership {
   #checkOwnPlace(): void {
     const { clock, replicas, sessionTimeoutMs } = this.#deps;
     this.#firstAskedMs ??= clock.monotonicMs();
-    if (clock.monotonicMs() - this.#firstAskedMs >= 2 * PATIENCE_MAX * sessionTimeoutMs) return;
+    if (clock.monotonicMs() - this.#firstAskedMs >= 2 * MAX_TIMEOUT_FACTOR * sessionTimeoutMs)
+      return;
     const own = replicas.image.brokers.get(replicas.nodeId);
     if (own && this.#claim?.places.includes(this.#placesOf([own])[0]!) === false)
-      throw new StoreError('this node has a new address, and waits to see that it is no copy');
+      throw new StoreError('this node has a new address, and waits to see that it is not a copy');
   }
 
   /** @param firstGeneration missing for a renewal */

@@ -21,7 +21,10 @@ export class ReadThrottle {
   /** 0 for none. */
   #fixedRate = 0;
   #waitingBytes = 0;
-  /** It begins high, or the first read-ahead would arrive all at once. */
+  /**
+   * The estimated length of a turn of the event loop. It begins high, or the first read-ahead would
+   * arrive all at once.
+   */
   #turnMs = LONG_TURN_MS;
   #uploads = { bytesPerSecond: 0, atMs: 0 };
 

@@ -104,7 +104,7 @@ export class RemoteReader {
   ): Promise<TimedOffset | undefined> {
     try {
       const pointer = this.#covering(log, range.from, range.to);
-      // So a search for a recent time works while the bucket is away.
+      // This check lets a search for a recent time work while the bucket is unreachable.
       const latestMs =
         range.to <= pointer.evictedTo ? pointer.evictedTimestampMs : pointer.maxTimestampMs;
       if (time !== 'largest' && latestMs < time) return undefined;

@@ -84,7 +84,10 @@ export class TieredReplica {
     this.#rollIfDue(neededBytes > 0);
   }
 
-  /** It goes by this node's clock, as records with old timestamps would close a segment each. */
+  /**
+   * Rolls the active segment when it is due. It goes by this node's clock, as records with old
+   * timestamps would close a segment each.
+   */
   #rollIfDue(isShort: boolean): void {
     const { log } = this.partition;
     const { isTiered, isCopyDisabled, segmentMs } = log.config;

@@ -92,7 +92,7 @@ async function prepare(id: NodeId, voters: Map<NodeId, string>): Promise<() => P
             }
           },
           restore: () => {},
-          became: () => {},
+          onRoleChange: () => {},
         },
       },
     );

@@ -279,7 +279,7 @@ test.concurrent('the programs of the page on queues run in their order', async (
 });
 
 test.concurrent('the programs that steer and limit jobs run', async () => {
-  expect(await run(example('src/manual/guides/steer-jobs.md', 'See and steer jobs'))).toBe(
+  expect(await run(example('src/manual/guides/steer-jobs.md', 'Inspect and manage jobs'))).toBe(
     `Error: the endpoint is down
 Error: the endpoint is gone
 hooks/0/0 1 Error: the endpoint is down

@@ -262,7 +262,7 @@ function* verdicts(state) {
 const handedOver = (state, nodeId) =>
   decided(state, `to ${nodeId}`, (image) => {
     const changes = [];
-    const plan = { image, addConsequences: (records) => changes.push(...records) };
+    const plan = { image, addWithoutLimit: (records) => changes.push(...records) };
     const request = { topicId: 't', partition: 0, leaderEpoch: 0, successor: { nodeId } };
     handOver(plan, state.leader, [request]);
     return changes;

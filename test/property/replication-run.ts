@@ -3,7 +3,7 @@ import { changeIsr } from '../../src/controller/partitions/change-isr.ts';
 import { electPreferred } from '../../src/controller/partitions/elect-leaders.ts';
 import { handOver } from '../../src/controller/partitions/hand-over.ts';
 import { reassignPartitions } from '../../src/controller/partitions/reassign-partitions.ts';
-import { NO_PAUSES } from '../../src/env/patience.ts';
+import { NO_PAUSES } from '../../src/env/pause-watch.ts';
 import type { Log } from '../../src/log/log.ts';
 import type { PartitionImage } from '../../src/metadata/image.ts';
 import { Errors } from '../../src/model/errors.ts';
@@ -390,7 +390,7 @@ export class ReplicationRun {
         controllerHeardMs: () =>
           this.#metadata.broker(id).state === 'fenced' ? -Infinity : Infinity,
         onLed: () => {},
-        patience: NO_PAUSES,
+        pauseStats: NO_PAUSES,
         catchUp: async () => {},
         logEnds: async (other, requests) => {
           await this.#late(20);

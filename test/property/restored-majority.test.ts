@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Survivor } from '../../src/server/storage/quorum-recovery.ts';
+import { SurvivingNode } from '../../src/server/storage/quorum-recovery.ts';
 import { SimulatedRandom } from '../simulation/env/simulated-random.ts';
 import { effort } from '../support/effort.ts';
 import { firstSeed } from '../support/property-seed.ts';
@@ -51,7 +51,7 @@ async function restoreMajority(seed: number): Promise<void> {
   expect(reasons, `seed ${seed}`).toContain('contradict those of node');
   cluster.crash(3);
   const { partitions } = await cluster.run(
-    Survivor.use(DATA_DIR, machine.restart(), async ({ report }) => report),
+    SurvivingNode.use(DATA_DIR, machine.restart(), async ({ report }) => report),
   );
   expect(Object.values(partitions).flat(), `seed ${seed}`).toEqual(['kept-0']);
 }

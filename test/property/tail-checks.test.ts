@@ -47,7 +47,7 @@ class Election {
       background: (_, work) => work.catch((error) => this.violations.push(`${error}`)),
       logs: {
         hasTruncatedTail: () => true,
-        tailsAreChecked: async () => {
+        markTailsChecked: async () => {
           this.isForgotten = true;
         },
       },

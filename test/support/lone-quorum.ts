@@ -124,7 +124,7 @@ export class LoneQuorum {
         this.#entries.push({ position: last.index, records });
         this.#applied = last.index + 1;
       },
-      became: (role) => {
+      onRoleChange: (role) => {
         if (role !== 'leader' || clusterId === undefined) return;
         this.append(bootstrapRecords(clusterId, self.directoryId).map(encodeMetadataRecord));
       },

@@ -1,5 +1,5 @@
 import { openClient } from '../../src/client/client.ts';
-import { Survivor } from '../../src/server/storage/quorum-recovery.ts';
+import { SurvivingNode } from '../../src/server/storage/quorum-recovery.ts';
 import { tierCluster } from '../simulation/tiers/tier-cluster.ts';
 import { DATA_DIR, hostOf } from './server-cluster.ts';
 import { SWEPT_MS } from './tier-world.ts';
@@ -11,7 +11,7 @@ export async function recovered(configs, meanwhile, before = async (_world) => {
   const world = await tierCluster({ 'min.insync.replicas': '1', ...configs }, false);
   const { servers, run } = world;
   const offline = async (id, work) => {
-    const result = await run(Survivor.use(DATA_DIR, servers.node(id).machine.restart(), work));
+    const result = await run(SurvivingNode.use(DATA_DIR, servers.node(id).machine.restart(), work));
     servers.crash(id);
     return result;
   };

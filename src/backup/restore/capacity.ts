@@ -22,7 +22,7 @@ export function topicsLeft(
   );
   checkCapacity(image, new Map(sources), options.topic);
   const left = topics.filter(({ name }) => topicByName(image, name)?.restore?.isRunning !== false);
-  // The topics may have lost their records since, so this is no success.
+  // The topics may have lost their records since, so this is not a success.
   if (topics.length > 0 && left.length === 0)
     throw restoredAlready(manifest.id, options.as ?? options.topic);
   return left;

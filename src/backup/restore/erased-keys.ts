@@ -18,7 +18,7 @@ import type { UnreadFiles } from './unread-files.ts';
 export interface ErasedKeys {
   /** The restore leaves out their events. */
   readonly applied: number;
-  /** Those of them that were erased after the time of `--until`. */
+  /** The keys that were erased after the time of `--until`. */
   readonly afterTime: readonly string[];
   /** Only a newer backup or the cluster has their markers. */
   readonly later: readonly string[];

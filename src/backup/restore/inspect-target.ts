@@ -41,7 +41,7 @@ export interface Facts {
   /** Without the topics that an earlier run has completed. */
   readonly selection: Selection;
   readonly metadata: readonly MetadataRecord[];
-  /** That of the newest backup, if a whole cluster is restored from an older one. */
+  /** The metadata of the newest backup, if a whole cluster is restored from an older one. */
   readonly newerMetadata: readonly MetadataRecord[] | undefined;
   /** Undefined if its files cannot be read. */
   readonly saved: Progress | undefined;

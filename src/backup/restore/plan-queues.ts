@@ -183,7 +183,7 @@ function liveChoice(
 /** An earlier restore may have had fewer records. Behind its end, the backup's progress counts. */
 function continued(live: Jobs, end: number, saved: Jobs | undefined): Jobs {
   if (saved === undefined || live.nextOffset < end || saved.nextOffset <= end) return live;
-  // Such a job stands for the later records of its key, so its progress cannot be split.
+  // A job with a key hash stands for the later records of its key, so its progress cannot be split.
   const unfinished = [...live.chunks, ...saved.chunks].flatMap((chunk) => decodeJobs(chunk));
   if (unfinished.some(({ offset, keyHash }) => offset < end && keyHash !== undefined)) return live;
   const byIndex = new Map(live.chunks.map((chunk) => [chunk.index, decodeJobs(chunk)]));

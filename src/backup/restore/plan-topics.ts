@@ -142,7 +142,9 @@ function warnOfRecords({ options, erased }: Facts, topic: SelectedTopic, warn: W
     );
 }
 
-/** An earlier restore or a program may have given the name to another topic than the original. */
+/**
+ * An earlier restore or an application may have given the name to another topic than the original.
+ */
 function warnOfDeleted(
   { options, cluster }: Facts,
   { backup, name, limits }: SelectedTopic,
@@ -173,7 +175,7 @@ function warnOfDeleted(
     );
 }
 
-/** Programs that used the earlier topic go on with the restored one. */
+/** Applications that used the earlier topic go on with the restored one. */
 function warnOfUsedName({ cluster, selection }: Facts, name: string, warn: Warn): void {
   const isDeleted = topicsOnceNamed(cluster.image, name).some(({ deletion }) => deletion);
   if (isDeleted || topicNamed(selection.manifest, name) !== undefined)

@@ -73,7 +73,7 @@ interface Position {
   readonly topic: TopicBackup;
   readonly partition: number;
   readonly offset: number;
-  /** That of the record before the offset, or -1. */
+  /** The leader epoch of the record before the offset, or -1. */
   readonly leaderEpoch: number;
 }
 

@@ -19,7 +19,7 @@ import {
 } from '../../schedule/stored-records.ts';
 import type { TopicBackup } from '../manifest.ts';
 
-/** Whether a key of `__scheduled` has an id that programs can use with this topic. */
+/** Whether a key of `__scheduled` has an id that applications can use with this topic. */
 export const isKeyOf = (
   { name, nameAtUpgrade = name, topicId }: TopicBackup,
   key: Uint8Array,

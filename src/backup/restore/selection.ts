@@ -25,7 +25,7 @@ export interface Around {
 
 /** Which records a restore takes from which backups. */
 export interface Selection {
-  /** It gives the metadata, and the progress of groups and queues. */
+  /** The manifest that gives the metadata, and the progress of groups and queues. */
   readonly manifest: Manifest;
   readonly topics: readonly SelectedTopic[];
   /** Only for a restore to a time. */

@@ -102,7 +102,8 @@ export class AccessControl {
   }
 
   /**
-   * Calls `listener` in the turn in which a right or a login may have ended. The result removes it.
+   * Calls `listener` in the turn in which a right or a login may have ended. The returned function
+   * removes it.
    */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
@@ -140,7 +141,7 @@ export class AccessControl {
     return isAudit ? undefined : refusal;
   }
 
-  /** Whether a list shows an item. What it leaves out is no denial. */
+  /** Whether a list shows an item. What it leaves out is not a denial. */
   shows(caller: Subject, need: Need): boolean {
     return this.#mode === 'audit' || this.has(caller, need);
   }

@@ -34,7 +34,10 @@ export class Staleness {
     this.#error = new ApiError(Errors.STALE_METADATA, detail);
   }
 
-  /** It asks the clock, because a process that was frozen handles requests before its timers. */
+  /**
+   * The error for requests while the access data are stale. Reads the clock, because a process that
+   * was frozen handles requests before its timers.
+   */
   get error(): ApiError | undefined {
     if (this.#watching === undefined) return undefined;
     return this.#deps.clock.monotonicMs() < this.#staleAtMs ? undefined : this.#error;

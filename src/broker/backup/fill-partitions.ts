@@ -82,7 +82,7 @@ export async function restoreJobs(
   const queueId = image.queues.get(queue)?.queueId;
   if (queueId === undefined)
     throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, 'the broker has not heard of the queue yet');
-  if (nextOffset < 0) throw new ApiError(Errors.INVALID_REQUEST, `${nextOffset} is no offset`);
+  if (nextOffset < 0) throw new ApiError(Errors.INVALID_REQUEST, `${nextOffset} is not an offset`);
   orInvalid(() => chunks.map(decodeJobs));
   // Every leader has a later epoch, and fences this writer.
   const leader = { queueId, topicId, partition, leaderEpoch: 0 };

@@ -65,7 +65,7 @@ export class Settler {
     const { topicId, log } = this.#partition;
     const last = this.#deps.metadata.image.queues.get(this.#name)?.settled?.checkpoint;
     if (last?.topicId !== topicId) return log.logStartOffset;
-    // An unclean election may have cut the log before it.
+    // An unclean election may have truncated the log before it.
     const end = log.leaderEpochs.endOffsetFor(last.leaderEpoch as LeaderEpoch, log.logEndOffset);
     return Math.max(log.logStartOffset, Math.min(last.offset, end?.endOffset ?? 0));
   }

@@ -9,7 +9,7 @@ import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import { originAt, RecordWalk } from '../queues/record-walk.ts';
 import type { Copy, Erasures } from './erasures.ts';
 
-/** It bounds the memory of a search. The next one finds the rest. */
+/** The most results of one search, to bound its memory. The next search finds the rest. */
 const MAX_FOUND = 1_000_000;
 
 interface SearchDeps {

@@ -141,7 +141,7 @@ export class Erasures {
     return removed;
   }
 
-  /** It also finds those of deleted topics. */
+  /** Finds the local replica of a partition, even if its topic is deleted. */
   #replicaOf(place: { readonly topicId: string; readonly partition: number }): Partition {
     const { replicas } = this.#deps;
     const topic = replicas.image.topics.get(place.topicId as TopicId);

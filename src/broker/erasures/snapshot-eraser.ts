@@ -1,7 +1,7 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { Log } from '../../log/log.ts';
 import { scanLog } from '../../log/read/scan.ts';
-import { hasLifeCycle, type TopicImage, topicState } from '../../metadata/image.ts';
+import { hasLifeCycleLevel, type TopicImage, topicState } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { EMPTY_SNAPSHOT, snapshotHead, snapshotTableOf } from '../../model/snapshot-table.ts';
 import { storesByName } from '../../queue/origin.ts';
@@ -39,7 +39,7 @@ export class SnapshotEraser implements TopicListener {
   }
 
   follow(): void {
-    if (hasLifeCycle(this.#deps.replicas.image)) this.#schedule.start();
+    if (hasLifeCycleLevel(this.#deps.replicas.image)) this.#schedule.start();
   }
 
   stop(): void {
@@ -102,7 +102,7 @@ export class SnapshotEraser implements TopicListener {
     });
   }
 
-  /** It leaves a newer snapshot of the key alone. */
+  /** Replaces a snapshot with an empty one, unless the key has a newer snapshot. */
   async #empty({ topicPartition, topicId }: Log, { key, offset }: KeyedRecord): Promise<void> {
     const value = Buffer.from(EMPTY_SNAPSHOT);
     await appendToKeys(this.#deps, {

@@ -18,7 +18,7 @@ export interface GroupLagDeps {
   nextTurn(): Promise<void>;
 }
 
-/** This many offsets take a few milliseconds. */
+/** How many offsets are handled before yielding to the event loop: a few milliseconds of work. */
 const OFFSETS_PER_TURN = 5_000;
 
 /**

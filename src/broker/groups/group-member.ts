@@ -62,7 +62,7 @@ export class GroupMember {
   #unwatch: () => void = () => {};
   /** The partitions that the group has given to the member. */
   #assignment: Assignment = new Map();
-  /** Those that the member knows of, as topic id and index. */
+  /** The partitions that the member knows of, as topic id and index. */
   #told: ReadonlySet<string>;
   /**
    * The others. A transaction of their last owner is about to commit their offsets, so the member
@@ -112,7 +112,7 @@ export class GroupMember {
    *
    * @param owned the partitions that it reads, if they have changed
    * @param assignmentNumber the assignment that `owned` follows from; 0 for the newest
-   * @throws ApiError if it is no member any more
+   * @throws ApiError if it is not a member any more
    */
   heartbeat(owned: readonly TopicPartitions[] | null, assignmentNumber = 0): Promise<MemberNews> {
     return this.#serially(() => {

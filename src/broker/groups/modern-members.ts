@@ -56,7 +56,9 @@ const TARGET_INTERVAL_MS_PER_MEMBER = 1;
 
 /** Tells whether the member or the broker caused a heartbeat. */
 export interface HeartbeatOrigin {
-  /** The broker sent it in the name of a member with an open connection. It is no sign of life. */
+  /**
+   * The broker sent it in the name of a member with an open connection. It is not a sign of life.
+   */
   readonly isLook?: boolean;
 }
 
@@ -210,7 +212,7 @@ export class ModernMembers {
       ({ records } = decided);
       return decided;
     });
-    // The write has taken place; only its commit is waited for. A refused request is no sign of
+    // The write has taken place; only its commit is waited for. A refused request is not a sign of
     // life.
     if (records === undefined) return response;
     if (this.#runtime.latest !== latest) this.#changed(groupId, records);

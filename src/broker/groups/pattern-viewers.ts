@@ -37,7 +37,7 @@ export class PatternViewers {
     return true;
   }
 
-  /** Those of the matching topics that an expression of the group stands for. */
+  /** The subset of the matching topics that an expression of the group stands for. */
   visible(
     groupId: string,
     group: ModernGroup | undefined,

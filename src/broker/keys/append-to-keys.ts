@@ -94,7 +94,7 @@ function checkAppend({ records, conditions, timeoutMs }: KeyAppend): void {
   const wrong = conditions.find(({ version = 0 }) => version < 0);
   if (wrong !== undefined)
     throw invalid(
-      `${wrong.version} is no version; give one from 0, or none for a key without records`,
+      `${wrong.version} is not a version; give one from 0, or none for a key without records`,
     );
 }
 

@@ -83,7 +83,7 @@ export class KeyWaits {
     const waits = new Set<() => void>();
     this.#byLeader.set(leader, waits);
     leader.subscriptions.add({
-      // It needs no tombstones, so it holds up no compaction.
+      // This reader needs no tombstones, so it holds up no compaction.
       nextOffset: Number.POSITIVE_INFINITY as Offset,
       appended() {},
       offsetsMoved() {},

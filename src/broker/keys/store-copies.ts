@@ -34,7 +34,7 @@ function storeAt(services: BrokerServices, place: StorePartition | undefined): K
     throw new ApiError(Errors.INVALID_REQUEST, 'the request names no partition');
   const keyed = new KeyedPartition(services, { ...place, mayBeIncomplete: true }, [], TIMEOUT_MS);
   if (keyed.isTable || keyed.isLookup)
-    throw new ApiError(Errors.INVALID_REQUEST, `topic ${place.topic} is no event store`);
+    throw new ApiError(Errors.INVALID_REQUEST, `topic ${place.topic} is not an event store`);
   return keyed;
 }
 
@@ -69,7 +69,7 @@ export async function readStore(
   services: BrokerServices,
   { place, fromOffset }: ReadStoreRequest,
 ): Promise<ReadStoreResponse> {
-  if (fromOffset < 0) throw new ApiError(Errors.INVALID_REQUEST, `${fromOffset} is no offset`);
+  if (fromOffset < 0) throw new ApiError(Errors.INVALID_REQUEST, `${fromOffset} is not an offset`);
   const keyed = storeAt(services, place);
   const options = {
     purpose: 'sequential',

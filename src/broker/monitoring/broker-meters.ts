@@ -7,6 +7,7 @@ import type { AppendResult } from '../keys/append-to-keys.ts';
 import type { ProduceItem, ProduceResult } from '../produce/produce.ts';
 import type { PartitionMeters } from './partition-meters.ts';
 
+/** The metrics that a broker records as it serves requests. */
 export class BrokerMeters {
   readonly #clock: Clock;
   readonly #partitions: PartitionMeters;

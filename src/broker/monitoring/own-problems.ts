@@ -17,7 +17,7 @@ const SLOW_DISK_MS = 1_000;
 
 type Services = Pick<
   BrokerServices,
-  'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions' | 'patience'
+  'nodeId' | 'logs' | 'replicas' | 'groups' | 'transactions' | 'pauseStats'
 >;
 
 /** What is wrong with one replica. Replicas with the same cause make one problem. */
@@ -67,8 +67,8 @@ export function ownWaits(
 const nameForRights = ({ replicas }: Services, { topicId, topicPartition }: Partition): string =>
   replicas.image.topics.get(topicId)?.deletion?.name ?? topicPartition.topic;
 
-function* ofProcess({ nodeId, patience }: Services): Iterable<Problem> {
-  if (patience.isStarved)
+function* ofProcess({ nodeId, pauseStats }: Services): Iterable<Problem> {
+  if (pauseStats.isStarved)
     yield problem('broker-starved', {
       cause: `node ${nodeId} has paused again and again in the last minute, which delays clients and failovers`,
       nextStep:
@@ -127,7 +127,7 @@ function examine(services: Services, replica: Partition): Finding | undefined {
   if (topic === undefined || topicState(topic) === 'restoring') return undefined;
   if (replica.isDeleted) return examineDeleted(services, replica);
   const { leader, replicas: replicaIds } = topic.partitions[topicPartition.partition]!;
-  if (replica.follower.conflict !== undefined && !log.isGivenUp)
+  if (replica.follower.conflict !== undefined && !log.isStray)
     return {
       kind: 'replica-stopped',
       cause: `node ${nodeId} has acknowledged records that the leader lacks, and has stopped its replica to keep them`,

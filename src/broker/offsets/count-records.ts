@@ -59,7 +59,7 @@ export async function countRecords(partition: Partition, offset: number): Promis
     const some = await countSome(partition, first, next, SAMPLE);
     count += (next - first) * (some.end === first ? 1 : some.count / (some.end - first));
   }
-  // The samples may miss all records, and a program takes 0 for done.
+  // The samples may miss all records, and an application takes 0 for done.
   return Math.max(rest > 0 ? 1 : 0, Math.round(count));
 }
 

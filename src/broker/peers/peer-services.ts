@@ -31,7 +31,7 @@ export const queuePeerMethods: MethodsOf<QueueStateService> = reflectedMethods(
   budgetOf(32, 16),
 );
 
-/** Each id and each range of letters is a field. */
+/** Each id and each range of dead letters is a field. */
 export const deadLetterPeerMethods: MethodsOf<DeadLetterService> = reflectedMethods(
   'varve/internal/v1/dead_letters.proto',
   { ...budgetOf(1, 4), maxFields: 10_000 },

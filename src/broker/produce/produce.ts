@@ -146,7 +146,7 @@ export class Produce {
   ): Promise<ProduceResult[]> {
     const response = Promise.withResolvers<ProduceResult[]>();
     const results: ProduceResult[] = [];
-    // The count is one higher than the items, so that answers that come at once do not end the
+    // The count is one higher than the items, so that responses that come at once do not end the
     // request early.
     let pending = items.length + 1;
     const settle = (): void => {
@@ -303,7 +303,7 @@ export class Produce {
   }
 }
 
-/** Undefined also for bytes that are no batch. The log says what is wrong with those. */
+/** Undefined also for bytes that are not a batch. The log says what is wrong with those. */
 function firstOfProducer(records: Uint8Array): BatchView | undefined {
   try {
     const first = new BatchView(records, 0);

@@ -29,14 +29,16 @@ const WAKE_UPS_PER_CHECK = 16;
 const isEmpty = ({ waiting, running, retrying, dying, obstacle }: Description): boolean =>
   waiting + running + retrying + dying === 0 && obstacle === '';
 
-/** One queue on one broker. It hands the jobs of its partitions to its workers, both in turn. */
+/**
+ * One queue on one broker. It hands the jobs of its partitions to its workers, both round-robin.
+ */
 export class Dispatcher implements LeadEvents, WorkerHost {
   queue: QueueImage;
   /** Whether the gauges show an empty queue, and nothing has happened since. */
   isMeasured = false;
   readonly #deps: QueueDeps;
   readonly #leads = new Map<Partition, PartitionLead>();
-  /** Those that are loaded, by name. */
+  /** The partitions that are loaded, by name. */
   readonly #partitions = new Map<string, QueuePartition>();
   /** The highest priority first. Undefined if they must be made anew. */
   #rings: PartitionRing[] | undefined;
@@ -134,7 +136,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       if (source.log.config.hasDeadLetters) gate.recallAll();
   }
 
-  /** It may read a batch of each partition, so it takes one after the other. */
+  /** Describes the partitions one at a time, as each may need to read a batch. */
   async describe(): Promise<Description[]> {
     const described: Description[] = [];
     for (const lead of [...this.#leads.values()]) {

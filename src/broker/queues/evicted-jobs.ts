@@ -72,7 +72,7 @@ export class EvictedJobs {
     if (!this.#reader.endsDropped(job)) this.#due[kindOf(job)].push(job);
   }
 
-  /** Those that are not being read. */
+  /** Removes and returns the jobs that are not being read. */
   takeAll(): Job[] {
     return KINDS.flatMap((kind) => this.#due[kind].splice(0));
   }

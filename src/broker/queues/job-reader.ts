@@ -19,7 +19,7 @@ import type { SavedJobs } from './saved-jobs.ts';
  * With this many jobs that run, wait for a retry or are dying, a partition hands out no new record.
  */
 const MAX_UNFINISHED = 100_000;
-/** The same for records that wait for a job of their key. */
+/** With this many records waiting for a job of their key, a partition hands out no new record. */
 const MAX_BLOCKED = 1_000_000;
 /** A partition passes over so many filtered or blocked records in one turn of the event loop. */
 const PASSED_PER_TURN = 1_000;
@@ -32,9 +32,9 @@ export interface ReaderEvents {
   changed(): void;
   /** The log no longer has the records of these jobs, and of so many that were no jobs yet. */
   deleted(jobs: readonly Job[], count: number): void;
-  /** The same for erased events. */
+  /** Like `deleted`, but for erased events. */
   erased(jobs: readonly Job[], count: number): void;
-  /** The turn of a job has come that was dropped before. */
+  /** The reader has reached a job that was dropped in advance. */
   dropped(job: Job): void;
 }
 
@@ -161,7 +161,7 @@ export class JobReader {
     const { filter } = this.#owner.queue;
     if (filter !== this.#filter) [this.#filter, this.#matcher] = [filter, matcherOf(filter)];
     if (this.#matcher === undefined || this.#records.isRedrive) return true;
-    // So many headers are not decoded. The record becomes a dead letter, which loses less than
+    // The record has too many headers to decode. It becomes a dead letter, which loses less than
     // passing it.
     if (filter.headers.length > 0 && cursor.headerCount > MAX_HEADERS) return true;
     return this.#matcher(cursor, this.#records.isMarker(cursor));
@@ -277,7 +277,10 @@ export class JobReader {
     this.#skipTo(walk.nextOffset);
   }
 
-  /** Passes a record that is no job, or must wait for its key. Otherwise tells which key it holds. */
+  /**
+   * Passes a record that is not a job, or must wait for its key. Otherwise tells which key it
+   * holds.
+   */
   #passOrKeep(cursor: RecordCursor): Pick<Job, 'keyHash'> | undefined {
     const jobs = this.#jobs;
     const { offset } = cursor;

@@ -70,8 +70,8 @@ export class JobRecords {
   }
 
   /**
-   * That of the first record from an offset on, unless very many markers and aborted batches come
-   * before it.
+   * The timestamp of the first record from an offset on, unless very many markers and aborted
+   * batches come before it.
    */
   async timestampAt(from: number): Promise<number | undefined> {
     for (let at = from, reads = 0; reads < MAX_TIMESTAMP_READS; reads++) {

@@ -11,7 +11,7 @@ import type {
 import type { QueuePartition } from './queue-partition.ts';
 
 const MAX_OFFSETS = 1_000;
-/** The most dropped records of a partition whose turn has not come. */
+/** The most dropped records of a partition that the queue has not reached. */
 const MAX_DROPS = 10_000;
 const RUNS = 'a worker runs it';
 const FINISHED = 'it is finished, or was redriven and has another id';
@@ -41,7 +41,10 @@ export async function retryJobs(
   return { count: all ? waiting.length : chosen.size - skipped.length, skipped };
 }
 
-/** Finishes jobs that do not run. A record whose turn has not come is marked, and ends then. */
+/**
+ * Finishes jobs that do not run. A record that the queue has not reached is marked, and ends when
+ * it is reached.
+ */
 export async function dropJobs(
   partition: QueuePartition,
   { offsets }: DropJobsRequest,
@@ -74,7 +77,7 @@ export async function dropJobs(
   return { count: chosen.size - skipped.length, skipped };
 }
 
-/** Those of the offsets that the queue has not read, and that have a committed record. */
+/** Returns the given offsets that the queue has not read, and that have a committed record. */
 async function unreadRecords(
   { jobs, records, source }: QueuePartition,
   offsets: ReadonlySet<number>,

@@ -14,7 +14,7 @@ export interface Wanted {
 /** The queue on this broker, as its limiter sees it. */
 export interface Limited {
   queue(): QueueImage;
-  /** Those that are loaded. */
+  /** The partitions that are loaded. */
   partitions(): readonly { readonly running: number }[];
   wanted(): Wanted;
   wake(): void;

@@ -1,7 +1,7 @@
 import type { QueuePartition } from './queue-partition.ts';
 import type { Worker } from './worker.ts';
 
-/** This many partitions of a ring hold a read of new records at a time. */
+/** The most partitions of a ring that buffer new records at a time. */
 const MAX_BUFFERING = 16;
 /** One of them makes way for another this often at most, as it must read its records again. */
 const BETWEEN_SWAPS_MS = 20;

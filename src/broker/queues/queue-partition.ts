@@ -54,7 +54,7 @@ export class QueuePartition {
   #lockTimer: Timer | undefined;
   #lastNowMs = Number.POSITIVE_INFINITY;
   #running = 0;
-  /** Those of the running jobs that have failed before. */
+  /** How many of the running jobs have failed before. */
   #runningAgain = 0;
   /** For each change that is not stored yet, whom to tell when it is. */
   readonly #unsaved: ((() => void) | undefined)[] = [];

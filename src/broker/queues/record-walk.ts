@@ -88,6 +88,6 @@ export async function walkLog(log: Log, from: number): Promise<RecordWalk> {
 export const deadLetterHeadersAt = (cursor: RecordCursor): RecordCursor['headers'] =>
   cursor.headerCount > 2 * MAX_HEADERS ? [] : cursor.headers;
 
-/** Undefined if the record is no dead letter. */
+/** Undefined if the record is not a dead letter. */
 export const originAt = (cursor: RecordCursor): Origin | undefined =>
   originOf(deadLetterHeadersAt(cursor));

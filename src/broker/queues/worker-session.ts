@@ -52,7 +52,7 @@ export class WorkerSession implements Worker {
   readonly #host: WorkerHost;
   readonly #held = new Map<number, Delivery>();
   readonly #unconfirmed = new Map<number, QueuePartition>();
-  /** Those that are not answered yet. */
+  /** The claims that are not answered yet. */
   #claims: readonly PartitionClaims[] = [];
   #jobs: DeliveredJob[] = [];
   #confirmed: number[] = [];

@@ -46,7 +46,7 @@ export interface Worker {
   readonly isClosed: boolean;
   /** How many more jobs it takes now. */
   readonly freeCapacity: number;
-  /** How many it gets in its turn. */
+  /** How many jobs the worker gets in each round. */
   readonly batchSize: number;
   readonly maySuspect: boolean;
   heldJobs(): Iterable<Job>;

@@ -24,6 +24,6 @@ export function refillReplica(
       `node ${replicas.nodeId} has no replica of ${partitionName(request)} that conflicts with its leader; "varve cluster health" names those that do`,
     );
   }
-  if (!request.validateOnly) replica.log.giveUp();
+  if (!request.validateOnly) replica.log.markAsStray();
   return { fromOffset: conflict.from, toOffset: conflict.to };
 }

@@ -59,14 +59,20 @@ import { Targets, type TargetsDeps } from './targets.ts';
 const MAX_SHARDS = 16;
 const CLOCK_CHECK_MS = 10_000;
 const SEGMENT_BYTES = 64 * 1024 * 1024;
-/** A window is cut in one turn, so it gets no more than its share among this many. */
+/**
+ * A window is trimmed in one turn of the event loop, so it gets no more than its share among this
+ * many.
+ */
 const MIN_SHARES = 4;
-/** A full window is cut in one turn, which takes about 0.1 s at this size if its entries are small. */
+/**
+ * A full window is trimmed in one turn of the event loop, which takes about 0.1 s at this size if
+ * its entries are small.
+ */
 const MAX_WINDOW_BYTES = 16 * 1024 * 1024;
 /** A page ends when its shards have read this much of their logs. */
 const PAGE_BYTES = 16 * 1024 * 1024;
 const CONFIGS = {
-  // Such a leader would deliver records again.
+  // An uncleanly elected leader would deliver records again.
   'unclean.leader.election.enable': 'false',
   // Each delivery leaves a tombstone, which a new leader reads.
   'delete.retention.ms': '300000',

@@ -70,7 +70,8 @@ export class ShardLister {
     const found = new Map<string, ListedSchedule>();
     for (const key of keys) {
       if (isFull(page)) return page.schedules.at(-1)?.id ?? page.position;
-      // It may tick or be cancelled during any read, and compaction may then remove its record.
+      // The schedule may tick or be cancelled during any read, and compaction may then remove its
+      // record.
       for (let at = -1; !found.has(key) && (repeats.get(key)?.offset ?? at) > at; ) {
         at = repeats.get(key)!.offset;
         await this.#read(page, at as Offset, 1, ({ key: name, value }, offset) => {
@@ -102,7 +103,7 @@ export class ShardLister {
     };
     if (page.id !== '') {
       const key = keyOf(page, page.id);
-      // It may be replaced during the read.
+      // The schedule may be replaced during the read.
       for (let at = live.offsetOf(key); at !== undefined && at >= from; at = live.offsetOf(key)) {
         if (isFull(page)) return `${from}`;
         await this.#read(page, at as Offset, 1, (record, offset) => {

@@ -139,7 +139,7 @@ export class ShareGroups {
     return { groupId, state: 'Stable', epoch: group.epoch, members: [...group.members.values()] };
   }
 
-  /** Those that this broker coordinates. */
+  /** Lists the share groups that this broker coordinates. */
   async list(): Promise<DescribedShareGroup[]> {
     const { nodeId, image } = this.#deps;
     const { queues } = image();
@@ -283,7 +283,7 @@ export class ShareGroups {
     return queue;
   }
 
-  /** Workers of our own client are no members, but they keep Kafka's tools away as members do. */
+  /** Workers of our own client are not members, but they keep Kafka's tools away as members do. */
   async #checkIdle(groupId: string): Promise<void> {
     const image = this.#deps.image();
     const queue = image.queues.get(groupId);
@@ -298,7 +298,7 @@ export class ShareGroups {
       throw unavailable(`a leader of queue ${groupId} does not tell whether it has workers`);
   }
 
-  /** Those of the topics that exist, and that the queue does not read. */
+  /** Returns the given topics that exist, but that the queue does not read. */
   #lacking(groupId: string, topics: readonly string[]): string[] {
     const image = this.#deps.image();
     const read = [...(image.queues.get(groupId)?.topics ?? []), redriveTopicOf(groupId)];

@@ -47,7 +47,7 @@ export interface ShareCaller extends Caller {
   readonly signal: AbortSignal;
   /** Why it may not read a topic; undefined if it may. */
   refusalOn(topic: string): Refusal | undefined;
-  /** Calls `listener` in the turn in which rights change. The result removes it. */
+  /** Calls `listener` in the turn in which rights change. The returned function removes it. */
   onRightsChange(listener: () => void): () => void;
 }
 

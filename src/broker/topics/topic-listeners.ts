@@ -90,7 +90,7 @@ export class TopicListeners {
     return reasons;
   }
 
-  /** The same for deleted topics, but it gives the features some seconds to finish. */
+  /** Like `stillNeeded` for deleted topics, but gives the features some seconds to finish. */
   async stillNeededAfterWait(topics: readonly TopicImage[]): Promise<Map<TopicId, string>> {
     const { clock, timers } = this.#deps;
     const endMs = clock.monotonicMs() + PURGE_WAIT_MS;

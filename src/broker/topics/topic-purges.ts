@@ -140,7 +140,7 @@ function ofLargestUsers(
 ): DeletedTopicImage[] {
   if (needed <= 0) return [];
   const usage = new Map<string | undefined, number>();
-  // A topic's turn comes when its principal has only this topic and the later ones left.
+  // A topic is checked when its principal has only this topic and the later ones left.
   const candidates = topics.toReversed().map((topic) => {
     const freed = freedBy(topic);
     const used = (usage.get(topic.deletion.deletedBy) ?? 0) + freed;

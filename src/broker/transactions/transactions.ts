@@ -52,7 +52,7 @@ import { TransactionShard, transactionShard, unknownId } from './transaction-sha
 
 /** Fewer shards let more transactions share a commit. */
 const MAX_SHARDS = 12;
-/** It also bounds an entry, and the largest transaction must fit into one. */
+/** The segment size also bounds an entry, and the largest transaction must fit into one. */
 const SEGMENT_BYTES = 16 * 1024 * 1024;
 /** Longest transactional id, in UTF-16 units. */
 const MAX_ID_LENGTH = 1_024;

@@ -22,7 +22,7 @@ export interface AccessUseCases {
    */
   allowedOperations(resource: Resource, name?: string): Operation[];
   /**
-   * For a part of a response that is left out without the right. That is no denial, so the audit
+   * For a part of a response that is left out without the right. That is not a denial, so the audit
    * log does not get it.
    */
   may(operation: Operation, resource: Resource, name: string): boolean;

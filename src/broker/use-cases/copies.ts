@@ -16,7 +16,8 @@ export const copyUseCases: UseCaseTable<CopyUseCases> = {
   },
   readStore: { needs: ({ place }) => [onTopic('Read', place?.topic ?? '')], run: readStore },
   fillStore: {
-    // It passes the settings that keep writers out, and that give records the broker's time.
+    // Needs AlterConfigs, as it bypasses the settings that keep writers out and that give records
+    // the broker's time.
     needs: ({ place }) =>
       (['Write', 'Read', 'AlterConfigs'] as const).map((to) => onTopic(to, place?.topic ?? '')),
     async run(context, request) {

@@ -2,7 +2,7 @@ import { isChosen, topicToUndelete } from '../../controller/topics/deleted-topic
 import {
   type DeletedTopicImage,
   deletedTopics,
-  hasLifeCycle,
+  hasLifeCycleLevel,
   type MetadataImage,
   topicByName,
 } from '../../metadata/image.ts';
@@ -47,7 +47,7 @@ export const deletedTopicUseCases: UseCaseTable<DeletedTopicUseCases> = {
           configs,
           context.topicDefaults,
         ).config;
-        const table = hasLifeCycle(image) ? copies.tableDeletedWith(topic) : undefined;
+        const table = hasLifeCycleLevel(image) ? copies.tableDeletedWith(topic) : undefined;
         const withSnapshots = table !== undefined && mayDeleteSnapshots(context, name);
         const inUse = topicByName(image, name);
         return {

@@ -59,7 +59,7 @@ export const transactionUseCases: UseCaseTable<TransactionUseCases> = {
   addGroupToTransaction: {
     needs: (id, _, groupId) => [...write(id), onGroup('Read', groupId)],
     async run({ transactions, groups, replicas }, id, claim, groupId) {
-      // It creates the topic of the groups.
+      // The lookup creates the topic of the groups.
       await groups.find(groupId);
       const topic = topicByName(replicas.image, GROUPS_TOPIC);
       if (topic === undefined) throw new ApiError(Errors.COORDINATOR_NOT_AVAILABLE);

@@ -28,7 +28,7 @@ export interface UseCase<Args extends readonly unknown[], Result> {
   changes?(...args: Args): readonly Change[];
   /** For the audit log: what the call has changed beyond its request. */
   consequences?(result: Awaited<Result>): readonly Change[];
-  /** Programs repeat such a change all the time, so the audit log only counts the repeats. */
+  /** Applications repeat such a change all the time, so the audit log only counts the repeats. */
   readonly isRoutine?: true;
   run(context: Context, ...args: Args): Result;
 }

@@ -63,7 +63,7 @@ const placeOption = ({ long, description, required, argChoices }: Option): Place
   choices: argChoices ?? [],
 });
 
-/** The words that can follow and are no options. */
+/** The words that can follow and are not options. */
 const wordsOf = ({ commands, choices }: Place): string[] => [
   ...commands.map(({ name }) => name),
   ...choices,

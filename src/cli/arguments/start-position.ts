@@ -7,7 +7,7 @@ export type StartPosition =
   | { readonly offset: number }
   /** The first record of this time or later, in ms since 1970. */
   | { readonly timestampMs: number }
-  /** That many ms before now. */
+  /** A time relative to now, in ms. */
   | { readonly agoMs: number };
 
 export const START_POSITION_FORMS =
@@ -57,6 +57,6 @@ export function parseTime(text: string): { readonly timestampMs: number } | unde
   }
   const iso = `${year}-${month}-${day}T${time}${fraction.slice(0, 4)}${hours}:${minutes}`;
   const timestampMs = Date.parse(iso);
-  // Times before 1970 are no timestamps of records.
+  // Times before 1970 are not timestamps of records.
   return timestampMs >= 0 ? { timestampMs } : undefined;
 }

@@ -51,7 +51,9 @@ export const expectedOption = (): Option<'--expected <VERSION>', undefined, unde
     throw new InvalidArgumentError('it must be a version such as 0, none for a new key, or any');
   });
 
-/** Like `withClient`. The client's errors advise a program, so this says what to type instead. */
+/**
+ * Like `withClient`. The client's errors advise an application, so this says what to type instead.
+ */
 export async function withKeyedTopic(
   { kind, topic }: KeyPlace,
   options: ConnectionOptions,

@@ -39,7 +39,7 @@ export function addEvents(program: Command, context: CommandContext): void {
   addWriting(append).action(async (topic, key, given, options) => {
     const all =
       given.length > 0 ? given.map((text) => Buffer.from(text)) : await inputEvents(context);
-    // A blank event is no JSON, so each later read of its key would fail.
+    // A blank event is not JSON, so each later read of its key would fail.
     const events = options.allowBlank ? all : all.filter((event) => !isBlank(event));
     if (events.length < given.length) {
       const message = `event ${all.findIndex(isBlank) + 1} is blank, and a reader of JSON could never pass it; nothing was stored. If you mean it, add --allow-blank`;

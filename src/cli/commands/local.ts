@@ -27,10 +27,10 @@ const localCommand = (program: Command) =>
     .description('run a cluster on this machine until it is told to stop, for trying it out')
     .option('--nodes <N>', 'number of nodes', wholeNumber(1, 9), 3)
     .option('--data-dir <DIR>', 'folder of all their data', someText, 'varve-data')
-    .option('--config <FILE>', 'settings of all of them, as YAML or JSON')
+    .option('--config <FILE>', 'settings for every node, as YAML or JSON')
     .option(
       '--set <KEY=VALUE>',
-      'a setting of all of them, or a listener of the first; may be repeated',
+      'a setting for every node; ports apply to node 1 and rise by 10 per node; may be repeated',
       addItem,
     );
 
@@ -67,7 +67,7 @@ export function addLocal(program: Command, context: CommandContext): void {
       context.onHangup(stop);
       // The signal may have fired already.
       if (signal.aborted) stop();
-      // Does not wait for all nodes to be ready: they may be waiting for one that did not start.
+      // Fail as soon as one node does not start, as the others may wait for it forever.
       await Promise.all(
         processes.map(async (process, at) => {
           if ((await process.ready) || signal.aborted) return;
@@ -99,14 +99,12 @@ interface LocalNode {
 /** Why a node has ended. A killed node could not log the reason, so its last line is unrelated. */
 async function reasonOf({ ended, lastLine }: NodeProcess): Promise<string> {
   const how = await ended;
-  return typeof how === 'string'
-    ? `${how} has ended it`
-    : (await lastLine()).replace(/^varve: /, '');
+  return typeof how === 'string' ? `killed by ${how}` : (await lastLine()).replace(/^varve: /, '');
 }
 
 /**
- * Upgrades a cluster of an older version automatically. Topics keep their replicas. The call also
- * shows whether clients need a login.
+ * Upgrades a cluster of an older version automatically. Replication factors do not change. The call
+ * also shows whether clients need a login.
  */
 async function upgrade(
   nodes: readonly LocalNode[],
@@ -140,17 +138,18 @@ async function planNodes(
   if (isLone && count > 1) {
     throw new CommandError(
       ExitCode.badConfig,
-      `${dataDir} holds the data of a single node: go on with it by --nodes 1, or give another --data-dir`,
+      `${dataDir} holds the data of a single node: pass --nodes 1 to reuse it, or give another --data-dir`,
     );
   }
   const first = join(dataDir, 'node-1');
   if (count === 1 && (await env.files.stat(join(first, IDENTITY_FILE))) !== undefined) {
     throw new CommandError(
       ExitCode.badConfig,
-      `${dataDir} holds the data of several nodes: go on with them without --nodes, or give another --data-dir`,
+      `${dataDir} holds the data of several nodes: omit --nodes to reuse it, or give another --data-dir`,
     );
   }
-  // A second cluster that moves the other ports must not fail on that of the HTTP API.
+  // With a custom gRPC port, the HTTP API gets a free port, so that two local clusters do not
+  // collide.
   const isMoved = set.some((item) => item.startsWith(`${LISTENERS.grpc.key}=`));
   return Array.from({ length: count }, (_, at) => {
     const address = (kind: keyof typeof LISTENERS): string => {
@@ -200,7 +199,8 @@ function startArguments(
     addresses.kafka,
     '--http',
     addresses.http,
-    // As in Kafka. Flags override a config file, so this is set only without one.
+    // Auto-create topics, as Kafka does. Flags override a config file, so this is set only without
+    // one.
     ...(config === undefined ? ['--set', 'auto.create.topics.enable=true'] : ['--config', config]),
     ...others.flatMap((item) => ['--set', item]),
     '--set',

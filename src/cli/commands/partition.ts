@@ -131,7 +131,7 @@ export function addPartition(program: Command, context: CommandContext): void {
       const asked = topic !== undefined && partition === undefined ? await ofTopic(topic) : named;
       const warned = await warnOfImpact(unclean ? [UNCLEAN_ELECTION] : [], options, context);
       const outcomes = await admin.electLeaders(asked, { signal, unclean });
-      // Partitions that have the right leader already are no failure.
+      // Partitions that have the right leader already are not a failure.
       const elected = outcomes.filter(({ error }) => error?.code !== 'ELECTION_NOT_NEEDED');
       const leaders = successes(elected);
       const lines = leaders.map(

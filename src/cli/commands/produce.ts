@@ -31,7 +31,7 @@ const LAST_LINES_MS = 5_000;
 
 const PRODUCE_JSON_HELP =
   'With --format json a line is {"key","value","headers","timestamp"}; only the value must be there, and null\n' +
-  'deletes the key. A key or value that is no text is stored as its JSON. Headers may be an object, and the\n' +
+  'deletes the key. A key or value that is not text is stored as its JSON. Headers may be an object, and the\n' +
   'timestamp a time such as 2026-01-31T12:00:00Z. What consume --format json prints can be written to another topic.';
 
 function produceCommand(program: Command) {
@@ -120,7 +120,7 @@ class ProduceRun {
   /** The first line, by number, that was not acknowledged. */
   #firstFailedLine = Number.POSITIVE_INFINITY;
   /** The grace period after a signal has expired. */
-  #isGivenUp = false;
+  #hasGraceExpired = false;
   /** Called when pending lines are settled. */
   #onProgress: (() => void) | undefined;
 
@@ -164,7 +164,7 @@ class ProduceRun {
     signal.removeEventListener('abort', stop);
     lastLines?.cancel();
     progress.stop();
-    if (this.#isGivenUp && this.#failedLines > 0) throw this.#interrupted(signal.reason);
+    if (this.#hasGraceExpired && this.#failedLines > 0) throw this.#interrupted(signal.reason);
     if (this.#failure !== undefined) throw this.#withCounts(this.#failure);
     // All that was read is stored, but the signal came before the end of the input.
     if (this.#stop.signal.aborted) throw signal.reason;
@@ -186,7 +186,7 @@ class ProduceRun {
 
   /** Lines that wait for a broker fail now. */
   #giveUp(): void {
-    this.#isGivenUp = true;
+    this.#hasGraceExpired = true;
     void this.#producer.close({ signal: AbortSignal.abort() }).catch(() => {});
   }
 
@@ -275,7 +275,7 @@ class ProduceRun {
     this.#failure ??= error;
   }
 
-  /** Throws `LineError` if the line is no valid record. */
+  /** Throws `LineError` if the line is not a valid record. */
   #recordOf(line: Uint8Array): ProducerRecord<Uint8Array, Uint8Array> {
     const { partition, format } = this.#options;
     const place = { topic: this.#topic, ...(partition === undefined ? {} : { partition }) };

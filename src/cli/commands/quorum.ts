@@ -57,7 +57,7 @@ export function addQuorum(program: Command, context: CommandContext): void {
     .command('remove-voter')
     .description('take a node out of the quorum')
     .argument('<NODE-ID>', 'number of the node', wholeNumber(0))
-    .option('--force', 'also if those that answer are no majority of the voters that remain');
+    .option('--force', 'also if those that answer are not a majority of the voters that remain');
   addAdminOptions(remove).action((nodeId, options) =>
     withAdmin(context, options, async (admin, { signal }) => {
       await admin.removeVoter(nodeId, { signal, force: options.force ?? false });
@@ -83,8 +83,8 @@ export function addQuorum(program: Command, context: CommandContext): void {
     .option('--yes', 'do it; otherwise only say what may be missing')
     .option('--json', 'print JSON')
     .action(async (path, options) => {
-      const { Survivor } = await import('../../server/storage/quorum-recovery.ts');
-      await Survivor.use(resolve(path), context.env, async (survivor) => {
+      const { SurvivingNode } = await import('../../server/storage/quorum-recovery.ts');
+      await SurvivingNode.use(resolve(path), context.env, async (survivor) => {
         const { report } = survivor;
         const node = `node ${report.nodeId}`;
         if (survivor.isOnlyVoter) {
@@ -113,8 +113,8 @@ export function addQuorum(program: Command, context: CommandContext): void {
     .option('--json', 'print JSON')
     .action(async (path, options) => {
       const { clusterId, yes } = options;
-      const { Survivor } = await import('../../server/storage/quorum-recovery.ts');
-      await Survivor.use(resolve(path), context.env, async (survivor) => {
+      const { SurvivingNode } = await import('../../server/storage/quorum-recovery.ts');
+      await SurvivingNode.use(resolve(path), context.env, async (survivor) => {
         const { nodeId } = survivor.report;
         survivor.checkSuccessor(clusterId);
         if (!yes) {

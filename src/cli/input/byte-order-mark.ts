@@ -1,7 +1,7 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /**
- * Strips the byte order mark that Windows editors write: it is no part of the first line.
+ * Strips the byte order mark that Windows editors write: it is not part of the first line.
  *
  * @throws CommandError for the mark of UTF-16, which is not supported
  */

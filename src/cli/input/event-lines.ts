@@ -85,7 +85,7 @@ export interface EventLimits {
 export class EventLines {
   /** The events so far. */
   count = 0;
-  /** Those of them that have no value or an empty one, and are no erase markers. */
+  /** How many events have a missing or empty value, and are not erase markers. */
   blanks = 0;
   /** The count before the first line of the export whose last line is still to come. */
   #exportStart: number | undefined;
@@ -157,7 +157,7 @@ export class EventLines {
         `has the timestamp ${timestampMs}, which is in 1970, as a number counts ms; multiply seconds by 1000, or give the time as text`,
       );
     if (version !== null && !Number.isSafeInteger(version))
-      throw new LineError('has a version that is no whole number');
+      throw new LineError('has a version that is not a whole number');
     if (version !== null && (version as number) >= firstVersion)
       throw new LineError(
         `has the version ${version}, and the new ones begin at ${firstVersion}; delete the store, and import again with --above and the highest version`,

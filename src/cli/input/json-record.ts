@@ -78,14 +78,14 @@ export function timeOf(json: unknown): number {
       : JSON.parse(JSON.stringify(json));
   if (Number.isSafeInteger(timestampMs) && timestampMs >= 0) return timestampMs;
   throw new LineError(
-    `has a timestamp that is no whole number of ms since 1970, and no time with a zone such as "2026-01-31T12:00:00Z": ${JSON.stringify(json).slice(0, 50)}`,
+    `has a timestamp that is not a whole number of ms since 1970, and no time with a zone such as "2026-01-31T12:00:00Z": ${JSON.stringify(json).slice(0, 50)}`,
   );
 }
 
 export function headersOf(json: unknown): RecordHeader[] {
   if (Array.isArray(json)) return json.map(headerOf);
   if (typeof json !== 'object' || json === null || Object.getPrototypeOf(json) === null) {
-    throw new LineError('has headers that are no object such as {"h":"v"}, and no list');
+    throw new LineError('has headers that are not an object such as {"h":"v"}, and no list');
   }
   return Object.entries(json).map(([key, value]) => headerOf({ key, value }));
 }
@@ -94,7 +94,7 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export function objectOf(json: unknown, known: ReadonlySet<string>): Fields {
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
-    throw new LineError('is no JSON object such as {"key":"k","value":"v"}');
+    throw new LineError('is not a JSON object such as {"key":"k","value":"v"}');
   }
   const unknown = Object.keys(json).find((name) => !known.has(name));
   if (unknown === undefined) return json as Fields;

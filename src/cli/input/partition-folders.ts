@@ -79,7 +79,7 @@ async function homeOf(files: FileSystem, folder: PartitionFolder): Promise<strin
 
 function problemOf(journal: FoundJournal | string): string | undefined {
   if (typeof journal === 'string') return journal;
-  if (journal.torn === null || journal.isGivenUp) return undefined;
+  if (journal.torn === null || journal.wasRemovedByOperator) return undefined;
   return `the commit journal is torn or damaged in ${journal.torn.where}; the next start cuts it there`;
 }
 

@@ -8,7 +8,7 @@ export interface OutputStream {
   readonly columns?: number;
 }
 
-/** The reader of our output has gone, as `head` does. This is no failure. */
+/** The reader of our output has gone, as `head` does. This is not a failure. */
 export class OutputClosedError extends Error {
   override readonly name = 'OutputClosedError';
 }

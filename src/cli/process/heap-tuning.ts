@@ -31,7 +31,7 @@ export interface HeapLook {
 export interface HeapGrowth {
   /** By how much the old generation may grow from one full collection to the next. */
   readonly oldPercent: number;
-  /** The same for the buffers that outlive a full collection. */
+  /** The growth factor for the buffers that outlive a full collection. */
   readonly bufferFactor: number;
   readonly youngFactor: number;
 }

@@ -20,7 +20,7 @@ export async function spawnNode(args: readonly string[], logFile: string): Promi
   let consoleUrl: string | undefined;
   let httpApiUrl: string | undefined;
   createInterface({ input: child.stdout! }).on('line', (line) => {
-    // Options of Node can make it print lines that are no JSON.
+    // Options of Node can make it print lines that are not JSON.
     consoleUrl ??= /"console":"([^"]+)"/.exec(line)?.[1];
     httpApiUrl ??= /"httpApi":"([^"]+)"/.exec(line)?.[1];
     ready.resolve(true);

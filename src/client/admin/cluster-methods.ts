@@ -11,7 +11,7 @@ export function clusterMethods(calls: AdminCalls, admin: Admin): ClusterMethods 
     async describeCluster(options = {}) {
       calls.check('describeCluster', options, 'confirmed');
       const { confirmed } = options;
-      // The addresses are not stored: a program behind a tunnel may reach none of them.
+      // The addresses are not stored: an application behind a tunnel may reach none of them.
       return await calls.call(adminMethods.describeCluster, { confirmed }, options);
     },
 

@@ -21,7 +21,7 @@ import {
   moving,
 } from '../cluster/coordinator-calls.ts';
 import { partsOf } from '../cluster/leader-calls.ts';
-import { chosenOf, startPosition } from '../consumer/consumer-options.ts';
+import { parseTopicChoice, startPosition } from '../consumer/consumer-options.ts';
 import { errorOfMessage, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
 import type { TopicQueries } from './admin-calls.ts';
@@ -137,7 +137,7 @@ export class GroupAdmin {
   ): Promise<Outcome<TopicPartition>[]> {
     const { offsets } = await this.#describe(groupId, options);
     const places = choices.flatMap((choice): TopicPartition[] => {
-      const [topic, chosen] = chosenOf(choice, undefined);
+      const [topic, chosen] = parseTopicChoice(choice, undefined);
       const known = offsets.filter((each) => each.topic === topic).map((each) => each.partition);
       return (chosen ?? known).map((partition) => ({ topic, partition }));
     });
@@ -160,7 +160,7 @@ export class GroupAdmin {
     return this.#ask(groupMethods.describeGroup, { groupId }, options);
   }
 
-  /** A missing group is no error here: its first offset creates it. */
+  /** A missing group is not an error here: its first offset creates it. */
   async #describeIfThere(
     groupId: string,
     options: CallOptions,

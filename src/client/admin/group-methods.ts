@@ -1,5 +1,5 @@
 import type { GroupMethods } from '../api/admin-groups.ts';
-import { chosenOf } from '../consumer/consumer-options.ts';
+import { parseTopicChoice } from '../consumer/consumer-options.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import type { GroupAdmin } from './group-admin.ts';
 
@@ -30,7 +30,7 @@ export function groupMethods(calls: AdminCalls, groups: GroupAdmin): GroupMethod
 
     async deleteGroupOffsets(groupId, partitions, options = {}) {
       calls.check('deleteGroupOffsets', options);
-      for (const choice of partitions) chosenOf(choice, calls.unknown);
+      for (const choice of partitions) parseTopicChoice(choice, calls.unknown);
       return await groups.deleteOffsets(groupId, partitions, options);
     },
 

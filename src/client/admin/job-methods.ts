@@ -88,7 +88,7 @@ export function jobMethods(calls: AdminCalls, admin: Admin, queues: QueueAdmin):
           `\`state\` must be waiting, running or retrying, not ${state}; \`listDeadLetters\` has the dead ones`,
         );
       const from = cursor === undefined ? undefined : placeOf(cursor, '`cursor`');
-      const { description, jobTopics } = await queues.survey(name, call);
+      const { description, jobTopics } = await queues.scan(name, call);
       const empty = emptyPartitions(description, state);
       const jobs: UnfinishedJob[] = [];
       let bytes = 0;

@@ -22,7 +22,7 @@ import type { CallOptions, Outcome, ValidateOption } from '../api/calls.ts';
 import type { TopicChoice } from '../api/consumer.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
-import { chosenOf, startPosition } from '../consumer/consumer-options.ts';
+import { parseTopicChoice, startPosition } from '../consumer/consumer-options.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { onlyKnown, text } from '../options.ts';
 import { unknownQueue } from '../queue/queue-directory.ts';
@@ -126,7 +126,7 @@ export class QueueAdmin {
     const { topics = (await this.find(name, call)).topics } = reset;
     if (!Array.isArray(topics)) throw argumentError('`topics` of a reset must be a list');
     const positions = topics.flatMap((choice: TopicChoice): Position[] => {
-      const [topic, chosen] = chosenOf(choice, undefined);
+      const [topic, chosen] = parseTopicChoice(choice, undefined);
       return chosen?.map((partition) => ({ topic, partition, to })) ?? [{ topic, to }];
     });
     const starts = await this.#startsOf(positions, call);
@@ -148,7 +148,7 @@ export class QueueAdmin {
     return (await this.#list([], options)).map(settingsOf);
   }
 
-  async survey(name: string, options: CallOptions): Promise<QueueScan> {
+  async scan(name: string, options: CallOptions): Promise<QueueScan> {
     for (const retry = new Retry(this.#env, options); ; await retry.pause()) {
       const survey = await this.#surveyOnce(name, options);
       if (survey.isWhole || retry.waitedMs > DESCRIBE_MAX_WAIT_MS) return survey;
@@ -162,7 +162,7 @@ export class QueueAdmin {
     return queue;
   }
 
-  async redriveItself(name: string, limit: number, call: CallOptions): Promise<number> {
+  async redriveClientSide(name: string, limit: number, call: CallOptions): Promise<number> {
     const { timeoutMs } = this.#limits(call);
     return await redrive(
       this.#client,

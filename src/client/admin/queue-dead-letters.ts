@@ -25,7 +25,7 @@ const ALL = Number.MAX_SAFE_INTEGER;
 /** A broker answers sooner, also if it waits in vain for another. */
 const LIST_ATTEMPT_MS = 12_000;
 const FOREIGN =
-  'the topic of the dead letters has records that are no dead letters of this queue; they count as dead, but are neither listed, redriven nor discarded';
+  'the topic of the dead letters has records that are not dead letters of this queue; they count as dead, but are neither listed, redriven nor discarded';
 
 type SettleMethod = Method<
   RedriveDeadLettersRequest,
@@ -62,12 +62,14 @@ export async function listDeadLetters(
   };
 }
 
-/** @param redriveItself copies the dead letters through this client, for a cluster that cannot */
+/**
+ * @param redriveClientSide copies the dead letters through this client, for a cluster that cannot
+ */
 export async function redrive(
   calls: AdminCalls,
   name: string,
   options: RedriveOptions,
-  redriveItself: (limit: number, call: CallOptions) => Promise<number>,
+  redriveClientSide: (limit: number, call: CallOptions) => Promise<number>,
 ): Promise<number> {
   const { limit = ALL, ids, ...call } = options;
   const [method, limits] = [adminMethods.redriveDeadLetters, limitsOf(calls, call)];
@@ -83,7 +85,7 @@ export async function redrive(
   }
   return (await hasQueueControls(calls.channels, limits))
     ? await settleOldest(calls, method, name, limit, limits)
-    : await redriveItself(limit, call);
+    : await redriveClientSide(limit, call);
 }
 
 export async function discardDeadLetters(

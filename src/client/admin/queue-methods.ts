@@ -32,7 +32,7 @@ export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethod
 
     async describeQueue(name, options = {}) {
       calls.check('describeQueue', options);
-      return (await queues.survey(name, options)).description;
+      return (await queues.scan(name, options)).description;
     },
 
     async listDeadLetters(name, options = {}) {
@@ -43,7 +43,7 @@ export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethod
     async redrive(name, options = {}) {
       calls.check('redrive', options, 'limit', 'ids');
       return await redrive(calls, name, options, (limit, call) =>
-        queues.redriveItself(name, limit, call),
+        queues.redriveClientSide(name, limit, call),
       );
     },
 

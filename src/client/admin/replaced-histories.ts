@@ -4,8 +4,8 @@ import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import type { DeletedTopicListing } from '../../rpc/generated/varve/v1/admin.ts';
 
 /**
- * A warning for the last deleted event store or table of each name. Programs decide by the topic
- * that has its name now, so they may do again what they have done.
+ * A warning for the last deleted event store or table of each name. Applications decide by the
+ * topic that has its name now, so they may do again what they have done.
  *
  * @param replaced deleted topics whose names are taken
  */

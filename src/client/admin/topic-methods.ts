@@ -47,8 +47,8 @@ export function topicMethods(calls: AdminCalls, admin: Admin): TopicMethods {
   }
 
   /**
-   * Every instance of a service may call this at its start, so a topic of the right kind is no
-   * error.
+   * Every instance of a service may call this at its start, so a topic of the right kind is not
+   * an error.
    */
   async function createKeyed(
     name: string,

@@ -14,7 +14,7 @@ export interface CoordinatedTransaction extends TransactionListing {
   readonly ageMs: number;
   /** The partitions in which it holds readers back. */
   readonly partitions: readonly OpenTransaction[];
-  /** It is open beyond its timeout. */
+  /** Whether the transaction is open beyond its timeout. */
   readonly isOverdue: boolean;
 }
 
@@ -22,7 +22,7 @@ export interface CoordinatedTransaction extends TransactionListing {
 export interface StrayTransaction extends OpenTransaction {
   /** All coordinators have answered, so nothing will end it. Otherwise the survey has a `doubt`. */
   readonly isHanging: boolean;
-  /** It hangs, or is open beyond `transaction.max.timeout.ms`. */
+  /** Whether the transaction hangs, or is open beyond `transaction.max.timeout.ms`. */
   readonly isOverdue: boolean;
 }
 
@@ -137,7 +137,7 @@ export function hangingIn(
   throw refusal(`a coordinator may still know ${subject}, and an abort could tear it: ${doubt}`);
 }
 
-/** Those of `open` that none of `known` will end. */
+/** The transactions of `open` that none of `known` will end. */
 async function unknownOf(
   admin: Surveyor,
   open: readonly OpenTransaction[],

@@ -55,7 +55,7 @@ export interface AccessQuestion {
 
 /** A client as the cluster sees it. */
 export interface CallerDescription {
-  /** Such as `User:alice`. */
+  /** A principal, such as `User:alice`. */
   readonly principal: string;
   /** The address that the broker sees. */
   readonly host: string;
@@ -70,7 +70,7 @@ export interface CallerDescription {
 export interface QuotaEntity {
   /** The name of a user, such as `alice`. */
   readonly user?: string | undefined;
-  /** What a program gives to `connect` as `clientId`. */
+  /** What an application gives to `connect` as `clientId`. */
   readonly clientId?: string | undefined;
   /** An IP address. It goes with neither `user` nor `clientId`. */
   readonly ip?: string | undefined;
@@ -110,7 +110,7 @@ export interface RevokeOptions extends CallOptions {
 
 /** A user that logs in with a password. */
 export interface UserDescription {
-  /** Such as `alice`. */
+  /** The user name, such as `alice`. */
   readonly name: string;
   /** How the password is hashed, for each SCRAM mechanism. */
   readonly passwords: readonly { readonly mechanism: string; readonly iterations: number }[];

@@ -1,6 +1,6 @@
 import type { CallOptions } from './calls.ts';
 
-/** What the program of a broker knows. */
+/** What a broker's version of Varve supports. */
 export interface SupportedLevel {
   /** Id of the broker. */
   readonly nodeId: number;
@@ -62,11 +62,17 @@ export interface ClusterDescription {
 export interface SurveyedBroker extends Broker {
   /** By the metadata. */
   readonly isInService: boolean;
-  /** It is in service by the metadata, and has not answered this client. */
+  /**
+   * Whether the broker has not responded to this client, although the metadata list it as in
+   * service.
+   */
   readonly isSilent: boolean;
-  /** It gets no new replicas, as after a drain. False without Describe on the cluster. */
+  /**
+   * Whether the broker gets no new replicas, as after a drain. False without Describe on the
+   * cluster.
+   */
   readonly isCordoned: boolean;
-  /** Of its program. Undefined if it does not respond. */
+  /** The broker's version of Varve. Undefined if it does not respond. */
   readonly version: string | undefined;
   /** The highest metadata.version that it knows. Undefined if only older brokers answer. */
   readonly maxLevel: number | undefined;

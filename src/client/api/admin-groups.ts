@@ -21,7 +21,7 @@ export interface GroupMember {
   readonly memberId: string;
   /** The id of a static member; empty for none. */
   readonly instanceId: string;
-  /** The name that the member's program gives itself. */
+  /** The name that the member's application gives itself. */
   readonly clientId: string;
   /** The member's address. */
   readonly host: string;

@@ -9,7 +9,7 @@ export type Severity = 'critical' | 'error' | 'warning';
 
 /** Something that is wrong with a cluster. */
 export interface HealthProblem {
-  /** A stable name for programs, such as `partition-offline`. More kinds may be added. */
+  /** A stable name for applications, such as `partition-offline`. More kinds may be added. */
   readonly kind: string;
   /** How urgent it is. */
   readonly severity: Severity;
@@ -25,7 +25,7 @@ export interface HealthProblem {
 
 /** The verdict on a cluster. */
 export interface ClusterHealth {
-  /** It has no problem worse than a warning. */
+  /** Whether the cluster has no problem worse than a warning. */
   readonly isHealthy: boolean;
   /** The caller may not describe all topics and groups, so problems may be missing. */
   readonly isPartial: boolean;

@@ -129,7 +129,7 @@ export interface QueuePartition {
   readonly startOffset: number;
   /** Why the partition makes no progress; empty if it does. */
   readonly obstacle: string;
-  /** Those of the waiting jobs that are known to wait for an earlier job of their key. */
+  /** How many of the waiting jobs are known to wait for an earlier job of their key. */
   readonly blocked: number;
   /** The timestamp of the oldest unfinished job. Absent if there is none, or it cannot be read. */
   readonly oldestMs?: number | undefined;
@@ -143,15 +143,15 @@ export interface QueuePartition {
 /** The unfinished jobs of a queue. */
 export interface QueueDescription extends QueueSettings {
   /**
-   * They wait for their first attempt. With a filter this counts all records that the queue has not
-   * read yet.
+   * Jobs that wait for their first attempt. With a filter this counts all records that the queue
+   * has not read yet.
    */
   readonly waiting: number;
-  /** Those of them that are known to wait for an earlier job of their key. */
+  /** How many of the waiting jobs are known to wait for an earlier job of their key. */
   readonly blocked: number;
-  /** Workers hold them. */
+  /** Jobs that workers hold. */
   readonly running: number;
-  /** They wait for another attempt, or to be copied to the dead letters. */
+  /** Jobs that wait for another attempt, or to be copied to the dead letters. */
   readonly retrying: number;
   /** The dead letters that were neither redriven nor discarded. */
   readonly dead: number;

@@ -60,8 +60,8 @@ export interface ReplicaProgress {
   /** Id of its broker. */
   readonly nodeId: number;
   /**
-   * It has the records before this offset on its disk; -1 if the leader has not heard of it since
-   * it leads.
+   * The replica has the records before this offset on its disk; -1 if the leader has not heard of
+   * it since it leads.
    */
   readonly flushedOffset: number;
 }

@@ -23,7 +23,7 @@ export interface ScheduleListing {
 
 /** One page of `listSchedules`. */
 export interface SchedulePage {
-  /** Those that repeat come first. Within this page, each kind is in the order of `dueMs`. */
+  /** Schedules that repeat come first. Within this page, each kind is in the order of `dueMs`. */
   readonly schedules: readonly ScheduleListing[];
   /** Asks for the next page, which may be empty. Undefined on the last one. */
   readonly cursor: string | undefined;

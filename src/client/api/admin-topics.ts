@@ -3,7 +3,7 @@ import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
 /** Options of `createTopic` and `createTopics`. */
 export interface CreateTopicOptions extends CallOptions, ValidateOption {
   /**
-   * True: a topic that exists is no error. It keeps its partitions and settings, and the result
+   * True: a topic that exists is not an error. It keeps its partitions and settings, and the result
    * describes it as it is. False by default.
    */
   readonly ifNotExists?: boolean;
@@ -59,9 +59,9 @@ export interface PartitionDescription {
   readonly replicaIds: readonly number[];
   /** Nodes in service whose copy is in sync. */
   readonly isrIds: readonly number[];
-  /** Those that are new and get all records first, while the partition moves. */
+  /** The replicas that a reassignment is adding. They copy all records first. */
   readonly addingIds: readonly number[];
-  /** Those that leave when the new ones are in sync. */
+  /** The replicas that leave when the new ones are in sync. */
   readonly removingIds: readonly number[];
   /** Nodes that hold a copy and are out of service. */
   readonly offlineIds: readonly number[];

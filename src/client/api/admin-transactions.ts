@@ -14,7 +14,7 @@ export interface PartitionTransaction extends TopicPartition {
 export interface OpenTransaction extends PartitionTransaction {
   /** Readers of committed records wait here. */
   readonly firstOffset: number;
-  /** It has been open for at least this long. */
+  /** The transaction has been open for at least this long. */
   readonly ageMs: number;
   /** Node id of the partition's leader. */
   readonly leaderId: number;

@@ -28,7 +28,7 @@ export interface Client extends AsyncDisposable {
   producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options: TransactionalProducerOptions<K, V>,
   ): TransactionalProducer<K, V>;
-  /** Makes a producer; one for a whole program is best, since batches are shared. */
+  /** Makes a producer; one for a whole application is best, since batches are shared. */
   producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     options?: ProducerOptions<K, V>,
   ): Producer<K, V>;
@@ -53,8 +53,8 @@ export interface Client extends AsyncDisposable {
   ): Pipeline;
 
   /**
-   * Like `pipeline`, but the result is no promise, so an `async` function can return it. Await its
-   * `done`: otherwise a failure is an unhandled rejection.
+   * Like `pipeline`, but the result is not a promise, so an `async` function can return it. Await
+   * its `done`: otherwise a failure is an unhandled rejection.
    */
   startPipeline<
     K extends Serialization = 'bytes',
@@ -114,7 +114,7 @@ export interface Client extends AsyncDisposable {
   ): Projection<State>;
 
   /**
-   * A projection into the program's database for several instances: among those with the same
+   * A projection into the application's database for several instances: among those with the same
    * `name`, one writes and the others stand by.
    */
   databaseProjection<Tx, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
@@ -122,7 +122,8 @@ export interface Client extends AsyncDisposable {
     options: NamedProjectionOptions<Tx, K, V>,
   ): DatabaseProjection;
   /**
-   * A projection into the program's database, which keeps rows and checkpoint in one transaction.
+   * A projection into the application's database, which keeps rows and checkpoint in one
+   * transaction.
    */
   databaseProjection<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
     topic: string | readonly string[],
@@ -187,7 +188,7 @@ export interface ClientOptions {
    * A user name and password, or a function that gives tokens. It wins over a client certificate.
    */
   readonly auth?: ClientAuth | undefined;
-  /** The name of this program, for quotas and the audit log. Nothing proves it. */
+  /** The name of this application, for quotas and the audit log. Nothing proves it. */
   readonly clientId?: string | undefined;
   /** Where log lines go; without it `connect` turns warnings into warnings of the process. */
   readonly logger?: Logger;
@@ -213,6 +214,6 @@ export interface ClientTls {
 export interface ConnectOptions extends ClientOptions {
   /** Without it the connection is not encrypted. */
   readonly tls?: ClientTls;
-  /** False: no spans and no trace headers, even if the program has set up OpenTelemetry. */
+  /** False: no spans and no trace headers, even if the application has set up OpenTelemetry. */
   readonly tracing?: boolean;
 }

@@ -103,8 +103,8 @@ export interface Consumer<K extends Serialization = 'bytes', V extends Serializa
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined>;
 
   /**
-   * The same records, a batch at a time, as producers made them. The position moves past a batch
-   * when it is handed out.
+   * Iterates over the records a batch at a time, as producers made them. The position moves past a
+   * batch when it is handed out.
    */
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>>;
 

@@ -6,8 +6,8 @@ import type { RecordPlace } from './records.ts';
 /** When an entity saves the state of a key. */
 export interface SnapshotOptions {
   /**
-   * Tells the snapshots of this entity from those of the store's other entities, in all programs: 1
-   * to 100 characters.
+   * Tells the snapshots of this entity from those of the store's other entities, in all
+   * applications: 1 to 100 characters.
    */
   readonly name?: string | undefined;
   /** A snapshot is saved after this many events of a key. */
@@ -43,8 +43,9 @@ export interface StateOptions<State, Event> {
   /** Makes a deep copy of a state. Only a state with instances of classes needs it. */
   readonly clone?: (state: State) => State;
   /**
-   * `false` spares a large state the copies. The program then gets the cached state itself, which it
-   * must not change, and which later events change. `apply` gets an event only once it is stored.
+   * `false` spares a large state the copies. The application then gets the cached state itself,
+   * which it must not change, and which later events change. `apply` gets an event only once it is
+   * stored.
    */
   readonly copyState?: boolean;
   /**
@@ -69,7 +70,9 @@ export interface EntityDefinition<State, Event, Key = unknown>
   readonly apply: (state: State, event: Event, context: EventContext<Key>) => State | void;
 }
 
-/** The state of a key. Unless `copyState` is false, it is a copy that the program may change. */
+/**
+ * The state of a key. Unless `copyState` is false, it is a copy that the application may change.
+ */
 export interface EntityState<State> {
   /** What `apply` has made of the key's events. */
   readonly state: State;

@@ -47,7 +47,7 @@ export interface GroupConsumerOptions<
    * partitions back.
    */
   readonly instanceId?: string;
-  /** The program, as tools show it; `varve` by default. */
+  /** The application, as tools show it; `varve` by default. */
   readonly clientId?: string;
   /** Called before records of new partitions come; they wait until it is done. */
   readonly onAssigned?: (partitions: readonly TopicPartition[]) => void | Promise<void>;
@@ -94,8 +94,8 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined>;
 
   /**
-   * The same records, a batch at a time. A batch counts as processed when the loop asks for the
-   * next one.
+   * Iterates over the records a batch at a time. A batch counts as processed when the loop asks for
+   * the next one.
    */
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>>;
 
@@ -105,7 +105,7 @@ export interface GroupConsumer<K extends Serialization = 'bytes', V extends Seri
    * a property `record`. In each case no further handler begins, and those that run are waited for.
    */
   run(handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>): Promise<void>;
-  /** The same, with options such as `concurrency`. */
+  /** Like `run(handler)`, with options such as `concurrency`. */
   run(
     options: RunOptions,
     handler: Handler<ConsumerRecord<OutputOf<K>, OutputOf<V>>>,

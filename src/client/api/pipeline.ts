@@ -57,6 +57,6 @@ export type PipelineHandler<R, K, V> = (record: R, out: PipelineOutput<K, V>) =>
 export interface Pipeline extends Promise<void>, Running {
   /** Begins no more records. The pipeline waits for the running handlers, commits, and ends. */
   stop(): void;
-  /** The same, but it waits for that, as `close` of a member does. */
+  /** Like `stop`, but waits until the pipeline has stopped, as `close` of a group member does. */
   close(options?: CloseOptions): Promise<void>;
 }

@@ -66,8 +66,8 @@ export interface ProjectionOptions<
 /** A state that follows from the records of some topics, one after the other. */
 export interface Projection<State> extends Running {
   /**
-   * It has all events of an append or none. Throws the error of a projection that has failed: its
-   * state would fall behind for ever.
+   * The current state, which includes all events of an append or none. Throws the error of a
+   * projection that has failed: its state would fall behind for ever.
    */
   readonly state: State;
 
@@ -101,7 +101,7 @@ export interface Projection<State> extends Running {
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** Options of `Client.databaseProjection` for a program that runs only once at a time. */
+/** Options of `Client.databaseProjection` for an application that runs only once at a time. */
 export interface DatabaseProjectionOptions<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
@@ -121,7 +121,7 @@ export interface DatabaseProjectionOptions<
   readonly clear: () => unknown;
 }
 
-/** Options of `Client.databaseProjection` for a program with several instances. */
+/** Options of `Client.databaseProjection` for an application with several instances. */
 export interface NamedProjectionOptions<
   Tx,
   K extends Serialization = 'bytes',
@@ -191,12 +191,12 @@ export interface PostgresPool<Connection> extends Pick<PostgresConnection, 'quer
 }
 
 /**
- * A projection whose state is in the program's database. Each record changes the rows exactly once,
- * also over a crash.
+ * A projection whose state is in the application's database. Each record changes the rows exactly
+ * once, also over a crash.
  */
 export interface DatabaseProjection extends Running {
   /**
-   * True while this instance writes, and false on a standby. It is no lock: an instance that was
+   * True while this instance writes, and false on a standby. It is not a lock: an instance that was
    * frozen learns late that another has taken over.
    */
   readonly isActive: boolean;

@@ -11,7 +11,7 @@ export interface QueueOptions<
 > {
   /** `bytes` by default. */
   readonly key?: K;
-  /** `bytes` by default. A record that cannot be read becomes a dead letter. */
+  /** `bytes` by default. A record that cannot be deserialized becomes a dead letter. */
   readonly value?: V;
   /** How results are written for a `Requester` that waits for them; `json` by default. */
   readonly result?: R;
@@ -23,30 +23,33 @@ export interface QueueOptions<
 export interface RetryOptions {
   /** How long the job waits, up to a year; the queue's back-off by default. */
   readonly delayMs?: number;
-  /** The dead letter names it if this was the last attempt. */
+  /**
+   * Why the attempt failed. Shown as the job's `lastError`, or in the dead letter after the last
+   * attempt.
+   */
   readonly reason?: unknown;
 }
 
 /**
  * A record that a queue has handed to this worker. Call at most one of its methods. Each resolves
- * when the outcome is stored, and rejects with JOB_LOST if that is not known. You need not await
- * it.
+ * when the outcome is stored, and rejects with JOB_LOST if that cannot be confirmed. You need not
+ * await it.
  */
 export interface Job<K = Uint8Array, V = Uint8Array, R = unknown> extends ConsumerRecord<K, V> {
   /** Counted from 1. */
   readonly attempt: number;
 
-  /** The job is done. A `Requester` that has sent it gets the result. */
+  /** The job is done. If a `Requester` sent the job, it receives the result. */
   accept(result?: R | null): Promise<void>;
 
   /**
-   * This attempt has failed. The job returns later, or becomes a dead letter if it was the last
-   * attempt.
+   * This attempt has failed. The job is redelivered later, or becomes a dead letter if it was the
+   * last attempt.
    */
   retry(options?: RetryOptions): Promise<void>;
 
   /**
-   * The job returns after a delay of up to a year, and this attempt does not count. With
+   * The job is redelivered after a delay of up to a year, and this attempt does not count. With
    * `order: 'key'` the later jobs of its key wait, too.
    */
   postpone(options: { readonly delayMs: number }): Promise<void>;
@@ -55,7 +58,7 @@ export interface Job<K = Uint8Array, V = Uint8Array, R = unknown> extends Consum
   reject(reason?: unknown): Promise<void>;
 }
 
-/** Works on one job. A `Requester` that has sent the job gets what it returns. */
+/** Works on one job. If a `Requester` sent the job, it receives the return value. */
 export type JobHandler<K, V, R = unknown> = (
   job: Job<K, V, R>,
   context: HandlerContext,
@@ -84,11 +87,11 @@ export interface Queue<
   R extends Serialization = 'json',
 > extends Running {
   /**
-   * Calls the handler for each job. A return accepts the job, and a throw retries it. Resolves
-   * after `stop` or `close`.
+   * Calls the handler for each job. If the handler returns, the job is accepted. If it throws, the
+   * job is retried. Resolves after `stop` or `close`.
    */
   run(handler: JobHandler<OutputOf<K>, OutputOf<V>, InputOf<R>>): Promise<void>;
-  /** The same, with options such as `concurrency`. */
+  /** Like `run(handler)`, with options such as `concurrency`. */
   run(
     options: WorkOptions<OutputOf<K>, OutputOf<V>>,
     handler: JobHandler<OutputOf<K>, OutputOf<V>, InputOf<R>>,
@@ -98,7 +101,7 @@ export interface Queue<
   [Symbol.asyncIterator](): AsyncIterator<Job<OutputOf<K>, OutputOf<V>, InputOf<R>>, undefined>;
 
   /**
-   * Begins no more jobs, waits for those that run, and leaves when their outcomes are stored. It
+   * Stops starting jobs, waits for running ones, and disconnects once their outcomes are stored. It
    * waits for jobs at most for `closeTimeoutMs` or until the signal aborts, and never for the
    * handler or loop that calls it. Unfinished jobs go to other workers, and their attempts do not
    * count.

@@ -17,7 +17,7 @@ export interface Checkpoint {
    * `offsets`.
    */
   readonly tombstonesSeenTo?: readonly number[];
-  /** Those of the further topics, if the replay reads several. */
+  /** The checkpoints of the further topics, if the replay reads several. */
   readonly others?: readonly Checkpoint[];
   /** The `version` of the projection that has made it. */
   readonly version?: number | string;

@@ -202,7 +202,7 @@ export class BrokerChannels {
         const channel = this.#routes.at(bootstrap[at]!);
         const response = await callOnce(channel, method, request, { ...options, signal });
         result.resolve(response);
-        // The node may advertise another name than the program has given.
+        // The node may advertise another name than the application has given.
         const { nodeId } = response as { readonly nodeId?: number };
         if (nodeId !== undefined) this.#nodeAt.set(bootstrap[at]!, nodeId);
         this.#hasResponded(bootstrap[at]!);

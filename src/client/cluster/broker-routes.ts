@@ -131,7 +131,7 @@ export class BrokerRoutes {
     return new DirectChannel(nodeId, this.#connectionAt(name), onUnreachable);
   }
 
-  /** Consumers and workers try for ever, so no error would tell the program. */
+  /** Consumers and workers try for ever, so no error would tell the application. */
   #noteUnreachable(address: string): void {
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = this.#unreachable.get(address) ?? nowMs;

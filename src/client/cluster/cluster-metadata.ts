@@ -17,7 +17,7 @@ export interface PartitionLeader {
 export interface TopicMetadata {
   readonly name: string;
   readonly topicId: string;
-  /** The same id as 16 bytes. */
+  /** The topic id as 16 bytes. */
   readonly topicIdBytes: Uint8Array;
   /** The setting `key.index`. */
   readonly keyIndex: string;
@@ -263,7 +263,7 @@ export class ClusterMetadata {
   }
 }
 
-/** The key of a partition in a map that also has topic names as keys. It is no valid name. */
+/** The key of a partition in a map that also has topic names as keys. It is not a valid name. */
 export const partitionKey = (topic: string, partition: number): string => `${topic}/${partition}`;
 
 export const isUnknownTopic = (error: VarveError | undefined): boolean =>

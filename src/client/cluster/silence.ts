@@ -6,12 +6,12 @@ const MAX_TICK_SHARE = 0.1;
 
 /**
  * How long a broker has been silent on a stream. It adds up the time between the ticks of a timer,
- * so also a program that is always busy replaces a dead stream before its calls expire.
+ * so also an application that is always busy replaces a dead stream before its calls expire.
  *
- * After a program has blocked its event loop, timers fire before the waiting responses are read. A
- * late tick is capped, so the client does not blame the broker for the block.
+ * After an application has blocked its event loop, timers fire before the waiting responses are
+ * read. A late tick is capped, so the client does not blame the broker for the block.
  */
-export class Silence {
+export class SilenceWatch {
   #ms = 0;
   #lastTickMs: number | undefined;
 

@@ -83,7 +83,7 @@ function subscriptionOf(
   }
   const chosen = new Map<string, readonly number[] | undefined>();
   for (const choice of choices as readonly TopicChoice[]) {
-    const [name, partitions] = chosenOf(choice, unknown);
+    const [name, partitions] = parseTopicChoice(choice, unknown);
     const others = chosen.has(name) ? chosen.get(name) : [];
     // A topic without a list stands for all its partitions.
     chosen.set(name, partitions && others && [...new Set([...others, ...partitions])]);
@@ -92,7 +92,7 @@ function subscriptionOf(
 }
 
 /** Checks a choice. Its partitions are undefined for all. */
-export function chosenOf(
+export function parseTopicChoice(
   choice: TopicChoice,
   unknown: UnknownOptions | undefined,
 ): [topic: string, partitions: number[] | undefined] {

@@ -82,6 +82,7 @@ abstract class DecodingPuller<K, V, T> implements Puller<T> {
   }
 }
 
+/** Decodes fetched batches, and hands a consumer's loop one record at a time. */
 export class RecordPuller<K, V> extends DecodingPuller<K, V, ConsumerRecord<K, V>> {
   // Hot path: what only the end of a batch needs stays out, so that V8 inlines the rest.
   pull(): Pulled<ConsumerRecord<K, V>> {

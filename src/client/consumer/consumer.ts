@@ -13,9 +13,9 @@ import { LEADERLESS_WARNING } from '../warnings.ts';
 import { AppendPuller, type AtomicWrite, type BeforeAppend } from './append-puller.ts';
 import { type ConsumerSettings, consumerSettings, startPosition } from './consumer-options.ts';
 import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.ts';
+import type { EventLoopYielder } from './event-loop-yielder.ts';
 import { Fetcher, type FetcherDeps } from './fetcher.ts';
 import type { LookupPosition } from './offset-lookup.ts';
-import type { Pacer } from './pacer.ts';
 import { PartitionReader, ReaderTable, type ReadRange } from './partition-reader.ts';
 import { PullIterator } from './pull-iterator.ts';
 import { RecordDecoder } from './record-decoder.ts';
@@ -26,9 +26,9 @@ const RETRY_MS = 500;
 /** The most partitions that one log line names. */
 const NAMED_MAX = 10;
 
-/** The parts that a consumer shares with its client. */
+/** The dependencies that a consumer shares with its client. */
 export interface ConsumerDeps extends FetcherDeps {
-  readonly pacer: Pacer;
+  readonly yielder: EventLoopYielder;
   readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
@@ -43,6 +43,7 @@ export interface ConsumerDeps extends FetcherDeps {
   readonly readers?: ReaderTable;
 }
 
+/** Reads partitions without a group. Implements the public `Consumer`. */
 export class Consumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   implements api.Consumer<K, V>
 {
@@ -84,7 +85,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
     const puller = new RecordPuller(this.#source(), this.#decoder);
-    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.pacer);
+    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
   }
 
   batches(): AsyncIterable<ConsumedBatch<OutputOf<K>, OutputOf<V>>> {
@@ -92,7 +93,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       [Symbol.asyncIterator]: () => {
         this.#begin();
         const puller = new BatchPuller(this.#source(), this.#decoder);
-        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.pacer);
+        return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
       },
     };
   }
@@ -107,7 +108,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       return keyIndex !== 'none' && keyIndex !== 'lookup';
     };
     const puller = new AppendPuller(this.#source(), this.#decoder, hasAppends, before);
-    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.pacer);
+    return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
   }
 
   async seek(target: SeekTarget): Promise<void> {

@@ -31,8 +31,9 @@ interface Arrival {
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Fetched batches in arrival order, which is fair because brokers serve partitions in turn. Errors
- * wait in the same queue, so each is thrown only after the records that were fetched before it.
+ * Fetched batches in arrival order, which is fair because brokers serve partitions round-robin.
+ * Errors wait in the same queue, so each is thrown only after the records that were fetched before
+ * it.
  */
 export class FetchBuffer {
   readonly #checkCrcs: boolean;
@@ -158,7 +159,7 @@ export class FetchBuffer {
     reader.meetBatch(batch);
     const isBeyondEnd = batch.baseOffset >= reader.endOffset;
     if (!batch.isControl && batch.recordCount > 0 && !isBeyondEnd) return batch;
-    // A marker is no gap in which a tombstone may have been.
+    // A marker is not a gap in which a tombstone may have been.
     if (batch.recordCount > 0 && batch.baseOffset === reader.unbrokenTo && !isBeyondEnd)
       reader.unbrokenTo = batch.nextOffset;
     // Control batches are for brokers, and compaction can leave nothing of a batch.
@@ -190,7 +191,7 @@ function soundBytesOf(bytes: Uint8Array): number {
       at += batch.sizeInBytes;
     }
   } catch (error) {
-    // It is thrown again when the batch is taken.
+    // The error is thrown again when the batch is taken.
     if (!(error instanceof CorruptError)) throw error;
   }
   return at;

@@ -9,7 +9,7 @@ import {
 import { fetchMethod } from '../../rpc/api/log-service.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
-import { Silence } from '../cluster/silence.ts';
+import { SilenceWatch } from '../cluster/silence.ts';
 import type { PrefetchBudget, PrefetchMember } from './prefetch-budget.ts';
 
 export interface FetchConnectionEvents {
@@ -38,7 +38,7 @@ const MAX_POSITIONS = 1000;
 export class FetchConnection implements TypedStreamEvents<FetchResponse>, PrefetchMember {
   readonly nodeId: number;
   /** A silent broker has no new records, or hangs. */
-  readonly silence: Silence = new Silence();
+  readonly silence: SilenceWatch = new SilenceWatch();
   readonly #control: FetchConnectionSettings['control'];
   readonly #isolationLevel: IsolationLevel;
   readonly #events: FetchConnectionEvents;

@@ -7,8 +7,8 @@ const MAX_WAIT_MS = 500;
 
 /**
  * A commit is answered before its markers are written. So one look-up of the committed ends waits a
- * moment for the transactions that are open at its first answers, and a program reads what it has
- * just committed. Pure.
+ * moment for the transactions that are open at its first responses, and an application reads what
+ * it has just committed. Pure.
  */
 export class MarkerWait {
   readonly #first = new Map<string, { readonly highWatermark: number; readonly atMs: number }>();

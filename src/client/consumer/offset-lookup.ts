@@ -41,7 +41,7 @@ export class OffsetLookup {
     return (await this.#find(partitions, from, options, false)) as number[];
   }
 
-  /** The same, but undefined for partitions whose leaders have not answered in time. */
+  /** Looks up offsets. Gives undefined for partitions whose leaders have not responded in time. */
   findSome(
     partitions: readonly TopicPartition[],
     from: LookupPosition,
@@ -86,7 +86,7 @@ export class OffsetLookup {
     const missing = partitions.filter((_, at) => isMissing(offsets[at]));
     if (missing.length === 0) return offsets;
     const latest = await this.#ask(missing, { latest: true }, options, someAreEnough);
-    // Such a record may have come meanwhile, or a transaction with one may have ended.
+    // A matching record may have come meanwhile, or a transaction with one may have ended.
     const again = await this.#ask(missing, spec, options, someAreEnough);
     const found = again.map((offset, at) => (isMissing(offset) ? latest[at] : offset)).values();
     return offsets.map((offset) => (isMissing(offset) ? found.next().value : offset));

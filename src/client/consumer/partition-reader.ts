@@ -41,7 +41,7 @@ export class PartitionReader implements TopicPartition {
   /** False until the start offset is known. Nothing is fetched before. */
   isPlaced = false;
   isPaused = false;
-  /** It waits for an offset, or has failed: nothing is fetched. */
+  /** The reader waits for an offset, or has failed: nothing is fetched. */
   isHalted = false;
   retryAtMs: number = Number.NEGATIVE_INFINITY;
   attempts = 0;
@@ -89,8 +89,8 @@ export class PartitionReader implements TopicPartition {
   }
 
   /**
-   * False for a record that the program has finished before. Only a member of a group knows such
-   * records.
+   * False for a record that the application has finished before. Only a member of a group knows
+   * such records.
    */
   wants(_offset: number): boolean {
     return true;
@@ -99,7 +99,7 @@ export class PartitionReader implements TopicPartition {
   /** The records of this batch come next. */
   meetBatch(_batch: BatchRange): void {}
 
-  /** A record goes to the program. */
+  /** A record goes to the application. */
   handOut(offset: number): void {
     if (offset === this.unbrokenTo) this.unbrokenTo++;
   }

@@ -1,4 +1,4 @@
-import type { Pacer } from './pacer.ts';
+import type { EventLoopYielder } from './event-loop-yielder.ts';
 
 export interface Puller<T> {
   /**
@@ -21,21 +21,21 @@ const DONE: IteratorReturnResult<undefined> = { done: true, value: undefined };
 /** Iterates over what a puller gives, without waiting while it has items at hand. */
 export class PullIterator<T> implements AsyncIterator<T, undefined> {
   readonly #puller: Puller<T>;
-  readonly #pacer: Pacer | undefined;
+  readonly #yielder: EventLoopYielder | undefined;
   /** The last call of `next` that is under way: later ones come after it. */
   #pending: Promise<unknown> | undefined;
   #isDone = false;
 
-  constructor(puller: Puller<T>, pacer?: Pacer) {
+  constructor(puller: Puller<T>, yielder?: EventLoopYielder) {
     this.#puller = puller;
-    this.#pacer = pacer;
+    this.#yielder = yielder;
   }
 
   // Hot path: one promise an item.
   next(): Promise<IteratorResult<T, undefined>> {
     if (this.#pending !== undefined) return this.#serially(this.#pending, undefined);
     if (this.#isDone) return Promise.resolve(DONE);
-    const turn = this.#pacer?.pause();
+    const turn = this.#yielder?.pause();
     if (turn !== undefined) return this.#serially(turn, undefined);
     try {
       const item = this.#puller.pull();
@@ -82,7 +82,7 @@ export class PullIterator<T> implements AsyncIterator<T, undefined> {
         if (item !== undefined || this.#isDone) break;
         if (!(await this.#puller.wait())) this.#end();
         // A puller that leaves out record after record never has to wait.
-        const turn = this.#pacer?.pause();
+        const turn = this.#yielder?.pause();
         if (turn !== undefined) await turn;
       }
       return item === undefined || this.#isDone ? DONE : { done: false, value: item };

@@ -27,7 +27,7 @@ export class Unreadable {
 
 export type Decoded<K, V> = ConsumerRecord<K, V> | Unreadable;
 
-/** Turns the records of batches into what the program reads. */
+/** Turns the records of batches into what the application reads. */
 export class RecordDecoder<K, V> {
   readonly onUnreadable: OnUnreadable;
   readonly #wantsBytes: boolean;

@@ -18,6 +18,7 @@ import type { GroupDeps } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 import { RecordRunner } from './record-runner.ts';
 
+/** Reads the partitions that its group assigns to it, and commits their offsets. */
 export class GroupConsumer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   implements api.GroupConsumer<K, V>
 {
@@ -62,7 +63,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     }
     this.#deps.unknown.check<RunOptions>('`run`', options, { concurrency: true, order: true });
     const traced = this.#env.tracing?.handler(handler) ?? handler;
-    const runner = new RecordRunner(options, traced, this.#driver, this.#deps.pacer);
+    const runner = new RecordRunner(options, traced, this.#driver, this.#deps.yielder);
     await runner.run((source) => new RecordPuller(source, this.#decoder));
   }
 
@@ -133,7 +134,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     this.#driver.state.approveThrough(held, offsetOf(record));
     if (held.isPaused) this.#driver.update();
     await this.#driver.commits.store();
-    // The member may have lost the partition before this commit had its turn.
+    // The member may have lost the partition before this commit was sent.
     if (held.isLost && (held.stored?.offset ?? -1) <= record.offset) throw lostError(record);
   }
 
@@ -177,7 +178,7 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
   ): AsyncIterator<T, undefined> {
     const loop = new GroupLoop(this.#driver, pullerOf);
     return loop.marking(
-      new PullIterator(this.#env.tracing?.puller(loop) ?? loop, this.#deps.pacer),
+      new PullIterator(this.#env.tracing?.puller(loop) ?? loop, this.#deps.yielder),
     );
   }
 

@@ -288,7 +288,7 @@ export class GroupDriver {
 
   /** False if the member has stopped waiting for the hook. */
   async #call(hook: Hook, held: readonly HeldPartition[], isAssigning: boolean): Promise<boolean> {
-    // A hook never runs within a call of the program, such as `close`.
+    // A hook never runs within a call of the application, such as `close`.
     await Promise.resolve();
     if (hook === undefined || held.length === 0) return true;
     if (this.#isOutOfTime) return false;

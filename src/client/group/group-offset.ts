@@ -26,7 +26,7 @@ export const MAX_METADATA_BYTES: number = 4_000;
 const FORMAT = /^varve:(\d{1,15})\+(\d{1,15})(?:-(.+)|~([\w-]+))$/;
 const LIST = /^0(?:,\d{1,15})*$/;
 const MAX_LIST_BYTES = 1024 * 1024;
-/** This many gaps fit into `MAX_LIST_BYTES`, however long their numbers are. */
+/** The most gaps in a list. They fit into `MAX_LIST_BYTES`, however long their numbers are. */
 const MAX_GAPS = 65_000;
 
 /** What does not fit into `maxBytes` counts as not finished. */
@@ -46,7 +46,7 @@ export function toStored({ end, pending }: GroupOffset, maxBytes: number): Store
   }
 }
 
-/** Ignores text that another program has stored, and text that belongs to another offset. */
+/** Ignores text that another application has stored, and text that belongs to another offset. */
 export function fromStored({ offset, metadata }: StoredOffset): GroupOffset {
   const [, first, length, plain, deflated] = FORMAT.exec(metadata) ?? [];
   const gaps = deflated === undefined ? numbersOf(plain) : unpacked(deflated);

@@ -71,7 +71,7 @@ export function groupSettings(
   if (text('group', group) === '') {
     throw argumentError('option `group` is empty; give the id of a group');
   }
-  // UTF-8 has one replacement for all lone surrogates. A refusal would break released programs.
+  // UTF-8 has one replacement for all lone surrogates. A refusal would break released applications.
   for (const [name, id] of Object.entries({ group, instanceId })) {
     if (text(name, id).isWellFormed()) continue;
     defaults.unknown?.tell(

@@ -16,7 +16,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { retryMs } from '../backoff.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import { Silence } from '../cluster/silence.ts';
+import { SilenceWatch } from '../cluster/silence.ts';
 import { closedError, errorOfMessage, errorOfStatus, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { partitionKey } from './member-state.ts';
@@ -97,7 +97,7 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #correlationId = 0;
   readonly #unanswered = new Map<number, Unanswered>();
   readonly #stopBeating: () => void;
-  readonly #silence = new Silence();
+  readonly #silence = new SilenceWatch();
   /** The session expires by the clock: the coordinator counts on while this process is blocked. */
   #heardMs = 0;
   #openedMs = 0;

@@ -178,7 +178,9 @@ export class GroupStart {
     return topics.map(({ name }) => name).filter((name) => !name.startsWith('__'));
   }
 
-  /** Looks for topics that the program may expect to get and does not, until it has warned once. */
+  /**
+   * Looks for topics that the application may expect to get and does not, until it has warned once.
+   */
   async #checkPattern(pattern: RegExp): Promise<void> {
     // The next check makes up for one that fails.
     const missed = missedBy(pattern, await this.#allNames().catch(() => []));

@@ -31,20 +31,20 @@ export class HeldPartition extends PartitionReader {
   /** What the coordinator has; undefined if that is not known. */
   stored: StoredOffset | undefined;
   readonly #rules: HeldRules;
-  /** The work on each open record; null while the record waits for its turn. */
+  /** The work on each open record; null while the record is queued. */
   readonly #open = new Map<number, Work | null>();
   readonly #again: Set<number>;
-  /** Records that the program has marked with `begin`. */
+  /** Records that the application has marked with `begin`. */
   readonly #begun = new Set<number>();
   /** How far the reader had come before it went back. */
   #reached: number;
-  /** The program has said that the records before it are processed. */
+  /** The application has said that the records before it are processed. */
   #approved: number;
-  /** Commits stay at or above it, until the program moves back. */
+  /** Commits stay at or above it, until the application moves back. */
   #floor: number;
-  /** Where the program has moved back to, until a record comes from there. */
+  /** Where the application has moved back to, until a record comes from there. */
   #movedBackTo: number = Number.POSITIVE_INFINITY;
-  /** How far the reader had come before the program moved back. */
+  /** How far the reader had come before the application moved back. */
   #movedBackFrom = 0;
   #unreadable: number | undefined;
   #round = 0;
@@ -58,7 +58,7 @@ export class HeldPartition extends PartitionReader {
     super(assigned, topicId, { position, endOffset: Number.POSITIVE_INFINITY });
     const { end, pending } = fromStored({ ...stored, offset: position });
     this.isPaused = true;
-    // Text of another program stays until the offset moves.
+    // Text of another application stays until the offset moves.
     this.stored = pending.length > 0 ? stored : { ...stored, metadata: '' };
     this.#rules = rules;
     this.#again = new Set(pending);
@@ -90,7 +90,7 @@ export class HeldPartition extends PartitionReader {
     if (nextOffset >= this.#reached) this.#leaderEpoch = Math.max(known, leaderEpoch);
   }
 
-  /** Rises when the records that wait for their turn are taken back. */
+  /** Rises when the queued records are taken back. */
   get round(): number {
     return this.#round;
   }
@@ -114,7 +114,7 @@ export class HeldPartition extends PartitionReader {
     this.#unreadable = offset;
   }
 
-  /** False for a record that this member cannot have given to the program. */
+  /** False for a record that this member cannot have given to the application. */
   hasMet(offset: number): boolean {
     const met = Math.max(this.#reached, this.position, this.#movedBackFrom);
     return offset < met || offset === this.#unreadable;
@@ -156,7 +156,7 @@ export class HeldPartition extends PartitionReader {
   }
 
   /**
-   * Takes back the records that wait for their turn, and goes back to the first record that comes
+   * Takes back the queued records, and goes back to the first record that comes
    * again.
    */
   recall(): void {
@@ -200,7 +200,7 @@ export class HeldPartition extends PartitionReader {
   }
 
   /**
-   * The program says that a record is processed.
+   * The application says that a record is processed.
    *
    * @param withEarlier also approves earlier open records. False in `run`: other handlers have them
    */

@@ -5,8 +5,8 @@ import type { GroupDeps } from './group-start.ts';
 import type { HeldPartition } from './held-partition.ts';
 
 /**
- * Commits for partitions that a member gave back because it had no loop. A program may leave its
- * loop, work for a long time, and then commit.
+ * Commits for partitions that a member gave back because it had no loop. An application may leave
+ * its loop, work for a long time, and then commit.
  */
 export class LateCommits {
   readonly #group: string;

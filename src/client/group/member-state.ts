@@ -13,7 +13,7 @@ export type Step =
   | { readonly kind: 'release'; readonly partitions: readonly HeldPartition[] }
   /** Tell the coordinator what the member has. The rest goes to others. */
   | { readonly kind: 'confirm'; readonly partitions: readonly OwnedPartition[] }
-  /** The same as `release` for all partitions, and then end the session. */
+  /** Release all partitions as for `release`, and then end the session. */
   | { readonly kind: 'leave'; readonly partitions: readonly HeldPartition[] }
   /** The member is closed. */
   | { readonly kind: 'end' };
@@ -241,7 +241,7 @@ export class MemberState {
     return wasBusy;
   }
 
-  /** The program says that a record is processed. */
+  /** The application says that a record is processed. */
   approve(held: HeldPartition, offset: number): void {
     held.approve(offset, !this.#wasConcurrent);
   }

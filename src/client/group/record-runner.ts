@@ -3,7 +3,7 @@ import { partitionName } from '../../model/ids.ts';
 import type { Handler, HandlerContext, RunOptions } from '../api/group.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { BatchSource } from '../consumer/consumer-pullers.ts';
-import type { Pacer } from '../consumer/pacer.ts';
+import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import type { Puller } from '../consumer/pull-iterator.ts';
 import { oneOf, wholeNumber } from '../options.ts';
 import type { GroupDriver, View } from './group-driver.ts';
@@ -81,7 +81,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
   readonly #order: 'key' | 'partition' | 'none';
   readonly #handler: Handler<R>;
   readonly #driver: GroupDriver;
-  readonly #pacer: Pacer;
+  readonly #yielder: EventLoopYielder;
   readonly #queue = new KeyedQueue<Job<R>>();
   readonly #running = new Set<Job<R>>();
   /** Ends the wait of `run`. */
@@ -93,13 +93,18 @@ export class RecordRunner<R extends AnyRecord> implements View {
   #recalls = 0;
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(options: RunOptions, handler: Handler<R>, driver: GroupDriver, pacer: Pacer) {
+  constructor(
+    options: RunOptions,
+    handler: Handler<R>,
+    driver: GroupDriver,
+    yielder: EventLoopYielder,
+  ) {
     const { concurrency, order } = runSettings(options);
     this.#concurrency = concurrency;
     this.#order = order;
     this.#handler = handler;
     this.#driver = driver;
-    this.#pacer = pacer;
+    this.#yielder = yielder;
   }
 
   async run(pullerOf: (source: BatchSource) => Puller<R>): Promise<void> {
@@ -149,7 +154,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
     const hasCapacity = (): boolean => this.#queue.size < this.#concurrency * QUEUE_FACTOR;
     while (!this.#isOver) {
       const wait = hasCapacity()
-        ? this.#pacer.pause()
+        ? this.#yielder.pause()
         : this.#until(() => hasCapacity() || this.#isOver);
       if (wait !== undefined) {
         await wait;
@@ -161,7 +166,8 @@ export class RecordRunner<R extends AnyRecord> implements View {
         if (record !== undefined) this.#add(record);
         else if (!this.#isOver) await records.wait();
       } catch (error) {
-        // A program that seeks past the place of the error must have had all records before it.
+        // An application that seeks past the place of the error must have had all records before
+        // it.
         const { recalls } = state;
         await this.#until(() => this.#queue.size === 0 || this.#isOver);
         if (this.#isOver) return;
@@ -206,7 +212,7 @@ export class RecordRunner<R extends AnyRecord> implements View {
   #startJobs(): void {
     while (this.#queue.hasReady && this.#running.size < this.#concurrency && !this.#isPausing) {
       if (this.#isOver) return;
-      const turn = this.#pacer.pause();
+      const turn = this.#yielder.pause();
       if (turn !== undefined) {
         this.#isPausing = true;
         void turn.then(() => this.#goOn());
@@ -250,12 +256,14 @@ export class RecordRunner<R extends AnyRecord> implements View {
   }
 }
 
-/** Errors to which `withRecord` has added `record`. A program may throw the same object again. */
+/**
+ * Errors to which `withRecord` has added `record`. An application may throw the same object again.
+ */
 const marked = new WeakSet<object>();
 
 /**
- * Adds `record` to an error, unless the program uses that name itself. Loggers do not print it: it
- * holds the value.
+ * Adds `record` to an error, unless the application uses that name itself. Loggers do not print it:
+ * it holds the value.
  */
 function withRecord(error: unknown, record: AnyRecord): unknown {
   if (typeof error !== 'object' || error === null) return error;

@@ -29,7 +29,7 @@ type TroubledQueue = Pick<QueueDescription, 'name' | 'obstacles' | 'heldTopics'>
 
 interface TopicFacts {
   readonly partitionCount: number;
-  /** Those of users first. */
+  /** The unhealthy partitions, with those of user topics first. */
   readonly ailing: readonly AilingPartition[];
   /** Partitions in which writes with acks=all wait, by the metadata. */
   readonly blockedCount: number;

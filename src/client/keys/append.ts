@@ -17,7 +17,7 @@ export interface Change {
   readonly expected: Expected;
   /** Undefined deletes the key from a table. Without values the key is only checked. */
   readonly values: readonly (Uint8Array | undefined)[];
-  /** Those that each value has of its own. */
+  /** The headers of each individual value. */
   readonly headers?: EncodedEvents['headers'];
 }
 
@@ -89,7 +89,8 @@ export class Append {
       throw new VarveError('MESSAGE_TOO_LARGE', message);
     }
     this.#id = checkedId(options.id) ?? topic.client.newId();
-    // UTF-8 has one replacement for all lone surrogates. A refusal would break released programs.
+    // UTF-8 has one replacement for all lone surrogates. A refusal would break released
+    // applications.
     if (options.id?.isWellFormed() === false) topic.client.warnOnce(HALF_A_PAIR, topic.name);
     this.#bytes = topic.checkSize(bytes + parts * PART_BYTES + Buffer.byteLength(this.#id));
     this.#topic = topic;
@@ -235,7 +236,7 @@ export function checkedId(id: string | undefined): string | undefined {
 const plusSize = (sum: number, { key, value }: KeyHeader): number =>
   sum + Buffer.byteLength(key) + (value?.length ?? 0);
 
-/** The bytes leave later, and the program may reuse its buffer meanwhile. */
+/** The bytes leave later, and the application may reuse its buffer meanwhile. */
 const copyOf = ({ key, value }: RecordHeader): KeyHeader => ({
   key,
   value: value === null ? undefined : Buffer.from(value),

@@ -9,7 +9,7 @@ import { Snapshots } from './snapshots.ts';
 
 export interface Loaded<State> {
   readonly known: Known<State>;
-  /** That of `known` at the end of the load. A state that is not copied may move on. */
+  /** The version of `known` at the end of the load. A state that is not copied may move on. */
   readonly version: Version;
   readonly partition: number;
   /** The version that the append with the id that was asked for has given, if it is stored. */

@@ -25,6 +25,7 @@ const names = {
   maxAttempts: true,
 };
 
+/** Loads the state of a key from its events, and runs commands against that state. */
 export class Entity<State, KeyInput, EventInput, Event>
   implements api.Entity<State, KeyInput, EventInput, Event>
 {
@@ -153,7 +154,7 @@ export class Entity<State, KeyInput, EventInput, Event>
       options,
     );
     // An event that cannot be read or applied would make every later load fail, so it is tried
-    // first. The state may keep its events, so the program gets others.
+    // first. The state may keep its events, so the application gets others.
     const stored = await deadline.race(this.#asRead(encoded.values));
     const next = loaded.version === 'none' ? 0 : loaded.version + 1;
     const estimate = () => append.storedAt(next, client.deps.env.clock.wallMs());

@@ -36,6 +36,7 @@ const readNames = {
   timeoutMs: true,
 };
 
+/** Appends and reads the events of a key, with optimistic concurrency. */
 export class EventStore<V extends Serialization = 'bytes', K extends Serialization = 'string'>
   implements api.EventStore<V, K>
 {
@@ -201,7 +202,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const { codec, client, name: topic } = this.#topic;
     const key = (await codec.decodeKey(bytes)) as OutputOf<K>;
     for (const record of records) {
-      const pause = client.deps.pacer.pause();
+      const pause = client.deps.yielder.pause();
       if (pause !== undefined) await pause;
       signal?.throwIfAborted();
       const decoded = codec.valueOf(record, partition);

@@ -4,7 +4,7 @@ import type { CallOptions } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
-import type { Pacer } from '../consumer/pacer.ts';
+import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { Deadline } from '../deadline.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
@@ -28,7 +28,7 @@ export interface KeyDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly logger: Logger;
-  readonly pacer: Pacer;
+  readonly yielder: EventLoopYielder;
   readonly limits: ProducerLimits;
 }
 
@@ -93,7 +93,7 @@ export class KeyClient {
     }
   }
 
-  /** Runs work that makes several calls, which may be the program's own. */
+  /** Runs work that makes several calls, which may be the application's own. */
   async task<T>(work: () => Promise<T>): Promise<T> {
     if (!this.#takesTasks) throw closedError('client');
     const running = work();
@@ -120,7 +120,8 @@ export class KeyClient {
   async finishTasks(signal: AbortSignal): Promise<void> {
     const ended = (all: Iterable<Promise<unknown>>): Promise<unknown> =>
       orAbort(Promise.allSettled(all), signal).catch(() => {});
-    // A running command may begin another. But a program that keeps beginning them must get an end.
+    // A running command may begin another. But an application that keeps beginning them must get an
+    // end.
     await ended(this.#tasks);
     this.#takesTasks = false;
     await ended(this.#tasks);

@@ -16,7 +16,7 @@ import {
 
 /** A key of one call. */
 export interface Key {
-  /** As the program gave it. */
+  /** As the application gave it. */
   readonly given: unknown;
   readonly bytes: Uint8Array;
   /** The topic and the bytes, for maps. */
@@ -30,7 +30,7 @@ export type CodecOptions = KeyedOptions<Serialization, Serialization> & {
 /** The events of one key, ready to be sent. */
 export interface EncodedEvents {
   readonly values: readonly Uint8Array[];
-  /** Those that each value has of its own. */
+  /** The headers of each individual value. */
   readonly headers?: readonly (readonly RecordHeader[])[];
 }
 
@@ -42,7 +42,9 @@ export class KeyCodec {
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
   readonly #eventHeaders: EventHeaders<never> | undefined;
-  /** Readers get another thing than the program gave: a schema's output, or bytes for a text. */
+  /**
+   * Readers get another thing than the application gave: a schema's output, or bytes for a text.
+   */
   readonly #isConverted: boolean;
 
   constructor(topic: string, options: CodecOptions, warn: ReadBack['warn']) {
@@ -73,7 +75,7 @@ export class KeyCodec {
     return this.#encode(this.#encodeValue, given, 'value');
   }
 
-  /** The key as readers get it, however the program has spelled it. */
+  /** The key as readers get it, however the application has spelled it. */
   keyOf({ bytes, given }: Key): unknown {
     try {
       const key = this.decodeKey(Buffer.from(bytes));
@@ -129,7 +131,7 @@ export class KeyCodec {
     if (isPromise(given))
       throw argumentError(`a ${what} for ${this.#topic} is a promise; await it first`);
     try {
-      // The bytes leave later, and the program may reuse its buffer meanwhile.
+      // The bytes leave later, and the application may reuse its buffer meanwhile.
       return Buffer.from(encode(given, this.#topic));
     } catch (cause) {
       throw serializationError(cause, `a ${what} for ${this.#topic} cannot be written`);
@@ -141,7 +143,7 @@ export class KeyCodec {
 export const shownKey = ({ bytes }: Key): string =>
   JSON.stringify(Buffer.from(bytes.subarray(0, 100)).toString());
 
-/** The headers of a record as the program gets them. */
+/** The headers of a record as the application gets them. */
 export const headersIn = ({ headers }: KeyRecord): RecordHeader[] =>
   headers.map(({ key, value = null }) => ({ key, value }));
 

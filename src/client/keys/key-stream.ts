@@ -14,7 +14,7 @@ import {
 } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
 import type { ClientEnv } from '../client-env.ts';
-import { Silence } from '../cluster/silence.ts';
+import { SilenceWatch } from '../cluster/silence.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { Slots } from '../slots.ts';
@@ -136,7 +136,7 @@ export class Attempt {
 export class KeyStream implements TypedStreamEvents<unknown> {
   readonly kind: StreamKind;
   readonly nodeId: number;
-  readonly silence: Silence = new Silence();
+  readonly silence: SilenceWatch = new SilenceWatch();
   readonly #env: ClientEnv;
   readonly #name: string;
   readonly #messageBytes: number;

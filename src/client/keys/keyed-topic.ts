@@ -59,7 +59,7 @@ export class KeyedTopic {
   readonly #kind: KeyIndex;
   #opening: Promise<OpenTopic> | undefined;
   #opened: OpenTopic | undefined;
-  /** The program was warned of an outage. All subscriptions share that warning. */
+  /** The application was warned of an outage. All subscriptions share that warning. */
   #isInterrupted = false;
 
   constructor(name: string, kind: KeyIndex, options: CodecOptions, client: KeyClient) {
@@ -214,6 +214,6 @@ const unanswered = (topic: string): VarveError =>
     retriable: true,
   });
 
-/** An outage, which ends without the program's help. */
+/** An outage, which ends without the application's help. */
 export const isTransient = (error: unknown): error is VarveError =>
   VarveError.is(error) && error.retriable && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION';

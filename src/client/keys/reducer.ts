@@ -36,7 +36,10 @@ export interface Events<Event> {
   readonly partition: number;
 }
 
-/** Folds events into states with the program's `apply`, and decides when a state is copied. Pure. */
+/**
+ * Folds events into states with the application's `apply`, and decides when a state is copied.
+ * Pure.
+ */
 export class Reducer<State, Event> {
   readonly copies: boolean;
   readonly #topic: Pick<KeyedTopic, 'name' | 'codec'>;
@@ -72,7 +75,7 @@ export class Reducer<State, Event> {
     return { state, version, unsaved: 0, isShared: true };
   }
 
-  /** What the program gets of a state. */
+  /** What the application gets of a state. */
   handOut({ state }: Known<State>): State {
     return this.copies ? this.#clone(state) : state;
   }
@@ -105,7 +108,7 @@ export class Reducer<State, Event> {
         const record = records[at]!;
         known.version = record.offset;
         known.unsaved++;
-        // A record without a value is no event. Only a plain producer can write one.
+        // A record without a value is not an event. Only a plain producer can write one.
         if (record.value === undefined) continue;
         known.state = this.#step(known.state, events[at]!, contextOf?.(record), explain);
       }

@@ -43,7 +43,7 @@ export class Snapshots {
   readonly #loads: boolean;
   readonly #events: KeyedTopic;
   readonly #table: KeyedTopic;
-  /** The codes of the failures that the program was warned of. */
+  /** The codes of the failures that the application was warned of. */
   readonly #warned = new Set<unknown>();
 
   constructor(
@@ -76,7 +76,7 @@ export class Snapshots {
 
   /**
    * Undefined if none fits. Throws if the table is missing, of another kind or not allowed, which
-   * the program must mend.
+   * the application must mend.
    */
   async load({ bytes }: Key, topicId: string): Promise<Snapshot | undefined> {
     const table = this.#table;

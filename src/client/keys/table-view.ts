@@ -32,6 +32,7 @@ type Rows = Map<string, Row | Unreadable>;
 /** Makes a projection of the table's topic. */
 export type Project = (options: ProjectionOptions<Rows> & AppendOption<Rows>) => Projection<Rows>;
 
+/** An in-memory copy of a table that follows its changes. */
 export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, Key, Value> {
   readonly #topic: KeyedTopic;
   readonly #projection: Projection<Rows>;

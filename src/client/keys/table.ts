@@ -13,6 +13,7 @@ import { ABSENT, type Project, TableView } from './table-view.ts';
 const getNames = { stale: true, signal: true, timeoutMs: true };
 const putNames = { expected: true, ...writeNames };
 
+/** Reads and writes the latest value of each key of a topic. */
 export class Table<V extends Serialization = 'bytes', K extends Serialization = 'string'>
   implements api.Table<V, K>
 {

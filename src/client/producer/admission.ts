@@ -49,7 +49,7 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
 }
 
-/** The most `send` calls that may wait. It stops a program that never awaits them. */
+/** The most `send` calls that may wait. It stops an application that never awaits them. */
 export const MAX_WAITING = 1_000_000;
 
 /**

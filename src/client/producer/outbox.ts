@@ -19,7 +19,7 @@ import { Receipts } from './receipts.ts';
 import { RecordAccumulator } from './record-accumulator.ts';
 import { Sender } from './sender.ts';
 
-/** The parts that a producer shares with its client. */
+/** The dependencies that a producer shares with its client. */
 export interface ProducerDeps {
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
@@ -107,7 +107,7 @@ export class Outbox {
     return this.#tracing?.send(records, send) ?? send();
   }
 
-  /** The result shares no bytes with the program, which may use its own again. */
+  /** The result shares no bytes with the application, which may use its own again. */
   encode(given: AnyOutgoing): EncodedRecord {
     const topic = topicName(given?.topic);
     const { key, value, headers = NO_HEADERS, timestampMs } = this.recordOf(topic, given);
@@ -139,7 +139,7 @@ export class Outbox {
     this.#sender.beginTransaction(identity);
   }
 
-  /** Fails all records that are not settled. Answers that still come are ignored. */
+  /** Fails all records that are not settled. Responses that still come are ignored. */
   discard(error: VarveError): void {
     this.#admission.failAll(error);
     for (const queue of this.#accumulator.active) queue.failAll(error);
@@ -244,7 +244,7 @@ const timeOf = (timestampMs: number): number =>
 export function headersOf(
   given: NonNullable<ProducerRecord<never, never>['headers']>,
 ): RecordHeader[] {
-  // JavaScript programs write `headers: isTraced && { … }`.
+  // JavaScript applications write `headers: isTraced && { … }`.
   if (!given) return [];
   if (typeof given !== 'object')
     throw argumentError(

@@ -9,7 +9,7 @@ import { produceMethod } from '../../rpc/api/log-service.ts';
 import { Credit } from '../../rpc/credit.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
-import { Silence } from '../cluster/silence.ts';
+import { SilenceWatch } from '../cluster/silence.ts';
 import type { PartitionQueue } from './partition-queue.ts';
 import type { ProducerBatch } from './producer-batch.ts';
 
@@ -45,7 +45,7 @@ const CLOSE_MAX_WAIT_MS = 1000;
 /** One `Produce` stream to the leader of some partitions. */
 export class ProduceConnection implements TypedStreamEvents<ProduceResponse> {
   /** Runs while the broker owes its greeting, or the response to the oldest request. */
-  readonly silence: Silence = new Silence();
+  readonly silence: SilenceWatch = new SilenceWatch();
   readonly #settings: ProduceConnectionSettings;
   readonly #clock: Clock;
   readonly #timers: Timers;

@@ -50,7 +50,7 @@ export function reactionTo(
 }
 
 /**
- * Answers that a broker gives before it appends anything. After every other one the batch may be
+ * Responses that a broker gives before it appends anything. After every other one the batch may be
  * stored: leadership, for one, is also lost while a batch that was appended waits to become safe.
  */
 const appendedNothing: ReadonlySet<number> = new Set(

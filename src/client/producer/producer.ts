@@ -19,6 +19,7 @@ import { producerSettings } from './producer-options.ts';
 import { ScheduleSender } from './schedule-sender.ts';
 import { cancellationOf, entryOf } from './scheduled-record.ts';
 
+/** Serializes records, and sends them in batches to the partition leaders. */
 export class Producer<K extends Serialization = 'bytes', V extends Serialization = 'bytes'>
   implements api.Producer<K, V>
 {

@@ -23,7 +23,10 @@ interface Claim {
   orphaned?: { readonly why: string; readonly untilMs: number };
 }
 
-/** The jobs that a worker asks all brokers for, as their leader has changed. */
+/**
+ * Reclaims the locks of jobs that a worker already holds, after their leader has changed. The
+ * worker sends these claims to all brokers.
+ */
 export class Claims {
   /** Rises when the brokers must hear of the claims again. */
   version = 0;
@@ -73,7 +76,7 @@ export class Claims {
   }
 
   /** Claims jobs that no stream has any more. Those that cannot be claimed are lost. */
-  adopt(deliveries: readonly Delivery[], queue: Queue, why: string): void {
+  addOrphans(deliveries: readonly Delivery[], queue: Queue, why: string): void {
     this.add(deliveries, queue);
     // A broker forgets a claim that it has refused while the job still had a stream.
     this.version++;
@@ -85,7 +88,7 @@ export class Claims {
         nowMs + longestClaimMs(queue.lockMs, delivery.job.holdsKey && delivery.isHeld);
       if (claim?.delivery === delivery) claim.orphaned = { why, untilMs };
       else lost.push(delivery);
-      // It must not begin while no broker knows of it.
+      // The job must not begin while no broker knows of it.
       if (!delivery.hasBegun) delivery.acknowledge(AcknowledgeType.release);
     }
     this.#lose(lost, why);

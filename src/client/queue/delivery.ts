@@ -47,7 +47,7 @@ export class Delivery implements AsyncScope {
   crash: { readonly error: unknown; readonly atMs: number } | undefined;
   /** What its handler has got, while that runs. */
   given: object | undefined;
-  /** The worker no longer waits for the program to finish it. */
+  /** The worker no longer waits for the application to finish it. */
   isOver = false;
   /** The tick of the worker in which it has arrived. */
   arrivedTick = 0;
@@ -66,7 +66,7 @@ export class Delivery implements AsyncScope {
     this.id = job.deliveryId;
   }
 
-  /** That of its outcome. */
+  /** The acknowledge type of the job's outcome. */
   get type(): number | undefined {
     return this.outcome?.type;
   }
@@ -174,7 +174,7 @@ export class Delivery implements AsyncScope {
   }
 }
 
-/** A program need not await a confirmation. The worker warns of lost jobs by itself. */
+/** An application need not await a confirmation. The worker warns of lost jobs by itself. */
 function quiet(promise: Promise<void>): Promise<void> {
   promise.catch(() => {});
   return promise;

@@ -8,6 +8,7 @@ import { withoutRequest } from '../request/request-headers.ts';
 import type { Reply } from '../request/responder.ts';
 import type { Delivery } from './delivery.ts';
 
+/** The application's view of a `Delivery`: the decoded record and the methods that settle it. */
 export class Job<K = Uint8Array, V = Uint8Array> implements api.Job<K, V> {
   readonly topic: string;
   readonly partition: number;
@@ -88,7 +89,7 @@ function confirmationAfter(
   const confirmed = settled.then((error) =>
     error === undefined ? delivery.confirmation(type) : Promise.reject(error),
   );
-  // A program need not await it.
+  // An application need not await it.
   confirmed.catch(() => {});
   return confirmed;
 }

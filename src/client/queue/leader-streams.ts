@@ -2,22 +2,22 @@ import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
-import type { Pacer } from '../consumer/pacer.ts';
+import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import type { VarveError } from '../errors.ts';
 import { Claims } from './claims.ts';
 import type { Delivery } from './delivery.ts';
-import { directoryOf } from './queue-directory.ts';
+import { queueDirectoryOf } from './queue-directory.ts';
 import { type StreamOwner, WorkStream } from './work-stream.ts';
 
 export interface WorkerDeps {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly logger: Logger;
-  readonly pacer: Pacer;
+  readonly yielder: EventLoopYielder;
 }
 
 export interface LeaderEvents extends Pick<StreamOwner, 'onJobs' | 'onLost' | 'onChange'> {
-  /** No later attempt can succeed. */
+  /** Called on a non-retriable error. */
   onFailed(error: unknown): void;
 }
 
@@ -36,14 +36,14 @@ export class LeaderStreams {
     this.#events = events;
     this.#workerId = Buffer.from(deps.env.random.bytes(6)).toString('hex');
     this.claims = new Claims(deps.env.clock, events);
-    this.#unwatch = directoryOf(deps.channels, deps.env).watch(name, {
+    this.#unwatch = queueDirectoryOf(deps.channels, deps.env).watch(name, {
       onDescribed: (queue) => this.#follow(queue),
       onOutage: (err) => deps.logger.warn({ err }, 'a worker reaches no broker, and keeps trying'),
       onFailed: (error) => this.#fail(error),
     });
   }
 
-  /** Opens no more streams, and claims no more jobs. */
+  /** Opens no more streams, and stops reclaiming held jobs from new leaders. */
   stop(why: string): void {
     this.#unwatch();
     this.claims.end(why);
@@ -54,7 +54,7 @@ export class LeaderStreams {
     for (const nodeId of queue.leaderIds) this.#open(nodeId);
     for (const stream of this.streams) {
       if (queue.leaderIds.includes(stream.nodeId)) continue;
-      // A broker that hangs cannot say that it has lost its partitions.
+      // Reclaim the jobs from the new leader now: a hung old leader would never report the change.
       this.claims.add(stream.deliveries, queue);
       if (stream.held === 0) stream.leave();
     }
@@ -79,13 +79,13 @@ export class LeaderStreams {
   }
 
   #onOrphans(deliveries: readonly Delivery[], why: string): void {
-    this.claims.adopt(deliveries, this.#queue!, why);
-    directoryOf(this.#deps.channels, this.#deps.env).hurry();
+    this.claims.addOrphans(deliveries, this.#queue!, why);
+    queueDirectoryOf(this.#deps.channels, this.#deps.env).refreshSoon();
   }
 
   #onClosed(stream: WorkStream, error: VarveError): void {
     this.streams.delete(stream);
-    directoryOf(this.#deps.channels, this.#deps.env).hurry();
+    queueDirectoryOf(this.#deps.channels, this.#deps.env).refreshSoon();
     // The next request tells whether the queue is really gone.
     if (!error.retriable && error.code !== 'UNKNOWN_QUEUE') this.#fail(error);
     this.#events.onChange();

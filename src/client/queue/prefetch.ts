@@ -26,8 +26,8 @@ export class Prefetch {
   }
 
   /**
-   * How many jobs it asks to get in its turn. One at a time would spread a burst over all workers,
-   * and cost each of them three messages.
+   * How many jobs it asks to get in each round. One at a time would spread a burst over all
+   * workers, and cost each of them three messages.
    */
   get batchSize(): number {
     return Math.min(MAX_BATCH_SIZE, Math.floor(this.jobs / BATCHES));

@@ -13,7 +13,7 @@ const REFRESH_MS = 1_000;
 /** In a node it asks only so often, while that node's metadata stay the same. */
 const QUIET_REFRESH_MS = 30_000;
 const ATTEMPT_TIMEOUT_MS = 2_000;
-/** After this long without any broker, the program gets a warning. */
+/** After this long without any broker, the application gets a warning. */
 const OUTAGE_MS = 10_000;
 
 export interface QueueWatcher {
@@ -35,7 +35,7 @@ interface Entry {
 const directories = new WeakMap<BrokerChannels, QueueDirectory>();
 
 /** All workers of a client share one. */
-export function directoryOf(channels: BrokerChannels, env: ClientEnv): QueueDirectory {
+export function queueDirectoryOf(channels: BrokerChannels, env: ClientEnv): QueueDirectory {
   if (!directories.has(channels)) directories.set(channels, new QueueDirectory(channels, env));
   return directories.get(channels)!;
 }
@@ -48,7 +48,7 @@ export class QueueDirectory {
   /** Set while it follows. It aborts when the last watcher has gone. */
   #following: AbortController | undefined;
   /** Ends the pause before the next request. */
-  #hurry = new AbortController();
+  #refreshSoon = new AbortController();
   #hasNewWatcher = false;
   #isOut = false;
 
@@ -63,10 +63,10 @@ export class QueueDirectory {
     this.#entries.set(name, entry);
     entry.watchers.add(watcher);
     this.#hasNewWatcher = true;
-    this.hurry();
+    this.refreshSoon();
     if (this.#following === undefined) {
       this.#following = new AbortController();
-      // It rejects only when its signal has aborted.
+      // `#follow` rejects only when its signal has aborted.
       this.#follow(this.#following.signal).catch(() => {});
     }
     return () => {
@@ -75,25 +75,25 @@ export class QueueDirectory {
       if (this.#entries.size > 0) return;
       this.#following?.abort();
       this.#following = undefined;
-      this.hurry();
+      this.refreshSoon();
     };
   }
 
   /** Asks again soon, as a leader may have changed. */
-  hurry(): void {
-    this.#hurry.abort();
+  refreshSoon(): void {
+    this.#refreshSoon.abort();
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
     const { timers, random } = this.#env;
     /** The host's metadata when the last pause began. */
     let image: object | undefined;
-    // The other workers that a program starts at once join the first call.
+    // The other workers that an application starts at once join the first call.
     await undefined;
     for (let round = 0, hurries = 0; ; round++) {
       signal.throwIfAborted();
-      const hurry = new AbortController();
-      [this.#hurry, this.#hasNewWatcher] = [hurry, false];
+      const refreshSoon = new AbortController();
+      [this.#refreshSoon, this.#hasNewWatcher] = [refreshSoon, false];
       // Each time another broker, as one that is cut off knows only old leaders.
       for (const names of partsOf([...this.#entries.keys()]))
         await this.#ask(names, round > 0, signal);
@@ -102,11 +102,11 @@ export class QueueDirectory {
       const before = image;
       image = this.#channels.host?.image();
       for (let waitedMs = 0; waitedMs < QUIET_REFRESH_MS; waitedMs += REFRESH_MS) {
-        await delay(REFRESH_MS, timers, hurry.signal).catch(() => {});
-        if (hurry.signal.aborted || before === undefined) break;
+        await delay(REFRESH_MS, timers, refreshSoon.signal).catch(() => {});
+        if (refreshSoon.signal.aborted || before === undefined) break;
         if (before !== this.#channels.host?.image()) break;
       }
-      if (!hurry.signal.aborted) hurries = 0;
+      if (!refreshSoon.signal.aborted) hurries = 0;
       else if (!this.#hasNewWatcher) await delay(retryMs(hurries++, random), timers, signal);
     }
   }
@@ -143,12 +143,12 @@ export class QueueDirectory {
     entry.known = known;
     if (entry.unknown.isOver(known === undefined, this.#env.clock.monotonicMs()))
       this.#fail(name, unknownQueue(name));
-    else if (known === undefined) this.hurry();
+    else if (known === undefined) this.refreshSoon();
     else for (const watcher of [...entry.watchers]) watcher.onDescribed(known.queue);
   }
 
   #noteOutage(error: VarveError): void {
-    this.hurry();
+    this.refreshSoon();
     for (const { watchers, unknown } of this.#entries.values()) {
       unknown.isOver(false, 0);
       if (!this.#isOut) for (const watcher of watchers) watcher.onOutage(error);

@@ -24,6 +24,7 @@ interface QueueDeps extends WorkerDeps, Pick<ResponderDeps, 'replies'> {
 
 const TIMEOUT_MS = 30 * 60_000;
 
+/** Passes the jobs of a queue to the application's handler or loop. */
 export class Queue<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',

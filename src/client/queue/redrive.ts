@@ -20,7 +20,7 @@ type DeadLetter = ConsumerRecord<Uint8Array, Uint8Array>;
 
 const placeOf = ({ partition, offset }: DeadLetter): string => `${partition}/${offset}`;
 
-/** The parts of a client that a redrive uses. */
+/** The dependencies of a client that a redrive uses. */
 export interface RedriveClient {
   consumer(options: ConsumerOptions): Consumer;
   producer(options: ProducerOptions): Producer;
@@ -124,6 +124,6 @@ const foreignRecord = (
 ): VarveError =>
   new VarveError(
     'INVALID_ARGUMENT',
-    `the record at offset ${offset} of ${topic}-${partition} is no dead letter of queue ${queue}, so the redrive has stopped after ${count} letters; save what the topic has up to that record, and delete that with \`admin.deleteRecords\` or kafka-delete-records`,
+    `the record at offset ${offset} of ${topic}-${partition} is not a dead letter of queue ${queue}, so the redrive has stopped after ${count} letters; save what the topic has up to that record, and delete that with \`admin.deleteRecords\` or kafka-delete-records`,
     { record: { topic, partition, offset } },
   );

@@ -9,15 +9,15 @@ export interface Source {
   /** Higher for a broker whose jobs have begun later. */
   readonly lastServed: number;
   /** Whether one of its jobs has gone back since the last one began. */
-  readonly wasTooLate: boolean;
+  readonly hasReturnedJob: boolean;
 }
 
 /**
  * How much of a worker's capacity each broker gets. If all got the whole capacity, the nearest
  * would always fill it. So those with the highest backlog share it, and the one that has waited
- * longest gets what does not divide. If it has missed its turn, it gets all: a nearer one could
- * again fill the free slots, and leave it only the capacity for jobs ahead. A broker that tells no
- * backlog gets all the capacity, too, unless one of those has waited longer.
+ * longest gets what does not divide. If one of its jobs was returned unstarted, it gets all: a
+ * nearer one could again fill the free slots, and leave it only the capacity for jobs ahead. A
+ * broker that tells no backlog gets all the capacity, too, unless one of those has waited longer.
  *
  * @param isWhole whether that one always gets all
  */
@@ -28,14 +28,17 @@ export function shareCapacity(
 ): number[] {
   const top = Math.max(0, ...sources.map(({ backlog, isSlow }) => (isSlow ? 0 : backlog)));
   if (top === 0) return sources.map(() => freeCapacity);
-  const byWait = sources
+  const longestWaitingFirst = sources
     .filter(({ backlog, isSlow }) => backlog === top && !isSlow)
     .sort((a, b) => a.lastServed - b.lastServed);
   return sources.map((source) => {
-    const at = byWait.indexOf(source);
-    const mayBeDue = !source.isVersion2 && source.lastServed <= byWait[0]!.lastServed;
+    const at = longestWaitingFirst.indexOf(source);
+    const mayBeDue = !source.isVersion2 && source.lastServed <= longestWaitingFirst[0]!.lastServed;
     if (at < 0) return source.backlog >= top || mayBeDue ? freeCapacity : 0;
-    if (isWhole || byWait[0]!.wasTooLate) return at === 0 ? freeCapacity : 0;
-    return Math.floor(freeCapacity / byWait.length) + Number(at < freeCapacity % byWait.length);
+    if (isWhole || longestWaitingFirst[0]!.hasReturnedJob) return at === 0 ? freeCapacity : 0;
+    return (
+      Math.floor(freeCapacity / longestWaitingFirst.length) +
+      Number(at < freeCapacity % longestWaitingFirst.length)
+    );
   });
 }

@@ -12,20 +12,20 @@ import {
 import type { Queue } from '../../rpc/generated/varve/v1/admin.ts';
 import { openStream, type TypedStream, type TypedStreamEvents } from '../../rpc/method.ts';
 import { type Channel, RpcCode, type RpcStatus } from '../../rpc/transport.ts';
-import { Silence } from '../cluster/silence.ts';
+import { SilenceWatch } from '../cluster/silence.ts';
 import { errorOfStatus, type VarveError } from '../errors.ts';
 import type { Claims } from './claims.ts';
 import { Delivery, type Holder, type Outcome } from './delivery.ts';
 import type { Source } from './share-capacity.ts';
 
-/** So many fit into a request also with the longest errors. */
+/** The most acknowledgements in a request. They fit even with the longest error messages. */
 const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
 const HEARTBEATS_PER_LOCK = 10;
 /** A broker that sends no job for so long, although it has a backlog, holds up the others no more. */
 const SLOW_MS = 500;
 /**
- * After about so long it gets its turn again, or a nearer broker could take every token of a rate.
- * Chance picks the moment, as a fixed one could always fall between two tokens.
+ * After about so long a slow broker is tried again, or a nearer broker could take every token of a
+ * rate. Chance picks the moment, as a fixed one could always fall between two tokens.
  */
 const RETRY_SLOW_BROKER_MS = 3_000;
 const RELEASE: Outcome = {
@@ -58,7 +58,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   held = 0;
   backlog = 0;
   lastServed = 0;
-  wasTooLate = false;
+  hasReturnedJob = false;
   readonly #name: string;
   readonly #owner: StreamOwner;
   readonly #stream: TypedStream<WorkRequest>;
@@ -73,7 +73,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
   /** When the last heartbeat left, on the monotonic clock. */
   #heartbeatMs = Number.NEGATIVE_INFINITY;
   /** Set while a heartbeat has no response. */
-  #silence: Silence | undefined;
+  #silence: SilenceWatch | undefined;
   /** How long the broker has had capacity and a backlog, and has sent no job in time. */
   #unservedMs = 0;
   #state: 'open' | 'leaving' | 'closed' = 'open';
@@ -132,7 +132,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     if (this.#silence?.exceeds(lockMs)) this.abandon(`the broker was silent for ${lockMs} ms`);
     if (nowMs < this.#heartbeatMs + lockMs / HEARTBEATS_PER_LOCK) return;
     this.#heartbeatMs = nowMs;
-    this.#silence ??= new Silence();
+    this.#silence ??= new SilenceWatch();
     this.#send(this.#capacity);
   }
 
@@ -155,12 +155,12 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
 
   began(sequence: number): void {
     this.lastServed = sequence;
-    this.wasTooLate = false;
+    this.hasReturnedJob = false;
     this.#unservedMs = 0;
   }
 
   acknowledge(deliveryId: number, outcome: Outcome): void {
-    if (outcome.type === AcknowledgeType.release) this.wasTooLate = true;
+    if (outcome.type === AcknowledgeType.release) this.hasReturnedJob = true;
     this.held--;
     this.#queue(deliveryId, outcome);
   }
@@ -176,8 +176,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     this.#silence = undefined;
     if (lockMs > 0) this.#toldLockMs = lockMs;
     if (lockMs > 0 || backlog !== this.backlog) owner.onChange();
-    // A broker whose jobs always come too late must not keep its turn for ever.
-    if ((jobs.length > 0 && !this.wasTooLate) || backlog === 0) this.#unservedMs = 0;
+    // A broker whose jobs always come too late must not stay first in line for ever.
+    if ((jobs.length > 0 && !this.hasReturnedJob) || backlog === 0) this.#unservedMs = 0;
     this.backlog = backlog;
     const { attempts } = owner.queue();
     const arrived =

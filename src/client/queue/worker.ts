@@ -10,7 +10,7 @@ import { shareCapacity } from './share-capacity.ts';
 import { maxSuspectsOf, type Suspects } from './suspects.ts';
 
 const TICK_MS = 100;
-/** A program that works on for longer after an uncaught error does not close because of it. */
+/** An application that works on for longer after an uncaught error does not close because of it. */
 const CRASH_MS = 10_000;
 const CLOSED = 'the worker has closed';
 /** How long a closing worker waits for its last confirmations. */
@@ -18,16 +18,22 @@ const CONFIRM_TIMEOUT_MS = 5_000;
 
 export interface WorkLimits {
   readonly concurrency: number;
-  /** It is checked at each tick, as a timer for each job would cost a tenth of a quick one. */
+  /**
+   * The handler timeout. It is checked at each tick, as a timer for each job would cost a tenth of
+   * a quick one.
+   */
   readonly timeoutMs: number;
   readonly suspects: Suspects;
-  /** For a program that begins only the jobs that come first. Those would be the nearest broker's. */
+  /**
+   * For an application that begins only the jobs that come first. Those would be the nearest
+   * broker's.
+   */
   readonly asksOneBroker?: boolean;
   /** A handler has thrown or timed out. */
   onError?(error: unknown, delivery: Delivery, given: object): void;
 }
 
-/** Takes jobs from the brokers of a queue, as many as its program can begin soon. */
+/** Takes jobs from the brokers of a queue, as many as its application can begin soon. */
 export class Worker {
   /** Resolves when the worker has left. */
   readonly closed: Promise<void>;
@@ -87,7 +93,7 @@ export class Worker {
    */
   async next(): Promise<Delivery | undefined> {
     while (this.#state === 'working') {
-      const wait = this.#mayBegin ? this.#deps.pacer.pause() : this.changed();
+      const wait = this.#mayBegin ? this.#deps.yielder.pause() : this.changed();
       const delivery = wait === undefined ? this.begin() : await wait;
       if (delivery !== undefined) return delivery;
     }
@@ -99,7 +105,7 @@ export class Worker {
     while (this.#mayBegin) {
       const delivery = this.#arrived.shift()!;
       if (!delivery.isHeld) continue;
-      // A job that goes back uses up no turn.
+      // A job that goes back does not count as served.
       delivery.holder?.began(++this.#startedJobs);
       delivery.hasBegun = true;
       delivery.beganMs = this.#deps.env.clock.monotonicMs();
@@ -199,7 +205,7 @@ export class Worker {
     else delivery.acknowledge(AcknowledgeType.release);
   }
 
-  /** If the program now closes the worker, that is no ordinary deploy for these jobs. */
+  /** If the application now closes the worker, that is not an ordinary deploy for these jobs. */
   #blame(error: unknown): void {
     if (this.#state !== 'working') return;
     const scopes = currentScopes().filter(({ isOver }) => !isOver);

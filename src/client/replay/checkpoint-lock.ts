@@ -5,7 +5,10 @@ const MAX_WAITS = 4;
 /** A shared advisory lock with this key marks a transaction as a projection's. It spells "varv". */
 const MARK = 0x76_61_72_76;
 
-/** It does not wait for the lock, so that its connection can look at the holder meanwhile. */
+/**
+ * Saves a checkpoint. The statement does not wait for the lock, so that its connection can look at
+ * the holder meanwhile.
+ */
 const UPDATE = `UPDATE varve_checkpoints SET checkpoint = $3
   WHERE name = (SELECT name FROM varve_checkpoints WHERE name = $1 AND checkpoint = $2 FOR UPDATE SKIP LOCKED)
   RETURNING pg_try_advisory_xact_lock_shared(${MARK})`;

@@ -57,7 +57,7 @@ function parsed<State>(bytes: Uint8Array, path: string): SavedState<State> {
     if (!Array.isArray(checkpoint?.offsets)) throw new TypeError('it has no checkpoint');
     return { checkpoint, state: tagged === true ? revive(state) : state };
   } catch (cause) {
-    const text = `${path} is no saved state; delete it to begin with the first record`;
+    const text = `${path} is not a saved state; delete it to begin with the first record`;
     throw new VarveError('INVALID_ARGUMENT', text, { cause });
   }
 }

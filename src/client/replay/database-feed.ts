@@ -64,7 +64,7 @@ export class DatabaseFeed {
         if (this.#records.length >= MAX_RECORDS) await this.#flush();
       }
     } catch (error) {
-      // It was closed before the replay had begun.
+      // The projection was closed before the replay had begun.
       if (!signal.aborted || Object(error).code !== 'CLOSED') throw error;
     } finally {
       signal.removeEventListener('abort', close);

@@ -31,7 +31,7 @@ function checkOptions(options: AnyDatabaseOptions): void {
   checkVersion(options);
 }
 
-/** What the program sees of a database projection. Its writer does the work. */
+/** What the application sees of a database projection. Its writer does the work. */
 export class DatabaseProjection implements api.DatabaseProjection {
   readonly #signal: AbortSignal | undefined;
   readonly #deps: ProjectionDeps;

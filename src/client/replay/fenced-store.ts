@@ -110,7 +110,7 @@ export class FencedStore<Tx> {
     );
   }
 
-  /** A refusal is no fence if the database still has the expected text. */
+  /** A refusal is not a fence if the database still has the expected text. */
   async #explain(error: unknown, from: Stored): Promise<never> {
     const { text } = await this.load();
     if (!(error instanceof Fenced) || text !== from.text) throw error;

@@ -28,7 +28,7 @@ export async function lend<Connection extends PostgresConnection>(
       return Promise.reject(refusal);
     }
     const response = connection.query(...args);
-    // A cursor or a stream is no promise.
+    // A cursor or a stream is not a promise.
     if (isPromise(response)) {
       running++;
       response.then(onResponse, onResponse);

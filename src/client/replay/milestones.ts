@@ -1,6 +1,8 @@
 import { quietResolvers } from '../quiet-resolvers.ts';
 
-/** The promises `caughtUp` and `done` of a projection. They note whether the program has them. */
+/**
+ * The promises `caughtUp` and `done` of a projection. They note whether the application has them.
+ */
 export class Milestones {
   readonly caughtUp: PromiseWithResolvers<void> = quietResolvers();
   readonly done: PromiseWithResolvers<void> = quietResolvers();
@@ -11,7 +13,7 @@ export class Milestones {
     return this.#isCaughtUp;
   }
 
-  /** The program has asked for a promise that can still bring it a failure. */
+  /** The application has asked for a promise that can still bring it a failure. */
   get isAwaited(): boolean {
     return this.#asked.has('done') || (this.#asked.has('caughtUp') && !this.#isCaughtUp);
   }

@@ -76,6 +76,7 @@ export const withVersion = (checkpoint: Checkpoint, { version }: Versioned): Che
 const DEADLOCK_MS = 5_000;
 const CLOSE_WARNING = 'the last save has failed, or the store could not be closed';
 
+/** Folds records into a state, and saves that state with its checkpoint. */
 export class Projection<State> implements api.Projection<State> {
   readonly #options: AnyOptions<State> & AppendOption<State>;
   readonly #deps: ProjectionDeps;
@@ -89,7 +90,7 @@ export class Projection<State> implements api.Projection<State> {
   readonly #closing = new Closing();
   #replay: AnyReplay | undefined;
   #state: State;
-  /** What the program sees while the state is rebuilt. */
+  /** What the application sees while the state is rebuilt. */
   #former: { readonly state: State } | undefined;
   #failure: { readonly error: unknown } | undefined;
   #isStopped = false;
@@ -107,7 +108,7 @@ export class Projection<State> implements api.Projection<State> {
 
   /** `Client.projection` makes projections. */
   constructor(options: AnyOptions<State>, deps: ProjectionDeps) {
-    // Programs may have passed these for long, and get a warning at most.
+    // Applications may have passed these for long, and get a warning at most.
     const tolerated = { topics: undefined, from: undefined, until: undefined };
     onlyKnown<AnyOptions<State>>('a projection', { ...options, ...tolerated }, names);
     const { initial, apply, store, saveIntervalMs = 10_000 } = options;
@@ -208,7 +209,7 @@ export class Projection<State> implements api.Projection<State> {
     await this.close();
   }
 
-  /** The signal does not end the wait for a save: programs exit after `close`, and lose it. */
+  /** The signal does not end the wait for a save: applications exit after `close`, and lose it. */
   async #close(signal: AbortSignal): Promise<void> {
     const { store } = this.#options;
     this.#timer?.cancel();
@@ -253,7 +254,7 @@ export class Projection<State> implements api.Projection<State> {
       try {
         return await this.#follow(from ?? 'earliest');
       } catch (err) {
-        // It was closed before the replay had begun.
+        // The projection was closed before the replay had begun.
         if (this.#closing.hasBegun && Object(err).code === 'CLOSED') return;
         const start = err instanceof MissedTombstones ? fresh() : undefined;
         if (start === undefined) throw err;
@@ -345,7 +346,7 @@ export class Projection<State> implements api.Projection<State> {
     this.#due?.reject(err);
     this.#milestones.fail(err);
     this.#waits.end(err);
-    // The program has ended it itself.
+    // The application has ended it itself.
     const { signal } = this.#options;
     if (signal?.aborted && err === signal.reason) return;
     this.#failure = { error: err };

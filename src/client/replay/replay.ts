@@ -91,6 +91,7 @@ const CONFIRMATION_MS = 5_000;
 const TOMBSTONE_CHECK_MS = 60_000;
 const TOMBSTONE_RETRY_MS = 500;
 
+/** Reads the history of topics, and tracks a checkpoint from which to resume. */
 export class Replay<K, V> implements api.Replay<K, V> {
   readonly #topics: readonly string[];
   readonly #from: StartPosition | Checkpoint;
@@ -313,7 +314,7 @@ export class Replay<K, V> implements api.Replay<K, V> {
       this.#findEnds(topic, indexes),
     ]);
     const known = from?.offsets.slice(0, ends.length) ?? [];
-    // The offsets from which the program expects all records. A checkpoint that retention has
+    // The offsets from which the application expects all records. A checkpoint that retention has
     // passed is out of range.
     const wanted =
       isCheckpoint(this.#from) || this.#from === 'earliest' ? firsts.slice(known.length) : [];

@@ -15,7 +15,7 @@ import { MissedTombstones, offsetIn } from './replay.ts';
 
 export type SoleOptions = DatabaseProjectionOptions<Serialization, Serialization>;
 
-/** Writes for a projection without a name, whose program stores the checkpoint itself. */
+/** Writes for a projection without a name, whose application stores the checkpoint itself. */
 export class SoleWriter implements DatabaseWriter {
   readonly isActive = true;
   readonly #options: SoleOptions;

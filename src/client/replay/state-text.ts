@@ -112,7 +112,7 @@ export class StateWriter {
     this.#seen?.add(value);
     const prototype: unknown = Object.getPrototypeOf(value);
     const hasToJson = mayAsk && typeof Reflect.get(value, 'toJSON') === 'function';
-    // By name: a test runner may make the objects of a program in another realm.
+    // By name: a test runner may make the objects of an application in another realm.
     const name = prototype === null ? '' : Object(prototype).constructor?.name;
     if (dateNames.has(name) && types.isDate(value)) {
       this.#tag('Date', Date.prototype.toJSON.call(value));
@@ -154,7 +154,7 @@ export class StateWriter {
     else if (type === 'ArrayBuffer')
       this.#tag(type, Buffer.from(value as ArrayBuffer).toString('base64'));
     else {
-      // A key of the program must not pass for a tag.
+      // A key of the application must not pass for a tag.
       const tag = name === '' ? 'Dictionary' : Object.hasOwn(value, TAG) ? 'Object' : undefined;
       this.#open(value, 'object', Object.keys(value).values(), tag);
     }
@@ -210,7 +210,7 @@ const opaque: ReadonlySet<string> = new Set([
   'DataView',
 ]);
 
-/** Such as `state.totals.get("ann")[2]`. */
+/** The path of a value in the state, such as `state.totals.get("ann")[2]`. */
 function placeOf(frames: readonly Frame[]): string {
   const steps = frames.map(({ kind, item, index }, at) => {
     if (frames[at - 1]?.kind === 'entries') return '';

@@ -10,8 +10,8 @@ const SLOW_COPY_MS = 50;
 const REMEDY = 'make `apply` synchronous, or let it always return a new state';
 
 /**
- * Hides the part of an append that an asynchronous `apply` has applied so far. The program sees the
- * state from before the append, which takes a copy if `apply` changes the state in place.
+ * Hides the part of an append that an asynchronous `apply` has applied so far. The application sees
+ * the state from before the append, which takes a copy if `apply` changes the state in place.
  */
 export class WholeState<State> {
   readonly #clock: Clock;
@@ -32,7 +32,7 @@ export class WholeState<State> {
     this.#logger = logger;
   }
 
-  /** What the program gets in place of `state`. */
+  /** What the application gets in place of `state`. */
   shown(state: State): State {
     const append = this.#append;
     if (append === undefined || !append.isAsync) {
@@ -44,7 +44,7 @@ export class WholeState<State> {
     return append.before;
   }
 
-  /** The program knows of a newer state, and must not get the older one again. */
+  /** The application knows of a newer state, and must not get the older one again. */
   dropCopy(): void {
     this.#copy = undefined;
   }

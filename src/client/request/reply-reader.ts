@@ -32,7 +32,7 @@ export class ReplyReader {
     const { promise, resolve } = Promise.withResolvers<number>();
     this.ready = promise;
     this.#topic = topic;
-    // The replies of other callers belong in no trace of this program.
+    // The replies of other callers belong in no trace of this application.
     this.#env = { clock: env.clock, timers: env.timers, random: env.random };
     this.#deps = deps;
     this.#read(resolve, events).catch((error: unknown) => {
@@ -70,7 +70,10 @@ export class ReplyReader {
     }
   }
 
-  /** It looks first, as a caller needs no right to create a topic that exists. */
+  /**
+   * Finds or creates the reply topic. The lookup comes first, so that an existing topic needs no
+   * Create permission.
+   */
   async #findTopic(): Promise<TopicMetadata> {
     const { admin, metadata, requestTimeoutMs: timeoutMs } = this.#deps;
     const { signal } = this.#closing;

@@ -34,7 +34,7 @@ export interface Request {
 
 /**
  * False for an ordinary job. So is a request to another queue on the same topic, and a record to
- * which a program has copied the headers of a request from another topic.
+ * which an application has copied the headers of a request from another topic.
  */
 export const isRequestTo = (
   queue: string,

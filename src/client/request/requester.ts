@@ -33,6 +33,7 @@ export interface RequesterDeps extends ReplyReaderDeps {
   readonly limits: ProducerLimits;
 }
 
+/** Sends jobs to a queue and waits for their results. */
 export class Requester<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',

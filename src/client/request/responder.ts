@@ -105,7 +105,7 @@ const isQueueHeader = ({ key }: { readonly key: string }): boolean => key === Re
 
 /** One attempt at a request. It holds a final outcome back until the reply is stored. */
 export class Reply {
-  /** The outcome that the program has chosen. Only the first counts. */
+  /** The outcome that the application has chosen. Only the first counts. */
   type: number | undefined;
   readonly #delivery: Delivery;
   readonly #request: Request;

@@ -1,7 +1,7 @@
 import type { Clock } from '../../env/ports.ts';
 import { partitionName } from '../../model/ids.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { Pacer } from '../consumer/pacer.ts';
+import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { type FailedRecord, VarveError } from '../errors.ts';
 import type { Committer } from '../group/group-commits.ts';
 import type { GroupDriver } from '../group/group-driver.ts';
@@ -14,7 +14,7 @@ export interface PipelineCommitterDeps {
   readonly group: string;
   readonly transactor: Transactor;
   readonly results: PipelineResults;
-  readonly pacer: Pacer;
+  readonly yielder: EventLoopYielder;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   explainRefusal(error: unknown): never;
   readonly logger: Logger;
@@ -151,7 +151,7 @@ export class PipelineCommitter implements Committer {
   }
 
   async #send(shares: readonly Share[], writes: Writes): Promise<void> {
-    const { transactor, pacer } = this.#deps;
+    const { transactor, yielder } = this.#deps;
     for (const { held, results } of shares) {
       for (const { offset, records } of results) {
         const input = { topic: held.topic, partition: held.partition, offset };
@@ -160,7 +160,7 @@ export class PipelineCommitter implements Committer {
             () => transactor.outbox.sendEncoded(record),
             (error) => ofRecord(error, input),
           );
-        const turn = pacer.pause();
+        const turn = yielder.pause();
         if (turn !== undefined) await turn;
         if (writes.failure !== undefined) return;
       }

@@ -14,7 +14,7 @@ import type { ProducerLimits } from '../producer/producer-options.ts';
 import { isDue, PipelineCommitter } from './pipeline-committer.ts';
 import { type AnyPipelineOptions, splitOptions } from './pipeline-options.ts';
 import { PipelineResults } from './pipeline-results.ts';
-import { undelayed } from './transactional-producer.ts';
+import { requireUnscheduled } from './transactional-producer.ts';
 import { Transactor } from './transactor.ts';
 
 type AnyHandler = PipelineHandler<AnyRecord, unknown, unknown>;
@@ -24,7 +24,7 @@ type AnyHandler = PipelineHandler<AnyRecord, unknown, unknown>;
  * transaction open.
  */
 export class RunningPipeline {
-  /** What the program gets. */
+  /** What the application gets. */
   readonly handle: Pipeline;
   readonly #handler: AnyHandler;
   readonly #env: ClientEnv;
@@ -63,7 +63,7 @@ export class RunningPipeline {
       group: member.group,
       transactor: this.#transactor,
       results: this.#results,
-      pacer: deps.pacer,
+      yielder: deps.yielder,
       logger: deps.logger,
       clock: env.clock,
       explainRefusal: (error) => {
@@ -90,7 +90,7 @@ export class RunningPipeline {
       order,
       env.tracing?.handler(handle) ?? handle,
       this.#driver,
-      deps.pacer,
+      deps.yielder,
     );
     const running = runner.run((source) => this.#limited(new RecordPuller(source, decoder)));
     const done = this.#end(running);
@@ -141,8 +141,8 @@ export class RunningPipeline {
   }
 
   /**
-   * If neither a handler nor a commit can make room, the results wait for a record that is still to
-   * be read.
+   * If neither a handler nor a commit can free capacity, the results wait for a record that is
+   * still to be read.
    */
   get #isFull(): boolean {
     if (this.#results.bytes < this.#transactor.settings.bufferBytes) return false;
@@ -218,6 +218,6 @@ class Output implements PipelineOutput<unknown, unknown> {
   };
 
   #add(record: AnyOutgoing): void {
-    this.records.push(this.#outbox.encode(undelayed(record)));
+    this.records.push(this.#outbox.encode(requireUnscheduled(record)));
   }
 }

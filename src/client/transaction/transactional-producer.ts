@@ -15,8 +15,8 @@ import type { ProducerDeps } from '../producer/outbox.ts';
 import { Transactor } from './transactor.ts';
 import type { Writes } from './writes.ts';
 
-/** The function of a transaction, while it runs. */
-class Work implements AsyncScope {
+/** Marks code that runs inside a `transaction()` callback. */
+class TransactionScope implements AsyncScope {
   readonly producer: object;
   isOver = false;
 
@@ -28,14 +28,18 @@ class Work implements AsyncScope {
 /** Whether the current code runs within the function of a transaction of this producer. */
 export const isInTransactionOf = (producer: object): boolean =>
   currentScopes().some(
-    (each) => each instanceof Work && each.producer === producer && !each.isOver,
+    (each) => each instanceof TransactionScope && each.producer === producer && !each.isOver,
   );
 
-/** The coordinator's timeout comes first, so that its log and metrics tell of it. */
+/**
+ * Added to the client's timeout, so that the coordinator times out first and records that in its
+ * log and metrics.
+ */
 const GRACE_MS = 1_000;
 
 const NO_MEMBER = { memberId: '', memberEpoch: -1 };
 
+/** Runs `transaction()` callbacks one at a time, and commits or aborts the writes of each. */
 export class TransactionalProducer<
   K extends Serialization = 'bytes',
   V extends Serialization = 'bytes',
@@ -44,7 +48,7 @@ export class TransactionalProducer<
   readonly #env: ClientEnv;
   readonly #deps: ProducerDeps;
   readonly #transactor: Transactor;
-  /** Aborts when `close` no longer waits for the program. */
+  /** Aborts when `close` no longer waits for the application. */
   readonly #abandoned = new AbortController();
   /** Resolves when the transactions that were asked for are over. */
   #last: Promise<unknown> = Promise.resolve();
@@ -100,7 +104,10 @@ export class TransactionalProducer<
     await this.close();
   }
 
-  /** The limit also ends the wait of a transaction that the running one awaits. */
+  /**
+   * Waits for earlier transactions. The deadline breaks the deadlock if the running transaction
+   * awaits this one.
+   */
   async #awaitPrevious(before: Promise<unknown>): Promise<void> {
     const subject = 'the wait for the earlier transactions of this producer (deliveryTimeoutMs)';
     const { deliveryTimeoutMs } = this.#transactor.settings;
@@ -115,7 +122,7 @@ export class TransactionalProducer<
 
   async #run<T>(work: (tx: Transaction<InputOf<K>, InputOf<V>>) => T): Promise<Awaited<T>> {
     const writes = await this.#transactor.begin();
-    const scope = new Work(this);
+    const scope = new TransactionScope(this);
     const tx = this.#transactionOf(writes);
     let result: Awaited<T>;
     try {
@@ -130,8 +137,8 @@ export class TransactionalProducer<
   }
 
   /**
-   * The cluster has aborted the transaction by its timeout. A function that never returns must not
-   * hold up the producer.
+   * Rejects if the callback outlasts the transaction timeout, so that it cannot block the producer.
+   * By then the coordinator has aborted the transaction.
    */
   async #inTime<T>(work: () => T): Promise<Awaited<T>> {
     const { id, timeoutMs } = this.#transactor;
@@ -167,12 +174,15 @@ export class TransactionalProducer<
     let lastOffsets = Promise.resolve();
     const tx: Transaction<InputOf<K>, InputOf<V>> = {
       send: (record, options) =>
-        add(() => outbox.send(undelayed(record), signalOf('`send`', options))),
+        add(() => outbox.send(requireUnscheduled(record), signalOf('`send`', options))),
       sendBatch: (records, options) =>
         isNone(records)
           ? Promise.resolve([])
           : add(() =>
-              outbox.sendBatch(listOf(records).map(undelayed), signalOf('`sendBatch`', options)),
+              outbox.sendBatch(
+                listOf(records).map(requireUnscheduled),
+                signalOf('`sendBatch`', options),
+              ),
             ),
       commitOffsets: (group, offsets) =>
         isNone(offsets)
@@ -181,7 +191,7 @@ export class TransactionalProducer<
               const commits = listOf(offsets).map(commitOf);
               const { signal } = writes;
               text('the id of a group', group);
-              // In turn, so that the later of two offsets of a partition wins.
+              // One at a time, so that the later of two offsets of a partition wins.
               lastOffsets = lastOffsets.then(() =>
                 transactor.storeOffsets(group, commits, NO_MEMBER, signal),
               );
@@ -192,8 +202,7 @@ export class TransactionalProducer<
   }
 
   /**
-   * The program may not await this write, and the transaction can no longer report it. So it is a
-   * warning, too.
+   * Rejects a write after the transaction has ended. Also warns, as the caller might not await it.
    */
   #refuseLate({ failure }: Writes): Promise<never> {
     const err = new VarveError(
@@ -234,8 +243,8 @@ function commitOf({ topic, partition, nextOffset }: NextOffset): OffsetCommit {
   };
 }
 
-/** Sending such a record at once, with a warning, would commit what the program has not meant. */
-export function undelayed<R extends object>(record: R): R {
+/** Throws on scheduling options. A mere warning would commit the record for immediate delivery. */
+export function requireUnscheduled<R extends object>(record: R): R {
   const { delayMs, at, cron, everyMs } = Object(record);
   if ([delayMs, at, cron, everyMs].every((each) => each === undefined)) return record;
   throw noSchedules();

@@ -180,8 +180,8 @@ export class Transactor {
 
   /**
    * Never rejects: without a response, the next `begin` or the timeout aborts the transaction.
-   * Returns the error for the program. That is `reason`, unless the abort shows that a write has
-   * failed because the producer is fenced.
+   * Returns the error for the application. That is `reason`, unless the abort shows that a write
+   * has failed because the producer is fenced.
    */
   async abort(writes: Writes, reason: unknown): Promise<unknown> {
     writes.fail(reason);

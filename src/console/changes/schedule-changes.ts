@@ -20,7 +20,7 @@ export const scheduleChanges: Readonly<Record<ScheduleChange, Change>> = {
           ? `Cancels ${subject}, which is due at ${utcText(dueMs)}.`
           : `Cancels ${subject}, which repeats: ${ruleText(repeat)}. A program that schedules it at its start will bring it back.`,
       async apply() {
-        // It may have arrived since the preview.
+        // The record may have been delivered since the preview.
         await find();
         await using producer = client.producer();
         await producer.cancel({ topic, id });

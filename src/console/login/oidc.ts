@@ -79,7 +79,7 @@ export class Oidc {
       });
       return tokens.claims()!;
     } catch (error) {
-      // That is how `fetch` and the library tell of a provider that does not respond.
+      // `fetch` and the library throw these errors if the provider does not respond.
       if (error instanceof TypeError || (error as { code?: string }).code === 'OAUTH_TIMEOUT')
         throw this.#away(error);
       throw new LoginError(`the answer of the provider does not count: ${reasonOf(error)}`);

@@ -28,7 +28,7 @@ export const Warnings = ({ of }: { of: readonly string[] }): VNode => (
   </>
 );
 
-/** Says what the visitor's rights leave out. That is no fault, so it is no alert. */
+/** Says what the visitor's rights leave out. That is not a fault, so it is not an alert. */
 export const Scope = ({
   isPartial,
   denied,

@@ -5,7 +5,7 @@ const DEPTH_MAX = 32;
 export const bytesOf = ({ base64 }: Payload): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
 
-/** `undefined` for bytes that are no UTF-8 or hold control characters. */
+/** `undefined` for bytes that are not UTF-8 or hold control characters. */
 export function textOf(payload: Payload): string | undefined {
   const bytes = bytesOf(payload);
   try {
@@ -30,7 +30,7 @@ export const hexDump = (bytes: Uint8Array): string =>
   }).join('\n');
 
 /**
- * The tokens of a JSON text, indented; `undefined` if it is no JSON. To print the parsed value
+ * The tokens of a JSON text, indented; `undefined` if it is not JSON. To print the parsed value
  * would round large numbers, reorder keys and drop repeated ones.
  */
 export function jsonTokens(text: string): string[] | undefined {

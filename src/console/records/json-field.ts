@@ -27,7 +27,7 @@ const fieldOf = (json: unknown, name: string): unknown =>
 const keepDigits = (_: string, value: unknown, context?: { readonly source: string }): unknown =>
   typeof value === 'number' ? context?.source : value;
 
-/** Undefined if it is no JSON. */
+/** Undefined if it is not JSON. */
 function parsed(text: string, reviver?: typeof keepDigits): unknown {
   try {
     return JSON.parse(text, reviver);

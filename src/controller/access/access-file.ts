@@ -1,5 +1,5 @@
 import { hasAcl } from '../../metadata/access.ts';
-import { hasLifeCycle } from '../../metadata/image.ts';
+import { hasLifeCycleLevel } from '../../metadata/image.ts';
 import { fromErrorMessage } from '../../rpc/error-message.ts';
 import type { ApplyAccessFileRequest } from '../../rpc/generated/varve/internal/v1/controller.ts';
 import type { ChangePlan } from '../change-plan.ts';
@@ -7,8 +7,8 @@ import { createAcls } from './acls.ts';
 import { alterUsers } from './users.ts';
 
 /**
- * Adds the users and ACLs of a node's access file, all or none. Returns false if the cluster has
- * had this revision: what people have changed since then must not come back at a restart.
+ * Adds the users and ACLs of a node's access file, all or none. Returns false if this or a later
+ * revision was applied, so that a restart does not undo changes made since.
  *
  * @throws ApiError
  */
@@ -20,10 +20,11 @@ export function applyAccessFile(
   if (revision <= before.fileRevision) return false;
   const failed = [...alterUsers(plan, users), ...createAcls(plan, acls)].find(({ error }) => error);
   if (failed !== undefined) throw fromErrorMessage(failed.error!);
-  plan.addConsequences([{ type: 'access-file', revision }]);
-  if (!hasLifeCycle(plan.image)) return true;
+  plan.addWithoutLimit([{ type: 'access-file', revision }]);
+  // Remember which users and ACLs came from the file, so that restoring a backup may replace them.
+  if (!hasLifeCycleLevel(plan.image)) return true;
   const added = plan.records.filter((record) => record.type === 'acl');
-  plan.addConsequences([
+  plan.addWithoutLimit([
     {
       type: 'access-seeds',
       users: [...plan.image.access.seededUsers, ...users.map(({ name }) => name)],

@@ -76,7 +76,7 @@ export type AdminCall<Name extends keyof AdminMethods> = (
   caller: Caller,
 ) => Promise<Messages<Name>[1]>;
 
-/** The same for `varve.v1.BackupService`. */
+/** Like `AdminCall`, but for `varve.v1.BackupService`. */
 type BackupCall<Name extends keyof BackupService> = (
   request: Parameters<BackupService[Name]>[0],
   caller: Caller,
@@ -194,7 +194,7 @@ export interface ControllerApi extends QuorumApi {
   currentPosition(signal?: AbortSignal): Promise<number>;
 }
 
-/** The parts of this node that carry out operations, or refuse them with NOT_CONTROLLER. */
+/** The components of this node that carry out operations, or refuse them with NOT_CONTROLLER. */
 export interface ControllerNode {
   readonly controller: Controller;
   readonly quorum: QuorumAdmin;
@@ -321,7 +321,8 @@ export const operations: {
     },
   },
   changeIsr: {
-    // The controller refuses a repeated change, and that answer would hide the result of the first.
+    // The controller refuses a repeated change, and that response would hide the result of the
+    // first.
     isRepeatable: never,
     // A leader asks for no other change meanwhile, so one lost call would keep its partitions below
     // their minimum.

@@ -34,7 +34,7 @@ import type { CreatedTopic, NewTopic } from '../topics/create-topics.ts';
 import type { ConfigTexts } from '../topics/topic-configs.ts';
 import type { QuorumDescription, QuorumMember } from './quorum-api.ts';
 
-// Converts controller requests and answers to messages and back. Throws `CorruptError`.
+// Converts controller requests and responses to messages and back. Throws `CorruptError`.
 
 export const toNewTopic = (topic: NewTopic): messages.NewTopic => ({
   name: topic.name,

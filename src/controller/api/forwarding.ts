@@ -58,7 +58,7 @@ const BETWEEN_ATTEMPTS: Backoff = { firstMs: 20, maxMs: 500 };
 type Attempt<Response> =
   | { readonly response: Response }
   | { readonly unchanged: string }
-  | { readonly notKnown: ApiError };
+  | { readonly outcomeUnknownError: ApiError };
 
 /**
  * Finds the active controller: this node, or the one that it takes for the leader. It repeats a
@@ -90,7 +90,7 @@ export class Forwarding {
       const outcome = await this.#attempt(forwarded, deadlineMs - clock.monotonicMs());
       if ('response' in outcome) return outcome.response;
       signal?.throwIfAborted();
-      if ('notKnown' in outcome) unknown = outcome.notKnown;
+      if ('outcomeUnknownError' in outcome) unknown = outcome.outcomeUnknownError;
       else reason = outcome.unchanged;
       if (unknown !== undefined && !forwarded.isRepeatable) throw unknown;
       const pauseMs = backoffMs(BETWEEN_ATTEMPTS, attempt, random);
@@ -193,7 +193,7 @@ function failureAt(leaderId: NodeId, status: RpcStatus): Attempt<never> {
   const reason = `node ${leaderId}, which leads, gave no answer: ${message}`;
   if (neverSent) return { unchanged: reason };
   return error === Errors.REQUEST_TIMED_OUT
-    ? { notKnown: notKnown(reason) }
+    ? { outcomeUnknownError: outcomeUnknownError(reason) }
     : outcomeOf(error, reason);
 }
 
@@ -205,10 +205,10 @@ function outcomeOf(error: ProtocolError, reason: string): Attempt<never> {
       return { unchanged: reason };
     case Errors.REQUEST_TIMED_OUT:
       // The controller's own message says what happened.
-      return { notKnown: refusal };
+      return { outcomeUnknownError: refusal };
     case Errors.NETWORK_EXCEPTION:
     case Errors.BROKER_STOPPING:
-      return { notKnown: notKnown(reason) };
+      return { outcomeUnknownError: outcomeUnknownError(reason) };
     default:
       throw refusal;
   }
@@ -220,5 +220,5 @@ const notFound = (reason: string, maxWaitMs: number): ApiError =>
     `no active controller was found within ${maxWaitMs / 1000} s (${reason}); nothing was changed`,
   );
 
-const notKnown = (reason: string): ApiError =>
+const outcomeUnknownError = (reason: string): ApiError =>
   new ApiError(Errors.REQUEST_TIMED_OUT, `it is not known whether the change was made: ${reason}`);

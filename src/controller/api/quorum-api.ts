@@ -47,7 +47,7 @@ export interface QuorumApi {
   /**
    * Removes a voter or observer.
    *
-   * @param force removes it even if the live voters are no majority without it
+   * @param force removes it even if the live voters are not a majority without it
    * @throws ApiError VOTER_NOT_FOUND; INVALID_REQUEST for the last voter, or if `force` is needed
    */
   removeVoter(id: NodeId, force: boolean, caller: Caller): Promise<void>;

@@ -1,4 +1,4 @@
-import { NO_PAUSES, type Patience, patientSessionMs } from '../../env/patience.ts';
+import { NO_PAUSES, type PauseStats, stretchedSessionMs } from '../../env/pause-watch.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
 
@@ -15,11 +15,11 @@ export class BrokerSessions {
   /** The broker that has been silent longest comes first. */
   readonly #heardMs = new Map<NodeId, number>();
   readonly #pausesMs = new Map<NodeId, number>();
-  readonly #patience: Patience;
+  readonly #pauseStats: PauseStats;
 
-  constructor(timeoutMs: number, patience: Patience = NO_PAUSES) {
+  constructor(timeoutMs: number, pauseStats: PauseStats = NO_PAUSES) {
     this.#timeoutMs = timeoutMs;
-    this.#patience = patience;
+    this.#pauseStats = pauseStats;
   }
 
   /** Records the longest recent pause that a broker reports. */
@@ -28,8 +28,8 @@ export class BrokerSessions {
   }
 
   timeoutOf(nodeId: NodeId): number {
-    const pauseMs = Math.max(this.#pausesMs.get(nodeId) ?? 0, this.#patience.pauseMs);
-    return patientSessionMs(this.#timeoutMs, pauseMs);
+    const pauseMs = Math.max(this.#pausesMs.get(nodeId) ?? 0, this.#pauseStats.pauseMs);
+    return stretchedSessionMs(this.#timeoutMs, pauseMs);
   }
 
   /**

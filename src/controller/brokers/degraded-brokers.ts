@@ -81,8 +81,8 @@ export class DegradedBrokers {
       const record = change?.record;
       // The broker may have registered again in an entry that is not committed yet.
       if (record && plan.image.brokers.get(record.nodeId)?.brokerEpoch === record.brokerEpoch)
-        plan.addConsequences([record]);
-      plan.addConsequences(avoidDegraded(plan.image, MOVED_AT_A_TIME, controller.leaving));
+        plan.addWithoutLimit([record]);
+      plan.addWithoutLimit(avoidDegraded(plan.image, MOVED_AT_A_TIME, controller.leaving));
     };
     const reason = change?.reason ?? `broker ${[...degradedBrokers.keys()].join(', ')} is degraded`;
     await controller.plan(false, decide, reason);

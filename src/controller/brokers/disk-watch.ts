@@ -3,7 +3,7 @@ import type { BrokerDegradedRecord, DegradedCause } from '../../metadata/metadat
 import type { DiskReport } from '../../model/disk-report.ts';
 import type { NodeId } from '../../model/ids.ts';
 import type { ControllerConfig } from '../controller-config.ts';
-import { Relapses } from './flap-damping.ts';
+import { RelapseCounter } from './flap-damping.ts';
 
 /** A slow disk takes this many times as long as the median of the others. */
 const SLOWER_BY = 5;
@@ -37,7 +37,7 @@ export class DiskWatch {
   readonly #reports = new Map<NodeId, DiskReport>();
   /** The findings that differ from the flags, and since when. */
   #pending = new Map<NodeId, Finding & { readonly sinceMs: number }>();
-  readonly #relapses = new Relapses();
+  readonly #relapses = new RelapseCounter();
 
   constructor(limits: DiskLimits) {
     this.#limits = limits;

@@ -6,7 +6,7 @@ const LONGEST_WAIT_MS = 600_000;
 const FORGOTTEN_MS = 3 * LONGEST_WAIT_MS;
 
 /** Counts how often each broker has had the same trouble, so that it waits longer each time. */
-export class Relapses {
+export class RelapseCounter {
   readonly #latest = new Map<NodeId, { readonly count: number; readonly atMs: number }>();
 
   add(nodeId: NodeId, nowMs: number): void {
@@ -37,7 +37,7 @@ export class Relapses {
  */
 export class FlapDamping {
   readonly #stepMs: number;
-  readonly #returns = new Relapses();
+  readonly #returns = new RelapseCounter();
 
   /** @param stepMs the wait after the second fence; it doubles with each further one */
   constructor(stepMs: number) {

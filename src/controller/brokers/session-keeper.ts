@@ -1,4 +1,4 @@
-import type { Patience } from '../../env/patience.ts';
+import type { PauseStats } from '../../env/pause-watch.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
 import type { NodeId } from '../../model/ids.ts';
@@ -13,7 +13,7 @@ export interface SessionKeeperDeps {
   readonly self?: Process;
   readonly clock: Clock;
   readonly timers: Timers;
-  readonly patience?: Patience;
+  readonly pauseStats?: PauseStats;
   /** The committed metadata. */
   image(): MetadataImage;
   /** Rejects if this node is no longer the active controller. */
@@ -27,6 +27,7 @@ export class SessionKeeper {
   readonly #sessions: BrokerSessions;
   /** One entry for each request whose response a broker waits for. */
   readonly #holds = new Set<{ readonly nodeId: NodeId }>();
+  /** Collects dead brokers after an outage, to fence them together. */
   #rollCall: RollCall | undefined;
   #isActive = false;
   #timer: Timer | null = null;
@@ -35,22 +36,26 @@ export class SessionKeeper {
   constructor(timeoutMs: number, deps: SessionKeeperDeps) {
     this.#timeoutMs = timeoutMs;
     this.#deps = deps;
-    this.#sessions = new BrokerSessions(timeoutMs, deps.patience);
+    this.#sessions = new BrokerSessions(timeoutMs, deps.pauseStats);
   }
 
-  activeIs(isActive: boolean): void {
+  setActive(isActive: boolean): void {
     this.#isActive = isActive;
     if (isActive) this.#sessions.begin(this.#deps.image(), this.#deps.clock.monotonicMs());
     this.#arm();
     this.#rollCall?.cancel();
     const { self } = this.#deps;
-    // Only a node that has restarted itself suspects an outage. Any other must fail over at once.
+    // Suspect a cluster-wide outage only if this node has restarted too. Otherwise fail over at
+    // once.
     if (!isActive || self === undefined || !this.#hasRestarted(self)) return;
     this.#rollCall = new RollCall(this.#deps.image(), (ids) => this.#fenceNow(ids, 'outage'));
     this.gone(self.nodeId);
   }
 
-  /** Resolves when a broker may register. That would fence its last process apart from others. */
+  /**
+   * Delays a registration until the roll call ends. Registering fences the broker's previous
+   * incarnation, which must be fenced together with the other dead brokers.
+   */
   async beforeRegistration(broker: Process): Promise<void> {
     if (this.#rollCall?.isOpen && this.#hasRestarted(broker)) this.gone(broker.nodeId);
     await this.#rollCall?.ended;
@@ -68,8 +73,9 @@ export class SessionKeeper {
   }
 
   /**
-   * Keeps a session alive until the result is called. A broker sends nothing while it waits for a
-   * response, so a quorum with slow disks would otherwise fence all brokers again and again.
+   * Keeps a session alive until the returned function is called. A broker sends nothing while it
+   * waits for a response, so a quorum with slow disks would otherwise fence all brokers again and
+   * again.
    */
   hold(nodeId: NodeId): () => void {
     const hold = { nodeId };
@@ -99,7 +105,7 @@ export class SessionKeeper {
     const { nextExpiryMs } = this.#sessions;
     if (!this.#isActive || nextExpiryMs === null) return;
     const nowMs = this.#deps.clock.monotonicMs();
-    // A session that begins meanwhile may be shorter than those of now.
+    // A new session may expire before any current one, so wake within one base timeout.
     this.#dueMs = Math.min(nextExpiryMs, nowMs + this.#timeoutMs);
     const waitMs = Math.max(0, this.#dueMs - nowMs);
     this.#timer = this.#deps.timers.after(waitMs, () => this.#expireSessions());
@@ -136,8 +142,8 @@ export class SessionKeeper {
   }
 
   /**
-   * Gives the brokers a new session after fencing has failed, because of too many requests. If
-   * another node is the active controller now, it keeps its own sessions.
+   * Restarts the sessions if the controller was too overloaded to fence, so that fencing is retried
+   * when they expire. If another node is the active controller now, it keeps its own sessions.
    */
   #notFenced(ids: readonly NodeId[]): void {
     if (this.#isActive) for (const id of ids) this.heard(id);

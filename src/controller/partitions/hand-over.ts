@@ -24,7 +24,7 @@ export function handOver(plan: ChangePlan, leader: NodeId, handOvers: readonly H
       (node) => node === next || (node !== leader && isr.includes(node)),
     );
     const wanted = isThere ? { isr: inSync, leader: next } : { isr, leader };
-    plan.addConsequences([
+    plan.addWithoutLimit([
       changePartition(image, topic!, index, { ...wanted, isNewIncarnation: true })!,
     ]);
   }

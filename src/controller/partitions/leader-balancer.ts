@@ -14,7 +14,7 @@ export class LeaderBalancer {
     this.#balance = balance;
   }
 
-  activeIs(isActive: boolean): void {
+  setActive(isActive: boolean): void {
     this.#timer?.cancel();
     this.#timer = isActive ? this.#next() : null;
   }

@@ -154,7 +154,7 @@ function drainBroker(plan: ChangePlan, nodeId: NodeId): ReassignedPartition[] | 
       moved.push(result(plan.image, topic.name, index, refusal));
     }
   }
-  if (moved.every(({ error }) => error === undefined)) plan.addConsequences(cordon(image, nodeId));
+  if (moved.every(({ error }) => error === undefined)) plan.addWithoutLimit(cordon(image, nodeId));
   return moved;
 }
 

@@ -1,5 +1,5 @@
 import {
-  hasLifeCycle,
+  hasLifeCycleLevel,
   isEventStore,
   type MetadataImage,
   topicByName,
@@ -20,15 +20,15 @@ const DAY_MS = 86_400_000;
 /** Marks the topics in which queues keep copies of jobs, however those topics have come about. */
 export function markDeadLetterTopics(plan: ChangePlan, before: MetadataImage): void {
   const { image } = plan;
-  if (!hasLifeCycle(image)) return;
+  if (!hasLifeCycleLevel(image)) return;
   const topics = [...image.queues.values()]
     .flatMap(({ name, deadLetters }) => [deadLetters, redriveTopicOf(name)])
     .flatMap((name) => topicByName(image, name) ?? []);
   // Only its name tells of a topic whose queue was deleted before the upgrade.
-  if (!hasLifeCycle(before))
+  if (!hasLifeCycleLevel(before))
     for (const topic of image.topics.values())
       if ((topic.deletion ?? topic).name.endsWith(deadLettersOf(''))) topics.push(topic);
-  plan.addConsequences(
+  plan.addWithoutLimit(
     [...new Set(topics)]
       .filter((topic) => !hasDeadLetters(topic))
       .map(({ topicId }) => ({
@@ -55,7 +55,7 @@ export function limitAgeOfQueueStates(plan: ChangePlan): void {
       Number(current ?? DAY_MS),
     );
   if (lagMs === Number(current)) return;
-  plan.addConsequences([
+  plan.addWithoutLimit([
     { type: 'topic-config', topicId: topic.topicId, key: LAG, value: `${lagMs}` },
   ]);
 }

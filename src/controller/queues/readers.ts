@@ -4,7 +4,7 @@ import type { AccessImage } from '../../metadata/access.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { EVERY_USER, WILDCARD } from '../../model/acl.ts';
 
-/** It is cheaper to check so few principals than to index the ACLs. */
+/** Up to this many principals, checking each is cheaper than indexing the ACLs. */
 const FEW = 4;
 
 /** Who may work on queues under some ACLs. */
@@ -42,7 +42,7 @@ export class Readers {
     });
   }
 
-  /** It has all readers, and spares a check of each principal for each queue. */
+  /** Yields a superset of the readers, to avoid checking each principal for each queue. */
   *#candidates(queue: string, topic: string): Iterable<string> {
     const sizeOf = (sets: readonly Set<string>[]): number =>
       sets.reduce(

@@ -7,7 +7,7 @@ import {
 } from '../../access/access-config.ts';
 import { AclIndex } from '../../access/acl-index.ts';
 import { isAllowed, type Subject } from '../../access/decision.ts';
-import { hasLifeCycle, type MetadataImage } from '../../metadata/image.ts';
+import { hasLifeCycleLevel, type MetadataImage } from '../../metadata/image.ts';
 import type { QueueHolds } from '../../metadata/metadata-records.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { CLUSTER_NAME, EVERY_USER, WILDCARD } from '../../model/acl.ts';
@@ -30,7 +30,7 @@ export function askForHolds(
   policy: AccessPolicy = NO_POLICY,
 ): void {
   const { image } = plan;
-  if (!hasLifeCycle(image)) return;
+  if (!hasLifeCycleLevel(image)) return;
   const queue = image.queues.get(name)!;
   const holds = queue.holds ?? NO_HOLDS;
   if (!queue.holdRetention) putHolds(plan, queue, NO_HOLDS);
@@ -48,7 +48,7 @@ export function adoptHolds(
   policy: AccessPolicy = NO_POLICY,
 ): void {
   const { image } = plan;
-  if (hasLifeCycle(before) || !hasLifeCycle(image)) return;
+  if (hasLifeCycleLevel(before) || !hasLifeCycleLevel(image)) return;
   const creators = new AclIndex(image.access, 'AlterConfigs');
   const isOrdinary = (principal: string): boolean =>
     !isAdmin(image, { principal, host: WILDCARD }, policy);
@@ -74,7 +74,7 @@ export function followReaders(
   policy: AccessPolicy = NO_POLICY,
 ): void {
   const { image } = plan;
-  if (image.access === before.access || !hasLifeCycle(image)) return;
+  if (image.access === before.access || !hasLifeCycleLevel(image)) return;
   const isEnforced = modeOf(image, policy.mode) === 'enforce';
   const superUsers = superUsersOf(policy);
   const [earlier, later] = [
@@ -126,7 +126,7 @@ function putHolds(plan: ChangePlan, queue: QueueImage, holds: QueueHolds): void 
   const { holds: known = NO_HOLDS, ...settings } = queue;
   if (isDeepStrictEqual(holds, known)) return;
   const isEmpty = isDeepStrictEqual(holds, NO_HOLDS);
-  plan.addConsequences([{ type: 'queue', ...settings, ...(!isEmpty && { holds }) }]);
+  plan.addWithoutLimit([{ type: 'queue', ...settings, ...(!isEmpty && { holds }) }]);
 }
 
 const superUsersOf = ({ superUsers }: AccessPolicy): ReadonlySet<string> =>

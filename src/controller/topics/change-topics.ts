@@ -1,6 +1,6 @@
 import {
   COORDINATOR_TOPICS,
-  hasLifeCycle,
+  hasLifeCycleLevel,
   liveTopic,
   type MetadataImage,
   type TopicImage,
@@ -78,7 +78,8 @@ export function deleteTopics(
       );
     }
     const { topicId, name } = topic;
-    const table = withoutSnapshots || !hasLifeCycle(image) ? undefined : tableOfStore(image, topic);
+    const table =
+      withoutSnapshots || !hasLifeCycleLevel(image) ? undefined : tableOfStore(image, topic);
     const isTaken = table !== undefined && checkProtection(image, table) === null;
     const deletionOf = (each: TopicImage): MetadataRecord =>
       kept !== undefined && canBeKept(image, each)

@@ -3,7 +3,7 @@ import {
   canUndelete,
   type DeletedTopicImage,
   deletedTopics,
-  hasLifeCycle,
+  hasLifeCycleLevel,
   isEventStore,
   liveTopic,
   type MetadataImage,
@@ -58,7 +58,7 @@ export function undeleteTopic(
   // Snapshots only save time, so they never keep a history from coming back.
   const isTaken =
     table !== undefined &&
-    hasLifeCycle(image) &&
+    hasLifeCycleLevel(image) &&
     !request.withoutSnapshots &&
     rename(draft, table, snapshots, config) === null;
   orThrow(plan.add([...draft.records, ...(isTaken ? [remember(table, false)] : [])]));
@@ -123,7 +123,7 @@ export function purgeTopics(plan: ChangePlan, { topics }: PurgeTopicsRequest): P
       if (known !== undefined && !image.topics.has(known.topicId))
         return { name, error: undefined, topicIds: [known.topicId] };
       const stores =
-        choice.withoutSnapshots || !hasLifeCycle(image) ? [] : chosen.filter(isEventStore);
+        choice.withoutSnapshots || !hasLifeCycleLevel(image) ? [] : chosen.filter(isEventStore);
       const snapshots = snapshotTableOf(name);
       // Without an id all stores of the name go, so it does not matter whose a table was.
       const tables = keptAs(snapshots).filter((table) =>

@@ -20,7 +20,10 @@ export function checkProtection(image: MetadataImage, topic: TopicImage): Refusa
   );
 }
 
-/** The same for its records. A redrive must delete the dead letters that it has copied. */
+/**
+ * Like `checkProtection`, but for deleting records. A redrive must delete the dead letters that it
+ * has copied.
+ */
 export function checkRecordProtection(image: MetadataImage, name: string): Refusal | null {
   const topic = topicByName(image, name);
   const refusal = topic === undefined ? null : checkProtection(image, topic);

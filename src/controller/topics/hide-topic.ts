@@ -1,7 +1,7 @@
 import {
   COORDINATOR_TOPICS,
   canUndelete,
-  hasLifeCycle,
+  hasLifeCycleLevel,
   type MetadataImage,
   type TopicImage,
 } from '../../metadata/image.ts';
@@ -35,6 +35,6 @@ export const hideTopic = (
     name,
     deletedAtMs,
     purgeAtMs,
-    ...(deletedBy && hasLifeCycle(image) && { deletedBy }),
+    ...(deletedBy && hasLifeCycleLevel(image) && { deletedBy }),
   },
 });

@@ -65,7 +65,7 @@ export function nextReplica(
   return best!;
 }
 
-/** The same brokers in the same order, beginning at another one. */
+/** Returns the brokers in the same order, beginning at another one. */
 function rotated(brokers: readonly PlacementBroker[], by: number): PlacementBroker[] {
   const at = by % Math.max(brokers.length, 1);
   return brokers.slice(at).concat(brokers.slice(0, at));

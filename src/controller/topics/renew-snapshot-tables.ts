@@ -28,8 +28,8 @@ export function renewSnapshotTables(
       replicationFactor: topic.partitions[0]!.replicas.length,
       configs: { 'key.index': 'table', ...Object.fromEntries(inherited) },
     };
-    // It is refused if the same request has made the table, which is as good.
+    // The creation is refused if the same request has made the table, which is as good.
     createTopics(plan, [table], context);
-    plan.addConsequences([{ ...known, isExpected: false }]);
+    plan.addWithoutLimit([{ ...known, isExpected: false }]);
   }
 }

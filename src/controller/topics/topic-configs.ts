@@ -55,7 +55,7 @@ export class TopicConfigRules {
 
   /**
    * The items of a list setting. Without `text` these are the items of its default. An error if the
-   * setting is no list.
+   * setting is not a list.
    */
   itemsOf(key: string, text: string | undefined): readonly string[] | Refusal {
     const declared = this.#settings.get(key);

@@ -23,7 +23,7 @@ export function keepTopicDefaults(plan: ChangePlan, defaults: ReadonlyMap<string
  * log entry. Moves that waited for more in-sync replicas may end.
  */
 export function followMinimum(plan: ChangePlan, scope?: ChangeScope): void {
-  plan.addConsequences(
+  plan.addWithoutLimit(
     changeEach(
       plan.image,
       (_, { isr, eligible, leader, adding, removing }) =>

@@ -20,7 +20,7 @@ const response = {
   results: array('0+', { errorCode: int16('0+'), errorMessage: string('0+', { nullable: '0+' }) }),
 };
 
-/** Adds ACLs. One that exists already is no error. */
+/** Adds ACLs. One that exists already is not an error. */
 export const createAcls: Api = api(
   { key: 30, name: 'CreateAcls', versions: '1-3', flexible: '2+', request, response },
   async ({ creations }, { broker }) => {

@@ -24,10 +24,10 @@ const response = {
 
 type Resource = MessageOf<typeof request>['resources'][number];
 
-/** Sorted by Kafka's numbers (`AlterConfigOp.OpType`). */
+/** Indexed by Kafka's operation code (`AlterConfigOp.OpType`). */
 const operations = ['set', 'delete', 'append', 'subtract'] as const;
 
-/** Changes single settings of resources (KIP-339). */
+/** Changes individual settings of resources (KIP-339). */
 export const incrementalAlterConfigs: Api = api(
   {
     key: 44,
@@ -49,7 +49,7 @@ function changesOf({ resourceName, configs }: Resource): ConfigChanges | ReturnT
     const { name, configOperation } = unknown;
     return refuse(
       'INVALID_REQUEST',
-      `${name.slice(0, 100)}: ${configOperation} is no operation; 0 sets, 1 deletes, 2 appends, 3 subtracts`,
+      `${name.slice(0, 100)}: ${configOperation} is not a valid operation; 0 sets, 1 deletes, 2 appends, 3 subtracts`,
     );
   }
   return {

@@ -32,8 +32,8 @@ export const saslAuthenticate: Api = api(
 );
 
 /**
- * The same after SaslHandshake 0: a frame is nothing but the message, so only a closed connection
- * tells a failure.
+ * Authentication after SaslHandshake 0: a frame is nothing but the message, so only a closed
+ * connection tells a failure.
  */
 export const rawSaslMessage: Api = {
   ...saslAuthenticate,

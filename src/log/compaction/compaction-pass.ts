@@ -279,12 +279,12 @@ export class CompactionPass {
    */
   async #checkSpace(source: Segment, cleaner: BatchCleaner): Promise<void> {
     const { space } = this.#shared;
-    if (source.sizeInBytes <= space.hasSpaceToCompact) return;
-    await space.look();
+    if (source.sizeInBytes <= space.bytesForCompaction) return;
+    await space.refresh();
     let keptBytes = 0;
     await this.#read(source, (batch) => {
       keptBytes += cleaner.clean(batch)?.bytes.length ?? 0;
-      if (keptBytes > space.hasSpaceToCompact) throw new NoSpaceError();
+      if (keptBytes > space.bytesForCompaction) throw new NoSpaceError();
       return true;
     });
   }
@@ -302,7 +302,7 @@ export class CompactionPass {
   #hasCapacity({ segment }: Output, { sizeInBytes, endOffset }: Segment): boolean {
     const { segmentBytes, segmentIndexBytes } = this.#config;
     // On a full disk each swap makes the space for the next segment.
-    if (segment.sizeInBytes + sizeInBytes > this.#shared.space.hasSpaceToCompact) return false;
+    if (segment.sizeInBytes + sizeInBytes > this.#shared.space.bytesForCompaction) return false;
     return (
       segment.sizeInBytes + sizeInBytes <= segmentBytes &&
       endOffset - segment.baseOffset <= MAX_INT32 &&
@@ -374,7 +374,7 @@ export class CompactionPass {
     // What stays of a segment needs disk space twice, until the swap.
     const take = (): boolean => space.takeFromReserve(segment.unwrittenBytes, 'compaction');
     if (space.take(segment.unwrittenBytes) !== null && !take()) {
-      await space.look();
+      await space.refresh();
       if (!take()) throw new NoSpaceError();
     }
     this.#writtenBytes += await health.guard(() => segment.write());

@@ -32,11 +32,11 @@ export interface CleanerPorts {
 
 /** The cleaner skips a log for this long after its compaction has failed. */
 const FAILED_MS = 10 * 60_000;
-/** The same if the disk had no space for it. Other logs may make that space meanwhile. */
+/** How long the cleaner skips a log that lacked disk space. Other logs may free space meanwhile. */
 const NO_SPACE_MS = 60_000;
 /**
- * This many checks take a few milliseconds. The check of a log that is not compacted never yields
- * by itself.
+ * The cleaner yields to the event loop after this many checks (a few ms). The check of a log that
+ * is not compacted never yields by itself.
  */
 const LOOKS_PER_TURN = 2_000;
 

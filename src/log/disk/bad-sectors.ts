@@ -38,7 +38,7 @@ export class ReadRetries {
     }
   }
 
-  /** The same file, with retries for its reads. */
+  /** Wraps a file so that its reads are retried. */
   wrap(file: File): File {
     return {
       path: file.path,

@@ -11,7 +11,7 @@ export class LogCorruptError extends Error {
 }
 
 /** An index entry does not match its batch. Either the index or the segment is damaged. */
-export class MisledError extends CorruptError {}
+export class IndexMismatchError extends CorruptError {}
 
 /**
  * Whether the data directory can still be trusted. The first failed write or fsync takes it out of

@@ -14,7 +14,7 @@ export interface DiskProbeDependencies {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly reporter: Pick<LogReporter, 'warn'>;
-  readonly space: Pick<DiskSpace, 'look' | 'isShort' | 'missingBytes'>;
+  readonly space: Pick<DiskSpace, 'refresh' | 'isShort' | 'missingBytes'>;
 }
 
 /**
@@ -54,7 +54,7 @@ export class DiskProbe {
     const { clock, space } = this.#dependencies;
     if (this.#running === undefined && this.#elapsedMs >= INTERVAL_MS && !this.#isClosed) {
       this.#beganMs = clock.monotonicMs();
-      void space.look();
+      void space.refresh();
       this.#running = this.#probe().finally(() => {
         this.#running = undefined;
       });

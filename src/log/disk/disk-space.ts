@@ -13,7 +13,7 @@ export interface DiskSpaceDeps {
   readonly clock: Clock;
   readonly reporter: LogReporter;
   /** Bytes that were appended but are not in the files yet. */
-  owedBytes(): number;
+  unwrittenBytes(): number;
   /** Called after each check with the free space beyond the reserve. */
   onChecked?(spareBytes: number): void;
 }
@@ -33,7 +33,7 @@ const SHARE_PER_LOOK = 1 / 4;
 const RESUME_SHARE = 1 / 8;
 /** How often appends check the free space, in ms. */
 const LOOK_MS = 1_000;
-/** The same when space is short. */
+/** The check interval when space is short. */
 const SHORT_LOOK_MS = 50;
 
 /** What a write is for. All but `records` lead to free space, so they may use the reserve. */
@@ -58,7 +58,7 @@ export class DiskSpace {
   #totalBytes = Number.POSITIVE_INFINITY;
   #reserveBytes = 0;
   /** What had yet to be written at the last check. */
-  #owedBytes = 0;
+  #unwrittenBytes = 0;
   /** The bytes that the last check allowed. */
   #allowedBytes = Number.POSITIVE_INFINITY;
   /** The bytes appended since the last check began. */
@@ -95,7 +95,10 @@ export class DiskSpace {
     return Math.max(2 * this.#reserveBytes - this.#freeBytes, this.#isShort ? 1 : 0);
   }
 
-  /** The same for four times the reserve, so that tiered topics give way before a purge is due. */
+  /**
+   * Like `missingBytes`, but for four times the reserve, so that tiered topics give way before a
+   * purge is due.
+   */
   get bytesToEvict(): number {
     return Math.max(4 * this.#reserveBytes - this.#freeBytes, this.missingBytes);
   }
@@ -107,7 +110,7 @@ export class DiskSpace {
     const isThere = bytes <= left;
     if (isThere) this.#takenBytes += bytes;
     const everyMs = isThere && left > this.#allowedBytes / 2 ? LOOK_MS : SHORT_LOOK_MS;
-    if (this.#deps.clock.monotonicMs() - this.#lookedMs >= everyMs) void this.look();
+    if (this.#deps.clock.monotonicMs() - this.#lookedMs >= everyMs) void this.refresh();
     if (isThere) return null;
     return `the disk of the broker has ${this.#freeBytes} bytes free, and ${this.#reserveBytes} are kept free (log.disk.free.min.bytes); nothing was stored`;
   }
@@ -115,20 +118,21 @@ export class DiskSpace {
   /** Like `take`, but within the reserve, too. Returns false if this use has no space. */
   takeFromReserve(bytes: number, use: DiskUse, isFollower = false): boolean {
     if (use === 'records' && !isFollower) return false;
-    const isThere = this.#takenBytes + bytes <= this.#hasSpaceFor(use, isFollower) * SHARE_PER_LOOK;
+    const isThere =
+      this.#takenBytes + bytes <= this.#availableBytesFor(use, isFollower) * SHARE_PER_LOOK;
     if (isThere) this.#takenBytes += bytes;
     return isThere;
   }
 
   /** How large a new segment of the cleaner may get. It never brings a disk to refuse records. */
-  get hasSpaceToCompact(): number {
-    return this.#isShort ? this.#hasSpaceFor('compaction', false) : this.#allowedBytes;
+  get bytesForCompaction(): number {
+    return this.#isShort ? this.#availableBytesFor('compaction', false) : this.#allowedBytes;
   }
 
-  #hasSpaceFor(use: DiskUse, isFollower: boolean): number {
+  #availableBytesFor(use: DiskUse, isFollower: boolean): number {
     const tenth = Math.min(this.#reserveBytes, GIB) / 10;
     const left = use === 'records' ? this.#reserveBytes : TENTHS_LEFT[use] * tenth;
-    return this.#freeBytes - this.#owedBytes - left + (isFollower ? tenth : 0);
+    return this.#freeBytes - this.#unwrittenBytes - left + (isFollower ? tenth : 0);
   }
 
   /**
@@ -142,22 +146,22 @@ export class DiskSpace {
   }
 
   /** Updates the free space. Never rejects. */
-  look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => {
+  refresh(): Promise<void> {
+    this.#looking ??= this.#refresh().finally(() => {
       this.#looking = undefined;
     });
     return this.#looking;
   }
 
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     const { files, clock, reporter } = this.#deps;
     const { directory } = this.#settings;
-    const owedBytes = this.#deps.owedBytes();
+    const unwrittenBytes = this.#deps.unwrittenBytes();
     this.#lookedMs = clock.monotonicMs();
     const takenBefore = this.#takenBytes;
     try {
       const space = await files.space(directory);
-      this.#found(space.freeBytes, space.totalBytes, owedBytes);
+      this.#found(space.freeBytes, space.totalBytes, unwrittenBytes);
     } catch (err) {
       // If the disk is really full, a write will fail.
       reporter.warn({ err, path: directory }, 'it is not known how much space the disk has');
@@ -166,16 +170,16 @@ export class DiskSpace {
     this.#takenBytes -= takenBefore;
   }
 
-  #found(freeBytes: number, totalBytes: number, owedBytes: number): void {
+  #found(freeBytes: number, totalBytes: number, unwrittenBytes: number): void {
     const { reserveBytes, directory: path } = this.#settings;
     const reserve = reserveBytes < 0 ? Math.min(GIB, totalBytes * RESERVED_SHARE) : reserveBytes;
-    const usableBytes = freeBytes - owedBytes - reserve;
+    const usableBytes = freeBytes - unwrittenBytes - reserve;
     const isShort =
       usableBytes <= (this.#isShort ? reserve * RESUME_SHARE : 0) ||
       usableBytes * SHARE_PER_LOOK < this.#refusedBytes;
     this.#refusedBytes = 0;
     this.#freeBytes = freeBytes;
-    this.#owedBytes = owedBytes;
+    this.#unwrittenBytes = unwrittenBytes;
     this.#totalBytes = totalBytes;
     this.#reserveBytes = Math.floor(reserve);
     this.#allowedBytes = isShort ? 0 : usableBytes * SHARE_PER_LOOK;

@@ -21,7 +21,7 @@ export interface BatchSlice {
 
 /**
  * Finds the wanted batches among those that begin at `position` of `bytes`. An incomplete batch at
- * the end is ignored. Throws `CorruptError` if the bytes are no batches.
+ * the end is ignored. Throws `CorruptError` if the bytes are not batches.
  */
 export function sliceBatches(bytes: Uint8Array, position: number, range: BatchRange): BatchSlice {
   let start = -1;

@@ -140,7 +140,7 @@ export function encodeCheckpoints(
   for (const checkpoint of checkpoints) encodeCheckpoint(out, checkpoint);
   out.int64(journal.part);
   out.int64(journal.position);
-  // These fields are last because older programs do not read that far. They drop the fields when
+  // These fields are last because older versions do not read that far. They drop the fields when
   // they write the file.
   for (const { claimedTimes, uncheckedBefore, highWatermark } of checkpoints) {
     out.int32(claimedTimes?.length ?? -1);

@@ -21,7 +21,7 @@ export class OffsetIndex {
     return this.table.count;
   }
 
-  /** May return a number that is no valid offset, as the file can contain anything. */
+  /** May return a number that is not a valid offset, as the file can contain anything. */
   offsetAt(index: number): Offset {
     return (this.baseOffset + this.table.view.getInt32(index * 8)) as Offset;
   }

@@ -27,7 +27,7 @@ export class TimeIndex {
     return view.getInt32(index * 12) * 0x1_0000_0000 + view.getUint32(index * 12 + 4);
   }
 
-  /** May return a number that is no valid offset, as the file can contain anything. */
+  /** May return a number that is not a valid offset, as the file can contain anything. */
   offsetAt(index: number): Offset {
     return (this.baseOffset + this.table.view.getInt32(index * 12 + 8)) as Offset;
   }

@@ -173,7 +173,7 @@ class IndexCheck {
       if (times.offsetAt(entry) > batch.lastOffset) break;
       this.#nextTimeEntry++;
       const timestampMs = times.timestampAt(entry);
-      // An earlier version took these times from batch headers. That is no damage: the broker
+      // An earlier version took these times from batch headers. That is not damage: the broker
       // rebuilds such an index before it uses it.
       const isRight =
         times.offsetAt(entry) === batch.lastOffset &&

@@ -37,7 +37,7 @@ export interface FoundJournal {
    */
   readonly torn: { readonly where: string; readonly bytes: number } | null;
   /** The operator has removed it, and named it in `cut-tails`. */
-  readonly isGivenUp: boolean;
+  readonly wasRemovedByOperator: boolean;
   /** The number for the next part. No earlier part had it. */
   readonly nextNumber: number;
   /** Writes that may be missing in the files of a log, oldest first. */
@@ -62,7 +62,7 @@ export async function readJournal(
   }
   const newest = Math.max(checkpointed.part, ...checkpointed.parts);
   const named = journalFile(newest);
-  const isGivenUp =
+  const wasRemovedByOperator =
     !names.includes(named) && (await TruncatedTails.open(files, directory, names)).givesUp(named);
   const unusable = (problem: string): StorageError =>
     new StorageError(
@@ -71,7 +71,8 @@ export async function readJournal(
   const damaged = (path: string, problem: string): StorageError =>
     unusable(`${path} is damaged: ${problem}`);
   const missing = checkpointed.parts.map(journalFile).find((name) => !names.includes(name));
-  if (missing !== undefined && !isGivenUp) throw unusable(`${directory}/${missing} is missing`);
+  if (missing !== undefined && !wasRemovedByOperator)
+    throw unusable(`${directory}/${missing} is missing`);
   const writes = new Map<string, JournalWrite[]>();
   let before: SoundPart | undefined;
   let torn: FoundJournal['torn'] = null;
@@ -105,8 +106,10 @@ export async function readJournal(
     }
   }
   return {
-    torn: isGivenUp ? { where: `${directory}/${named}`, bytes: checkpointed.position } : torn,
-    isGivenUp,
+    torn: wasRemovedByOperator
+      ? { where: `${directory}/${named}`, bytes: checkpointed.position }
+      : torn,
+    wasRemovedByOperator,
     parts: numbered.map(({ name }) => name),
     nextNumber: Math.max(newest, numbered.at(-1)?.number ?? 0) + 1,
     writesOf: (key) => writes.get(nameOf(key)) ?? [],

@@ -27,7 +27,10 @@ import { ALL_LOGS, TruncatedTails } from './truncated-tails.ts';
 const GIVEN_UP =
   'the commit journal is given up: acknowledged records may be lost, unless another replica has them';
 
-/** It vouches for no broker epoch. A process that stops before it registers passes it on. */
+/**
+ * The stop record after a crash. It vouches for no broker epoch. A process that stops before it
+ * registers passes it on.
+ */
 const CRASHED: CleanStop = { brokerEpoch: -1, unchecked: [] };
 
 /** Tells the loader which topics exist. */
@@ -110,7 +113,7 @@ export class LogLoader {
     const areAllClean = checkpoints.size > 0 && checkpoints.values().every((log) => log.isClean);
     const journal = await readJournal(files, path, journaled);
     if (journal.torn !== null)
-      this.#reporter.warn(journal.torn, journal.isGivenUp ? GIVEN_UP : TORN_TAIL);
+      this.#reporter.warn(journal.torn, journal.wasRemovedByOperator ? GIVEN_UP : TORN_TAIL);
     // Folders are emptied only after their new names are durable. An emptied folder under its old
     // name would look like a damaged log.
     const renamed = Promise.withResolvers<void>();

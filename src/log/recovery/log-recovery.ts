@@ -467,8 +467,8 @@ class Recovery {
         checkpoint === undefined ? offset(0) : (checkpoint.uncheckedBefore ?? endOffset),
       highWatermark: offset(Math.min(checkpoint?.highWatermark ?? 0, endOffset)),
       firstDirtyOffset: offset(Math.min(checkpoint?.firstDirtyOffset ?? 0, endOffset)),
-      // It must not be higher than needed. Followers that end before this offset empty their logs,
-      // which only followers outside the ISR may do.
+      // The offset must not be higher than needed. Followers that end before this offset empty
+      // their logs, which only followers outside the ISR may do.
       tombstonesFrom: offset(
         Math.min(Math.max(checkpoint?.tombstonesFrom ?? 0, this.#tombstonesFrom), endOffset),
       ),

@@ -32,7 +32,10 @@ export interface ScrubberPorts {
 
 /** The first pass waits this long, as a broker has more urgent work after its start. */
 const FIRST_PASS_MS = 60_000;
-/** This many logs take a few milliseconds. A log without segments never yields by itself. */
+/**
+ * The scrubber yields to the event loop after this many logs (a few ms). A log without segments
+ * never yields by itself.
+ */
 const LOOKS_PER_TURN = 2_000;
 /** The size of one read, small enough not to delay other reads for long. */
 const CHUNK_BYTES = 256 * 1024;

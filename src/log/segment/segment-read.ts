@@ -2,7 +2,7 @@ import { CorruptError } from '../../codec/reader.ts';
 import { assert } from '../../model/assert.ts';
 import { type Offset, offsetAfter } from '../../model/ids.ts';
 import { BatchView, batchSizeAt } from '../../records/batch-view.ts';
-import { MisledError } from '../disk/disk-health.ts';
+import { IndexMismatchError } from '../disk/disk-health.ts';
 import { headerProblem } from '../format/batch-check.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { type BatchRange, hasWholeBatch } from '../format/batch-slice.ts';
@@ -104,7 +104,7 @@ export async function findBatch(
     let position = scanner.position;
     for (let batch = scanner.next(); batch !== null; batch = scanner.next()) {
       if (position === from && !open.indexes.agreesWith(from, batch.lastOffset)) {
-        throw new MisledError(
+        throw new IndexMismatchError(
           `${segment.path('.log')} at byte ${from}: the index knows another batch`,
         );
       }
@@ -221,8 +221,8 @@ async function firstReaching(
 }
 
 /**
- * Whether the index entry really leads to this batch. Throws `MisledError` if the entry may be
- * wrong. Indexes in memory were built from the batches, so with them the segment is damaged.
+ * Whether the index entry really leads to this batch. Throws `IndexMismatchError` if the entry may
+ * be wrong. Indexes in memory were built from the batches, so with them the segment is damaged.
  */
 function isIndexed(
   open: OpenSegment,
@@ -240,5 +240,5 @@ function isIndexed(
     problem = error.message;
   }
   if (segment.indexes !== null) return false;
-  throw new MisledError(`${segment.path('.log')} at byte ${position}: ${problem}`);
+  throw new IndexMismatchError(`${segment.path('.log')} at byte ${position}: ${problem}`);
 }

@@ -1,5 +1,5 @@
 import type { File, FileSystem } from '../../env/ports.ts';
-import { MisledError } from '../disk/disk-health.ts';
+import { IndexMismatchError } from '../disk/disk-health.ts';
 import type { SegmentIndexes } from '../format/segment-indexes.ts';
 import type { Damage } from '../format/segment-inspection.ts';
 import type { LogReports } from '../log-reports.ts';
@@ -61,7 +61,7 @@ export class SegmentReaders {
       return await this.#useOnce(segment, indexIntervalBytes, work);
     } catch (error) {
       // Indexes in memory were built from the batches, so the segment itself is damaged.
-      if (!(error instanceof MisledError) || segment.indexes !== null) throw error;
+      if (!(error instanceof IndexMismatchError) || segment.indexes !== null) throw error;
       await this.#useOnce(segment, indexIntervalBytes, async ({ file }) => {
         const { indexes, damages } = await rebuildIndexes(segment, file, indexIntervalBytes);
         this.#reportDamages(segment, damages);

@@ -2,7 +2,7 @@ import type { File } from '../../env/ports.ts';
 import { assert } from '../../model/assert.ts';
 import type { Offset } from '../../model/ids.ts';
 import { BATCH_HEADER_BYTES, BatchField, type BatchView } from '../../records/batch-view.ts';
-import { MisledError } from '../disk/disk-health.ts';
+import { IndexMismatchError } from '../disk/disk-health.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { SegmentInspection } from '../format/segment-inspection.ts';
@@ -14,8 +14,8 @@ import type { OpenSegment } from './segment-readers.ts';
  * retention deletes records by it. Timestamps of entries only rise. So if an entry has the largest
  * timestamp of its own batch, it is also right about all batches before it.
  *
- * The checks throw `MisledError` if the index is wrong, and `CorruptError` for bytes that are
- * no batches.
+ * The checks throw `IndexMismatchError` if the index is wrong, and `CorruptError` for bytes that
+ * are not batches.
  */
 
 /** The largest timestamp of a segment; -1 if it has none. */
@@ -25,7 +25,7 @@ export async function maxTimestampOf(open: OpenSegment, segment: Segment): Promi
   if (segment.indexes !== null || indexes.isTimeProved) return indexes.maxTimestampMs;
   if (segment.hasClaimedTimes) {
     const path = segment.path('.timeindex');
-    throw new MisledError(`${path}: an earlier version made it of what producers claimed`);
+    throw new IndexMismatchError(`${path}: an earlier version made it of what producers claimed`);
   }
   const last = indexes.times.count - 1;
   const lastMs = last < 0 ? -1 : indexes.times.timestampAt(last);
@@ -112,5 +112,5 @@ function inspectFrom(
   });
 }
 
-const misled = (segment: Segment, what: string): MisledError =>
-  new MisledError(`${segment.path('.timeindex')}: ${what} does not agree with the batches`);
+const misled = (segment: Segment, what: string): IndexMismatchError =>
+  new IndexMismatchError(`${segment.path('.timeindex')}: ${what} does not agree with the batches`);

@@ -51,7 +51,7 @@ interface UsedPart {
   readonly owners: Set<JournalUser>;
   /** The checkpoints name it. False once its logs have its bytes in their own files. */
   isNeeded: boolean;
-  /** It counts as full. */
+  /** Whether the part counts as full. */
   isOld: boolean;
 }
 

@@ -194,7 +194,7 @@ export class LogDisk {
    * Closes the file until the next write. It fsyncs first: if the system later fails to write
    * cached bytes, only processes that have the file open learn of it.
    */
-  async letGo(): Promise<void> {
+  async releaseHandle(): Promise<void> {
     if (this.#openSegment !== null) await this.#sync(this.#openSegment);
     await this.close();
   }

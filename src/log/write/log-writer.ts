@@ -102,10 +102,11 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   }
 
   /** Closes the file that is open for writing. The next write opens it again. */
-  async letGo(): Promise<void> {
+  async releaseHandle(): Promise<void> {
     try {
-      // It must not wait for a commit, as the journal may be waiting for this very handle.
-      await this.#inQueue(() => this.disk.letGo().finally(this.#shared.stalls.begin()));
+      // Closing the file must not wait for a commit, as the journal may be waiting for this very
+      // handle.
+      await this.#inQueue(() => this.disk.releaseHandle().finally(this.#shared.stalls.begin()));
     } catch {
       // The data directory is out of service, which was reported.
     }
@@ -169,7 +170,7 @@ export class LogWriter implements Flushable, Checkpointable, HandleHolder, Journ
   abandon(): Promise<void> {
     this.#exclusive++;
     const { pending } = this.#journal;
-    // It also runs when the directory is out of service.
+    // This task also runs when the directory is out of service.
     return this.#queue.run(() => Promise.allSettled([pending]).then(() => this.release()));
   }
 

@@ -17,7 +17,7 @@ export class WriteBehind {
   readonly #timers: Timers;
   /** The logs that wait for the timer. */
   readonly #later = new Set<BehindLog>();
-  /** The logs that wait for their turn, first come first served. */
+  /** The queued logs, first come first served. */
   readonly #due = new Set<BehindLog>();
   #timer: Timer | null = null;
   #isWriting = false;

@@ -5,7 +5,7 @@ export interface HandleHolder {
   /** Whether work on the files of the log is running or waiting. */
   readonly isBusy: boolean;
   /** Fsyncs and closes the file. The next write opens it again. */
-  letGo(): Promise<void>;
+  releaseHandle(): Promise<void>;
 }
 
 /**
@@ -36,7 +36,7 @@ export class WriteHandles {
    * Call it before opening a file. It waits until the files are closed that must make room for it.
    */
   async reserveHandle(): Promise<void> {
-    this.letGo(this.#holders.size + 1 - this.#limit);
+    this.closeIdle(this.#holders.size + 1 - this.#limit);
     if (this.#queue.isBusy) await this.#queue.run(() => Promise.resolve());
   }
 
@@ -53,7 +53,7 @@ export class WriteHandles {
   }
 
   /** Closes this many files without waiting for it, or fewer if the other logs are writing. */
-  letGo(count: number): void {
+  closeIdle(count: number): void {
     let left = count;
     for (const holder of this.#holders) {
       if (left <= 0) return;
@@ -61,15 +61,15 @@ export class WriteHandles {
       left--;
       this.#holders.delete(holder);
       this.#leaving.add(holder);
-      void this.#queue.run(() => this.#letGoOne(holder));
+      void this.#queue.run(() => this.#closeOne(holder));
     }
   }
 
-  async #letGoOne(holder: HandleHolder): Promise<void> {
+  async #closeOne(holder: HandleHolder): Promise<void> {
     // The log may have closed its file itself meanwhile.
     if (!this.#leaving.delete(holder)) return;
     // Never waits behind other work of the log, as that may itself be waiting for a free handle.
     if (holder.isBusy) this.#holders.add(holder);
-    else await holder.letGo();
+    else await holder.releaseHandle();
   }
 }

@@ -61,7 +61,8 @@ export class Batches {
     const isNamed = beginsAppend(append[0]!);
     // Behind an id, events without one would count as a part of that append.
     const fits = this.#bytes + bytes <= BATCH_BYTES && (isNamed || !this.#hasId);
-    // So would the rest of an append whose first key is erased, unless it begins its batch.
+    // The rest of an append whose first key is erased would also count as a part of the previous
+    // one, unless it begins its batch.
     const hasOneKey =
       append.length === 1 || append.every(({ key }) => Buffer.compare(key, append[0]!.key) === 0);
     if (!fits || !hasOneKey || source !== this.#source) this.#close();

@@ -92,7 +92,7 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
   };
 }
 
-/** Copies an event store while programs write to it. Then the new store takes its place. */
+/** Copies an event store while applications write to it. Then the new store takes its place. */
 export class StoreCopy {
   step: 'resuming' | 'copying' | 'closing' | 'done' = 'resuming';
   readonly #deps: StoreDeps;
@@ -130,7 +130,7 @@ export class StoreCopy {
       await this.#copy(keepsOpen);
     } catch (error) {
       if (!VarveError.is(error) || error.code !== 'POLICY_VIOLATION') throw error;
-      // A second command may have finished, and programs may have begun to write.
+      // A second command may have finished, and applications may have begun to write.
       const { old, target } = this.#plan;
       if (!(await planCopy(this.#deps, old.topic.name, target)).isDone) throw error;
       this.step = 'done';

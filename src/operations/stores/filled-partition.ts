@@ -28,7 +28,7 @@ export interface Source {
 export class FilledPartition {
   /** The events that it has. */
   count = 0;
-  /** It has a record that no copy wrote. */
+  /** Whether the partition has a record that no copy wrote. */
   isUsed = false;
   readonly #store: Store;
   readonly #index: number;

@@ -4,7 +4,7 @@ import { Batches } from './copied-batch.ts';
 import { FilledPartition, inUse, type Source } from './filled-partition.ts';
 import { type Configs, openStore, refused, type Store, type StoreDeps } from './store.ts';
 
-/** So much is gathered while the round before it is written. */
+/** How many bytes are buffered while the previous round is written. */
 const ROUND_BYTES = 4 * 1024 * 1024;
 const OFFSET_STEP = 1e9;
 
@@ -23,7 +23,7 @@ export interface Target {
   readonly configs?: Configs | undefined;
 }
 
-/** Makes the store closed, so that no program sees a part of it, unless it exists. */
+/** Makes the store closed, so that no application sees a part of it, unless it exists. */
 export async function createTarget(
   deps: StoreDeps,
   { name, partitionCount = 1, replicationFactor = 0, configs }: Target,
@@ -72,7 +72,7 @@ export class Filling {
     return this.partitions.reduce((sum, { count }) => sum + count, 0);
   }
 
-  /** It is closed to programs until `finish`. */
+  /** Whether the store is closed to applications until `finish`. */
   get isClaimed(): boolean {
     return this.#isClaimed;
   }
@@ -84,13 +84,13 @@ export class Filling {
   /**
    * Finds how far earlier runs have come.
    *
-   * @throws VarveError if programs have written to the store
+   * @throws VarveError if applications have written to the store
    */
   async resume(): Promise<void> {
     for (const [at, { endOffset }] of (await this.store.ends()).entries())
       await this.partitions[at]!.catchUp(endOffset);
     if (!this.partitions.some(({ isUsed }) => isUsed)) return;
-    // A program has written just before the store was closed, and must go on.
+    // An application has written just before the store was closed, and must go on.
     if (this.#isClaimed) await this.store.alter({ unset: [INCOMPLETE] });
     throw inUse(this.store);
   }
@@ -127,7 +127,7 @@ export class Filling {
     await this.#round;
   }
 
-  /** Opens the store to programs, which may use it when this resolves. */
+  /** Opens the store to applications, which may use it when this resolves. */
   async finish(set: Configs = {}): Promise<void> {
     await this.flush();
     for (const partition of this.partitions) partition.checkInput();

@@ -61,7 +61,8 @@ export async function openStore(deps: StoreDeps, name: string): Promise<Store> {
   for (const retry = new Retry(partsOf(deps.client).keys.deps.env, deps); ; await retry.pause()) {
     const store = await findTopic(deps, name);
     if (store?.topic.configs['key.index'] === 'events') return store;
-    if (store !== undefined) throw refused(`topic ${name} is no event store (key.index=events)`);
+    if (store !== undefined)
+      throw refused(`topic ${name} is not an event store (key.index=events)`);
     if (retry.staysUnknown(true))
       throw new VarveError('UNKNOWN_TOPIC_OR_PARTITION', `there is no event store ${name}`);
   }

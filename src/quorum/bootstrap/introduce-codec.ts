@@ -23,7 +23,7 @@ const MAX_REFUSAL_BYTES = 2_000;
 
 export interface IntroduceRequest {
   readonly introduction: Introduction;
-  /** It asks the leader to add it as a learner. */
+  /** Whether the node asks the leader to add it as a learner. */
   readonly wantsToJoin: boolean;
 }
 

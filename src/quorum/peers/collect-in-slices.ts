@@ -6,7 +6,7 @@ const TURN_BYTES = 64 * 1024;
 
 /**
  * Collects records that are made on demand. This takes several turns of the event loop, so that
- * other work gets its turn. Resolves with `undefined` as soon as the records are no longer wanted.
+ * other work can run. Resolves with `undefined` as soon as the records are no longer wanted.
  */
 export async function collectInSlices(
   records: Iterable<Uint8Array>,

@@ -206,7 +206,7 @@ export class PeerLink {
   }
 
   #refused(address: string, { refusal, detail }: ExchangeResponse): void {
-    // A peer that is still starting is no trouble.
+    // A peer that is still starting is not a problem.
     if (refusal !== Refusal.NOT_READY) {
       this.#log('a peer refuses this node', { address, reason: detail });
     }

@@ -91,7 +91,7 @@ export class MetadataStore {
    * Reads and checks everything; `undefined` if the store is empty.
    *
    * @throws DamagedMetadataError if anything is missing or fails its checksum
-   * @throws NewerFormatError if a newer version of the program has written something
+   * @throws NewerFormatError if a newer version of Varve has written something
    */
   async load(): Promise<LoadedMetadata | undefined> {
     const content = await this.#readAll();

@@ -90,7 +90,7 @@ export class RaftStorage {
    *
    * @throws StoreLockedError if another process uses the data directory
    * @throws DamagedMetadataError if the disk has lost or changed something
-   * @throws NewerFormatError if a newer version of the program has written it
+   * @throws NewerFormatError if a newer version of Varve has written it
    */
   static async open(
     ports: Ports,

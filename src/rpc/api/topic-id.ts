@@ -11,6 +11,6 @@ export function topicIdIn(field: Uint8Array): Uint8Array {
   const text = field.length === 22 ? String.fromCharCode(...field) : '';
   if (/^[\w-]+$/.test(text)) return Buffer.from(text, 'base64url');
   throw new CorruptError(
-    `the ${field.length} bytes of topic_id are no id; give the 22 characters from DescribeTopics, their 16 bytes, or nothing`,
+    `the ${field.length} bytes of topic_id are not an id; give the 22 characters from DescribeTopics, their 16 bytes, or nothing`,
   );
 }

@@ -16,7 +16,7 @@ import {
 import { type ConnectionEnv, closedStream, GrpcConnection } from './grpc-connection.ts';
 
 const MAX_CONNECTIONS = 64;
-/** Streams last, so they must leave room for unary calls. */
+/** Streams last, so they must leave capacity for unary calls. */
 const MAX_CONNECTIONS_OF_STREAMS = 60;
 /** What a connection is taken to carry until a peer has said it. HTTP/2 recommends no less. */
 const USUAL_MAX_OPEN = 100;
@@ -36,7 +36,7 @@ export class GrpcChannel implements Channel {
   readonly #env: ConnectionEnv;
   /** A call takes the first with capacity, so that the last ones fall out of use. */
   #connections: GrpcConnection[];
-  /** Those that have had a call since the last sweep. */
+  /** The connections that have had a call since the last sweep. */
   readonly #used = new Set<GrpcConnection>();
   #sweep: Timer | undefined;
   /** How many calls a connection gets, by the limit that the peer has told last. */
@@ -52,7 +52,7 @@ export class GrpcChannel implements Channel {
   }
 
   async unary(path: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const connection = this.#withCapacity();
+    const connection = this.#connectionWithCapacity();
     if (connection === undefined) throw new RpcError(this.#overloaded());
     try {
       return await connection.unary(path, request, options);
@@ -65,7 +65,7 @@ export class GrpcChannel implements Channel {
 
   stream(path: string, events: StreamEvents, routing?: Routing): MessageStream {
     const { reportUnexpected } = this.#env;
-    const connection = this.#withCapacity();
+    const connection = this.#connectionWithCapacity();
     if (this.#streamCount >= MAX_CONNECTIONS_OF_STREAMS * this.#maxOpen)
       return closedStream(events, this.#tooManyStreams(), reportUnexpected);
     if (connection === undefined) return closedStream(events, this.#overloaded(), reportUnexpected);
@@ -84,8 +84,8 @@ export class GrpcChannel implements Channel {
     await Promise.all(this.#connections.map((connection) => connection.close()));
   }
 
-  #withCapacity(): GrpcConnection | undefined {
-    // It refuses the call.
+  #connectionWithCapacity(): GrpcConnection | undefined {
+    // A closed connection refuses the call.
     if (this.#closed) return this.#connections[0];
     const connection = this.#connections.find((each) => this.#hasCapacity(each)) ?? this.#add();
     if (connection !== undefined) this.#used.add(connection);
@@ -121,7 +121,7 @@ export class GrpcChannel implements Channel {
     this.#sweep.unref();
   }
 
-  /** Readers and workers try again for ever, so only a warning tells their program. */
+  /** Readers and workers try again for ever, so only a warning tells their application. */
   #explained(failed: GrpcConnection, status: RpcStatus): RpcStatus {
     const [first] = this.#connections;
     const isFurther = failed !== first && first!.maxOpenCount !== undefined;

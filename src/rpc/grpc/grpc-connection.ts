@@ -79,7 +79,7 @@ export class GrpcConnection implements Channel {
   readonly #client: Client;
   /** The open calls and streams. `fail` ends one; `done` resolves when its owner is notified. */
   readonly #open = new Set<{ fail(status: RpcStatus): void; readonly done: Promise<void> }>();
-  /** Those that began without a connection. The others may be left on an earlier one. */
+  /** The calls that began without a connection. The others may be left on an earlier one. */
   readonly #early = new WeakSet<object>();
   readonly #headers: () => CallHeaders;
   /** Set if calls would send a secret in the clear. */

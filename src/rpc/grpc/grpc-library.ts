@@ -10,14 +10,14 @@ export type GrpcLibrary = typeof grpc & {
   readonly clock?: Pick<Clock, 'wallMs'>;
 };
 
-/** Undefined until a program needs it: a test would otherwise load grpc-js twice. */
+/** Undefined until an application needs it: a test would otherwise load grpc-js twice. */
 let shared: GrpcLibrary | undefined;
 /** Undefined until a test needs it. */
 let forTests: GrpcLibrary | undefined;
 
 /**
  * grpc-js uses the global timers, and hangs when they are fake. So tests get a copy of it that is
- * bound to the real ones. All other programs get the ordinary package.
+ * bound to the real ones. All other applications get the ordinary package.
  */
 export function loadGrpcLibrary(): GrpcLibrary {
   if (forTests === undefined && (areTimersFake() || isInTestRunner())) expectFakeTimers();

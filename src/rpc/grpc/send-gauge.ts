@@ -1,6 +1,6 @@
 /** A sender is asked to wait when more than this many bytes have not left yet. */
 export const SEND_HIGH_BYTES: number = 2 * 1024 * 1024;
-/** It may go on when no more than this many are left. */
+/** The sender may resume when at most this many bytes are unsent. */
 export const SEND_LOW_BYTES: number = 1024 * 1024;
 /** The cost of a queued message beside its bytes, so that empty messages count, too. */
 const MESSAGE_OVERHEAD_BYTES = 256;

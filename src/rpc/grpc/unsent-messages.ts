@@ -119,7 +119,7 @@ export class SendQueue {
   #onLeft: (() => void) | undefined;
   /** The client was told that it reads too slowly. */
   isStalled = false;
-  /** Set for a unary call: names the program that has made it. */
+  /** Set for a unary call: names the application that has made it. */
   ownerOf: (() => MemoryOwner) | undefined;
 
   constructor(call: SendingCall, all: UnsentMessages) {

@@ -22,8 +22,8 @@ const FIRST_FREE_PORT = 49_152;
 
 /**
  * The `Transport` without sockets: a small network of its own, for tests and for a broker inside
- * the program that uses it. Only channels of the same instance reach its listeners, and only by the
- * exact address. Everything arrives in order and in a later turn of the event loop, so it is
+ * the application that uses it. Only channels of the same instance reach its listeners, and only by
+ * the exact address. Everything arrives in order and in a later turn of the event loop, so it is
  * deterministic under simulated timers. Messages are handed over, not copied. There is no TLS,
  * health or reflection, and no limit on the number of streams.
  */

@@ -89,7 +89,7 @@ interface CallStreamDeps {
   readonly channel: Channel;
   readonly timers: Timers;
   readonly closing: AbortSignal;
-  /** It takes no more calls. */
+  /** Called when the stream takes no more calls. */
   onRetired(): void;
 }
 

@@ -31,7 +31,7 @@ interface CarrierEvents {
 
 /** What a paused stream may hold, as much as the window of an HTTP/2 stream. */
 const MAX_UNREAD_BYTES = 2 * 1024 * 1024;
-/** So that empty frames count, too. */
+/** Added to the size of each frame, so that empty frames count too. */
 const FRAME_OVERHEAD_BYTES = 256;
 
 /** One side of the stream that carries others. */

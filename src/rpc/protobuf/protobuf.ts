@@ -176,7 +176,10 @@ export class ProtobufReader {
     this.#position += length;
   }
 
-  /** The same for part of a list of numbers: a single one, or several that are packed. */
+  /**
+   * Like `passOverText`, but for part of a list of numbers: a single one, or several that are
+   * packed.
+   */
   passOverNumbers(tag: number): void {
     const from = this.#position;
     this.skip(tag);

@@ -7,7 +7,7 @@ import { EVERY_USER } from '../../model/acl.ts';
 import type { NodeId } from '../../model/ids.ts';
 import { type NodeRoutes, routeTo } from '../peers/node-routes.ts';
 
-/** The parts of a node that serves. */
+/** The components of a node that serves. */
 export interface ServingNode {
   readonly broker: {
     readonly nodeId: NodeId;

@@ -17,7 +17,7 @@ export interface HttpApiListener {
   /** `http://HOST:PORT` or `https://HOST:PORT`, with the port that was picked. */
   readonly url: string;
   readonly connectionCount: number;
-  /** Refuses new calls, gives open ones `graceMs` to end, then cuts them. */
+  /** Refuses new calls, gives open ones `graceMs` to end, then aborts them. */
   close(graceMs: number): Promise<void>;
 }
 

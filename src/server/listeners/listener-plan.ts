@@ -20,7 +20,7 @@ export interface ListenerPlan {
   readonly tls: Readonly<Record<'grpc' | 'kafka' | 'peer' | 'http', Certificates | undefined>>;
   readonly kafka: readonly KafkaListenerPlan[];
   readonly voters: ReadonlyMap<NodeId, string>;
-  /** Those in front of the gRPC listener. */
+  /** The proxies in front of the gRPC listener. */
   readonly proxies: TrustedProxies;
 }
 

@@ -31,7 +31,7 @@ export class TrustedProxies {
       if (address === undefined || Number(bits ?? max) > max)
         throw new SettingError(
           key,
-          `${JSON.stringify(range)} is no IP address, and no range such as 10.0.0.0/8`,
+          `${JSON.stringify(range)} is not an IP address or a range such as 10.0.0.0/8`,
         );
       this.#list.addSubnet(address, Number(bits ?? max), familyOf(address));
     }

@@ -154,7 +154,7 @@ export class PeerServer {
         ...deps.env,
         ...deps,
         addressesOf: (id) => this.#addressesOf(id),
-        gone: (id, address) => this.#controller?.processIsGone(id, address),
+        gone: (id, address) => this.#controller?.onProcessExit(id, address),
         superseded: (detail) => this.#superseded(detail),
         processInService: (id) => this.#image()?.brokers.get(id)?.incarnationId,
       },

@@ -60,7 +60,7 @@ export class AuditFile {
     this.#writing = undefined;
   }
 
-  /** It opens the file each time, so that other programs may move or empty it. */
+  /** Reopens the file for each append, so that other programs may move or empty it. */
   async #append(bytes: Uint8Array): Promise<void> {
     const { files } = this.#deps;
     if (((await files.stat(this.#path))?.size ?? 0) >= this.#maxBytes)

@@ -54,8 +54,8 @@ const IO_THREADS = 4;
  * leader epochs and producer ids in the metadata to those of the logs. It may be repeated.
  *
  * @returns the adopted logs; none if no folder was copied in
- * @throws Error if the folder is no data directory or is in use, or if a log is damaged, belongs to
- *   no topic or replaces one with records. The metadata are then unchanged
+ * @throws Error if the folder is not a data directory or is in use, or if a log is damaged, belongs
+ *   to no topic or replaces one with records. The metadata are then unchanged
  */
 export async function adoptLogs(
   { dataDir: path, nodeId }: AdoptOptions,
@@ -63,7 +63,7 @@ export async function adoptLogs(
   logger: Logger,
 ): Promise<AdoptedLog[]> {
   if ((await env.files.stat(`${path}/${IDENTITY_FILE}`)) === undefined) {
-    throw new Error(`${path} is no data directory of a node; give the one that varve start has`);
+    throw new Error(`${path} is not a data directory of a node; give the one that varve start has`);
   }
   const options = { path, nodeId, clusterId: '', settings: SETTINGS, ioThreads: IO_THREADS };
   let failure: unknown;

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { type GivenSettings, parseSettings } from '../../config/parse-settings.ts';
-import type { Patience } from '../../env/patience.ts';
+import type { PauseStats } from '../../env/pause-watch.ts';
 import { type Env, FileError, type FileSystem, StoreLockedError } from '../../env/ports.ts';
 import {
   IDENTITY_ADVICE,
@@ -34,7 +34,7 @@ export interface DataDirectoryOptions {
   readonly settings: GivenSettings;
   /** Threads of the pool that does file I/O. */
   readonly ioThreads: number;
-  readonly patience?: Patience;
+  readonly pauseStats?: PauseStats;
 }
 
 /** The flusher leaves this many threads to other work. */
@@ -81,7 +81,7 @@ export class DataDirectory {
     logger: Logger,
     onFatal: (error: unknown) => void,
   ): Promise<DataDirectory> {
-    const { path, nodeId, clusterId, settings, patience, hasPeers = false } = options;
+    const { path, nodeId, clusterId, settings, pauseStats, hasPeers = false } = options;
     await makeDirectories(env.files, path);
     if ((await env.files.stat(path))?.isOpenToAll) {
       const message = 'every user of this machine can read the data directory; chmod 700 ends that';
@@ -90,7 +90,7 @@ export class DataDirectory {
     const config = parseSettings(quorumSettings, settings);
     const { snapshotIntervalEntries } = config;
     const quorum = await openQuorum(
-      { dataDirectory: path, snapshotIntervalEntries, timing: config, patience, onFatal },
+      { dataDirectory: path, snapshotIntervalEntries, timing: config, pauseStats, onFatal },
       env,
       logger,
     );

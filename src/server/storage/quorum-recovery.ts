@@ -1,4 +1,4 @@
-import { encodedRecords, replayed } from '../../controller/metadata-replica.ts';
+import { encodedRecords, replayEncoded } from '../../controller/metadata-replica.ts';
 import { recoverImage } from '../../controller/recover-image.ts';
 import type { Env } from '../../env/ports.ts';
 import { readIdentity } from '../../log/disk/identity.ts';
@@ -31,7 +31,7 @@ export interface SurvivorReport {
  * the metadata log. After a crash between them, a voter refuses to start (`checkRecoveryEnded`),
  * and the command can be repeated. Neither touches the records.
  */
-export class Survivor {
+export class SurvivingNode {
   readonly #data: DataDirectory;
   readonly #env: Env;
   readonly #self: Member;
@@ -43,7 +43,11 @@ export class Survivor {
     this.#data = data;
     this.#env = env;
     this.#self = { id: identity.nodeId, directoryId: identity.directoryId };
-    this.#image = replayed(emptyImage, quorum.storedRecords(), quorum.storage.hardState.last.index);
+    this.#image = replayEncoded(
+      emptyImage,
+      quorum.storedRecords(),
+      quorum.storage.hardState.last.index,
+    );
   }
 
   /**
@@ -51,7 +55,11 @@ export class Survivor {
    *
    * @throws Error if the node runs, or the folder has no sound metadata
    */
-  static async use<T>(path: string, env: Env, work: (node: Survivor) => Promise<T>): Promise<T> {
+  static async use<T>(
+    path: string,
+    env: Env,
+    work: (node: SurvivingNode) => Promise<T>,
+  ): Promise<T> {
     const identity = await readIdentity(path, env.files);
     const unfit = `${path} holds no metadata of a cluster; give the data directory of a node that has served`;
     if (identity === undefined) throw new Error(unfit);
@@ -67,7 +75,7 @@ export class Survivor {
     // The quorum is never started, so its failures come as rejections.
     const data = await DataDirectory.open(options, env, silentLogger, () => {});
     try {
-      const survivor = new Survivor(data, env);
+      const survivor = new SurvivingNode(data, env);
       if (survivor.#image.cluster === null) throw new Error(unfit);
       return await work(survivor);
     } finally {
@@ -101,7 +109,7 @@ export class Survivor {
     };
   }
 
-  /** Such a node is a majority by itself, and needs no recovery. */
+  /** A sole voter is a majority by itself, and needs no recovery. */
   get isOnlyVoter(): boolean {
     const members = this.#data.quorum.storedMembers;
     return members.voters.length === 1 && isVoter(members, this.#self);

@@ -35,7 +35,7 @@ export interface ChunkEntry extends Entry {
 
 /** A root lists pages, and a page lists chunks. So a commit writes little of a long history. */
 export interface Root {
-  /** It may lie inside the first chunk. */
+  /** The first valid offset, which may lie inside the first chunk. */
   readonly startOffset: number;
   /** The chunks obey the erase markers before this offset. */
   readonly erasedTo: number;
@@ -111,7 +111,8 @@ function writeEntry(out: ByteWriter, entry: Entry): void {
 function readEntry(reader: ByteReader): Omit<Entry, keyof Extent> {
   const name = readText(reader);
   // In a folder the name becomes a path.
-  if (!/^[\w-]+\.\w+$/.test(name)) throw new CorruptError('it names something that is no object');
+  if (!/^[\w-]+\.\w+$/.test(name))
+    throw new CorruptError('it names something that is not an object');
   return { name, markers: readLong(reader) };
 }
 

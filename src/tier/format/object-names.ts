@@ -16,7 +16,9 @@ export type ObjectKind = 'chunk' | 'page' | 'root' | 'claim';
 export const objectName = (number: number, id: string, kind: ObjectKind): string =>
   `${String(number).padStart(12, '0')}-${id}.${kind}`;
 
-/** It also reads the temporary file of an object. NaN for a name that is not ours. */
+/**
+ * The number in the name of an object or of its temporary file. NaN for a name that is not ours.
+ */
 export const numberIn = (name: string): number => Number(/^(\d{12})-[\w-]{22}\./.exec(name)?.[1]);
 
 export const isKind = (name: string, kind: ObjectKind): boolean =>

@@ -69,7 +69,7 @@ export class ErasurePass {
     return this.#keyBytes >= KEYS_BYTES;
   }
 
-  /** Makes room for the markers that follow. */
+  /** Reserves space for the markers that follow. */
   beginAgain(): void {
     this.#markers.clear();
     this.#hashes.clear();

@@ -20,7 +20,8 @@ export async function expiredBefore(
   limits: RetentionLimits,
   nowMs: number,
 ): Promise<number> {
-  // It leaves out a chunk that reaches beyond the offset, so the log never seems larger than it is.
+  // The sum leaves out a chunk that reaches beyond the offset, so the log never seems larger than
+  // it is.
   const bytesBefore = async (end: number): Promise<number> => {
     const at = indexAt(root.pages, end);
     const chunks = at < root.pages.length ? await objects.page(root.pages[at]!) : [];

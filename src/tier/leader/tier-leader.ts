@@ -36,7 +36,10 @@ export class TierLeader {
   readonly #lost = new Set<string>();
   /** Why the last pass could not erase everything, and when the next one begins. */
   #unerased: { readonly error: DamageError; readonly untilMs: number } | undefined;
-  /** It outlasts a failure, as a pass over a long history may meet many. */
+  /**
+   * The erasure pass in progress. It outlasts a failure, as a pass over a long history may meet
+   * many.
+   */
   #erasure: { readonly pass: ErasurePass; readonly resets: number } | undefined;
   /** Since when the records before this offset have waited for their upload. */
   #awaited = { endOffset: 0, sinceMs: 0 };

@@ -199,13 +199,13 @@ export class ClusterNode implements ObservedNode {
         count('restore');
         note(this, () => `restores a snapshot at ${snapshot.last.index}/${snapshot.last.epoch}`);
       },
-      became: (role, epoch, leader) => {
+      onRoleChange: (role, epoch, leader) => {
         this.role = role;
         this.epoch = epoch;
-        invariants.became(this, role, epoch);
+        invariants.onRoleChange(this, role, epoch);
         count(`became ${role}`);
         note(this, () => `is ${role} in e${epoch}${leader === null ? '' : ` of ${leader.id}`}`);
-        replica.became(role, epoch, leader);
+        replica.onRoleChange(role, epoch, leader);
       },
       snapshot: () => replica.snapshot(),
     };

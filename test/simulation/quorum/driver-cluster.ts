@@ -134,7 +134,7 @@ export class DriverCluster {
             node.state = records.map(textOf);
             node.appliedIndex = last.index;
           },
-          became: (role, epoch) => this.#became(node, role, epoch),
+          onRoleChange: (role, epoch) => this.#onRoleChange(node, role, epoch),
         },
       },
     );
@@ -261,7 +261,7 @@ export class DriverCluster {
   }
 
   /** No epoch has two leaders. */
-  #became({ member }: DriverNode, role: RoleName, epoch: number): void {
+  #onRoleChange({ member }: DriverNode, role: RoleName, epoch: number): void {
     if (role !== 'leader') return;
     const known = this.#leaders.get(epoch) ?? member.id;
     this.#leaders.set(epoch, known);

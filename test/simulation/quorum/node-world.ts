@@ -331,7 +331,7 @@ export class NodeWorld {
             }
           },
           restore: () => {},
-          became: () => {},
+          onRoleChange: () => {},
         },
       },
     );

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
 import { supportedFeatures } from '../../../src/model/features.ts';
-import { Survivor } from '../../../src/server/storage/quorum-recovery.ts';
+import { SurvivingNode } from '../../../src/server/storage/quorum-recovery.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { written } from './one-partition.ts';
 
@@ -66,7 +66,7 @@ async function setUp(level = 7) {
     async recover() {
       const offline = async (id, work) => {
         const result = await cluster.run(
-          Survivor.use(DATA_DIR, cluster.node(id).machine.restart(), work),
+          SurvivingNode.use(DATA_DIR, cluster.node(id).machine.restart(), work),
         );
         cluster.crash(id);
         return result;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../src/client/client.ts';
 import { ApiError, Errors } from '../../../src/model/errors.ts';
-import { Survivor } from '../../../src/server/storage/quorum-recovery.ts';
+import { SurvivingNode } from '../../../src/server/storage/quorum-recovery.ts';
 import { DATA_DIR, hostOf } from '../../support/server-cluster.ts';
 import { numbers, padded, SWEPT_MS, TIER_SETTINGS } from '../../support/tier-world.ts';
 import { keyedBatch } from '../../unit/log/log-world.ts';
@@ -263,7 +263,7 @@ test('a recovery of the quorum brings back a pointer that lacks evicted records'
   const world = await tierCluster({ 'min.insync.replicas': '1' }, false);
   const { servers, bucket, lead, fill, run, pass, start, replica, pointer, services } = world;
   const offline = async (id: number, work) => {
-    const result = await run(Survivor.use(DATA_DIR, servers.node(id).machine.restart(), work));
+    const result = await run(SurvivingNode.use(DATA_DIR, servers.node(id).machine.restart(), work));
     servers.crash(id);
     return result;
   };

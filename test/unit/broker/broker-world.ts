@@ -15,7 +15,7 @@ import { EventLog } from '../../../src/controller/events/event-log.ts';
 import type { MetadataReplica } from '../../../src/controller/metadata-replica.ts';
 import { QuorumAdmin } from '../../../src/controller/quorum-admin.ts';
 import type { NewTopic } from '../../../src/controller/topics/create-topics.ts';
-import { NO_PAUSES } from '../../../src/env/patience.ts';
+import { NO_PAUSES } from '../../../src/env/pause-watch.ts';
 import type { LogDirectory } from '../../../src/log/log-directory.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../../../src/log/topic-config.ts';
 import { loginSettings } from '../../../src/login/login-config.ts';
@@ -117,7 +117,7 @@ export class BrokerWorld {
       groupConfig: parseSettings(groupSettings, settings),
       settings: () => settingValues(Object.values(allSettings), settings),
       onReplaced: fail,
-      patience: NO_PAUSES,
+      pauseStats: NO_PAUSES,
       accessConfig: parseSettings(accessSettings, settings),
       loginConfig: parseSettings(loginSettings, settings),
       audit: { record: (event) => this.audited.push(event) },

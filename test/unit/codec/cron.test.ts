@@ -33,7 +33,7 @@ test.each([
   ['61 * * * *', '', 'Invalid value for minute'],
   ['* * * *', '', 'is not valid'],
   ['0 0 0 1 1 * 2030', '', 'is not valid'],
-  ['2030-01-01T00:00:00', '', 'is no expression'],
+  ['2030-01-01T00:00:00', '', 'is not an expression'],
   [`${'1,'.repeat(200)}1 * * * *`, '', 'up to 256 characters'],
   ['* * * * *', 'Europe/Atlantis', 'knows no time zone "Europe/Atlantis"'],
   ['* * * * *', 'UTC 1', 'knows no time zone'],

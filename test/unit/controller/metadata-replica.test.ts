@@ -47,9 +47,9 @@ function replicaOver(before: readonly Entry[] = []) {
     epoch = leaderEpoch(newEpoch);
     const first = { ...next(), kind: 'configuration', configuration: members } as const;
     entries.push(entries.length === 0 ? first : { ...next(), kind: 'empty' });
-    replica.became('leader', epoch, self);
+    replica.onRoleChange('leader', epoch, self);
   };
-  const follow = () => replica.became('follower', epoch, other);
+  const follow = () => replica.onRoleChange('follower', epoch, other);
   return { replica, entries, active, command, applyTo, lead, follow };
 }
 

@@ -76,7 +76,7 @@ test('an observer that comes a little later is waited for', async () => {
 test('a node that does not run, or lags behind, is no voter after a while, and the sentence says so', async () => {
   const { cluster, admin } = await opened();
   expect(await cluster.run(failure(admin.addVoter(nodeId(4))))).toBe(
-    'VOTER_NOT_FOUND: node 4 is no member of the metadata quorum; a node that runs is one, as an observer at first; nothing was changed',
+    'VOTER_NOT_FOUND: node 4 is not a member of the metadata quorum; a node that runs is one, as an observer at first; nothing was changed',
   );
   await cluster.startObserver(4);
   cluster.crash(4);
@@ -109,7 +109,7 @@ test('a voter without which those that answer are no majority is removed by forc
   cluster.crash(dead.id);
   await cluster.pass(5_000);
   expect(await cluster.run(failure(admin.removeVoter(alive.id, false)))).toMatch(
-    /^INVALID_REQUEST: without node \d those that answer are no majority .*or force it; nothing was changed$/,
+    /^INVALID_REQUEST: without node \d those that answer are not a majority .*or force it; nothing was changed$/,
   );
   // The dead one is not missed.
   await cluster.run(admin.removeVoter(dead.id, false));

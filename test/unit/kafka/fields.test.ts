@@ -27,7 +27,7 @@ test('a field says in which versions it is, in which it may be null, and under w
     nullable: { first: 4, last: Number.POSITIVE_INFINITY },
     tag: 2,
   });
-  expect(() => int32('3..5')).toThrow('"3..5" is no range of versions');
+  expect(() => int32('3..5')).toThrow('"3..5" is not a range of versions');
 });
 
 test('what a message does not have is empty, or as the table says', () => {

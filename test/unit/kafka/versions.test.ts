@@ -12,6 +12,6 @@ test('ranges are written as in the definitions of Kafka', () => {
 
 test('what is no range is refused', () => {
   for (const text of ['', '-1', '3-', '3..4', '3 - 4', 'all', '3+4']) {
-    expect(() => versions(text)).toThrow(`"${text}" is no range of versions`);
+    expect(() => versions(text)).toThrow(`"${text}" is not a range of versions`);
   }
 });

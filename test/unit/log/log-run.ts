@@ -84,7 +84,7 @@ export class LogRun {
     const choice = this.#random.below(100);
     if (choice < 45) this.#append();
     else if (choice < 55) await this.world.settle(this.#random.below(30));
-    else if (choice < 56) void this.world.log.writer.letGo();
+    else if (choice < 56) void this.world.log.writer.releaseHandle();
     else if (choice < 61) await this.#readSomewhere();
     else if (choice < 64) await this.#findByTime();
     else if (choice < 68) this.#repeat();

@@ -112,7 +112,7 @@ test.for<[string, string, string]>([
     'is wrong',
   ],
   ['an unknown kid', token({}, { kid: '../../keys' }), 'names no key'],
-  ['an unknown critical header', token({}, { crit: ['x'], x: 1 }), 'no signed JSON Web Token'],
+  ['an unknown critical header', token({}, { crit: ['x'], x: 1 }), 'not a signed JSON Web Token'],
   ['another issuer', token({ iss: 'https://issuer.test.evil' }), '"iss"'],
   ['no issuer', token({ iss: undefined }), '"iss"'],
   ['another audience', token({ aud: ['varve2'] }), '"aud"'],
@@ -126,8 +126,8 @@ test.for<[string, string, string]>([
   ['no subject', token({ sub: undefined }), 'no claim "sub"'],
   ['a subject that is a list', token({ sub: ['root'] }), 'no claim "sub"'],
   ['a subject with a line break', token({ sub: 'a\nb' }), 'no user may have'],
-  ['one part', 'opaque-secret', 'no signed JSON Web Token'],
-  ['five parts', `${token()}.a.b`, 'no signed JSON Web Token'],
+  ['one part', 'opaque-secret', 'not a signed JSON Web Token'],
+  ['five parts', `${token()}.a.b`, 'not a signed JSON Web Token'],
   ['too many characters', token({ more: 'x'.repeat(20_000) }), 'at most'],
 ])('a token with %s is refused, and is not repeated', async ([, text, reason]) => {
   const error = await open()

@@ -100,7 +100,7 @@ test('a list goes on over pages, and another web server is no empty bucket', asy
     ['data/1', 'data/2'].map((name) => ({ name, bytes: 3, modifiedMs: 1000 })),
   );
   expect(requests[1]!.url.searchParams.get('continuation-token')).toBe('t+/=');
-  await expect(Array.fromAsync(store.list('data/'))).rejects.toThrow('is no bucket');
+  await expect(Array.fromAsync(store.list('data/'))).rejects.toThrow('is not a bucket');
 });
 
 test('a list tells which objects are archived, and asks for an old tier once a day', async () => {

@@ -45,7 +45,7 @@ async function restarted(begun: Configuration | null, batch: Partial<StorageBatc
     {
       apply: () => {},
       restore: () => {},
-      became: () => {},
+      onRoleChange: () => {},
       snapshot: () => ({ position: 0, records: () => [] }),
     },
   );

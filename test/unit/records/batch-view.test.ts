@@ -71,7 +71,7 @@ describe('BatchView', () => {
       expect(() => new BatchView(message, 0)).toThrow(UnsupportedMagicError);
     }
     bytes[BatchField.magic] = 3;
-    expect(() => new BatchView(bytes, 0)).toThrow('3 is no record format');
+    expect(() => new BatchView(bytes, 0)).toThrow('3 is not a record format');
     expect(() => new BatchView(bytes, 0)).not.toThrow(UnsupportedMagicError);
   });
 

@@ -184,7 +184,7 @@ describe('RecordCursor', () => {
       recordCount: 1,
       baseTimestamp: Number.MAX_SAFE_INTEGER,
     });
-    expect(() => walk(late)).toThrow('no timestamp');
+    expect(() => walk(late)).toThrow('not a timestamp');
   });
 
   test('decompresses no further than allowed, and not at all what is not compressed', () => {

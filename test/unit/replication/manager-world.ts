@@ -1,4 +1,4 @@
-import { NO_PAUSES } from '../../../src/env/patience.ts';
+import { NO_PAUSES } from '../../../src/env/pause-watch.ts';
 import { Errors } from '../../../src/model/errors.ts';
 import { nodeId, topicId } from '../../../src/model/ids.ts';
 import type { IsrChange } from '../../../src/replication/isr-changes.ts';
@@ -47,7 +47,7 @@ export class ManagerWorld {
           },
         },
         connect: () => undefined,
-        patience: NO_PAUSES,
+        pauseStats: NO_PAUSES,
         controllerHeardMs: () => world.controllerHeardMs,
       },
     );

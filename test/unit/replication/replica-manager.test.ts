@@ -216,7 +216,7 @@ async function idleLeader() {
   world.start();
   const partition = world.manager.partition('t', 0)!;
   const report = (node: number, flushed: number): void =>
-    partition.leader!.followerIsAt(nodeId(node), {
+    partition.leader!.onFollowerProgress(nodeId(node), {
       brokerEpoch: world.metadata.broker(node).brokerEpoch,
       flushedOffset: offset(flushed),
       logStartOffset: offset(0),

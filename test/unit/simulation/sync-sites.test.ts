@@ -31,7 +31,7 @@ describe('the site of a sync', () => {
     );
     const own = [
       'async LogDisk.#sync (file:///varve/src/log/write/log-disk.ts:200:5)',
-      'async LogDisk.letGo (file:///varve/src/log/write/log-disk.ts:150:5)',
+      'async LogDisk.releaseHandle (file:///varve/src/log/write/log-disk.ts:150:5)',
     ];
     expect(siteOf('x.log', ...own)).toBe(
       'src/log/write/log-disk.ts:200 < src/log/write/log-disk.ts:150 (x.log)',

@@ -19,7 +19,10 @@ export const BLOCK_BYTES = 4096;
 export const BLOCK_ENTRIES = 170;
 const CRC_POSITION = BLOCK_ENTRIES * ENTRY_BYTES;
 
-/** It differs between byte orders, so a file from a machine with the other one is rebuilt. */
+/**
+ * The magic number differs between byte orders, so a file from a machine with the other one is
+ * rebuilt.
+ */
 const MAGIC = new Uint32Array(new Uint8Array([0x53, 0x59, 0x45, 0x4b]).buffer)[0]!;
 const VERSION = 1;
 const TOPIC_ID_BYTES = 22;
@@ -43,7 +46,7 @@ export interface KeyFileRange {
 export interface KeyFileFooter extends KeyFileRange {
   /**
    * A random number in each block's checksum. So a block of another file, or at another place, is
-   * no valid block.
+   * not a valid block.
    */
   readonly salt: number;
   readonly count: number;

@@ -17,7 +17,7 @@ export const CHUNK_BLOCKS = 64;
 
 /** Entries in the order of a key file. */
 export interface SortedSource {
-  /** It has no more entries, and no more different hashes, than these. */
+  /** Upper bounds on the file's entries and distinct hashes. */
   readonly count: number;
   readonly hashCount: number;
   /**

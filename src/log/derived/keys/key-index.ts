@@ -11,7 +11,7 @@ import { KeyTables } from './key-tables.ts';
 import { findRemovedBatches } from './removed-batches.ts';
 import { MergeSource, memtableSource } from './sorted-sources.ts';
 
-/** This many files of one level become one file of the next. */
+/** How many files of one level are merged into one file of the next. */
 const MERGE_WIDTH = 4;
 /**
  * The index stops taking batches while this many full memtables wait for the disk or the high
@@ -302,7 +302,7 @@ export class KeyIndex {
   }
 }
 
-/** The reason for a reload that is no failure. */
+/** The reason for a reload that is not a failure. */
 const RELOAD = Symbol('reload');
 
 /** The oldest files that follow each other and have one level. */

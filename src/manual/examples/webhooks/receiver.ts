@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { type Endpoint, signature } from './webhooks.ts';
 
-/** Plays a customer's server. `receive` returns the status of the answer. */
+/** Plays a customer's server. `receive` returns the status of the response. */
 export async function startReceiver(receive: (event: unknown) => number): Promise<Endpoint> {
   const secret = crypto.randomUUID();
   const server = createServer(async (request, response) => {

@@ -108,7 +108,7 @@ export class RaftInvariants {
     this.#match(node, entries, truncateFrom);
   }
 
-  became({ member, disk }: ObservedNode, role: RoleName, epoch: number): void {
+  onRoleChange({ member, disk }: ObservedNode, role: RoleName, epoch: number): void {
     if (role !== 'leader') return;
     this.#leads(nameOf(member), epoch);
     const { committed, committedIn, committedIndex } = this.ledger;

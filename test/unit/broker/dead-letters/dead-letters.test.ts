@@ -183,10 +183,12 @@ test('a record that is no dead letter of the queue is left alone, with a warning
   await world.send([7]);
   await lettersOf(world).rejectAll();
   expect(await run(admin.discardDeadLetters('q', { all: true }))).toBe(1);
-  expect(world.warnings()).toContainEqual(expect.stringContaining('no dead letters of this queue'));
+  expect(world.warnings()).toContainEqual(
+    expect.stringContaining('not dead letters of this queue'),
+  );
   expect((await cluster.values('q.dead-letters'))[0]).toBe('x');
   expect((await world.failure(redriveInClient(world))).message).toContain(
-    'is no dead letter of queue q',
+    'is not a dead letter of queue q',
   );
 });
 
@@ -242,7 +244,7 @@ test('bad input is refused, and touches no letter', async () => {
   for (const [call, text] of [
     [() => admin.redrive('q', { ids: undefined }), '`ids` must be a list'],
     [() => admin.redrive('q', { ids: [], limit: 1 }), 'not both'],
-    [() => admin.redrive('q', { ids: ['0'] }), '"0" is no id of a dead letter'],
+    [() => admin.redrive('q', { ids: ['0'] }), '"0" is not an id of a dead letter'],
     [() => admin.discardDeadLetters('q'), 'either { ids } or { all: true }'],
     [() => admin.discardDeadLetters('q', { all: true, ids: [] }), 'either'],
     [() => admin.discardDeadLetters('x', { ids: [] }), 'there is no queue "x"'],

@@ -23,7 +23,7 @@ test('the topic of the groups is made once, for the first group', async () => {
   expect(await world.run(groups.offsets('a'))).toEqual([]);
 });
 
-test('a broker that has not heard of the new topic yet asks for patience', async () => {
+test('a broker that has not heard of the new topic yet asks for pauseStats', async () => {
   const world = await BrokerWorld.open();
   const timers = { after: () => ({ cancel() {} }) };
   const { image } = world.broker;

@@ -101,7 +101,7 @@ describe('an append', () => {
   test('is refused with the reason if it cannot be right', async () => {
     const keys = await KeysWorld.open();
     expect(await keys.append([])).toContain('has no record');
-    expect(await keys.append(['a=1'], { a: -1 })).toContain('-1 is no version');
+    expect(await keys.append(['a=1'], { a: -1 })).toContain('-1 is not a version');
     expect(await keys.append(['a=1'], {}, { id: 'x'.repeat(257) })).toContain('at most 256 bytes');
     expect(await keys.append(['a=1'], {}, { topic: 't' })).toContain('topic t has no key index');
     expect(await keys.append(['a=1'], {}, { topicId: 'A'.repeat(22) })).toContain(

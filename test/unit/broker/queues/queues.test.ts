@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { SavedJobs } from '../../../../src/broker/queues/saved-jobs.ts';
-import { Pacer } from '../../../../src/client/consumer/pacer.ts';
+import { EventLoopYielder } from '../../../../src/client/consumer/event-loop-yielder.ts';
 import { workMethod } from '../../../../src/rpc/api/queue-service.ts';
 import { openStream } from '../../../../src/rpc/method.ts';
 import { fail, hang, IDLE, queueWorld, upTo } from '../../../support/queue-world.ts';
@@ -113,15 +113,15 @@ test('slow jobs that come in the batch of a quick worker soon go on to the other
 test('a batch of jobs that block the event loop goes on to the others, too', async () => {
   const world = await queueWorld();
   // Virtual time cannot be blocked. The ticks see the same: no job runs, and none begins.
-  const computing = new Map<Pacer, Promise<unknown>>();
-  using pause = vi.spyOn(Pacer.prototype, 'pause').mockImplementation(function () {
+  const computing = new Map<EventLoopYielder, Promise<unknown>>();
+  using pause = vi.spyOn(EventLoopYielder.prototype, 'pause').mockImplementation(function () {
     return computing.get(this);
   });
   function handler({ value }) {
     if (value !== 'slow') return;
-    const pacer = pause.mock.contexts.at(-1);
-    const computed = world.sleep(1_000).then(() => void computing.delete(pacer));
-    computing.set(pacer, computed);
+    const yielder = pause.mock.contexts.at(-1);
+    const computed = world.sleep(1_000).then(() => void computing.delete(yielder));
+    computing.set(yielder, computed);
   }
   const workers = [];
   for (const _ of upTo(4))

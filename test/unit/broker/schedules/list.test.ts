@@ -121,7 +121,7 @@ test('a list creates no topic, and names what is wrong with a call', async () =>
   expect((await run(admin.listTopics())).map(({ name }) => name)).toEqual(['t']);
   expect((await failure(admin.listSchedules('u'))).code).toBe('UNKNOWN_TOPIC_OR_PARTITION');
   expect((await failure(admin.listSchedules('t', { cursor: 'o0.eA' }))).message).toContain(
-    'no cursor',
+    'not a cursor',
   );
   expect((await failure(admin.listSchedules('t', { limit: 1_001 }))).message).toContain('`limit`');
 });

@@ -166,7 +166,7 @@ test('a node that is killed while it starts has not said why', async () => {
   const finished = varve(['local', '--nodes', '1', '--data-dir', '/d'], { spawnNode });
   await expect.poll(() => started.length).toBe(1);
   ends[0]!('SIGKILL');
-  expect((await finished).stderr).toContain('varve: node 1 did not start: SIGKILL has ended it\n');
+  expect((await finished).stderr).toContain('varve: node 1 did not start: killed by SIGKILL\n');
 });
 
 test('a node that cannot be run ends those before it', async () => {
@@ -218,7 +218,7 @@ test('the folder of several nodes is not taken for that of one', async () => {
   const one = ['local', '--nodes', '1', '--data-dir', '/d'];
   const { code, stderr } = await varve(one, { env, spawnNode });
   expect([code, started]).toEqual([78, []]);
-  expect(stderr).toContain('/d holds the data of several nodes: go on with them without --nodes');
+  expect(stderr).toContain('/d holds the data of several nodes: omit --nodes to reuse it');
 });
 
 test('the folder of a single node is not taken for one of a cluster', async () => {
@@ -228,7 +228,7 @@ test('the folder of a single node is not taken for one of a cluster', async () =
   const { started, spawnNode } = processes();
   const { code, stderr } = await varve(['local', '--data-dir', '/d'], { env, spawnNode });
   expect([code, started]).toEqual([78, []]);
-  expect(stderr).toContain('/d holds the data of a single node: go on with it by --nodes 1');
+  expect(stderr).toContain('/d holds the data of a single node: pass --nodes 1 to reuse it');
 });
 
 test.for([

@@ -14,5 +14,5 @@ test('the last voter stays, also by force', async () => {
 test('a node that is no member is not found', async () => {
   const { code, stderr } = await run(['quorum', 'remove-voter', '7']);
   expect(code).toBe(3);
-  expect(stderr).toMatch(/^varve: .*node 7 is no member of the metadata quorum/);
+  expect(stderr).toMatch(/^varve: .*node 7 is not a member of the metadata quorum/);
 });

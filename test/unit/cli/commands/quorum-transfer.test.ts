@@ -14,5 +14,5 @@ test('the leader goes on leading if it is asked to', async () => {
 test('who is no voter cannot lead', async () => {
   const { code, stderr } = await run(['quorum', 'transfer', '7']);
   expect(code).toBe(3);
-  expect(stderr).toContain('node 7 is no voter of the metadata quorum');
+  expect(stderr).toContain('node 7 is not a voter of the metadata quorum');
 });

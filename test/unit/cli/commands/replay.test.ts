@@ -59,7 +59,7 @@ test('a wrong start or checkpoint is refused by name', async () => {
   const { untilEnd } = await topicWith('wrong');
   expect((await untilEnd('--from', 'latest')).stderr).toContain('leaves nothing to replay');
   writeFileSync(`${folder}/wrong`, '{"name":"my-package"}');
-  expect((await untilEnd()).stderr).toContain('is no saved state');
+  expect((await untilEnd()).stderr).toContain('is not a saved state');
   writeFileSync(`${folder}/wrong`, '{"checkpoint":{"topic":"other","topicId":"","offsets":[0]}}');
   expect((await untilEnd()).stderr).toContain('belongs to topic other, not to wrong');
 });

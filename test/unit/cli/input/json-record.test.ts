@@ -46,20 +46,20 @@ test('what people type is stored as they mean it, with all digits', () => {
 test.each([
   ['hello', /^is not JSON: /],
   ['', /^is not JSON: /],
-  ['["v"]', 'is no JSON object such as {"key":"k","value":"v"}'],
-  ['null', 'is no JSON object such as {"key":"k","value":"v"}'],
+  ['["v"]', 'is not a JSON object such as {"key":"k","value":"v"}'],
+  ['null', 'is not a JSON object such as {"key":"k","value":"v"}'],
   ['{"key":"k"}', 'has no value; null deletes the key'],
   ['{"value":"v","header":[]}', /^has the unknown field "header"; known are partition, offset, /],
   ['{"value":"\\ud800"}', /^has a value with half of a surrogate pair/],
   ['{"value":"v","valueBase64":"dg=="}', 'has both value and valueBase64'],
   ['{"valueBase64":"d!g="}', 'has a valueBase64 that is not base64'],
   ['{"valueBase64":null}', 'has a valueBase64 that is not base64'],
-  ['{"value":"v","headers":1.0}', /^has headers that are no object/],
+  ['{"value":"v","headers":1.0}', /^has headers that are not an object/],
   ['{"value":"v","headers":[{"key":"h"}]}', /^has a header that is not like /],
   ['{"value":"v","headers":[{"key":"h","value":"v","x":1}]}', /^has the unknown field "x"/],
-  ['{"value":"v","timestamp":"now"}', /^has a timestamp that is no whole number/],
+  ['{"value":"v","timestamp":"now"}', /^has a timestamp that is not a whole number/],
   ['{"value":"v","timestamp":"2026-01-31 12:00:00"}', /with a zone .*: "2026-01-31 12:00:00"$/],
-  ['{"value":"v","timestamp":-1}', /^has a timestamp that is no whole number/],
+  ['{"value":"v","timestamp":-1}', /^has a timestamp that is not a whole number/],
 ])('%s', (line, message) => {
   expect(() => parse(line)).toThrow(message);
 });

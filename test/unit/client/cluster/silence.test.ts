@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Silence } from '../../../../src/client/cluster/silence.ts';
+import { SilenceWatch } from '../../../../src/client/cluster/silence.ts';
 import { anotherClient, brokerWorld } from '../../../support/client-world.ts';
 
 /**
@@ -148,7 +148,7 @@ describe.each(streams)('a $kind stream', ({ ms, reaction, open }) => {
 });
 
 test('a block in the midst of a silence counts as a tenth of the limit', () => {
-  const silence = new Silence();
+  const silence = new SilenceWatch();
   silence.tick(100, 0, 10_000);
   silence.tick(100, 60_000, 10_000);
   expect([silence.exceeds(1_099), silence.exceeds(1_100)]).toEqual([true, false]);

@@ -10,14 +10,14 @@ const source = (backlog: number, lastServed = 0, isSlow = false) => ({
   lastServed,
   isSlow,
   isVersion2: true,
-  wasTooLate: false,
+  hasReturnedJob: false,
 });
 
 test.each([
   ['without a backlog any broker may fill it', [source(0), source(0)], 4, [4, 4]],
   ['the last slot goes by turns', [source(1, 2), source(1, 1), source(0)], 1, [0, 1, 0]],
   ['equals share it', [source(1, 2), source(1, 1)], 5, [2, 3]],
-  ['a missed turn takes all', [source(1, 2), { ...source(1), wasTooLate: true }], 5, [0, 5]],
+  ['a missed turn takes all', [source(1, 2), { ...source(1), hasReturnedJob: true }], 5, [0, 5]],
   ['a higher priority takes all', [source(1), source(2, 9)], 5, [0, 5]],
   ['a slow broker holds up no other', [source(2, 0, true), source(1)], 5, [5, 5]],
   [

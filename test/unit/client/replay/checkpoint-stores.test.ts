@@ -48,7 +48,7 @@ test('a folder that is not there is told of at the beginning', async () => {
 test('a file that is no saved state is not taken for one', async () => {
   const path = join(folder, 'broken');
   writeFileSync(path, '{');
-  await expect(fileCheckpoints(path).load()).rejects.toThrow('is no saved state; delete it');
+  await expect(fileCheckpoints(path).load()).rejects.toThrow('is not a saved state; delete it');
 });
 
 test('a file of plain JSON loads as it is, also with keys that look like tags', async () => {

@@ -5,7 +5,7 @@ import { createAcls, deleteAcls } from '../../../../src/controller/access/acls.t
 import { alterQuotas } from '../../../../src/controller/access/quotas.ts';
 import { alterUsers } from '../../../../src/controller/access/users.ts';
 import { ChangePlan } from '../../../../src/controller/change-plan.ts';
-import { encodedRecords, replayed } from '../../../../src/controller/metadata-replica.ts';
+import { encodedRecords, replayEncoded } from '../../../../src/controller/metadata-replica.ts';
 import { NodeRandom } from '../../../../src/env/node-random.ts';
 import { allAcls } from '../../../../src/metadata/access.ts';
 import { emptyImage, replay } from '../../../../src/metadata/image.ts';
@@ -140,7 +140,7 @@ test('a snapshot keeps denials, users, quotas and the revision of the file', () 
   alterQuotas(plan, [
     { entity: { clientId: '' }, rates: [{ key: 'controller_mutation_rate', value: 0.1 }] },
   ]);
-  const { access } = replayed(emptyImage, encodedRecords(plan.image), 2);
+  const { access } = replayEncoded(emptyImage, encodedRecords(plan.image), 2);
   const all = (each) => [[...allAcls(each)], [...each.users], [...each.quotas], each.fileRevision];
   expect(all(access)).toEqual(all(plan.image.access));
   expect(access.aclCount).toBe(2);

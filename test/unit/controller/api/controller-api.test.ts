@@ -23,7 +23,7 @@ test('the sentence of the leader comes through', async () => {
   const cluster = await ControllerCluster.started();
   const { forwarding: quorum } = cluster.other;
   await expect(cluster.run(quorum.removeVoter(nodeId(9), false))).rejects.toThrow(
-    'node 9 is no member of the metadata quorum',
+    'node 9 is not a member of the metadata quorum',
   );
 });
 

@@ -30,7 +30,7 @@ function keeper(ids: readonly number[] = []) {
 
 test('a broker that is not heard of is fenced when its session ends, once', async () => {
   const { scheduler, sessions, fenced } = keeper([1, 2]);
-  sessions.activeIs(true);
+  sessions.setActive(true);
   await scheduler.run(5_000);
   sessions.heard(nodeId(2));
   await scheduler.run(13_000);
@@ -44,12 +44,12 @@ test('a broker that is not heard of is fenced when its session ends, once', asyn
 test('a node that is not active fences nobody, and gives all a session when it becomes so', async () => {
   const { scheduler, sessions, fenced } = keeper([1]);
   await scheduler.run(20_000);
-  sessions.activeIs(true);
+  sessions.setActive(true);
   await scheduler.run(25_000);
-  sessions.activeIs(false);
+  sessions.setActive(false);
   await scheduler.run(60_000);
   expect(fenced).toEqual([]);
-  sessions.activeIs(true);
+  sessions.setActive(true);
   expect(sessions.isAlive(nodeId(1))).toBe(true);
   await scheduler.run(80_000);
   expect(fenced).toHaveLength(1);
@@ -57,7 +57,7 @@ test('a node that is not active fences nobody, and gives all a session when it b
 
 test('a broker that registers later has a session from then on', async () => {
   const { scheduler, sessions, fenced } = keeper();
-  sessions.activeIs(true);
+  sessions.setActive(true);
   await scheduler.run(1_000);
   sessions.heard(nodeId(7));
   expect(sessions.isAlive(nodeId(7))).toBe(true);
@@ -69,7 +69,7 @@ test('a broker that registers later has a session from then on', async () => {
 
 test('a fence that is refused is tried again', async () => {
   const { scheduler, sessions, fenced, refuse } = keeper([1]);
-  sessions.activeIs(true);
+  sessions.setActive(true);
   refuse(new Error('too much at a time'));
   await scheduler.run(10_000);
   refuse(null);

@@ -107,7 +107,7 @@ test('the upgrade takes a hold for that of an admin if nobody else may create it
   const acls = grants.flatMap(aclsOf).map((acl) => ({ type: 'acl', ...acl }));
   const before = replayAll(emptyImage, [level(5), ...acls, queue('a.q'), queue('audit')], 0);
   const plan = new ChangePlan(before, 1);
-  plan.addConsequences([level(6)]);
+  plan.addWithoutLimit([level(6)]);
   planConsequences(plan, before, { config: {} });
   expect(plan.records.slice(1)).toMatchObject([
     { name: 'audit', holds: { byAdmin: ['t'], ended: [] } },

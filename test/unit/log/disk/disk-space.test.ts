@@ -22,7 +22,7 @@ const spaceOf = (reserveBytes = -1) => {
       },
       clock: { monotonicMs: () => disk.nowMs },
       reporter: { info: report, warn: report, error: report },
-      owedBytes: () => disk.owed,
+      unwrittenBytes: () => disk.owed,
     },
   );
 };
@@ -30,13 +30,13 @@ const spaceOf = (reserveBytes = -1) => {
 test('a twentieth of a small disk is kept free, and at most a GiB', async () => {
   disk = { ...disk, free: 500, total: 10_000 };
   const space = spaceOf();
-  await space.look();
+  await space.refresh();
   expect(space.take(1)).toBe(
     'the disk of the broker has 500 bytes free, and 500 are kept free (log.disk.free.min.bytes); nothing was stored',
   );
   disk = { ...disk, free: GIB + 4_000, total: 1_000 * GIB };
   const large = spaceOf();
-  await large.look();
+  await large.refresh();
   expect([large.take(600), large.take(400), large.take(1)]).toEqual([
     ...[null, null],
     expect.stringContaining(`${GIB} are kept free`),
@@ -46,27 +46,27 @@ test('a twentieth of a small disk is kept free, and at most a GiB', async () => 
 test('what waits to be written is not free, and others have their share', async () => {
   disk = { ...disk, free: 2_000, total: 10_000, owed: 600 };
   const space = spaceOf(1_000);
-  await space.look();
+  await space.refresh();
   expect([space.take(100), space.take(1)]).toEqual([null, expect.any(String)]);
 });
 
 test('a disk is full when an append cannot fit, not when others have used up a look', async () => {
   disk = { ...disk, free: 1_400, total: 10_000 };
   const space = spaceOf(1_000);
-  await space.look();
+  await space.refresh();
   expect(space.refused(100)).toBe(false);
-  await space.look();
+  await space.refresh();
   expect(space.isShort).toBe(false);
   expect(space.refused(101)).toBe(true);
-  await space.look();
+  await space.refresh();
   expect(space.isShort).toBe(true);
 });
 
 test('what is taken while it looks counts', async () => {
   disk = { ...disk, free: 1_400, total: 10_000 };
   const space = spaceOf(1_000);
-  await space.look();
-  const look = space.look();
+  await space.refresh();
+  const look = space.refresh();
   expect(space.take(60)).toBe(null);
   await look;
   expect([space.take(41), space.take(40)]).toEqual([expect.any(String), null]);
@@ -75,7 +75,7 @@ test('what is taken while it looks counts', async () => {
 test('it looks again while records come, and takes them when there is space', async () => {
   disk = { ...disk, free: 900, total: 10_000 };
   const space = spaceOf(1_000);
-  await space.look();
+  await space.refresh();
   expect(space.take(1)).toContain('900 bytes free');
   // A little more is none: it would be gone at once.
   for (const [free, isTaken] of [
@@ -104,7 +104,7 @@ test('it looks again while records come, and takes them when there is space', as
 test('a disk that does not tell is written to', async () => {
   disk.free = -1;
   const space = spaceOf();
-  await space.look();
+  await space.refresh();
   expect(space.take(GIB)).toBe(null);
   expect(disk.told).toEqual(['it is not known how much space the disk has']);
 });
@@ -120,7 +120,7 @@ test.each([
   disk = { ...disk, free: 1_000, total: 10_000 };
   const space = spaceOf(1_000);
   for (let looks = 0; looks < 100; looks++) {
-    await space.look();
+    await space.refresh();
     expect(space.takeFromReserve(1, 'records')).toBe(false);
     while (space.takeFromReserve(1, use, isFollower)) disk.free--;
   }

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MisledError } from '../../../../src/log/disk/disk-health.ts';
+import { IndexMismatchError } from '../../../../src/log/disk/disk-health.ts';
 import { LeaderEpochs } from '../../../../src/log/format/leader-epochs.ts';
 import { DamagedError } from '../../../../src/log/format/segment-inspection.ts';
 import { ReadEnds } from '../../../../src/log/segment/read-ends.ts';
@@ -128,7 +128,7 @@ describe('reading a segment', () => {
       readSegment({ file, indexes, ends: new ReadEnds() }, segment, range, null);
     indexes.offsets.table.view.setInt32(4, positions[1]!);
     await expect(attempt()).rejects.toThrow('the index knows another');
-    await expect(attempt()).rejects.toBeInstanceOf(MisledError);
+    await expect(attempt()).rejects.toBeInstanceOf(IndexMismatchError);
     indexes.offsets.table.view.setInt32(4, positions[1]! + 5);
     await expect(attempt()).rejects.toThrow(`at byte ${positions[1]! + 5}`);
   });

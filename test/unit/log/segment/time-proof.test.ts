@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MisledError } from '../../../../src/log/disk/disk-health.ts';
+import { IndexMismatchError } from '../../../../src/log/disk/disk-health.ts';
 import { loadIndexes, saveIndexes } from '../../../../src/log/segment/index-files.ts';
 import { ReadEnds } from '../../../../src/log/segment/read-ends.ts';
 import type { OpenSegment } from '../../../../src/log/segment/segment-readers.ts';
@@ -47,7 +47,7 @@ describe('the time index of a closed segment', () => {
       const segment = await open();
       // Offsets and times that do not rise are found when it is loaded.
       if (written.segment.indexes === null) {
-        await expect(maxTimestampOf(segment, written.segment)).rejects.toThrow(MisledError);
+        await expect(maxTimestampOf(segment, written.segment)).rejects.toThrow(IndexMismatchError);
       }
       await damage(position);
     }

@@ -170,7 +170,7 @@ describe('a log with a batch that only the journal has', () => {
     const world = await behind();
     await world.settle(7000);
     world.machine.disk.plan({ operation: 'sync', path: /orders-0.*\.log/, isStuck: true });
-    void world.log.writer.letGo();
+    void world.log.writer.releaseHandle();
     await world.settle(30_000);
     expect(world.directory.isStalled).toBe(true);
   });

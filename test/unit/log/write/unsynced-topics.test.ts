@@ -51,7 +51,7 @@ test('what a crash may have taken is told at each start until it is known', asyn
   await world.crashAndOpen('power');
   await world.restartCleanly();
   expect(lossy(world)).toEqual([orders]);
-  world.directory.lossIsKnown();
+  world.directory.markLossReported();
   await world.restartCleanly();
   expect(lossy(world)).toEqual([]);
 });

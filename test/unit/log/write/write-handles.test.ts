@@ -8,7 +8,7 @@ class Holder implements HandleHolder {
   isBusy = false;
   wasLetGo = 0;
 
-  letGo(): Promise<void> {
+  releaseHandle(): Promise<void> {
     this.wasLetGo++;
     return Promise.resolve();
   }

@@ -34,7 +34,7 @@ describe.for([
     expect(Buffer.from(decoded(Buffer.from(ID, encoding)).topicId).toString('base64url')).toBe(ID);
   });
 
-  test.for(['orders', '!'.repeat(22)])('says that %s is no id', (text) => {
+  test.for(['orders', '!'.repeat(22)])('says that %s is not an id', (text) => {
     expect(() => decoded(Buffer.from(text))).toThrow('give the 22 characters from DescribeTopics');
   });
 });

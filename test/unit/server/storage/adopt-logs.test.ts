@@ -124,7 +124,7 @@ test('a folder without a topic is refused, before anything is written', async ()
 test('only the data directory of a node that is stopped can adopt', async () => {
   using folder = new TemporaryFolder();
   await expect(adopt(folder.path)).rejects.toThrow(
-    `${folder.path} is no data directory of a node; give the one that varve start has`,
+    `${folder.path} is not a data directory of a node; give the one that varve start has`,
   );
   const dataDir = `${folder.path}/data`;
   await using _ = await startBroker({ dataDir });

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { newPartitions } from '../../../../src/controller/change-plan.ts';
-import { replayed } from '../../../../src/controller/metadata-replica.ts';
+import { replayEncoded } from '../../../../src/controller/metadata-replica.ts';
 import { emptyImage, topicByName } from '../../../../src/metadata/image.ts';
 import { MetadataQuorum } from '../../../../src/quorum/metadata-quorum.ts';
 import { adminMethods } from '../../../../src/rpc/api/services.ts';
-import { Survivor } from '../../../../src/server/storage/quorum-recovery.ts';
+import { SurvivingNode } from '../../../../src/server/storage/quorum-recovery.ts';
 import { silentLogger } from '../../../../src/telemetry/logger.ts';
 import { DATA_DIR, ServerCluster } from '../../../support/server-cluster.ts';
 
@@ -36,7 +36,7 @@ async function offline(cluster: ServerCluster, id: number, command) {
 }
 
 const survivor = (cluster, id, work) =>
-  offline(cluster, id, (env) => Survivor.use(DATA_DIR, env, work));
+  offline(cluster, id, (env) => SurvivingNode.use(DATA_DIR, env, work));
 const recover = (cluster, id) => survivor(cluster, id, (node) => node.recover());
 const rejoin = (cluster, id, clusterId) => survivor(cluster, id, (node) => node.rejoin(clusterId));
 const startAll = (cluster, ...ids) => Promise.all(ids.map((id) => cluster.start(id)));
@@ -44,7 +44,7 @@ const startAll = (cluster, ...ids) => Promise.all(ids.map((id) => cluster.start(
 const storedImage = (cluster, id) =>
   offline(cluster, id, async (env) => {
     const quorum = await MetadataQuorum.open({ dataDirectory: DATA_DIR }, env, silentLogger);
-    return replayed(emptyImage, quorum.storedRecords(), quorum.storage.hardState.last.index);
+    return replayEncoded(emptyImage, quorum.storedRecords(), quorum.storage.hardState.last.index);
   });
 
 test('a recovery skips the epochs and producer ids of the lost metadata', async () => {
@@ -148,7 +148,9 @@ test('a mistyped id is refused, and so is a node that was recovered by itself', 
 test('a folder that is no data directory is refused and not created', async () => {
   const cluster = new ServerCluster(1, [1]);
   const { env } = cluster.add(1).machine;
-  await expect(cluster.run(Survivor.use('/typo', env, () => {}))).rejects.toThrow('no metadata');
+  await expect(cluster.run(SurvivingNode.use('/typo', env, () => {}))).rejects.toThrow(
+    'no metadata',
+  );
   expect(await cluster.run(env.files.stat('/typo'))).toBeUndefined();
 });
 

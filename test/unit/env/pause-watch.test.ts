@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PauseWatch, patientSessionMs } from '../../../src/env/patience.ts';
+import { PauseWatch, stretchedSessionMs } from '../../../src/env/pause-watch.ts';
 import { simulatedEnv } from '../../simulation/env/simulated-env.ts';
 
 function watched() {
@@ -18,7 +18,7 @@ function watched() {
 }
 
 test('a session is three pauses long, between one and four configured sessions', () => {
-  const sessions = [0, 500, 1_000, 2_000, 5_000].map((ms) => patientSessionMs(1_500, ms));
+  const sessions = [0, 500, 1_000, 2_000, 5_000].map((ms) => stretchedSessionMs(1_500, ms));
   expect(sessions).toEqual([1_500, 1_500, 3_000, 6_000, 6_000]);
 });
 

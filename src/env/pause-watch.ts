@@ -1,7 +1,7 @@
 import type { Clock, Timer, Timers } from './ports.ts';
 
 /** A timeout grows to at most this many times its configured value. */
-export const PATIENCE_MAX = 4;
+export const MAX_TIMEOUT_FACTOR = 4;
 /** A session outlasts this many of the longest recent pause. */
 const PAUSES_PER_SESSION = 3;
 const REMEMBERED_MS = 300_000;
@@ -14,26 +14,26 @@ interface Pause {
 }
 
 /** The session timeout for a node whose event loop has recently paused for `pauseMs`. */
-export const patientSessionMs = (sessionMs: number, pauseMs: number): number =>
-  Math.min(Math.max(sessionMs, PAUSES_PER_SESSION * pauseMs), PATIENCE_MAX * sessionMs);
+export const stretchedSessionMs = (sessionMs: number, pauseMs: number): number =>
+  Math.min(Math.max(sessionMs, PAUSES_PER_SESSION * pauseMs), MAX_TIMEOUT_FACTOR * sessionMs);
 
 /** What timeouts need to know of the pauses of this process. */
-export interface Patience {
+export interface PauseStats {
   /** The longest recent pause of the event loop, in whole ms; 0 if none was long enough to matter. */
   readonly pauseMs: number;
-  /** By how much to stretch timeouts, from 1 to `PATIENCE_MAX`. */
+  /** By how much to stretch timeouts, from 1 to `MAX_TIMEOUT_FACTOR`. */
   readonly factor: number;
   /** Repeated pauses have taken much of the last minute. */
   readonly isStarved: boolean;
 }
 
-export const NO_PAUSES: Patience = { pauseMs: 0, factor: 1, isStarved: false };
+export const NO_PAUSES: PauseStats = { pauseMs: 0, factor: 1, isStarved: false };
 
 /**
  * Measures the pauses of the event loop by how late a timer fires. A node that waits for the CPU
  * cannot tell a dead peer from one that waits too, so it stretches its timeouts.
  */
-export class PauseWatch implements Patience {
+export class PauseWatch implements PauseStats {
   readonly #sessionMs: number;
   /** The period of the timer, and the longest pause that changes no timeout. */
   readonly #intervalMs: number;
@@ -60,7 +60,7 @@ export class PauseWatch implements Patience {
   }
 
   get factor(): number {
-    return patientSessionMs(this.#sessionMs, this.pauseMs) / this.#sessionMs;
+    return stretchedSessionMs(this.#sessionMs, this.pauseMs) / this.#sessionMs;
   }
 
   get isStarved(): boolean {
@@ -95,7 +95,7 @@ export class PauseWatch implements Patience {
     while (endMs - (this.#pauses[0]?.endMs ?? endMs) > REMEMBERED_MS) this.#pauses.shift();
     const ms = Math.round(endMs - this.#dueMs);
     // No session would outlast a longer pause, such as that of a suspended machine.
-    if (ms <= this.#intervalMs || ms > PATIENCE_MAX * this.#sessionMs) return;
+    if (ms <= this.#intervalMs || ms > MAX_TIMEOUT_FACTOR * this.#sessionMs) return;
     this.#pauses = [...this.#pauses.filter((pause) => pause.ms > ms), { ms, endMs }];
   }
 }

@@ -13,9 +13,9 @@ const CHECKS_UNTIL_FAST = 64;
 
 /**
  * Makes the readers of a client return to the event loop. A loop that has records at hand runs on
- * promise reactions alone, and would starve heartbeats, commits and the program's own timers.
+ * promise reactions alone, and would starve heartbeats, commits and the application's own timers.
  */
-export class Pacer {
+export class EventLoopYielder {
   readonly #clock: Clock;
   readonly #timers: Timers;
   /** Resolves when the event loop has had its next turn. */

@@ -4,12 +4,13 @@ import type { Offset } from '../../model/ids.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { SNAPSHOT_SUFFIXES, verifySnapshot } from '../derived/derived-states.ts';
 import { BatchScanner } from '../format/batch-scanner.ts';
-import { offsetFile, offsetsOf, parseOffsetFile, parseSwapName } from '../format/file-names.ts';
+import { offsetFile, offsetsOf, parseOffsetFile, swapName } from '../format/file-names.ts';
 import type { JournalWrite } from '../format/journal-format.ts';
 import { latestTimestampOf } from '../format/latest-timestamp.ts';
 import { OffsetIndex } from '../format/offset-index.ts';
 import { TimeIndex } from '../format/time-index.ts';
 import { readIfThere } from '../segment/index-files.ts';
+import { swapsIn } from '../segment/segment-swap.ts';
 import { AbortCheck } from './abort-check.ts';
 import { replayed } from './inspect-journal.ts';
 
@@ -55,15 +56,12 @@ interface SegmentFile {
  * is listed instead of the old ones.
  */
 function segmentFiles(names: readonly string[]): SegmentFile[] {
-  const swaps = names.flatMap((file) => {
-    const range = parseSwapName(file);
-    return range === undefined ? [] : [{ ...range, file }];
-  });
+  const swaps = swapsIn(names).current;
   const isReplaced = (base: Offset): boolean =>
     swaps.some(({ from, to }) => base >= from && base < to);
   const others = offsetsOf(names, '.log').filter((base) => !isReplaced(base));
   return [
-    ...swaps.map(({ from: base, file }) => ({ base, file, isIndexed: false })),
+    ...swaps.map((range) => ({ base: range.from, file: swapName(range), isIndexed: false })),
     ...others.map((base) => ({ base, file: offsetFile(base, '.log'), isIndexed: true })),
   ].sort((a, b) => a.base - b.base);
 }

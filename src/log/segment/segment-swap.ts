@@ -50,16 +50,28 @@ export async function finishSwap(
   await files.rename(`${folder}/${swapName(range)}`, `${folder}/${offsetFile(range.from, '.log')}`);
 }
 
+/**
+ * The swaps among a folder's file names. The last rename of a swap is not synced, so a power cut may
+ * keep its `.swap` file beside that of a later swap, which has merged the segment into a larger one.
+ */
+export function swapsIn(names: readonly string[]): { current: SwapRange[]; outdated: SwapRange[] } {
+  const all = names.flatMap((name) => parseSwapName(name) ?? []);
+  const isOutdated = (range: SwapRange): boolean =>
+    all.some((other) => other !== range && other.from <= range.from && other.to >= range.to);
+  return { current: all.filter((range) => !isOutdated(range)), outdated: all.filter(isOutdated) };
+}
+
 /** Finishes the swaps that a crash has interrupted. */
 export async function recoverSwaps(
   files: FileSystem,
   folder: string,
   intervalBytes: number,
 ): Promise<void> {
-  const ranges = (await files.list(folder)).flatMap((name) => parseSwapName(name) ?? []);
+  const { current: ranges, outdated } = swapsIn(await files.list(folder));
   // The process may have died before the `.swap` name was durable. It must be durable before the
   // old segments are removed.
   if (ranges.length > 0) await files.syncDirectory(folder);
+  for (const range of outdated) await files.removeFile(`${folder}/${swapName(range)}`);
   for (const range of ranges) {
     const file = await files.open(`${folder}/${swapName(range)}`, 'read');
     try {

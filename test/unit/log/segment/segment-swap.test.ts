@@ -1,6 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import { swapName } from '../../../../src/log/format/file-names.ts';
 import { SegmentIndexes } from '../../../../src/log/format/segment-indexes.ts';
+import { readBatches } from '../../../../src/log/recovery/inspect.ts';
 import { Segment } from '../../../../src/log/segment/segment.ts';
 import {
   commitSwap,
@@ -68,4 +69,16 @@ test('indexes are made anew for the new segment', async () => {
   const segment = new Segment(FOLDER, offset(0));
   expect(await world.run(files.readFile(segment.path('.index')))).toHaveLength(8);
   await world.run(recoverSwaps(files, FOLDER, 0));
+});
+
+test.for([0, 1])('a later swap wins over the lost last rename of segment %i', async (from) => {
+  const { files } = world.env;
+  const earlier = swapName({ from, to: from + 1 });
+  await world.run(files.rename(new Segment(FOLDER, from).path('.log'), `${FOLDER}/${earlier}`));
+  await world.run(commitSwap(files, FOLDER, range));
+  const inspected = await world.run(Array.fromAsync(readBatches(files, FOLDER)));
+  await world.crashAndOpen('power');
+  expect(await logs()).toEqual(['00000000000000000000.log', '00000000000000000002.log']);
+  expect(recordsIn(await world.readAll())).toEqual(['0:k0=x', '1:k1=x', '2:k2=x']);
+  expect(inspected.map(({ file }) => file)).not.toContain(earlier);
 });

@@ -27,8 +27,7 @@ interface Announcement {
  */
 export class FetchQueue implements FetchControl {
   readonly maxPartitionBytes: number = READ_BYTES;
-  /** From an eviction until the next call has ended. That call waits for the evicted records. */
-  isRefetching = false;
+  #isRefetching = false;
   readonly #timers: Timers;
   readonly #fetcher: () => Fetcher;
   readonly #onRecords: () => void;
@@ -45,6 +44,20 @@ export class FetchQueue implements FetchControl {
     this.#timers = timers;
     this.#fetcher = fetcher;
     this.#onRecords = onRecords;
+  }
+
+  /** From `expectRefetch` until `endCall`. That call waits for the records, whatever its `wait_ms`. */
+  get isRefetching(): boolean {
+    return this.#isRefetching;
+  }
+
+  /** Records that the caller needs were evicted. */
+  expectRefetch(): void {
+    this.#isRefetching = true;
+  }
+
+  endCall(): void {
+    this.#isRefetching = false;
   }
 
   /** Records that are sent unasked may arrive after the call, and be evicted again and again. */
@@ -93,8 +106,9 @@ export class FetchQueue implements FetchControl {
       const neededBytes = Math.max(bytes, READ_BYTES);
       if (isCurrent && !permit.tryTake(neededBytes)) return { neededBytes };
       this.#announcements.delete(nodeId);
-      // Also an outdated announcement holds up its stream until then.
-      connection.sendAnnounced();
+      // Also an outdated announcement holds up its stream until then. After an eviction only one
+      // partition is fetched, as those behind it might be evicted unread every time.
+      connection.sendAnnounced(this.#isRefetching ? 0 : READ_BYTES);
       if (!isCurrent) continue;
       this.waitFor([reader]);
       break;

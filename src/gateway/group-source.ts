@@ -110,7 +110,7 @@ class GroupSource implements Source {
   }
 
   rest(): void {
-    this.#queue.isRefetching = false;
+    this.#queue.endCall();
   }
 
   finish(): void {
@@ -119,6 +119,7 @@ class GroupSource implements Source {
   }
 
   giveBack(): void {
+    this.#queue.expectRefetch();
     this.#putDown(false);
     this.#driver.update();
   }

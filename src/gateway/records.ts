@@ -70,8 +70,10 @@ export class RecordCache {
 
   /** Evicts all records. The next `take` fetches those again that it has not handed out. */
   drop(): void {
-    this.#queue.isRefetching = true;
-    this.#queue.suspend(this.#fetcher.buffer.readers);
+    const { readers } = this.#fetcher.buffer;
+    if (readers.values().some(({ position, fetchOffset }) => position < fetchOffset))
+      this.#queue.expectRefetch();
+    this.#queue.suspend(readers);
     this.#puller = undefined;
     this.#next = undefined;
     this.#responseBytes = 0;

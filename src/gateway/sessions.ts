@@ -11,8 +11,8 @@ export interface Session {
   readonly recordBytes: number;
   /** Its caller works on records that would come again after its end. */
   readonly hasUnfinished: boolean;
-  /** Empties its cache, unless a running call needs it. */
-  dropRecords(): void;
+  /** Empties its cache, unless a running call needs it. An idle reader is ended instead. */
+  dropRecords?(): void;
   /** Must `delete` the session at once. Its waiting calls fail with the reason. */
   end(reason: ApiError): void;
 }
@@ -22,7 +22,7 @@ const SESSION_BYTES = 64 * 1024;
 
 /**
  * Keeps the sessions of `TopicReads` and `Members` within `gateway.memory.bytes`, at the cost of the
- * user who takes most. Their caches get the memory that is left, so records never end a session.
+ * user who takes most. Their caches get the memory that is left, so records never end a member.
  */
 export class Sessions {
   readonly #sessions: MemoryPool<Session>;
@@ -69,11 +69,12 @@ export class Sessions {
     // The only session stays, or a topic with very many partitions could never be read.
     while (!this.#tryFree(0) && sessions.size > 1) this.#victim().end(this.#full());
     const fits = (): boolean => caches.usedBytes() <= sessions.freeBytes;
+    while (!fits()) if (!this.#endIdleReader()) break;
     if (fits()) return;
     for (const each of caches.evictionOrder()) {
       // A few records are not worth a second fetch.
       if (caches.bytesOf(each)! <= SMALL_RESPONSE_BYTES) continue;
-      each.dropRecords();
+      each.dropRecords?.();
       if (each.recordBytes === 0) caches.release(each);
       if (fits()) return;
     }

@@ -56,7 +56,6 @@ export class TopicReader implements Session {
   readonly #polls: LongPolls;
   readonly #cleanups: readonly (() => void)[];
   readonly #onResize: () => void;
-  #isInCall = false;
   #ended: { readonly reason: unknown } | undefined;
 
   constructor(
@@ -130,20 +129,8 @@ export class TopicReader implements Session {
     return this.#partitions.map(({ position }) => position);
   }
 
-  dropRecords(): void {
-    if (!this.#isInCall) this.#records.drop();
-  }
-
   /** Returns no records only if the leaders have confirmed that there are none. */
   async read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsPermit> {
-    this.#isInCall = true;
-    const read = await this.#read(call, limit, waitMs);
-    this.#isInCall = false;
-    if (Array.isArray(read)) this.#queue.isRefetching = false;
-    return read;
-  }
-
-  async #read(call: ReadCall, limit: number, waitMs: number): Promise<Record[] | NeedsPermit> {
     const waited = await this.#poll(call, limit, waitMs);
     if (waited !== undefined) return waited;
     const starts = this.offsets;

@@ -103,7 +103,7 @@ export class TopicReads {
 
   /**
    * Reads with the reader that is kept under `key`, or with a new one. A call that needs a permit
-   * puts its reader back, so that the node can evict its cache.
+   * puts its reader back, so that the node can end it and free its cache.
    */
   async #readOwn(
     call: ReadCall,

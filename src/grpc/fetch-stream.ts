@@ -99,7 +99,7 @@ export class FetchStream implements TypedStreamEvents<FetchRequest> {
     }
     const { pullAboveBytes = 0 } = request;
     if (pullAboveBytes > 0) session.pullAbove(pullAboveBytes);
-    if (request.sendAnnounced) session.sendAnnounced();
+    if (request.sendAnnounced) session.sendAnnounced(request.maxPartitionBytes);
     if (request.creditBytes > 0) session.grant(request.creditBytes);
   }
 

@@ -46,7 +46,7 @@ const twoRoundTrips = {
 /** The running calls of others take all the memory, so the node drops what it can, and soon. */
 function withFullMemory(timers) {
   const { add } = Sessions.prototype;
-  const others = { principal: 'others', partitionBytes: 0, recordBytes: 2 ** 30, dropRecords() {} };
+  const others = { principal: 'others', partitionBytes: 0, recordBytes: 2 ** 30 };
   const filled = new Set();
   return vi.spyOn(Sessions.prototype, 'add').mockImplementation(function (...call) {
     const touch = (): void => {

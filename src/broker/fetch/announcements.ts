@@ -7,6 +7,7 @@ export class Announcements<Reader extends object> {
   #thresholdBytes: number;
   /** What may still be sent without an announcement. */
   #freeBytes: number;
+  #requestedBytes = 0;
   #isPulling = false;
   #announced: Reader | undefined;
   readonly #requested = new WeakSet<Reader>();
@@ -22,7 +23,7 @@ export class Announcements<Reader extends object> {
     return this.#announced !== undefined;
   }
 
-  /** From now on, a request releases only the announced read, and this many more bytes. */
+  /** From now on, a request releases a limited number of bytes. */
   pullAbove(thresholdBytes: number): void {
     this.#isPulling = true;
     this.#thresholdBytes = thresholdBytes;
@@ -31,7 +32,10 @@ export class Announcements<Reader extends object> {
 
   /** Counts a read as sent, or returns false if it must be withheld. */
   trySend(reader: Reader, bytes: number): boolean {
-    if (this.#requested.delete(reader)) return true;
+    if (this.#requested.delete(reader)) {
+      this.#freeBytes = Math.max(this.#freeBytes, this.#requestedBytes - bytes);
+      return true;
+    }
     if (bytes > this.#freeBytes) return false;
     this.#freeBytes -= bytes;
     return true;
@@ -54,8 +58,9 @@ export class Announcements<Reader extends object> {
     return bytes;
   }
 
-  /** The client requests the announced read. Returns its reader. */
-  request(): Reader | undefined {
+  /** The client requests the announced read, and others up to `bytes` in all. Returns its reader. */
+  request(bytes = 0): Reader | undefined {
+    this.#requestedBytes = bytes;
     const reader = this.#announced;
     this.#announced = undefined;
     this.#freeBytes = this.#isPulling ? this.#thresholdBytes : Number.POSITIVE_INFINITY;

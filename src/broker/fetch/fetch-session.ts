@@ -165,9 +165,9 @@ export class FetchSession {
     this.#announcements.pullAbove(bytes);
   }
 
-  /** The client has capacity for the announced records. */
-  sendAnnounced(): void {
-    const reader = this.#announcements.request();
+  /** The client has capacity for the announced records; after `pullAbove`, for `bytes` in all. */
+  sendAnnounced(bytes = 0): void {
+    const reader = this.#announcements.request(bytes);
     if (reader?.closed === false) this.#ready = new Set([reader, ...this.#ready]);
     this.#pumpSoon();
   }

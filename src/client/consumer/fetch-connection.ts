@@ -112,8 +112,13 @@ export class FetchConnection implements TypedStreamEvents<FetchResponse>, Prefet
     this.#send({ correlationId: ++this.#correlationId, stops: [{ topic, partition }] });
   }
 
-  sendAnnounced(): void {
-    this.#send({ correlationId: ++this.#correlationId, sendAnnounced: true });
+  /** Requests the announced read, and others up to `bytes` in all. */
+  sendAnnounced(bytes: number): void {
+    this.#send({
+      correlationId: ++this.#correlationId,
+      sendAnnounced: true,
+      maxPartitionBytes: bytes,
+    });
   }
 
   close(): void {

@@ -91,6 +91,7 @@ function scalarField(
   { id, name, type, repeated: isList, partOf }: protobuf.Field,
   max: number | undefined,
 ): Field<unknown> | undefined {
+  if (max !== undefined && (isList || type !== 'string')) return undefined;
   switch (`${isList ? 'repeated ' : ''}${partOf === null ? '' : 'optional '}${type}`) {
     case 'bool':
       return bool(id);

@@ -367,3 +367,32 @@ test.for([0, 1])(
     expect([...own, ...others]).toEqual([`${at}.0`]);
   },
 );
+
+test('one fetch brings the small backlogs of many partitions', async () => {
+  const { ask } = await smallNode({ partitions: 40, memoryBytes: 64 * MIB });
+  const value = Buffer.alloc(10_000);
+  await ask('send', { records: numbers(40).map((at) => ({ value, partition: Number(at) })) });
+  expect((await ask('consume')).records).toHaveLength(40);
+});
+
+test('idle readers go before the cache of a member', async () => {
+  const { ask, fill } = await smallNode();
+  for (const _ of numbers(32)) {
+    await ask('read', { fromLatest: true });
+    await ask('send', { records: [{}] });
+  }
+  await fill(1, 6);
+  using pushes = vi.spyOn(FetchBuffer.prototype, 'push');
+  let cursor = '';
+  for (const limit of [32, 1, 1, 1]) ({ cursor } = await ask('consume', { cursor, limit }));
+  expect(pushes.mock.calls.filter(([, bytes]) => bytes.length > LARGE)).toHaveLength(1);
+});
+
+test('a call at the end keeps its wait_ms, though the last response was evicted', async () => {
+  const { ask, fill, elapsedMs } = await smallNode({ memoryBytes: MIB });
+  await fill(1);
+  const { cursor } = await ask('consume');
+  const startMs = elapsedMs();
+  await ask('consume', { cursor, waitMs: 1 });
+  expect(elapsedMs() - startMs).toBeLessThan(1_000);
+});

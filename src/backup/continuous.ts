@@ -10,11 +10,15 @@ import { isOutOfSpace, pruneBackups } from './prune.ts';
 import { thinning } from './prune-rules.ts';
 
 export const RETRY_MS = 5_000;
-/** After so many backups the run checks that its files are there, and thins out the older ones. */
+/**
+ * After this many backups the run checks that its files are there, and thins out the older ones.
+ */
 const UPKEEP_BACKUPS = 60;
 /** With a longer interval each backup checks its files, or a loss would go unnoticed for hours. */
 const TRUSTING_MS = 60_000;
-/** A backup that did not fit copies all again, so the pause is so many times as long as it took. */
+/**
+ * A backup that did not fit copies all again, so the pause is this many times as long as it took.
+ */
 const NO_SPACE_FACTOR = 4;
 const MAX_RETRY_MS = 10 * 60_000;
 /** A warning that keeps coming is repeated so often. */

@@ -123,7 +123,7 @@ export async function copyPartition(
     return deps.onCopied(copy);
   });
   await copyRange(stable, end, async (chunk) => tail.push(chunk));
-  // A key whose record was removed in favour of one behind the cut would have no value at all.
+  // A key whose record was removed in favour of one after the cut would have no value at all.
   if (compactingTo > stable)
     throw new StaleError(`${log.name} is compacted faster than it is copied`);
   return { ...copy, start, stable, end, tail };
@@ -173,7 +173,7 @@ function store(log: CutPartition, { bytes, batches }: Read, deps: CopyDeps): Pro
     ...(log.topic.configs.get('key.index') === 'events' &&
       batches.some(hasErasure) && { erases: true as const }),
   };
-  // The transaction may commit later, but its batches in other partitions may lie behind the cut.
+  // The transaction may commit later, but its batches in other partitions may lie after the cut.
   const kept =
     opened.size > 0 && batches.some(isOpen)
       ? Buffer.concat(batches.map((batch) => (isOpen(batch) ? emptyBatch(batch) : batch.bytes)))

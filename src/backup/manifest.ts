@@ -41,7 +41,7 @@ export type ChunkFacts = Omit<Chunk, 'bytes' | 'crc' | 'pack' | 'shared'>;
 
 /** What later backups reuse of a partition. */
 export interface PartitionCopy {
-  /** They follow each other without a gap, and every transaction in them has ended. */
+  /** The chunks follow each other without a gap, and every transaction in them has ended. */
   readonly chunks: readonly Chunk[];
   /** The leader epoch in which the last chunk was read. */
   readonly leaderEpoch: number;
@@ -73,7 +73,7 @@ export interface TopicBackup {
   /** The prefix of its scheduled records, if it is from before metadata.version 6. */
   readonly nameAtUpgrade?: string | undefined;
   readonly replicationFactor: number;
-  /** Its own settings. */
+  /** The topic's own settings. */
   readonly configs: Readonly<Record<string, string>>;
   readonly origins: readonly TopicOrigin[];
   readonly partitions: readonly PartitionBackup[];

@@ -7,7 +7,7 @@ import { bytesOf, CHUNK_BYTES, type Chunk, type ChunkFacts, packName } from './m
 /** A larger chunk gets a pack of its own. */
 const SHARED_BYTES = 128 * 1024;
 const PACK_BYTES = 2 * 1024 * 1024;
-/** A shared pack lasts so many times as long as one of the level below. */
+/** A shared pack lasts this many times as long as one of the level below. */
 const LEVEL_FACTOR = 8;
 /** How many small packs of one partition are merged into one. */
 const MERGED_PACKS = PACK_BYTES / SHARED_BYTES;

@@ -57,7 +57,7 @@ export async function pruneBackups(deps: LeaseDeps, options: PruneOptions): Prom
   }
 }
 
-/** Of two prunes, each might rely on a backup that the other removes. */
+/** Only one prune may run: with two, each might rely on a backup that the other removes. */
 async function soleLease(deps: LeaseDeps, claim: Claim): Promise<Lease> {
   const { env, signal, warn } = deps;
   for (let attempt = 1; ; attempt++) {
@@ -78,7 +78,7 @@ async function soleLease(deps: LeaseDeps, claim: Claim): Promise<Lease> {
   }
 }
 
-/** Of a disk, or of a bucket with a quota. */
+/** Whether the error says that a disk is full, or that a bucket has reached its quota. */
 export function isOutOfSpace(error: unknown): boolean {
   const { code = '', message = '' } = error as { code?: string; message?: string };
   return ['ENOSPC', 'EDQUOT'].includes(code) || /QuotaExceeded|StorageFull/.test(message);

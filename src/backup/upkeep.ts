@@ -11,7 +11,7 @@ export interface BackupSummary {
   readonly clusterId: string;
   /** Without the internal topics of coordinators. */
   readonly topics: readonly string[];
-  /** Of all its files, shared or not. */
+  /** The size of all files of the backup, shared or not. */
   readonly bytes: number;
   /** The offsets of those topics. Compaction and transactions leave fewer records. */
   readonly records: number;

@@ -42,7 +42,7 @@ export interface NodeProcess {
   readonly consoleUrl?: string | undefined;
   /** The URL of the node's HTTP API, if enabled. Known when the node is ready. */
   readonly httpApiUrl?: string | undefined;
-  /** Its exit code, or the name of the signal that ended it. */
+  /** The exit code of the process, or the name of the signal that ended it. */
   readonly ended: Promise<number | string>;
   /** The newest line of its log, which says why it has ended. */
   lastLine(): Promise<string>;

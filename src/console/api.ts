@@ -241,7 +241,7 @@ export interface TopicSummary extends Usage {
   readonly name: string;
   readonly isInternal: boolean;
   readonly partitionCount: number;
-  /** Of the partition that has the fewest replicas. */
+  /** The lowest replica count among the topic's partitions. */
   readonly replicationFactor: number;
   readonly problem: Ailment | 'waiting' | null;
 }

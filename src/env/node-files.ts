@@ -18,7 +18,7 @@ const MAX_BUFFERS = 1024;
 /**
  * The most bytes in one write. For larger writes the kernel uses pages of up to 2 MiB. A virtual
  * machine returns such pages to its host when they are free, and getting them back costs up to ten
- * times as much as the write. It keeps smaller pages.
+ * times as much as the write. The machine does not return smaller pages.
  */
 const MAX_BYTES = 1024 * 1024;
 /** New files and folders are private to the user who runs the process, as they contain records. */

@@ -30,7 +30,7 @@ export type RequestOf<Name extends keyof RecordMethods> = ReturnType<
   RecordMethods[Name]['request']['decode']
 >;
 
-/** Its result encodes the response. `bytes` is the request as it came. */
+/** A handler's result encodes the response. `bytes` is the request as it came. */
 type Handler<Request> = (
   request: Request,
   caller: Caller,

@@ -42,12 +42,14 @@ class QueueSource implements Source {
   /** By job id. */
   #inHand = new Map<number, Delivery>();
   #bytesInHand = 0;
-  /** Of the jobs that wait for a permit. */
+  /** The size of the jobs that wait for a permit. */
   #bytesWaiting = 0;
-  /** Of the jobs that were finished last. */
+  /** The confirmations of the jobs that were finished last. */
   #confirmations: readonly Promise<void>[] = [];
   #lastId = 0;
-  /** Brokers count jobs, not bytes. So many would fill a response, by the size of the last ones. */
+  /**
+   * Brokers count jobs, not bytes. This many would fill a response, by the size of the last ones.
+   */
   #fitting = 32;
 
   constructor({ node, client }: Call, queue: string, logger: Logger) {

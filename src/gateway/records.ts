@@ -31,7 +31,7 @@ export class RecordCache {
   readonly #source: BatchSource;
   #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
   #failure: Failure | undefined;
-  /** Of the call that takes records. */
+  /** The permit of the call that takes records. */
   #permit: Permit | undefined;
   /** The next batch, while it waits for a permit. */
   #next: (FetchedBatch & { readonly generation: number }) | undefined;

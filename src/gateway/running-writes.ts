@@ -4,9 +4,11 @@ import { MemoryPool, memoryOwnerOf } from '../model/memory-pool.ts';
 import { MEMORY_SHARES } from '../model/memory-shares.ts';
 import { invalid } from './statuses.ts';
 
-/** A user may hold so many times what is still free for writes, so some is left for the next one. */
+/**
+ * A user may hold this many times what is still free for writes, so some is left for the next one.
+ */
 const USER_TIMES = 3;
-/** Of the memory for all writes. Callers that have hung up on a write leave the rest to others. */
+/** The share of the memory for writes that is open to callers that have hung up on a write. */
 const ABANDONING_SHARE = 3 / 4;
 /** The request, the item of a stream, and the message that has left. */
 const ABANDONED_COPIES = 3;

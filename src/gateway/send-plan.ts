@@ -20,7 +20,7 @@ export interface SendTerms {
   readonly keyless: number;
   /** The most bytes of a batch with several records. */
   readonly batchBytes: number;
-  /** Of the first batch of each partition. */
+  /** The producer fields of the first batch of each partition. */
   readonly producer: BatchProducer;
   /** The caller may send all batches again. */
   readonly hasId: boolean;
@@ -51,9 +51,12 @@ export interface SendPlan {
 
 /** A little below the default of `max.message.bytes`. */
 export const BATCH_BYTES = 1_000_000;
-/** So many entries and headers fit into a request of `ScheduleService`. */
+/** This many entries and headers fit into a request of `ScheduleService`. */
 const MAX_DELAYED_PARTS = 4_000;
-/** Of one partition. They are stored one after the other, all within the time of one call. */
+/**
+ * The most batches for one partition. They are stored one after the other, all within the time of
+ * one call.
+ */
 const MAX_BATCHES = 100;
 
 /** Checks the records, and turns them into the batches that each attempt sends alike. Pure. */

@@ -7,9 +7,12 @@ export interface Session {
   readonly principal: string;
   /** The memory of its partitions. It does not change. */
   readonly partitionBytes: number;
-  /** Its cache: the rest of its last fetch, and the response that it keeps for a retry. */
+  /**
+   * The size of the session's cache: the rest of its last fetch, and the response that it keeps for
+   * a retry.
+   */
   readonly recordBytes: number;
-  /** Its caller works on records that would come again after its end. */
+  /** Whether the caller works on records that would be redelivered if the session ended. */
   readonly hasUnfinished: boolean;
   /** Empties its cache, unless a running call needs it. An idle reader is ended instead. */
   dropRecords?(): void;
@@ -52,7 +55,7 @@ export class Sessions {
     return session;
   }
 
-  /** Its caller has called, which makes it the last of its user to be evicted. */
+  /** Notes a call, which makes the session the last of its user to be evicted. */
   touch(session: Session): void {
     const pool = this.#sessions;
     const bytes = pool.bytesOf(session);
@@ -61,7 +64,9 @@ export class Sessions {
     this.resize(session);
   }
 
-  /** Its `recordBytes` have changed. Evicts what no longer fits, perhaps its own cache. */
+  /**
+   * The session's `recordBytes` have changed. Evicts what no longer fits, perhaps its own cache.
+   */
   resize(session: Session): void {
     const [sessions, caches] = [this.#sessions, this.#caches];
     if (sessions.bytesOf(session) === undefined) return;

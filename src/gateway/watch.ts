@@ -5,7 +5,7 @@ import type { Env } from '../env/ports.ts';
  * need no reader and no streams while nothing comes.
  */
 export class Watch {
-  /** Its reader has moved or failed, so each follower needs one of its own. */
+  /** The call's reader has moved or failed, so each follower needs one of its own. */
   hasNews = false;
   readonly #env: Pick<Env, 'clock' | 'timers'>;
   /** With the time until which each waits. */

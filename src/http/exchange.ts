@@ -62,7 +62,7 @@ export class Exchange {
     return this.#response.headersSent;
   }
 
-  /** Its responses count against the application that `ownerOf` names. */
+  /** Counts the responses against the application that `ownerOf` names. */
   belongsTo(ownerOf: () => MemoryOwner): void {
     this.#sendQueue.ownerOf = ownerOf;
   }

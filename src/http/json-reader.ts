@@ -112,7 +112,7 @@ export class JsonReader {
     return this.#passNumber();
   }
 
-  /** Its first letter has been passed. */
+  /** Consumes the rest of a word whose first letter is already consumed. */
   #passWord(word: string): boolean {
     for (let at = 1; at < word.length; at++) if (!this.#pass(word[at]!)) return this.#miss(word);
     return true;

@@ -25,7 +25,7 @@ export interface ConnectionLoginDeps {
   readonly origin: Origin;
   /** Ends the connection at once. */
   end(reason: string, detail: string): void;
-  /** Ends it behind the response to the request that runs. */
+  /** Ends the connection after the response to the request that runs. */
   endAfterResponses(reason: string, detail: string): void;
 }
 

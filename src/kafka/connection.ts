@@ -48,6 +48,7 @@ export interface ConnectionDeps extends ListenerFacts {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly apis: ApiTable;
+  /** Tells whether a transactional producer has moved on to a newer connection. */
   readonly speaker: Speaker;
   /** The address of the client. */
   readonly peer: string;
@@ -564,7 +565,7 @@ export class Connection {
   }
 
   /**
-   * Ends the connection behind the responses to earlier requests. Kafka does the same, as it reads
+   * Ends the connection after the responses to earlier requests. Kafka does the same, as it reads
    * a request only when those before it are answered.
    */
   #refuseAfterResponses(reason: string, detail: string, lingers = false): void {

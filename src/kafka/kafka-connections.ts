@@ -24,6 +24,7 @@ export interface KafkaConnectionsDeps {
 export class KafkaConnections {
   readonly #deps: KafkaConnectionsDeps;
   readonly #open = new Set<Connection>();
+  /** Tracks each transactional producer's newest connection, to detect late requests. */
   readonly #speakers = new Speakers();
   #isStopping = false;
 

@@ -32,6 +32,7 @@ export interface RequestContext extends Pick<ListenerFacts, 'config' | 'endpoint
   readonly broker: UseCases;
   readonly refusals: BrokerApi['refusals'];
   readonly login: Pick<ConnectionLogin, 'handshake' | 'authenticate' | 'leftMs'>;
+  /** Tells whether a transactional producer has moved on to a newer connection. */
   readonly speaker: Speaker;
   readonly version: number;
   readonly clientId: string;

@@ -200,7 +200,7 @@ export class Log {
 
   /**
    * The first leader epoch in which a coordinator knew every transactional batch; null if there is
-   * none yet. Earlier versions stored such batches from anybody. Nothing will ever end those, so
+   * none yet. Earlier releases stored such batches from anybody. Nothing will ever end those, so
    * they count as plain records.
    */
   set transactionsFrom(epoch: LeaderEpoch | null) {
@@ -520,7 +520,7 @@ export class Log {
   }
 
   /**
-   * Lets the log go on behind records that only the bucket has. First empty it at the replica
+   * Lets the log go on after records that only the bucket has. First empty it at the replica
    * snapshot's log start, and write the `replicaSnapshotFiles`. Otherwise it is like
    * `truncateFullyAndStartAt`.
    */

@@ -28,7 +28,10 @@ export interface RenameDeps {
  */
 export class RenamedLog {
   readonly topicId: TopicId;
-  /** Its steps, as it may get yet another name, or be deleted, before it is open again. */
+  /**
+   * Runs the steps in order, as the log may get yet another name, or be deleted, before it is open
+   * again.
+   */
   readonly queue: SerialQueue = new SerialQueue();
   /** How many names it was given. */
   steps = 0;

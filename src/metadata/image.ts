@@ -69,7 +69,10 @@ export interface TopicImage {
   readonly configs: ReadonlyMap<string, string>;
   /** Set if a restore has made the topic. */
   readonly restore?: TopicRestore;
-  /** Its name at the upgrade to metadata.version 6. Older schedules and dead letters name it so. */
+  /**
+   * The topic's name at the upgrade to metadata.version 6. Older schedules and dead letters name it
+   * so.
+   */
   readonly nameAtUpgrade?: string;
 }
 

@@ -70,7 +70,7 @@ export const topicSettingImpacts = async (
   ...(await watchedImpacts(asking, topic, wanted)),
 ];
 
-/** Of a change of `remote.storage.enable`, in a topic that exists. */
+/** The impacts of changing `remote.storage.enable`, in a topic that exists. */
 export const tierImpacts = (asking: Asking, topic: string, wanted: Wanted): Promise<Impact[]> =>
   orWarning(async () => {
     const { isTiered, retentionMs } = topicLogSettings;
@@ -188,7 +188,7 @@ async function waitImpacts(asking: Asking, givesUp: GivesUp): Promise<Impact[]> 
   return [...impacts, { text, deletes: true }];
 }
 
-/** Of topics that are in use. */
+/** The impacts of deleting topics that are in use. */
 export const deletionImpacts = (
   asking: Asking,
   names: readonly string[],

@@ -15,7 +15,7 @@ export const impactsOfTiering = (
       `${topic} keeps records for ${spanText(keptMs)}, also in the bucket; retention.ms=-1 keeps them for ever`,
   ].flatMap((text) => (text === false ? [] : { text, deletes: false }));
 
-/** Of `remote.storage.enable=false`. */
+/** The impacts of setting `remote.storage.enable=false`. */
 export function impactsOfUntiering(topic: string, { partitions }: TierStatus): Impact[] {
   const count = partitions.reduce(
     (sum, { logStartOffset, evictedTo }) => sum + evictedTo - logStartOffset,

@@ -8,7 +8,7 @@ export const keyHashOf = (key: Uint8Array): number => crc32c(key) * 2 ** 21 + (m
 /** A key whose records must wait for a job, or for the save of its end. */
 export class BusyKey {
   readonly hash: number;
-  /** Its oldest unfinished record. Undefined while only the save is missing. */
+  /** The key's oldest unfinished record. Undefined while only the save is missing. */
   job: Job | undefined;
   /** True after a load, until the log has been searched for its blocked records. */
   isScanning: boolean;
@@ -33,7 +33,7 @@ export class BusyKey {
     return this.#blocked[this.#first];
   }
 
-  /** Their offsets, oldest first. */
+  /** The offsets of the blocked records, oldest first. */
   *[Symbol.iterator](): Generator<number, undefined> {
     for (let at = this.#first; at < this.#blocked.length; at++) yield this.#blocked[at]!;
   }

@@ -4,7 +4,7 @@ export interface EpochStart {
   readonly startOffset: number;
 }
 
-/** Two logs that share none of so many epochs are taken to part before the oldest. */
+/** Two logs that share none of this many epochs are taken to part before the oldest. */
 const KEPT_EPOCHS = 16;
 
 /**

@@ -60,7 +60,7 @@ export function originIdOf(
     : topicId;
 }
 
-/** A marker of the copy's key erases the copy if it lies behind this offset or leader epoch. */
+/** A marker of the copy's key erases the copy if it lies after this offset or leader epoch. */
 export interface Source {
   readonly store: TopicImage;
   readonly offset: number;

@@ -14,9 +14,9 @@ import {
 } from './job-chunks.ts';
 import { WaitingJobs } from './waiting-jobs.ts';
 
-/** Beyond so many bytes of last errors, a partition keeps only the end of each further one. */
+/** Beyond this many bytes of last errors, a partition keeps only the end of each further one. */
 const MAX_ERROR_BYTES = 2 * 1024 * 1024;
-/** With each lost worker, suspects run in groups that are so many times smaller. */
+/** With each lost worker, suspects run in groups that are this many times smaller. */
 const SUSPECTS_DIVISOR = 8;
 
 /** What a save stores beyond format 1. */

@@ -125,7 +125,7 @@ export function removeStates(
  *     format int8 = 1 | leader epoch int32 | state epoch int64 | serial int64 | start epoch int64 | next offset int64 |
  *     epochs count int32, and of each epoch int32 | start offset int64
  *
- * The key of a chunk has `/INDEX` behind that, and `job-chunks.ts` describes its value.
+ * The key of a chunk has `/INDEX` after that, and `job-chunks.ts` describes its value.
  */
 export const stateShard: PartitionedShard<QueueStates, StateRecord> = {
   initial: new PersistentMap(),

@@ -11,7 +11,7 @@ export const isUnblocked = ({ keyHash, failures, dueMs }: Job): boolean =>
 /** The jobs of a partition that wait for their time, or for a worker. */
 export class WaitingJobs {
   #byDue = newHeap();
-  /** They have no due time, and would starve retries in the heap. */
+  /** Unblocked jobs have no due time, and would starve retries in the heap. */
   readonly #unblocked = new Set<Job>();
   #suspects: Job[] = [];
 

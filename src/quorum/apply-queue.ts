@@ -51,7 +51,7 @@ export class ApplyQueue {
     return this.#appliedIndex;
   }
 
-  /** Of all entries that this queue has applied. */
+  /** The size of all entries that this queue has applied. */
   get appliedBytes(): number {
     return this.#appliedBytes;
   }

@@ -11,9 +11,9 @@ export interface Member {
 
 /** The members of a cluster. Ids are unique over both lists. */
 export interface Configuration {
-  /** They vote and count for majorities. */
+  /** Voters vote and count for majorities. */
   readonly voters: readonly Member[];
-  /** They receive the log, and do not vote or count for majorities (thesis 4.2.1). */
+  /** Learners receive the log, and do not vote or count for majorities (thesis 4.2.1). */
   readonly learners: readonly Member[];
 }
 

@@ -38,7 +38,7 @@ export type IgnoreReason =
   | 'impossible'
   /** A leader lacks entries that this node knows to be committed. It leads copies of the voters. */
   | 'other-history'
-  /** Its epoch is over. */
+  /** The message's epoch is over. */
   | 'stale'
   /** The message is addressed to a directory that this node does not have, or no longer has. */
   | 'wrong-directory'

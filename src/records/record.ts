@@ -10,7 +10,7 @@ import {
 export interface RecordHeader {
   /** The name of the header. */
   readonly key: string;
-  /** Its bytes; `null` if it was sent without a value. */
+  /** The header's bytes; `null` if it was sent without a value. */
   readonly value: Uint8Array | null;
 }
 

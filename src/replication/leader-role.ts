@@ -20,7 +20,10 @@ export interface Leadership extends ReplicaSets {
   readonly leaderEpoch: LeaderEpoch;
   /** The replicas outside the ISR that have every safe record. */
   readonly eligible?: readonly NodeId[];
-  /** Whether all replicas can store epoch markers. */
+  /**
+   * Whether all replicas can store epoch markers. A marker is not a record: it notes in a log's
+   * checkpoint that the log has reached the start of a leader epoch.
+   */
   readonly hasMarkers: boolean;
 }
 
@@ -131,7 +134,8 @@ export class LeaderRole {
    * deleted keys would come back.
    */
   mayContinue(node: NodeId, end: ReplicaPosition): boolean {
-    // A current replica has only heard of a deletion before this one, and must keep its end offset.
+    // If a current replica is empty and ends after this log's start, it has only learned of a
+    // deletion sooner than this leader. It must keep its end offset.
     const isCurrent = this.#safeAtStart.includes(node) && !end.predatesUnclean;
     if (skipsRecords(this.#log, end) && !isCurrent) return false;
     const { nextOffset, lastEpoch } = end;
@@ -169,8 +173,8 @@ export class LeaderRole {
   }
 
   /**
-   * This broker is cut off, and another one probably leads. Sends the producers that wait for
-   * followers there.
+   * This broker is cut off, and another one probably leads. Fails the writes that wait for
+   * followers, so that their producers look for the new leader.
    */
   releaseProducers(): void {
     if (!this.inSync.hasOthers) return;
@@ -197,7 +201,8 @@ export class LeaderRole {
   }
 
   /**
-   * Until the release no further record becomes safe or readable. Appends and replication go on.
+   * For backups: no further record becomes readable until the release. Appends and replication go
+   * on.
    */
   holdHighWatermark(): void {
     this.#isHeld = true;

@@ -31,7 +31,7 @@ export interface PartitionClaim {
 
 /** The rack and position of a reader that wants the closest replica. */
 export interface NearbyClaim {
-  /** Its rack, not empty. */
+  /** The reader's rack, not empty. */
   readonly rack: string;
   /** The offset from which it reads. */
   readonly offset: number;

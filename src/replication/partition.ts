@@ -72,7 +72,7 @@ export class Partition {
   readonly topicId: TopicId;
   /** The 16 bytes of `topicId`, as requests carry it. */
   readonly topicIdBytes: Uint8Array;
-  /** Its topic is deleted and not purged yet. It replicates, but serves no client. */
+  /** The topic is deleted and not purged yet. The partition replicates, but serves no client. */
   readonly isDeleted: boolean;
   readonly log: Log;
   readonly follower: FollowerRole;

@@ -48,7 +48,7 @@ export function replicaSnapshotService(
 
 /**
  * The follower's side, for one leader epoch. A follower that lacks records which its leader has
- * evicted begins behind them, so it needs no bucket.
+ * evicted begins after them, so it needs no bucket.
  */
 export class ReplicaSnapshotCopy {
   readonly #partition: Partition;

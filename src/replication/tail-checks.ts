@@ -71,7 +71,7 @@ interface Candidate {
   triedWith?: MetadataImage['brokers'] | undefined;
   /** The round of requests in which it found a witness. */
   witnessedIn?: number | undefined;
-  /** They hold for this leader epoch only: a replica that loses its log begins the next. */
+  /** The reports hold for this leader epoch only: a replica that loses its log begins the next. */
   readonly reports: Map<NodeId, Report>;
   /**
    * Once it is requested, the controller may commit it at any time. So the replica never leads in

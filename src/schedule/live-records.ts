@@ -27,7 +27,7 @@ export interface Superseded {
  * key while their number grows, and at most 40 while it falls. It knows a key by 72 bits of its hash.
  */
 export class LiveRecords {
-  /** Of the entries. */
+  /** The totals of the live entries. */
   readonly totals: Totals = new Totals();
   /** The records that this version cannot read. */
   unreadable = 0;
@@ -74,7 +74,7 @@ export class LiveRecords {
     return this.offsetOf(key) === offset;
   }
 
-  /** Of the live record with this key. */
+  /** The offset of the live record with this key. */
   offsetOf(key: Uint8Array): number | undefined {
     const words = this.#tables[this.#tableOf(key)]!;
     const at = find(words, this.#hash, 0);

@@ -1,6 +1,6 @@
 /** Smaller reads would cost more than they save. A larger batch is a range by itself. */
 const RANGE_BYTES = 128 * 1024;
-/** From so many ranges on, neighbours with few entries become one. */
+/** From this many ranges on, neighbours with few entries become one. */
 const MANY = 16_384;
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -10,7 +10,7 @@ export interface LogRange {
   to: number;
   /** As they were appended. Compaction may have left fewer. */
   bytes: number;
-  /** Of its live entries. */
+  /** The total weight of the range's live entries. */
   weight: number;
   /** The `topicBits` of all entries that it ever had. */
   topics: number;
@@ -97,7 +97,7 @@ export class LogRanges {
     return this.#all.slice(first, this.#indexOf(to)).filter((range) => range.from >= from);
   }
 
-  /** Of the first range that ends behind the offset. */
+  /** The index of the first range that ends after the offset. */
   #indexOf(offset: number): number {
     let [low, high] = [0, this.#all.length];
     while (low < high) {

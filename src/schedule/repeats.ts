@@ -3,7 +3,10 @@ import { bodyBytesIn, isRepeating, placeOf, ruleIn, targetIn, tickIn } from './s
 import type { Standing } from './ticks.ts';
 import { Totals } from './totals.ts';
 
-/** Of one shard. Beyond it there is a reserve for the topics that have few. */
+/**
+ * The most repeating entries in one shard. Beyond it there is a reserve for the topics that have
+ * few.
+ */
 export const MAX_REPEATS = 10_000;
 
 export interface RepeatingEntry extends Standing {

@@ -144,7 +144,7 @@ const uint24At = (bytes: Uint8Array, at: number): number =>
 const uint48At = (bytes: Uint8Array, at: number): number =>
   uint24At(bytes, at) * 2 ** 24 + uint24At(bytes, at + 3);
 
-/** Of an entry or an outbox. Hot path of a scan. */
+/** The due time of an entry or an outbox. Hot path of a scan. */
 export const dueOf = (value: Uint8Array): number =>
   ((value[1]! << 8) | value[2]!) * 2 ** 48 + uint48At(value, 3);
 

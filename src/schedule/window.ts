@@ -198,7 +198,7 @@ export class Window {
   }
 
   /**
-   * Yields the parts of the log that have the next entries. The caller reads about so many bytes,
+   * Yields the parts of the log that have the next entries. The caller reads about this many bytes,
    * gives each record to `offer`, and answers with the offset that it has reached. Anything else
    * may happen to the window meanwhile, except another refill.
    */
@@ -286,7 +286,9 @@ export class Window {
     return bytes / this.#limits.budgetBytes();
   }
 
-  /** Of a live entry that is not in the window. */
+  /**
+   * Takes a live entry that is not in the window, and loads it, parks it or leaves it in the log.
+   */
   #place(position: Position, key: Uint8Array, value: Uint8Array): void {
     const { dueMs, offset } = position;
     const target = this.#reaches(dueMs, offset) ? targetIn(value) : undefined;

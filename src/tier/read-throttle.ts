@@ -6,7 +6,7 @@ const LEAST_BYTES_PER_SECOND = 25 * 1024 * 1024;
 /** Up to this length of a turn nothing is held back, and from the next one on as much as may be. */
 const SHORT_TURN_MS = 2;
 const LONG_TURN_MS = 6;
-/** The averages go over about so many loads, and so much time. */
+/** The averages go over about this many loads, and this much time. */
 const AVERAGED_LOADS = 8;
 const AVERAGED_MS = 20_000;
 

@@ -21,7 +21,9 @@ import { firstFrom, largestIn } from './time-search.ts';
 
 /** The reader of a quiet topic need not wait behind the ranges of large replays. */
 const UNTHROTTLED_BYTES = 128 * 1024;
-/** After so many consecutive `nearby` reads, large ranges are cheaper than a request per block. */
+/**
+ * After this many consecutive `nearby` reads, large ranges are cheaper than a request per block.
+ */
 const NEARBY_READS_MAX = 16;
 const LOGGED_MAX = 4_096;
 const LOGGED_EVERY_MS = 60_000;

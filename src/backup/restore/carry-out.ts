@@ -24,7 +24,7 @@ import { writeJobs, writeOffsets } from './write-progress.ts';
 import { writeSchedules } from './write-schedules.ts';
 
 const PIECE_BYTES = 4 * 1024 * 1024;
-/** A topic that is restored again and again remembers so many of its forebears. */
+/** A topic that is restored again and again remembers this many of its forebears. */
 const MAX_ORIGINS = 4;
 
 /** Topics stay closed to clients until the last step, and every step before it can be repeated. */

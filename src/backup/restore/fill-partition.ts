@@ -86,7 +86,7 @@ async function* piecesFrom(
   const history = histories[index]!;
   const limit = limits[index]!;
   let to = first;
-  // Also the markers behind the end: what was erased must not come back.
+  // Also the markers past the end: what was erased must not come back.
   const erasures = await findErasures(archive, history.folder, allChunksOf(history));
   let pending: Uint8Array[] = [];
   let size = 0;

@@ -35,7 +35,7 @@ export const historiesOf = (topic: TopicBackup | undefined): History[] =>
 export const allChunksOf = (history: History): Chunk[] =>
   [chunksOf(history), ...(history.olderTails ?? [])].flat().sort((a, b) => a.from - b.from);
 
-/** The records of an older backup, and behind them those of a newer one. */
+/** The records of an older backup, followed by those of a newer one. */
 export function join(older: History, newer: History): History {
   const to = allChunksOf(newer)[0]?.from ?? newer.end;
   return {

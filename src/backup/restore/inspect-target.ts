@@ -26,7 +26,7 @@ export interface Login extends Subject {
 
 export interface ScheduleCount {
   records: number;
-  /** They arrive at once. */
+  /** How many of the records are overdue, and so are delivered at once. */
   overdue: number;
   /** The backups cannot tell if these waited at that time, or with which content. */
   uncertain: number;

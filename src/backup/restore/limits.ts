@@ -9,7 +9,7 @@ export interface Limit {
   /** Before this offset the partition gets every committed record of the original. */
   readonly wholeTo: number;
   /**
-   * For each producer, the offset from which its transactions are left out, as they go on behind an
+   * For each producer, the offset from which its transactions are left out, as they go on past an
    * end or commit later.
    */
   readonly leftOut: ReadonlyMap<number, number>;
@@ -26,7 +26,7 @@ interface Part {
   readonly producerId: number;
   readonly epoch: number;
   readonly firstOffset: number;
-  /** Whether one of them lies at or behind the end, or the commit came after the time. */
+  /** Whether one of them lies at or past the end, or the commit came after the time. */
   readonly isLate: boolean;
   /**
    * In Kafka's first protocol the transactions of a producer share an epoch. In the second, each
@@ -78,7 +78,7 @@ export async function limitsAt(
   return { limits, mayBeTorn };
 }
 
-/** Earlier versions stored transactional batches without markers, which count as plain records. */
+/** Earlier releases stored transactional batches without markers, which count as plain records. */
 async function visitParts(
   archive: Archive,
   history: History,

@@ -20,9 +20,9 @@ export interface TopicPlan {
   /** The number of offsets. Compaction, transactions and erasures leave fewer records. */
   readonly records: number;
   readonly bytes: number;
-  /** The offsets of the backup behind the time. */
+  /** How many offsets of the backup lie after the time to restore to. */
   readonly laterRecords: number;
-  /** Their events are left out. */
+  /** The number of erased keys, whose events are left out. */
   readonly erasedKeys: number;
   /** These were erased after the backup, so their events come back. */
   readonly keysErasedSince: readonly string[];

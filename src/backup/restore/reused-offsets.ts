@@ -62,7 +62,7 @@ async function divergedIn(
   return names.flat();
 }
 
-/** A backup has checked the chunks that it builds on, but not the tail behind them. */
+/** A backup has checked the chunks that it builds on, but not the tail after them. */
 const continues = (newer: History, { begunMs, tail }: History): boolean =>
   begunMs !== undefined && begunMs === newer.begunMs && tail.length === 0;
 

@@ -42,7 +42,10 @@ export function waitingEntry(
   return { ...entry, atMs, delayMs: REPEAT_DELAY_MS, repeat: repeatOf(ruleIn(value)) };
 }
 
-/** Their own ids are free again, and may name other records by now. */
+/**
+ * Turns the records of an outbox into entries with new ids. The original ids are free again, and
+ * may name other records by now.
+ */
 export function outboxEntries(outbox: Outbox, partition: number): ScheduleEntry[] {
   const { dueMs, producerId, serial, count, records } = outbox;
   const reader = new ByteReader(records);

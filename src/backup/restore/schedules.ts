@@ -29,7 +29,7 @@ interface Shard {
   readonly misplaced: number;
 }
 
-/** What rounds behind the end of a shard have delivered before the ends of their targets. */
+/** What rounds past the end of a shard have delivered before the ends of their targets. */
 interface Later {
   /** By key: the targets of the round that has deleted it. */
   readonly delivered: ReadonlyMap<string, ReadonlySet<string>>;

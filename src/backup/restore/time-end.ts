@@ -8,7 +8,7 @@ export interface TimeEnd {
   readonly offset: number;
   /** The records before it that have a later timestamp. */
   readonly laterKept: number;
-  /** The records behind it whose timestamp is not later. */
+  /** The records after it whose timestamp is not later. */
   readonly earlierLeftOut: number;
 }
 

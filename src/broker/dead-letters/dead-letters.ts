@@ -43,7 +43,7 @@ export class DeadLetters implements TopicListener {
         await awaitMetadata(deps, position);
         const settler = this.#settlerOf(deps.replicas.partition(redriveTopicOf(queue), 0));
         if (settler === undefined) throw notLeader(redriveTopicOf(queue), 0);
-        // A request that fails may leave jobs behind the checkpoint.
+        // A request that fails may leave jobs after the checkpoint.
         return await settler.settle(request).finally(() => this.#catchUp(settler));
       },
       listLetters: async (request) => (await this.#open(request.place!)).list(request),

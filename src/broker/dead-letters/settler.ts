@@ -24,7 +24,10 @@ import {
   WAIT_MS,
 } from './dead-letter-deps.ts';
 
-/** They are part of the queue's record in the metadata. */
+/**
+ * Limits the ranges of redriven or discarded dead letters, which are part of the queue's record in
+ * the metadata.
+ */
 export const MAX_RANGES = 10_000;
 const RANGES_PER_NOTE = 1_000;
 const MAX_WAITING = 32;
@@ -34,7 +37,7 @@ const MAX_WAITING = 32;
  * partition 0 of its redrive topic. Its methods reject with `ApiError`.
  *
  * A dead letter is redriven as soon as its job is committed, for the job names it. The metadata
- * follow, with a checkpoint. So each request first reads the jobs behind the checkpoint.
+ * follow, with a checkpoint. So each request first reads the jobs after the checkpoint.
  */
 export class Settler {
   readonly leaderEpoch: LeaderEpoch;
@@ -74,7 +77,7 @@ export class Settler {
     return this.#partition.leaderEpoch === this.leaderEpoch;
   }
 
-  /** Whether there are jobs behind the checkpoint that no request is about to read. */
+  /** Whether there are jobs after the checkpoint that no request is about to read. */
   get isBehind(): boolean {
     return (
       this.isLeading &&

@@ -1,7 +1,8 @@
 /**
  * Decides which reads of a fetch session are sent at once, and which are only announced until the
  * client requests them. The gateway asks for announcements, so that one write does not send a copy
- * to each of its many readers at the same time. Pure.
+ * to each of its many clients at the same time. A `Reader` reads one partition of the session.
+ * Pure.
  */
 export class Announcements<Reader extends object> {
   #thresholdBytes: number;
@@ -23,7 +24,10 @@ export class Announcements<Reader extends object> {
     return this.#announced !== undefined;
   }
 
-  /** From now on, a request releases a limited number of bytes. */
+  /**
+   * Starts pull mode, in which a request releases a limited number of bytes. Otherwise it releases
+   * all reads until the session has caught up.
+   */
   pullAbove(thresholdBytes: number): void {
     this.#isPulling = true;
     this.#thresholdBytes = thresholdBytes;

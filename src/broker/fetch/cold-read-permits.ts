@@ -1,4 +1,7 @@
-/** A fetch waits for so many loads from the bucket at most. More would push each other out of the cache. */
+/**
+ * A fetch waits for this many loads from the bucket at most. More would push each other out of the
+ * cache.
+ */
 export const COLD_READS_MAX = 8;
 
 /** Limits how many partitions of a `FetchSession` load from the bucket at once. The rest queue up. */

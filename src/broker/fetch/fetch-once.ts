@@ -78,13 +78,13 @@ interface Reading {
   readonly hasMore: boolean;
   /** A batch was read in vain, as the response had no space for it. */
   readonly isWasted?: boolean;
-  /** Its records are in the bucket, and not cached yet. */
+  /** The partition's records are in the bucket, and not cached yet. */
   readonly isCold?: boolean;
 }
 
 /**
- * After so many wasted reads a response counts as full. It would otherwise cost a read of the disk
- * for each further partition.
+ * After this many wasted reads a response counts as full. It would otherwise cost a read of the
+ * disk for each further partition.
  */
 const MAX_WASTED_READS = 4;
 

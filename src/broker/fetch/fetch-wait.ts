@@ -18,7 +18,7 @@ export interface PartitionEnd {
  * wait costs no memory.
  */
 export class FetchWait {
-  /** Resolves at the end of a turn, so that all that came in it is read together. */
+  /** Resolves at the end of an event loop turn, so that all that arrived in it is read together. */
   readonly ended: Promise<void>;
   readonly #end: () => void;
   readonly #timers: Timers;

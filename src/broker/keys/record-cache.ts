@@ -1,6 +1,6 @@
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 
-/** Of each of the two generations. */
+/** The capacity of each of the cache's two generations. */
 const GENERATION_BYTES = 16 * 1024 * 1024;
 /** The heap that the objects of a record with an id take. */
 const OBJECT_BYTES = 500;

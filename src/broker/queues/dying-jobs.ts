@@ -44,7 +44,7 @@ export class DyingJobs {
     return this.#retrier.obstacle;
   }
 
-  /** They must be stored as dying. */
+  /** The jobs must already be stored as dying. */
   add(jobs: readonly Job[]): void {
     for (const job of jobs) this.#dying.push(job);
     if (this.#dying.length > 0 && !this.#isCopying) this.#owner.run(this.#copy());

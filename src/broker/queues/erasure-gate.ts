@@ -13,14 +13,14 @@ import { originAt, type RecordWalk } from './record-walk.ts';
 const MARKERS_AT_A_TIME = 1_000;
 /** How often a marker asks whether the running jobs of its key have ended. */
 const POLL_MS = 50;
-/** Beyond so many recalled keys, all jobs at hand are checked again. */
+/** Beyond this many recalled keys, all jobs at hand are checked again. */
 const MAX_RECALLED = 10_000;
 /** Half the shortest time within which a store can promise to erase. */
 const CHECK_VALID_MS = 5 * 60_000;
 
 /** What was erased among some records when they were read. */
 export interface ErasureCheck {
-  /** Their offsets. */
+  /** The offsets of the erased records. */
   readonly erased: ReadonlySet<number>;
   /** The number of recalls before the check began. */
   readonly recalls: number;

@@ -21,7 +21,7 @@ import type { SavedJobs } from './saved-jobs.ts';
 const MAX_UNFINISHED = 100_000;
 /** With this many records waiting for a job of their key, a partition hands out no new record. */
 const MAX_BLOCKED = 1_000_000;
-/** A partition passes over so many filtered or blocked records in one turn of the event loop. */
+/** A partition passes over this many filtered or blocked records in one turn of the event loop. */
 const PASSED_PER_TURN = 1_000;
 
 const NO_KEY = { keyHash: undefined };
@@ -30,7 +30,10 @@ const NO_KEY = { keyHash: undefined };
 export interface ReaderEvents {
   /** The jobs have changed, and must be saved. */
   changed(): void;
-  /** The log no longer has the records of these jobs, and of so many that were no jobs yet. */
+  /**
+   * The log no longer has the records of these jobs, nor a number of records that were not jobs
+   * yet.
+   */
   deleted(jobs: readonly Job[], count: number): void;
   /** Like `deleted`, but for erased events. */
   erased(jobs: readonly Job[], count: number): void;

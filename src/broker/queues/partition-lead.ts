@@ -16,7 +16,7 @@ export interface LeadEvents {
   released(): void;
   /** The jobs of the partition are loaded. */
   opened(partition: QueuePartition): void;
-  /** They no longer count. */
+  /** The jobs of the partition no longer count. */
   closed(partition: QueuePartition): void;
 }
 

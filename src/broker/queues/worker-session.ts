@@ -24,7 +24,7 @@ import {
 
 const MESSAGE_BYTES = 1024 * 1024;
 const MAX_WORKER_ID = 100;
-/** A worker of version 2 that holds no job may be silent for so many locks. */
+/** A worker of version 2 that holds no job may be silent for this many locks. */
 const IDLE_LOCKS = 3;
 
 /** The way to a worker. */
@@ -131,7 +131,7 @@ export class WorkerSession implements Worker {
   }
 
   /**
-   * For a quota: the next message gets no further job once it has so many bytes. Heartbeats are
+   * For a quota: the next message gets no further job once it has this many bytes. Heartbeats are
    * answered also with 0.
    */
   limit(bytes: number): void {

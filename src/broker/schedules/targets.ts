@@ -64,7 +64,10 @@ export class Targets {
     return this.#deps.metadata.image.topics.get(topicId)?.partitions[partition]?.leader === null;
   }
 
-  /** Its entries stay as they are, so that a restore that is run again replaces them. */
+  /**
+   * The entries for a topic that is being restored stay as they are, so that a restore that is run
+   * again replaces them.
+   */
   isRestoring(target: Target): boolean {
     const { topics } = this.#deps.metadata.image;
     return topicState(topics.get(placeOf(target).topicId)) === 'restoring';

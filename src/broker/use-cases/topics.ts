@@ -34,7 +34,10 @@ export interface TopicView {
   readonly name: string;
   readonly topicId: TopicId;
   readonly isInternal: boolean;
-  /** Its `key.index`, if it has set one. Clients need it without the right to read all settings. */
+  /**
+   * The topic's `key.index`, if it has set one. Clients need it without the right to read all
+   * settings.
+   */
   readonly keyIndex: string | undefined;
   readonly restore: TopicImage['restore'];
   readonly deletion: TopicImage['deletion'];

@@ -15,7 +15,7 @@ export const START_POSITION_FORMS =
 
 /**
  * Reads what `--from` says: `earliest`, `latest`, an offset, a time as RFC 3339 or in milliseconds
- * with `ms` behind them, or a duration ago. `undefined` if it is none of these.
+ * with `ms` after them, or a duration ago. `undefined` if it is none of these.
  */
 export function parseStartPosition(text: string): StartPosition | undefined {
   if (text === 'earliest' || text === 'latest') return text;

@@ -14,7 +14,7 @@ const BUSY_LOOKS = 10;
 const BUSY_BUFFER_BYTES = 3e6;
 /** A process has no more before it moves records. */
 const START_BUFFER_BYTES = 8e6;
-/** A full collection that follows the last within so many looks comes too soon. */
+/** A full collection that follows the last within this many looks comes too soon. */
 const SOON_LOOKS = 2;
 /** With fewer collections between two looks, a larger young generation saves next to no CPU. */
 const MANY_YOUNG_COLLECTIONS = 8;

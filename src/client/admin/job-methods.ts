@@ -170,7 +170,7 @@ function partitionsOf(topics: readonly Outcome<TopicDescription>[]): TopicPartit
   return all.sort(compare);
 }
 
-/** Their names. So a page costs no call for each of many partitions. */
+/** The names of the partitions without such jobs. A page needs no call for those. */
 function emptyPartitions({ partitions }: QueueDescription, state?: JobState): Set<string> {
   const empty = partitions.filter(({ waiting, running, retrying, dying, startOffset }) => {
     const counts = { waiting, running, retrying: retrying + dying };

@@ -32,7 +32,7 @@ export interface TransactionScan {
   readonly stray: readonly StrayTransaction[];
   /** Why a coordinator may know the stray transactions after all; empty if none can. */
   readonly doubt: string;
-  /** Of the brokers that did not respond. */
+  /** The errors of the brokers that did not respond. */
   readonly errors: readonly VarveError[];
 }
 

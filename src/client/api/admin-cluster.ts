@@ -4,7 +4,7 @@ import type { CallOptions } from './calls.ts';
 export interface SupportedLevel {
   /** Id of the broker. */
   readonly nodeId: number;
-  /** Its highest metadata.version. */
+  /** The broker's highest metadata.version. */
   readonly maxLevel: number;
 }
 
@@ -12,7 +12,7 @@ export interface SupportedLevel {
 export interface MetadataVersions {
   /** The metadata.version that the cluster uses. */
   readonly level: number;
-  /** Of each registered broker, also of those that are down. */
+  /** What each registered broker supports, including those that are down. */
   readonly brokers: readonly SupportedLevel[];
 }
 
@@ -107,9 +107,9 @@ export interface ReplicaSize {
 
 /** What a broker holds and does. */
 export interface DescribeBrokerResponse {
-  /** Its id. */
+  /** The broker's id. */
   readonly nodeId: number;
-  /** Its data directory. */
+  /** The broker's data directory. */
   readonly path: string;
   /** The size of the disk; -1 if not known. */
   readonly diskBytes: number;
@@ -121,7 +121,7 @@ export interface DescribeBrokerResponse {
   readonly producedBytes: number;
   /** Bytes of batches that it has sent to readers since it started. */
   readonly fetchedBytes: number;
-  /** Its replicas of the topics that the caller may describe. */
+  /** The broker's replicas of the topics that the caller may describe. */
   readonly replicas: readonly ReplicaSize[];
 }
 

@@ -2,7 +2,7 @@ import type { CallOptions, Outcome, ValidateOption } from './calls.ts';
 
 /** One setting of a topic or a broker. */
 export interface ConfigEntry {
-  /** Its key, such as `retention.ms`. */
+  /** The setting's key, such as `retention.ms`. */
   readonly name: string;
   /** The value in effect, as text. */
   readonly value: string;

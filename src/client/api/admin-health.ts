@@ -37,7 +37,7 @@ export interface ClusterHealth {
 export interface WaitingPartition {
   /** A deleted topic has its hidden name, `NAME~ID`. */
   readonly topic: string;
-  /** Its number. */
+  /** The partition's number. */
   readonly partition: number;
   /** The nodes for which the leader waits. */
   readonly awaitedIds: readonly number[];
@@ -47,7 +47,7 @@ export interface WaitingPartition {
 export interface BrokerReports {
   /** A broker that has not responded has one of the kind `not-checked`. */
   readonly problems: readonly HealthProblem[];
-  /** They have a leader in the metadata, and serve no client. */
+  /** The partitions that have a leader in the metadata, but serve no client. */
   readonly waiting: readonly WaitingPartition[];
 }
 

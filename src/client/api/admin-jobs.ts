@@ -59,7 +59,7 @@ export interface QueueWorker {
   readonly clientId: string;
   /** As whom it has logged in. */
   readonly principal: string;
-  /** Its IP address. */
+  /** The worker's IP address. */
   readonly host: string;
   /** When its oldest stream began, in ms since 1970. */
   readonly sinceMs: number;

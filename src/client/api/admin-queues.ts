@@ -13,7 +13,7 @@ export interface JobFilter {
 
 /** The settings that `createQueue` takes. */
 export interface QueueSpec {
-  /** Their records are the jobs. The topics must exist. */
+  /** The topics whose records are the jobs. They must exist. */
   readonly topics: readonly string[];
   /** Where the queue begins in the topics that are new to it; `'earliest'` by default. */
   readonly from?: StartPosition;
@@ -222,9 +222,9 @@ export interface DeadLetter {
   readonly id: string;
   /** The topic to which the job was sent. */
   readonly topic: string;
-  /** Its partition there. */
+  /** The job's partition in that topic. */
   readonly partition: number;
-  /** Its offset there. */
+  /** The job's offset in that partition. */
   readonly offset: number;
   /** How often it was tried. */
   readonly attempts: number;
@@ -236,9 +236,9 @@ export interface DeadLetter {
   readonly timestampMs: number | null;
   /** The key of the job. */
   readonly key: Uint8Array | null;
-  /** Its value. */
+  /** The value of the job. */
   readonly value: Uint8Array | null;
-  /** Its headers. */
+  /** The headers of the job. */
   readonly headers: readonly RecordHeader[];
 }
 

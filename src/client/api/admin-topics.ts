@@ -111,7 +111,7 @@ export interface Dependants {
 export interface DeletedTopicListing {
   /** The name under which it was deleted. Other topics may have it, too. */
   readonly name: string;
-  /** Its id, which it keeps. */
+  /** The topic's id, which it keeps. */
   readonly topicId: string;
   /** Number of its partitions. */
   readonly partitionCount: number;
@@ -121,7 +121,7 @@ export interface DeletedTopicListing {
   readonly purgeAtMs: number;
   /** How long it keeps records once it is back; -1 if their age deletes none. */
   readonly retentionMs: number;
-  /** Its `key.index`. Older brokers send neither this nor the next fields. */
+  /** The topic's `key.index`. Older brokers send neither this nor the next fields. */
   readonly keyIndex?: string | undefined;
   /** True if a topic in use has its name now. */
   readonly isNameTaken?: boolean | undefined;

@@ -11,12 +11,15 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { BalancedChannel } from './balanced-channel.ts';
 import { DirectChannel, LOAD_BALANCED_ADVICE } from './direct-channel.ts';
 
-/** The node that a client runs in. It spares thousands of idle readers their requests. */
+/**
+ * The node that an embedded client runs in. The client learns of fenced brokers and metadata
+ * changes from it, which saves thousands of idle readers most of their polling.
+ */
 export interface HostNode {
   /** Where the transport reaches a node, in place of the address that the node advertises. */
   addressOf(nodeId: number): string;
   isInService(nodeId: number): boolean;
-  /** Another object after each change of the cluster's metadata. */
+  /** Returns a new object after each change of the cluster's metadata. Compare it by identity. */
   image(): object;
 }
 
@@ -32,13 +35,13 @@ export interface BrokerRoutesSettings {
 
 interface Route {
   readonly nodeId: number;
-  /** Its address, or a text that stands for one if other nodes answer there, too. */
+  /** The node's address, followed by its id if other nodes share that address. */
   readonly name: string;
-  /** The addresses at which other nodes answer, too. */
+  /** The addresses to connect to if several nodes share them, as with a load balancer. */
   readonly shared: readonly string[] | undefined;
 }
 
-/** The cluster takes a dead broker out of service before this. */
+/** When to warn of an unreachable address. The cluster fences a dead broker sooner. */
 const UNREACHABLE_MS = 15_000;
 
 /** Decides where a client reaches each broker, and keeps the connections, opened on first use. */
@@ -53,7 +56,7 @@ export class BrokerRoutes {
   /** Since when each advertised address has failed without ever answering. */
   readonly #unreachable = new Map<string, number>();
   readonly #warned = new Set<string>();
-  /** The one that has answered last comes first. */
+  /** The address that responded last comes first. */
   #bootstrap: readonly string[];
 
   constructor(settings: BrokerRoutesSettings, clock: Clock, transport: Pick<Transport, 'connect'>) {

@@ -48,7 +48,7 @@ export function withLogin(
   };
 }
 
-/** Its errors show no value, as any of them may be a secret. */
+/** The error messages quote no value, as any value may be a secret. */
 function checkAuth(auth: ClientAuth): void {
   const { username, password, token, ...others } = Object(auth);
   const isText = (value: unknown): boolean => typeof value === 'string' && value !== '';

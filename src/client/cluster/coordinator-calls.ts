@@ -42,7 +42,7 @@ export function withoutTransactions<E>(error: E): E | VarveError {
 }
 
 interface WaitLimits {
-  /** Of the call with all its retries. */
+  /** The timeout of the call with all its retries. */
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }

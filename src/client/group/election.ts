@@ -9,7 +9,7 @@ import { GroupSession, type GroupSessionDeps } from './group-session.ts';
 export interface ElectionSettings {
   readonly group: string;
   readonly topic: string;
-  /** Of the member's code. */
+  /** The version of the member's code. */
   readonly version: number | string | undefined;
   readonly sessionTimeoutMs: number;
   readonly requestTimeoutMs: number;

@@ -25,7 +25,10 @@ export interface AppendOutcome {
   readonly written: Written;
   /** By the name of each written key. */
   readonly versions: ReadonlyMap<string, Version>;
-  /** Of its records. Undefined for a duplicate, and from a broker that is too old to tell. */
+  /**
+   * The timestamp of the records. Undefined for a duplicate, and from a broker that is too old to
+   * tell.
+   */
   readonly timestampMs: number | undefined;
 }
 
@@ -161,7 +164,7 @@ export class Append {
     };
   }
 
-  /** Its records as a broker stores them, from this offset on and at this time. */
+  /** The append's records as a broker stores them, from this offset on and at this time. */
   storedAt(baseOffset: number, timestampMs: number): KeyRecord[] {
     return this.#records.map(({ key, value, headers: given }, at) => {
       const headers = withAppendId(given, at === 0 ? Buffer.from(this.#id) : undefined);

@@ -150,9 +150,11 @@ export class KeyStream implements TypedStreamEvents<unknown> {
   /** Sent and unanswered, and the broker is yet to hear that their calls have ended. */
   readonly #unwanted = new Set<Attempt>();
   #bytes = 0;
-  /** Of the unsent items whose calls have ended since the last sweep. */
+  /** The size of the unsent items whose calls have ended since the last sweep. */
   #withdrawnBytes = 0;
-  /** Of all items whose calls have ended, as long as this stream or its broker holds them. */
+  /**
+   * The size of all items whose calls have ended, as long as this stream or its broker holds them.
+   */
   #abandonedBytes = 0;
   readonly #onAbandoned: ((growth: number) => void) | undefined;
   #mayWrite = true;
@@ -202,7 +204,10 @@ export class KeyStream implements TypedStreamEvents<unknown> {
     return attempt;
   }
 
-  /** Its call has ended. A broker that does not read must not make such items pile up. */
+  /**
+   * Withdraws an item whose call has ended. A broker that does not read must not make such items
+   * pile up.
+   */
   withdraw(attempt: Attempt): void {
     if (!attempt.isAwaited) return;
     attempt.settle(undefined);

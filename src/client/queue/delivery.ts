@@ -39,7 +39,7 @@ export class Delivery implements AsyncScope {
   readonly isLastAttempt: boolean;
   /** Undefined while the worker claims it from a new leader. */
   holder: Holder | undefined;
-  /** Its name within that stream. */
+  /** The id of the delivery within the holder's stream. */
   id: number;
   outcome: Outcome | undefined;
   hasBegun = false;

@@ -7,7 +7,7 @@ import type { Delivery } from './delivery.ts';
 export class Suspects {
   #held: Delivery[] = [];
 
-  /** Whether a suspect may run now that allows so many at a time. */
+  /** Whether a suspect that allows this many suspects at a time may run now. */
   hasCapacity(maxSuspects: number): boolean {
     this.#held = this.#held.filter(({ isHeld }) => isHeld);
     const { length } = this.#held;

@@ -50,7 +50,10 @@ export class Worker {
   readonly #closed = Promise.withResolvers<void>();
   readonly #onError: WorkLimits['onError'];
   readonly #suspects: Suspects;
-  /** They begin a tick late, so that the brokers have taken back the other suspects by then. */
+  /**
+   * These suspects begin a tick late, so that the brokers have taken back the other suspects by
+   * then.
+   */
   #waitingSuspects: Delivery[] = [];
   /** What the last suspect has allowed, until the process has capacity for another like it. */
   #maxSuspects: number | undefined;

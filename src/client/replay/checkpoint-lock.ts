@@ -1,6 +1,6 @@
 import type { PostgresConnection } from '../api/projection.ts';
 
-/** A wait for the lock fails when it has taken so many times its patience. */
+/** A wait for the lock fails when it has taken this many times its patience. */
 const MAX_WAITS = 4;
 /** A shared advisory lock with this key marks a transaction as a projection's. It spells "varv". */
 const MARK = 0x76_61_72_76;

@@ -7,9 +7,11 @@ import { checkpointsOf, type LastPlace, offsetIn } from './replay.ts';
 
 const FIRST_POLL_MS = 5;
 const MAX_POLL_MS = 100;
-/** After so many session timeouts, the active instance should have stored a checkpoint. */
-const PATIENCE = 3;
-/** A named projection stores a checkpoint only after this check. */
+/** After this many session timeouts, the active instance should have stored a checkpoint. */
+const WARN_AFTER_TIMEOUTS = 3;
+/**
+ * Needs no check for missed tombstones: the active instance checks before it stores a checkpoint.
+ */
 const CONFIRMED = { confirmTombstones: async () => true };
 
 type Deps = Pick<WriterDeps, 'waits' | 'onCaughtUp'> &
@@ -36,7 +38,7 @@ export class StoredProgress {
   #isPolling = false;
   #pollMs = FIRST_POLL_MS;
   #lastWarning: string | undefined;
-  /** Since when each poll has found no checkpoint, or one without a topic. */
+  /** Since when each poll has found no checkpoint, or one that lacks one of the topics. */
   #lackingSinceMs: number | undefined;
 
   constructor(
@@ -57,7 +59,7 @@ export class StoredProgress {
     this.poll();
   }
 
-  /** This instance writes, and the database is so far. */
+  /** This instance is the active one, and the database has reached `checkpoint`. */
   committed(checkpoint: Checkpoint | undefined): void {
     this.#own = { checkpoint };
     this.#settleBy(checkpoint);
@@ -121,7 +123,8 @@ export class StoredProgress {
     }
     const nowMs = this.#deps.clock.monotonicMs();
     this.#lackingSinceMs ??= nowMs;
-    if (nowMs - this.#lackingSinceMs < PATIENCE * this.#settings.sessionTimeoutMs) return;
+    if (nowMs - this.#lackingSinceMs < WARN_AFTER_TIMEOUTS * this.#settings.sessionTimeoutMs)
+      return;
     this.#warn(
       checkpoint === undefined
         ? 'the database still has no checkpoint, so this standby waits; if the active instance writes to another database, give each its own `name`'

@@ -4,7 +4,7 @@ import type { Logger } from '../../telemetry/logger.ts';
 import { cloneState } from '../keys/clone-state.ts';
 import { firstTimes } from '../warnings.ts';
 
-/** A copy serves further appends for so many times as long as it took to make. */
+/** A copy serves further appends for this many times as long as it took to make. */
 const REUSE = 10;
 const SLOW_COPY_MS = 50;
 const REMEDY = 'make `apply` synchronous, or let it always return a new state';

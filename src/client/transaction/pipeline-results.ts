@@ -28,7 +28,7 @@ export function finishedTo(held: HeldPartition): number {
 
 /** The results that wait for their commit. Pure. */
 export class PipelineResults {
-  /** A partition that comes back is another object, so it has none of its old results. */
+  /** A partition that comes back is a new object, so it has none of its old results. */
   readonly #byPartition = new Map<HeldPartition, Map<number, Result>>();
   #bytes = 0;
 

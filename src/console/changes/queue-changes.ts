@@ -13,7 +13,9 @@ const setting = <T>(schema: Schema<T>) => v.exactOptional(v.nullable(schema));
 const fields = <Entries extends v.ObjectEntries>(entries: Entries) =>
   v.strictObject(entries, `must be an object with ${Object.keys(entries).join(', ')}`);
 
-/** The client checks its parts. `v.record` would drop a topic or header named `constructor`. */
+/**
+ * The admin client checks the fields. `v.record` would drop a topic or header named `constructor`.
+ */
 const anyObject = <T>(): Schema<T> =>
   v.custom<T>((value) => typeof value === 'object', 'must be an object');
 
@@ -60,7 +62,7 @@ export const queueChanges: Readonly<Record<QueueChange, Change>> = {
       (name) => name in changes || now[name] !== then[name],
     );
     return {
-      summary: `Changes ${names.join(', ') || 'nothing'} of ${queue}. ${lifeText(changes)}`,
+      summary: `Changes ${names.join(', ') || 'nothing'} of ${queue}. ${overrideNotice(changes)}`,
       ...warningsOf(impactsOfAlteringQueue(before, after), queue),
       table: [['Setting', 'Now', 'After'], ...names.map((name) => [name, now[name], then[name]])],
       apply: () => admin.alterQueue(queue, changes).then(() => `Changed ${queue}.`),
@@ -72,8 +74,8 @@ export const queueChanges: Readonly<Record<QueueChange, Change>> = {
 export const pauseWarnings = ({ name, paused }: QueueSettings): string[] =>
   paused ? [`${name} is paused, so no job begins until you resume it.`] : [];
 
-/** How the change fares when a service starts. */
-function lifeText(changes: QueueChanges): string {
+/** Tells the user whether a service's next `createQueue` can undo the change. */
+function overrideNotice(changes: QueueChanges): string {
   if (changes.removeTopics) return 'A service that names a topic in createQueue brings it back.';
   return Object.values(changes).includes(null)
     ? 'The next createQueue of a service may set it again.'

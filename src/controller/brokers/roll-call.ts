@@ -34,7 +34,7 @@ export class RollCall {
     this.#endIfComplete();
   }
 
-  /** Their registered processes have ended or timed out. */
+  /** The registered processes of these brokers have ended or timed out. */
   dead(ids: readonly NodeId[]): void {
     for (const id of ids) {
       this.#unknown.delete(id);

@@ -25,8 +25,8 @@ export interface Happening {
 }
 
 /**
- * An event names so many partitions, and an entry has events for so many topics or groups. The rest
- * is counted.
+ * An event names this many partitions, and an entry has events for this many topics or groups. The
+ * rest is counted.
  */
 export const NAMED_MAX = 10;
 const VALUE_LENGTH_MAX = 200;

@@ -40,7 +40,7 @@ import {
 import { askForHolds } from './retention-holds.ts';
 
 const MAX_QUEUES = 10_000;
-/** They are part of the queue's record. */
+/** Limits the start offsets of a queue, which are part of the queue's record. */
 const MAX_STARTS = 20_000;
 /** A dead letter is not compressed, and has more headers than its record. */
 const MESSAGE_BYTES = `${8 * 1024 * 1024}`;

@@ -34,7 +34,7 @@ export class OffsetMap {
     this.#words = new Uint32Array(this.#capacity * ENTRY_WORDS);
   }
 
-  /** The size of a map that has capacity for so many keys. */
+  /** The size of a map that has capacity for this many keys. */
   static bytesFor(keys: number): number {
     return Math.ceil((keys + 1) / MAX_LOAD) * ENTRY_BYTES;
   }

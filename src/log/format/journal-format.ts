@@ -6,7 +6,7 @@ import { type Offset, offset, type TopicId, topicId } from '../../model/ids.ts';
 /** Everything of the journal before this point is durable. */
 export interface JournalPoint {
   readonly part: number;
-  /** 0 if no log needs a frame of the journal. */
+  /** The byte position in that part; 0 if no log needs a frame of the journal. */
   readonly position: number;
   /** The numbers of the parts that must exist, in order. Any of them may have frames by now. */
   readonly parts: readonly number[];
@@ -25,7 +25,7 @@ export interface JournalKey {
 export interface JournalWrite extends JournalKey {
   readonly kind: 'write';
   readonly segmentBase: Offset;
-  /** Their position in the `.log` file. */
+  /** The position of the bytes in the `.log` file. */
   readonly position: number;
   readonly chunks: readonly Uint8Array[];
   readonly bytes: number;
@@ -50,11 +50,11 @@ export type JournalEntry = JournalWrite | JournalVoid;
  *     end mark: -1 i32 | chain u32
  *
  * Checksums are CRC-32C. That of a frame is seeded with the checksum of the frame before it, and
- * that of the first frame with the checksum of the header. So a frame is valid only behind the
+ * that of the first frame with the checksum of the header. So a frame is valid only after the
  * frames that were written before it. `chain` is the last checksum.
  *
  * Without the mark, frames that have turned to zeros would look like space that was never used.
- * Earlier versions write no mark. They take it for a torn frame, so they still read all frames
+ * Earlier releases write no mark. They take it for a torn frame, so they still read all frames
  * before it.
  */
 const MAGIC = 0x56_52_56_4a; // "VRVJ"

@@ -164,7 +164,7 @@ export class SegmentInspection {
     if (this.#lost === null && this.#position === from && isFirst !== undefined) {
       return isFirst(batch) ? null : `a batch from ${baseOffset} that the index knows otherwise`;
     }
-    // Batches may be missing behind a damaged part. If nothing was lost, the next offset follows
+    // Batches may be missing after a damaged part. If nothing was lost, the next offset follows
     // directly.
     const isNext =
       this.#lost === null ? baseOffset === this.#nextOffset : baseOffset >= this.#nextOffset;

@@ -101,7 +101,7 @@ export class LogTrimmer {
   }
 
   /**
-   * Moves the end of an empty log behind evicted records. The derived state is durable before the
+   * Moves the end of an empty log past evicted records. The derived state is durable before the
    * checkpoints change, so a crash leaves either the empty log or the whole replica snapshot.
    */
   async installReplicaSnapshot(replicaSnapshot: ReplicaSnapshot): Promise<void> {
@@ -291,7 +291,8 @@ export class LogTrimmer {
   #setEvictedTo(evictedTo: Offset): void {
     const state = this.#state;
     state.evictedTo = evictedTo;
-    // The cleaner counts offsets from there, and the disk has nothing before to erase.
+    // The cleaner's `OffsetMap` stores offsets as 32-bit distances from `firstDirtyOffset`, and the
+    // disk has nothing to erase before `evictedTo`.
     if (state.config.keyIndex === 'events' && state.firstDirtyOffset < evictedTo)
       state.firstDirtyOffset = evictedTo;
   }
@@ -356,7 +357,7 @@ export class LogTrimmer {
       const claimedMs = await readers.use(segment, intervalBytes, ({ indexes }) =>
         Promise.resolve(indexes.maxTimestampMs),
       );
-      // Timestamps from headers may keep a segment longer, but must not delete it. Before a
+      // Timestamps of batch headers may keep a segment longer, but must not delete it. Before a
       // deletion the records are read, which needs a closed segment.
       if (claimedMs >= oldestMs || segment.indexes !== null) return Math.max(claimedMs, oldestMs);
     }

@@ -8,7 +8,7 @@ import type { LogShared } from '../log-shared.ts';
 import type { LogState } from '../log-state.ts';
 import type { LogWriter } from './log-writer.ts';
 
-/** All that a log needs to begin behind records that only the bucket has. */
+/** All that a log needs to begin after records that only the bucket has. */
 export interface ReplicaSnapshot extends EvictedPart {
   /** See `LogCheckpoint`. */
   readonly uncheckedBefore: Offset;

@@ -12,7 +12,7 @@ import type { ReadStoreResponse } from '../../rpc/generated/varve/v1/copy.ts';
 export interface SourceEvent extends NewRecord {
   readonly key: Uint8Array;
   readonly headers: readonly RecordHeader[];
-  /** Its offset in the old store, or its index in the input. */
+  /** The event's offset in the old store, or its index in the input. */
   readonly offset: number;
 }
 

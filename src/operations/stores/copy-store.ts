@@ -23,7 +23,7 @@ import {
 
 const ALLOWED_WRITES = 'allowed.writes';
 const SOURCE_END = 'copy.source.end';
-/** With a rest of so many events, the writers wait for a fraction of a second. */
+/** With a rest of this many events, the writers wait for a fraction of a second. */
 const SHORT_REST = 10_000;
 
 export interface CopyPlan {

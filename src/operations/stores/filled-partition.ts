@@ -6,7 +6,7 @@ import { type CopiedBatch, copiedBatch, eventsOf, positionOf } from './copied-ba
 import { refused, type Store } from './store.ts';
 
 const REQUEST_BYTES = 1024 * 1024;
-/** The keys of a partition are spread over so many checksums. */
+/** The keys of a partition are spread over this many checksums. */
 const SUMS = 4096;
 
 /** Where the events of a store come from. */

@@ -23,7 +23,7 @@ export interface Target {
   readonly configs?: Configs | undefined;
 }
 
-/** Makes the store closed, so that no application sees a part of it, unless it exists. */
+/** Creates the store unless it exists. It starts closed, so no application sees it half filled. */
 export async function createTarget(
   deps: StoreDeps,
   { name, partitionCount = 1, replicationFactor = 0, configs }: Target,
@@ -103,7 +103,7 @@ export class Filling {
     await this.resume();
   }
 
-  // Hot path: called for each append.
+  // Hot path: called for each append. `source` is the partition that it comes from.
   add(source: number, append: Append): void {
     const count = this.#batches.length;
     const first = partitionForKey(append[0]!.key, count);
@@ -144,7 +144,7 @@ export class Filling {
       // A repeat of a finished import leaves the store open.
       all = all.map((batches, at) => this.partitions[at]!.lacking(batches));
       if (all.every((batches) => batches.length === 0)) return;
-      // Another input may bring events for one partition before a second one has found it out.
+      // The input may differ from the earlier import's, so check all partitions before any write.
       for (const partition of this.partitions) partition.checkInput();
       await this.claim();
     }

@@ -73,7 +73,7 @@ export interface StoreTopic {
   readonly topicId: string;
   readonly partitionCount: number;
   readonly replicationFactor: number;
-  /** Its own settings, as they were when it was opened. */
+  /** The topic's own settings, as they were when it was opened. */
   readonly configs: Configs;
   readonly maxAppendBytes: number;
   readonly minCompactionLagMs: number;

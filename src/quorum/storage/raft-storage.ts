@@ -216,7 +216,7 @@ export class RaftStorage {
 
   /**
    * Stores again what the file does not cover, as it may have been only in the page cache. That
-   * includes the deletion of entries behind the present end, up to the end that the file names.
+   * includes the deletion of entries past the present end, up to the end that the file names.
    */
   async #storeAgain(loaded: LoadedMetadata, vouched: StoredHardState): Promise<void> {
     const { hardState, snapshot, records } = loaded;

@@ -43,7 +43,7 @@ export const MAX_SERIAL = 32_767;
 /** The `delayMs` of an entry that repeats. Released brokers skip `repeat`, but they refuse this. */
 export const REPEAT_DELAY_MS = -1;
 export const MIN_EVERY_MS = 1_000;
-/** Of one request: each may cost a broker a millisecond. */
+/** The limit for one request: each repeating entry may cost a broker a millisecond. */
 export const MAX_REPEATING_ENTRIES = 32;
 export const MAX_LISTED = 1_000;
 export const DEFAULT_LISTED = 100;

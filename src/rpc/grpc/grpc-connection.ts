@@ -104,7 +104,7 @@ export class GrpcConnection implements Channel {
     );
   }
 
-  /** Its calls and streams. */
+  /** The number of open calls and streams. */
   get openCount(): number {
     return this.#open.size;
   }

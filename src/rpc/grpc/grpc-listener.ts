@@ -81,7 +81,7 @@ class GrpcListener implements Listener {
   readonly #reportUnexpected: (error: unknown) => void;
   readonly #options: ListenOptions;
   readonly #service: ServerHandlers;
-  /** Of unary calls, by their headers. */
+  /** The admitted unary calls, by their headers. */
   readonly #admissions = new WeakMap<Metadata, AdmittedCall>();
   readonly #server: Server;
   readonly #calls: CallDemultiplexer;
@@ -154,7 +154,7 @@ class GrpcListener implements Listener {
           this.#address = formatAddress({ host, port });
           resolve();
         } else {
-          // grpc-js puts the system's message in brackets behind its own.
+          // grpc-js puts the system's message in brackets after its own.
           const reason = /\[listen (.*)\]$/.exec(error.message)?.[1] ?? error.message;
           reject(new Error(`cannot listen on ${address}: ${reason}`, { cause: error }));
         }

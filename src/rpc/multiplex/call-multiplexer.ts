@@ -23,7 +23,10 @@ import { isFrequent, streamPathOf } from './frequent-calls.ts';
 const MAX_REQUEST_BYTES = 32 * 1024;
 /** A stream keeps the process alive, so it ends after a whole tick without a call. */
 const TICK_MS = 1_000;
-/** A busy one ends after so many, so that a proxy can drain, and an updated node is noticed. */
+/**
+ * A busy stream ends after this many ticks, so that a proxy can drain, and an updated node is
+ * noticed.
+ */
 const MAX_TICKS = 10;
 
 /** Requests are encoded before they are batched. */

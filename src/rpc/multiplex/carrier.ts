@@ -25,7 +25,7 @@ export interface CarrierDeps {
 
 interface CarrierEvents {
   onOpen?(frame: Frame): void;
-  /** Its last stream has closed. */
+  /** The carrier's last stream has closed. */
   onEmpty?(): void;
 }
 
@@ -144,7 +144,7 @@ export class CarriedStream implements MessageStream {
     this.#carrier.deps.timers.nextTurn(() => this.#close(status));
   }
 
-  /** Its owner has thrown this. */
+  /** Fails the stream with an error that its owner has thrown. */
   threw(error: unknown): void {
     if (!isOutcome(error)) this.#carrier.deps.reportUnexpected(error);
     this.fail(rpcStatusOf(error));

@@ -31,12 +31,12 @@ export interface Frame {
   readonly id: number;
   readonly message: Uint8Array;
   readonly kind: number;
-  /** Of `open`. */
+  /** Set in an `open` frame. */
   readonly path: string;
   readonly onBehalfOf: string;
-  /** Of the `open` of a call. */
+  /** Set in the `open` frame of a call. */
   readonly timeoutMs: number;
-  /** Of `close`: its status. */
+  /** The status in a `close` frame. */
   readonly code: number;
   readonly errorCode: number;
   readonly detail: string;

@@ -14,7 +14,7 @@ import {
 import { Carrier, type CarrierDeps } from './carrier.ts';
 import { asOutage, encodeFrame, type Frame, FrameKind } from './frames.ts';
 
-/** Of one carrier. The memory budget of its client ends them long before this. */
+/** The most streams on one carrier. The memory budget of its client ends them long before this. */
 const MAX_STREAMS = 1_000_000;
 
 /**

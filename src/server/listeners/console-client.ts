@@ -48,7 +48,7 @@ export function accessOf({ broker: { nodeId, api, services } }: ServingNode): Ac
 const serials = new WeakMap<object, number>();
 let lastSerial = 0;
 
-/** The image is immutable, so other ACLs are another object. */
+/** The image is immutable, so changed ACLs are a new object. */
 function serialOf(acls: object | undefined): number {
   if (acls === undefined) return 0;
   if (!serials.has(acls)) serials.set(acls, ++lastSerial);

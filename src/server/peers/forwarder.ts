@@ -117,7 +117,7 @@ class ForwardedStream implements StreamEvents {
   readonly #client: MessageStream;
   readonly #node: MessageStream;
   readonly #deps: StreamDeps;
-  /** Of requests that the node is slow to take. The listener charges the responses. */
+  /** The size of the requests that the node is slow to take. The listener charges the responses. */
   #heldBytes = 0;
   #ending: { readonly status: RpcStatus; readonly timer: Timer } | undefined;
   #isNodeClosed = false;

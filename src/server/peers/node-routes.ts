@@ -32,7 +32,7 @@ export interface NodeRoutesDeps {
   readonly env: Env;
   readonly logger: Logger;
   readonly broker: { readonly nodeId: NodeId; readonly image: MetadataImage };
-  /** Of the gRPC listener. */
+  /** The handlers of the gRPC listener. */
   readonly handlers: ServerHandlers;
   readonly maxMessageBytes: number;
   /** Missing on a node without peers. */

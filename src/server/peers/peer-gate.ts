@@ -29,7 +29,7 @@ import { type ServerConfig, serverSettings } from '../server-config.ts';
 export interface PeerGateOptions
   extends Pick<ServerConfig, 'peerListener' | 'peerTlsMode' | 'peerPrincipals' | 'insecure'> {
   readonly tls: TlsOptions | undefined;
-  /** Of the listeners for clients. */
+  /** The TLS options of the listeners for clients. */
   readonly clientTls: readonly (TlsOptions | undefined)[];
   readonly principalRules: string;
   readonly subjectFormat: SubjectFormat;

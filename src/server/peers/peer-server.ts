@@ -87,7 +87,10 @@ export interface PeerServerDeps {
   readonly onRefused: OnRefused;
   /** The handlers of the gRPC listener, once it is open. */
   readonly grpcHandlers: () => ServerHandlers | undefined;
-  /** Its limits. Relayed calls count there, so that clients cannot use up the memory of Raft. */
+  /**
+   * The gRPC listener's limits. Relayed calls count there, so that clients cannot use up the memory
+   * of Raft.
+   */
   readonly grpcLimits: () => CallLimits | undefined;
   /** Makes the node give up its start. */
   endStart(reason: string, error: Error): void;

@@ -62,7 +62,7 @@ export const bytesOf = (extents: readonly Extent[]): number =>
 export const maxTimestampOf = (extents: readonly Extent[]): number =>
   extents.reduce((max, { maxTimestampMs }) => Math.max(max, maxTimestampMs), -1);
 
-/** The index of the first extent that ends behind an offset; their number if none does. */
+/** The index of the first extent that ends after an offset; their number if none does. */
 export function indexAt(extents: readonly Extent[], at: number): number {
   let low = 0;
   for (let high = extents.length; low < high; ) {

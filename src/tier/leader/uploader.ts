@@ -18,7 +18,7 @@ import type { Revision } from './revision.ts';
 /** Small enough for one request, and for an erasure to rewrite. */
 const CHUNK_BYTES = 8 * 1024 * 1024;
 const CHUNKS_AT_A_TIME = 4;
-/** A change of the leader wastes at most so many. */
+/** A change of the leader wastes at most this many uploaded chunks. */
 const CHUNKS_PER_COMMIT = 16;
 /** Aborted batches become empty ones, so the bucket needs no list of aborts. */
 const READ: ReadOptions = {

@@ -20,7 +20,7 @@ type Line = Readonly<Record<string, unknown>> & { readonly type: string };
 
 /**
  * `varve snapshot dump`: the metadata in the snapshot of a node that is stopped, a line each; with
- * `--log` also the entries behind it. The folder is that of the node, or `metadata` in it.
+ * `--log` also the entries after it. The folder is that of the node, or `metadata` in it.
  */
 export async function dumpSnapshot(
   path: string,

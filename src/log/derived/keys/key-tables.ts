@@ -46,7 +46,7 @@ export class KeyTables {
   /** A new array after each change, so that a look-up can tell. */
   files: readonly KeyFile[];
   readonly sealed: Memtable[] = [];
-  /** No erase marker lies behind this offset. The files that were loaded may have one anywhere. */
+  /** No erase marker lies after this offset. The files that were loaded may have one anywhere. */
   markersEnd: number;
   #active: Memtable;
   #isRetired = false;

@@ -46,7 +46,10 @@ export interface ProducerState {
    * timestamps of records, a producer that copies old data would expire at once.
    */
   lastAppendMs: number;
-  /** Its last marker, if this process wrote it as the leader. It is in no snapshot. */
+  /**
+   * The producer's last transaction marker, if this process wrote it as the leader. It is in no
+   * snapshot.
+   */
   ledMarker?: LedMarker | undefined;
   /** The id under which a coordinator has vouched for it to this process. It is in no snapshot. */
   transactionalId?: string;

@@ -5,7 +5,7 @@ import { type Column, Table } from './table.tsx';
 
 /** The place in a list that the node gives page by page. */
 export interface Cursors {
-  /** Of the pages after the first, up to the one that is shown. */
+  /** The cursors of the pages after the first, up to the one that is shown. */
   readonly cursors: readonly string[];
   readonly cursor: string | undefined;
   setCursors(cursors: readonly string[]): void;

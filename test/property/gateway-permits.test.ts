@@ -65,6 +65,8 @@ test.for([inLockstep, ...fc.sample(stories, { seed: firstSeed, numRuns: effort(6
       expect(offset).toBe(offsets.get(partition));
       offsets.set(partition, offset + 1);
       if (drops.at((call % drops.length) - 1)) served.push(partition);
+      // A near leader is not held back for a far one, so the far one needs time to announce.
+      await pass(1_000);
       if (drops[call % drops.length]) touch.mock.lastCall[0].dropRecords();
     }
     // A partition may be the first of one round and the last of the next.

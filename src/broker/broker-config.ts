@@ -30,7 +30,7 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     key: 'queued.max.request.bytes',
     default: 256 * 1024 * 1024,
     min: 1024 * 1024,
-    doc: 'What all requests and answers may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above it, the broker refuses produce requests with BROKER_OVERLOADED. At 125 % it ends streams that send more. At 150 % it ends the streams whose clients have left a response unread longest. Unread responses of unary calls and of HTTP may take half; beyond that, the program with most of them loses its oldest.',
+    doc: 'What all requests and responses may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above it, the broker refuses produce requests with BROKER_OVERLOADED. At 125 % it ends streams that send more. At 150 % it ends the streams whose clients have left a response unread longest. Unread responses of unary calls and of HTTP may take half; beyond that, the program with most of them loses its oldest.',
   }),
   deleteTopicEnabled: setting.boolean({
     key: 'delete.topic.enable',

@@ -10,7 +10,7 @@ const Command = v.object({
   id: Name,
 });
 
-async function answer(
+async function handle(
   shop: Shop,
   { method, url = '/' }: IncomingMessage,
 ): Promise<[number, object]> {
@@ -33,6 +33,6 @@ function refusal(error: Error): [number, object] {
 
 export const shopServer = (shop: Shop): Server =>
   createServer(async (request, response) => {
-    const [status, body] = await answer(shop, request).catch(refusal);
+    const [status, body] = await handle(shop, request).catch(refusal);
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
   });

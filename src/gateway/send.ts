@@ -150,7 +150,7 @@ async function store(
 /** A leader would refuse a batch only after others of the request are stored. */
 function checkSizes({ node, client }: Call, { name }: TopicMetadata, { batches }: SendPlan): void {
   const limits = {
-    'max.message.bytes': node.maxBatchBytes(name),
+    'the smaller of segment.bytes and max.message.bytes': node.maxBatchBytes(name),
     // A larger one would end the stream that other calls share.
     'grpc.message.max.bytes': client.deps.keys.deps.limits.maxBatchBytes,
   };

@@ -12,6 +12,9 @@ interface HealthRecord {
   reconnectAtMs: number;
 }
 
+/** About half a minute of reconnects. */
+const UNREACHABLE_FAILURES = 70;
+
 type Routes = Pick<BrokerRoutes, 'names' | 'nameOf'>;
 
 /**
@@ -78,6 +81,11 @@ export class BrokerHealth {
     // Repeated suspicion must not keep it last for ever: it may be the only broker that is left.
     if (addresses.every((address) => this.#recordOf(address).hasFailed)) return;
     for (const address of addresses) this.failed(address);
+  }
+
+  /** Whether streams to the broker have failed for much longer than a failover takes. */
+  isUnreachable(nodeId: number): boolean {
+    return this.#recordOf(this.#addressOf(nodeId)).streamFailures >= UNREACHABLE_FAILURES;
   }
 
   /** The monotonic time from which a new stream to the broker may be opened. */

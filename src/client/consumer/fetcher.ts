@@ -399,7 +399,13 @@ export class Fetcher {
     const error = errorOfStatus(status, this.#deps.channels.streamName(nodeId));
     this.#deps.logger.info({ nodeId, code: error.code, reason: status.message }, 'stream lost');
     this.#connections.delete(nodeId);
-    this.#deps.channels.health.streamFailed(nodeId, nowMs, connection.hasSpoken);
+    const { health } = this.#deps.channels;
+    health.streamFailed(nodeId, nowMs, connection.hasSpoken);
+    if (health.isUnreachable(nodeId) && this.#isNewWarning(`node ${nodeId}`))
+      this.#deps.logger.warn(
+        { nodeId, reason: error.message },
+        'the reader cannot reach a partition leader, and keeps trying; check that broker, the network, and whether the client certificate has expired',
+      );
     for (const reader of this.#readers.all) {
       if (reader.link?.connection !== connection) continue;
       reader.link = undefined;

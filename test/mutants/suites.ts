@@ -118,6 +118,9 @@ const restores: Suite = { ...whole, name: 'restores', command: simulation('resto
 /** The part of it that copies an event store under load. */
 const copies: Suite = { ...whole, name: 'copies', command: simulation('copies') };
 
+/** The part of it that deploys new versions of a service. */
+const deploys: Suite = { ...whole, name: 'deploys', command: simulation('deploys') };
+
 /** The same clusters, used by transactions. */
 const transactionClusters: Suite = {
   ...keyClusters,
@@ -211,6 +214,7 @@ const all: readonly Suite[] = [
   whole,
   restores,
   copies,
+  deploys,
   moves,
   tiers,
   ...['starved-nodes', 'broken-link', 'degraded-disks', 'bad-sectors', 'stopped-group'].map(

@@ -2,6 +2,7 @@ import { accessSuite } from './access/access-suite.ts';
 import { parseArguments, type SimulationOptions, USAGE } from './arguments.ts';
 import { clientSuite } from './client/client-suite.ts';
 import { clusterSuite } from './cluster/cluster-suite.ts';
+import { deploySuite } from './deploys/deploy-suite.ts';
 import { copySuite } from './copies/copy-suite.ts';
 import { describeStates, runCrashStates } from './crash-states/run-crash-states.ts';
 import { dropSyncs } from './drop-syncs.ts';
@@ -110,6 +111,7 @@ try {
   else if (suite === 'queues') process.exitCode = await runSuite(queuesSuite, args);
   else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
+  else if (suite === 'deploys') process.exitCode = await runSuite(deploySuite, args);
   else if (suite === 'copies') process.exitCode = await runSuite(copySuite, args);
   else if (suite === 'restores') process.exitCode = await runSuite(restoreSuite, args);
   else if (suite === 'tiers') process.exitCode = await runSuite(tiersSuite, args);
@@ -117,7 +119,7 @@ try {
   else if (suite === 'scale') process.exitCode = await runScale(args);
   else
     throw new Error(
-      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, tiers, whole, restores, copies and scale`,
+      `there is no suite ${suite}, but raft, cluster, moves, client, keys, queues, schedules, transactions, access, tiers, whole, restores, copies, deploys and scale`,
     );
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);

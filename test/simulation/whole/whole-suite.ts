@@ -1,3 +1,5 @@
+import { DEPLOY_COUNTS } from '../deploys/deploy-load.ts';
+import { deploySuite } from '../deploys/deploy-suite.ts';
 import type { ClusterPlan } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ClusterTotals } from '../cluster/cluster-totals.ts';
@@ -19,6 +21,8 @@ import { drawWholePlan, KINDS } from './whole-plan.ts';
 const hasRestores = ({ seed }: { readonly seed: number }): boolean => seed % 3 === 0;
 /** And these on a cluster in which an event store is copied under load. */
 const hasCopies = ({ seed }: { readonly seed: number }): boolean => seed % 6 === 4;
+/** And these while a service gets new versions. */
+const hasDeploys = ({ seed }: { readonly seed: number }): boolean => seed % 3 === 2;
 /** The other seeds have only the ordinary client, whose quick steps meet more of the faults. */
 const hasCallers = ({ seed }: ClusterPlan): boolean => seed % 3 !== 1;
 /** These seeds play their faults a second time, for instances that share a database projection. */
@@ -49,6 +53,7 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
       ...RESTORE_COUNTS,
       ...LEDGER_COUNTS,
       ...COPY_COUNTS,
+      ...DEPLOY_COUNTS,
       ...TIER_COUNTS,
       ...HEALTH_COUNTS,
       'a broker is degraded',
@@ -62,11 +67,13 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
         result,
         await runPlan(plan, print, (world) => new LedgerLoad(world, plan.seed)),
       );
+    if (hasDeploys(plan)) return joined(result, await deploySuite.runPlan(plan, print));
     if (hasCopies(plan)) return joined(result, await copySuite.runPlan(plan, print));
     return hasRestores(plan) ? joined(result, await restoreSuite.runPlan(plan, print)) : result;
   },
   voidReason(result) {
     if (result.operations < STEPS) return `there were ${result.operations} steps`;
+    if (hasDeploys(result)) return deploySuite.voidReason(result);
     if (hasCopies(result)) return copySuite.voidReason(result);
     return hasRestores(result) ? restoreSuite.voidReason(result) : null;
   },

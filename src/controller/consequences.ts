@@ -2,6 +2,7 @@ import type { MetadataImage } from '../metadata/image.ts';
 import type { ChangePlan, DecisionContext } from './change-plan.ts';
 import { limitAgeOfQueueStates, markDeadLetterTopics } from './queues/dead-letter-topics.ts';
 import { adoptHolds, followReaders } from './queues/retention-holds.ts';
+import { noteNewCopies } from './queues/store-copies.ts';
 import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
 
 /** Adds what must be in the same entry as a change, whichever request has brought that about. */
@@ -13,6 +14,7 @@ export function planConsequences(
   if (plan.records.length === 0) return;
   renewSnapshotTables(plan, before, context);
   markDeadLetterTopics(plan, before);
+  noteNewCopies(plan);
   limitAgeOfQueueStates(plan);
   adoptHolds(plan, before, context.config.access);
   followReaders(plan, before, context.config.access);

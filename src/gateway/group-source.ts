@@ -50,11 +50,10 @@ class GroupSource implements Source {
     logger: Logger,
     onRecords: () => void,
   ) {
-    const from = fromLatest ? 'latest' : 'earliest';
     const options = {
       group,
       topics,
-      from,
+      ...(fromLatest && { from: 'latest' as const }),
       prefetchBytes: CREDIT_BYTES,
       clientId: caller.clientId || 'varve-consume',
     } as const;

@@ -9,7 +9,6 @@ import type { TopicPartition } from '../model/ids.ts';
 import { CONSUMER_PROTOCOL, subscribedTopics } from './consumer-protocol.ts';
 import type { GroupRecord } from './group-records.ts';
 import { type GroupState, offsetsOf, type PartitionOffset } from './group-state.ts';
-import type { ModernGroup } from './modern-group.ts';
 import { deleteGroup } from './modern-upkeep.ts';
 import { topicOf } from './offset-keys.ts';
 
@@ -180,29 +179,32 @@ const newestFirst = (a: IdleGroup, b: IdleGroup): number =>
   b.newest.committedMs - a.newest.committedMs;
 
 /** Whether members of a group read a topic. True if a subscription cannot be decoded. */
-export function readsTopic(
-  { classic, modern }: GroupState,
-  groupId: string,
-): (topic: string) => boolean {
-  const members = modern.get(groupId);
-  if (members !== undefined) return (topic) => subscribesTo(members, topic);
-  const group = classic.get(groupId);
-  if (group === undefined || group.members.length === 0) return () => false;
-  if (group.protocolType !== CONSUMER_PROTOCOL) return () => true;
-  const topics = new Set<string>();
-  for (const { subscription } of group.members) {
-    const subscribed = subscribedTopics(subscription);
-    if (subscribed === null) return () => true;
-    for (const topic of subscribed) topics.add(topic);
-  }
-  return (topic) => topics.has(topic);
+export function readsTopic(state: GroupState, groupId: string): (topic: string) => boolean {
+  const subscriptions = subscriptionsOf(state, groupId);
+  return (topic) => subscriptions.some((reads) => reads(topic));
 }
 
-const subscribesTo = ({ subscriptions, expressions }: ModernGroup, topic: string): boolean =>
-  [...subscriptions.values()].some(
-    ({ names, expression }) =>
-      names.includes(topic) || expressions.get(expression ?? '')?.topics.includes(topic) === true,
-  );
+/** For each subscription in a group, whether it includes a topic. */
+export function subscriptionsOf(
+  { classic, modern }: GroupState,
+  groupId: string,
+): ((topic: string) => boolean)[] {
+  const { subscriptions, expressions } = modern.get(groupId) ?? {};
+  if (subscriptions !== undefined)
+    return Array.from(
+      subscriptions.values(),
+      ({ names, expression }) =>
+        (topic) =>
+          names.includes(topic) ||
+          expressions!.get(expression ?? '')?.topics.includes(topic) === true,
+    );
+  const { protocolType, members = [] } = classic.get(groupId) ?? {};
+  return members.map(({ subscription }) => {
+    const names = protocolType === CONSUMER_PROTOCOL ? subscribedTopics(subscription) : null;
+    const topics = names && new Set(names);
+    return (topic) => topics?.has(topic) ?? true;
+  });
+}
 
 export const hasMembers = ({ classic, modern }: GroupState, groupId: string): boolean =>
   (classic.get(groupId)?.members.length ?? 0) > 0 || (modern.get(groupId)?.members.size ?? 0) > 0;

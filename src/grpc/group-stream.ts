@@ -105,6 +105,7 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
         rackId: asked.rack || null,
         clientId: asked.clientId,
         clientHost: this.#peer,
+        fromEarliest: asked.fromEarliest,
         rebalanceTimeoutMs: asked.rebalanceTimeoutMs || DEFAULT_REBALANCE_TIMEOUT_MS,
         subscribedTopicNames: topics,
         subscribedTopicRegex: topicPattern,

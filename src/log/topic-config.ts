@@ -49,6 +49,7 @@ export interface TopicLogConfig extends Partial<TopicTierConfig> {
   readonly allowedWrites?: AllowedWrites;
   readonly copySource?: string;
   readonly copySourceEnd?: string;
+  readonly copyCutover?: string;
   readonly isIncompleteCopy?: boolean;
 }
 
@@ -78,6 +79,7 @@ type OwnSetting =
   | 'allowedWrites'
   | 'copySource'
   | 'copySourceEnd'
+  | 'copyCutover'
   | 'isIncompleteCopy';
 
 /** Whether a topic is compacted. */
@@ -291,6 +293,11 @@ const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>>
     key: 'copy.source.end',
     default: '',
     doc: 'The sum of the offsets at which the source ended when `varve events copy` finished. By it the command tells whether the source has grown since. It needs `metadata.version` 6.',
+  }),
+  copyCutover: setting.text({
+    key: 'copy.cutover',
+    default: '',
+    doc: 'The offsets at which the partitions of the source and of the copy ended when `varve events copy` finished. Queues and groups that have read the source continue there. It needs `metadata.version` 7.',
   }),
   isIncompleteCopy: setting.boolean({
     key: 'copy.incomplete',

@@ -4,6 +4,7 @@ import { unreachable } from '../model/assert.ts';
 import {
   ACCESS_LEVEL,
   DEGRADED_LEVEL,
+  DEPLOYS_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
   EPOCH_MARKERS_LEVEL,
   includesLevel,
@@ -127,7 +128,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
 const releasedVersions: ReadonlyMap<number, readonly [oldest: number, newest: number]> = new Map([
   [typeNumbers['register-broker'], [2, 3]],
   [typeNumbers.partition, [1, 4]],
-  [typeNumbers.queue, [1, 3]],
+  [typeNumbers.queue, [1, 4]],
   [typeNumbers['partition-change'], [1, 3]],
 ]);
 
@@ -154,6 +155,7 @@ export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
   if (type === 'broker-degraded') return DEGRADED_LEVEL;
   if (typeNumbers[type] >= typeNumbers['snapshot-table']) return LIFE_CYCLE_LEVEL;
+  if (type === 'queue' && queueVersion(record) > 3) return DEPLOYS_LEVEL;
   if (type === 'queue' && queueVersion(record) > 1) return LIFE_CYCLE_LEVEL;
   if (type === 'rename-topic')
     return record.deletion?.deletedBy === undefined ? UNDELETE_LEVEL : LIFE_CYCLE_LEVEL;

@@ -1,5 +1,6 @@
 import type { FeatureRange } from '../model/features.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../model/ids.ts';
+import type { QueueFilter } from '../model/queue-filter.ts';
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
@@ -218,6 +219,13 @@ export interface QueueRecord {
   readonly altered?: readonly string[];
   /** Missing until its first redrive or discard. */
   readonly settled?: SettledDeadLetters;
+  /** Hashes of its last filters, in the order of their first declaration. Missing if it had one. */
+  readonly filterHistory?: readonly number[];
+  /**
+   * The copies of event stores that it has read. It passes over the copied events there, now or when
+   * it gets such a topic. Missing if none.
+   */
+  readonly copies?: readonly string[];
 }
 
 /** The dead letters that were redriven or discarded, and that their log could not delete yet. */
@@ -268,11 +276,6 @@ export interface NameAtUpgradeRecord {
   readonly type: 'name-at-upgrade';
   readonly topicId: TopicId;
   readonly name: string;
-}
-
-export interface QueueFilter {
-  readonly keys: readonly string[];
-  readonly headers: readonly { readonly name: string; readonly values: readonly string[] }[];
 }
 
 /** Where a queue has begun in a partition, or was reset to. */

@@ -16,14 +16,22 @@ import {
   writeText,
 } from './record-fields.ts';
 
-export function queueVersion({ holds, controls, altered, settled }: QueueRecord): number {
+export function queueVersion(queue: QueueRecord): number {
+  const { holds, controls, altered, settled, filterHistory, copies } = queue;
+  if (filterHistory || copies) return 4;
   if (controls || altered || settled) return 3;
   return holds ? 2 : 1;
 }
 
+/** The record as `metadata.version` 6 has it. */
+export function thirdVersionOf(record: QueueRecord): QueueRecord {
+  const { filterHistory: _, copies: __, ...queue } = record;
+  return queue;
+}
+
 /** The record as `metadata.version` 5 has it. */
 export function firstVersionOf(record: QueueRecord): QueueRecord {
-  const { holds: _, controls: __, altered: ___, settled: ____, ...queue } = record;
+  const { holds: _, controls: __, altered: ___, settled: ____, ...queue } = thirdVersionOf(record);
   return queue;
 }
 
@@ -59,6 +67,11 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
   if (controls) writeControls(out, controls);
   if (altered) writeTexts(out, altered);
   if (settled) writeSettled(out, settled);
+  if (queueVersion(queue) < 4) return;
+  const { filterHistory = [], copies = [] } = queue;
+  out.int32(filterHistory.length);
+  for (const hash of filterHistory) out.int64(hash);
+  writeTexts(out, copies);
 }
 
 function writeSettled(out: ByteWriter, { checkpoint, ranges }: SettledDeadLetters): void {
@@ -115,10 +128,20 @@ export const readQueue = (reader: ByteReader, version: number): QueueRecord => (
     epoch: readLong(reader),
   })),
   ...(version === 2 && { holds: readHolds(reader) }),
-  ...(version > 2 && readDeps(reader)),
+  ...(version > 2 && readOptionalFields(reader)),
+  ...(version > 3 && readHistory(reader)),
 });
 
-function readDeps(reader: ByteReader): Partial<QueueRecord> {
+function readHistory(reader: ByteReader): Partial<QueueRecord> {
+  const filterHistory = readList(reader, 8, () => readLong(reader));
+  const copies = readTexts(reader);
+  return {
+    ...(filterHistory.length > 0 && { filterHistory }),
+    ...(copies.length > 0 && { copies }),
+  };
+}
+
+function readOptionalFields(reader: ByteReader): Partial<QueueRecord> {
   const [holds, controls, altered, settled] = Array.from({ length: 4 }, () => readFlag(reader));
   return {
     ...(holds && { holds: readHolds(reader) }),

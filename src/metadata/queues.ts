@@ -16,6 +16,12 @@ export const NO_CONTROLS: QueueControls = {
 export const controlsOf = ({ controls }: Pick<QueueImage, 'controls'>): QueueControls =>
   controls ?? NO_CONTROLS;
 
+/** Leaves out an empty list, which lower levels of the metadata cannot say. */
+export const withCopies = (
+  { copies: _, ...queue }: QueueImage,
+  copies: readonly string[],
+): QueueImage => (copies.length > 0 ? { ...queue, copies } : queue);
+
 /** The topic in which the coordinators of queues store which jobs are unfinished. */
 export const QUEUE_STATE_TOPIC = '__queue_state';
 

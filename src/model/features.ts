@@ -92,6 +92,9 @@ export const DEGRADED_LEVEL = 7;
 /** From this level on, replicas store epoch markers, and unclean elections are recorded. */
 export const EPOCH_MARKERS_LEVEL = 7;
 
+/** From this level on, queues remember their filters, and readers follow the copy of a store. */
+export const DEPLOYS_LEVEL = 7;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

@@ -1,4 +1,4 @@
-import type { QueueFilter } from '../metadata/metadata-records.ts';
+import type { QueueFilter } from '../model/queue-filter.ts';
 import type { RecordHeader } from '../records/record.ts';
 
 /** What a filter looks at. It reads the headers only if it has to. */

@@ -5,12 +5,15 @@ import type { PartitionedShard } from '../coordinator/partition-shard.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
 import type {
+  FindBusyKeysRequest,
+  FindBusyKeysResponse,
   LoadQueueStateRequest,
   LoadQueueStateResponse,
   QueueLeader,
   SaveQueueStateRequest,
 } from '../rpc/generated/varve/internal/v1/queue_state.ts';
 import type { EpochStart } from './epoch-history.ts';
+import { decodeJobs } from './job-chunks.ts';
 
 /** Who may write the state of a partition, and how far its jobs have been handed out. */
 interface Head {
@@ -38,6 +41,7 @@ export type StateRecord =
   | { readonly place: string; readonly index: number; readonly jobs: Uint8Array | null };
 
 const FORMAT = 1;
+const MAX_LISTED_KEYS = 10_000;
 const FIRST: Head = {
   leaderEpoch: -1,
   stateEpoch: 0,
@@ -48,7 +52,7 @@ const FIRST: Head = {
 };
 const NOTHING: StoredPartition = { head: undefined, chunks: new PersistentMap() };
 
-const placeOf = ({ queueId, topicId, partition }: QueueLeader): string =>
+const placeOf = ({ queueId, topicId, partition }: Omit<QueueLeader, 'leaderEpoch'>): string =>
   `${queueId}/${topicId}/${partition}`;
 
 /**
@@ -99,6 +103,21 @@ export function saveState(
       // The copy keeps no message in memory.
       .map(({ index, jobs }) => ({ place, index, jobs: jobs.length > 0 ? copy(jobs) : null })),
   ];
+}
+
+export function findBusyKeys(
+  states: QueueStates,
+  { queueId, topicId, ends }: FindBusyKeysRequest,
+): FindBusyKeysResponse {
+  const unknown = { isKnown: false, keyHashes: [] };
+  const stored = ends.map((_, partition) => states.get(placeOf({ queueId, topicId, partition })));
+  if (stored.some((each, at) => (each?.head?.nextOffset ?? 0) < ends[at]!)) return unknown;
+  const keyHashes: number[] = [];
+  for (const [index, jobs] of stored.flatMap((each) => [...(each?.chunks ?? [])])) {
+    keyHashes.push(...decodeJobs({ index, jobs }).flatMap(({ keyHash }) => keyHash ?? []));
+    if (keyHashes.length > MAX_LISTED_KEYS) return unknown;
+  }
+  return { isKnown: true, keyHashes };
 }
 
 /** Deletes the states of queues and topics that are gone, with at most `limit` records. */

@@ -1,8 +1,8 @@
 import { imageRecords, type MetadataImage } from '../../metadata/image.ts';
 import { encodeMetadataRecord, levelOf } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
-import { firstVersionOf } from '../../metadata/queue-record-codec.ts';
-import { BACKUP_LEVEL } from '../../model/features.ts';
+import { firstVersionOf, thirdVersionOf } from '../../metadata/queue-record-codec.ts';
+import { BACKUP_LEVEL, DEPLOYS_LEVEL } from '../../model/features.ts';
 
 /** The records of a snapshot that a command can read. Its backups must not stop at an upgrade. */
 export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array[] {
@@ -16,19 +16,13 @@ export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array
 
 function atLevel(record: MetadataRecord, level: number): MetadataRecord | [] {
   if (record.type === 'feature-level') return { ...record, level: Math.min(record.level, level) };
+  if (record.type === 'queue' && level < DEPLOYS_LEVEL)
+    return level > BACKUP_LEVEL ? thirdVersionOf(record) : firstVersionOf(record);
   const older = level > BACKUP_LEVEL ? record : atBackupLevel(record);
   return levelOf(older) > level ? [] : older;
 }
 
-function atBackupLevel(record: MetadataRecord): MetadataRecord {
-  switch (record.type) {
-    case 'queue':
-      return firstVersionOf(record);
-    case 'rename-topic':
-      return record.deletion
-        ? { ...record, deletion: { ...record.deletion, deletedBy: undefined } }
-        : record;
-    default:
-      return record;
-  }
-}
+const atBackupLevel = (record: MetadataRecord): MetadataRecord =>
+  record.type === 'rename-topic' && record.deletion
+    ? { ...record, deletion: { ...record.deletion, deletedBy: undefined } }
+    : record;

@@ -1,5 +1,6 @@
 import type { Timers } from '../../env/ports.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
+import { type Continuation, unfinishedText } from '../../group/copied-offsets.ts';
 import type { Assignment, TopicPartitions } from '../../group/modern-assignment.ts';
 import { AWAY_EPOCH, LEAVE_EPOCH } from '../../group/modern-group.ts';
 import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
@@ -15,6 +16,8 @@ export interface Membership
   readonly rebalanceTimeoutMs: number;
   /** Missing for the default of the broker. */
   readonly sessionTimeoutMs: number | undefined;
+  /** It reads the copy of an event store from the start, although the group has read the source. */
+  readonly fromEarliest?: boolean | undefined;
   /** The partitions that the member still reads; empty for a new member. */
   readonly ownedPartitions: readonly TopicPartitions[];
 }
@@ -26,6 +29,7 @@ export interface AssignedPartition extends TopicPartition {
   readonly committedOffset: number;
   readonly committedMetadata: string;
   readonly committedLeaderEpoch?: number;
+  readonly repeatsSource?: boolean;
 }
 
 /** An update that the coordinator sends to a member. */
@@ -65,10 +69,10 @@ export class GroupMember {
   /** The partitions that the member knows of, as topic id and index. */
   #told: ReadonlySet<string>;
   /**
-   * The others. A transaction of their last owner is about to commit their offsets, so the member
-   * gets them later.
+   * The member gets the others later. A transaction of their last owner is about to commit their
+   * offsets, or they are in the copy of a store that the group has yet to finish.
    */
-  #heldBack: readonly TopicPartition[] = [];
+  #heldBack: readonly AssignedPartition[] = [];
   #unwatchOffsets: () => void = () => {};
   #isLookDue = false;
   #isClosed = false;
@@ -181,7 +185,14 @@ export class GroupMember {
     const request = this.#request(owned, known ?? this.#memberEpoch, joining);
     const told = await this.#shard.heartbeatModern(request, { isLook });
     this.#memberEpoch = told.memberEpoch;
-    return this.#newsOf(told);
+    try {
+      return this.#newsOf(told);
+    } catch (error) {
+      // A refused member must not keep its partitions for a session, nor prevent a reset.
+      this.#unwatch();
+      await this.#shard.heartbeatModern(this.#request(null, LEAVE_EPOCH));
+      throw error;
+    }
   }
 
   #newsOf({ memberId, memberEpoch, assignment }: HeartbeatResponse): MemberNews {
@@ -199,10 +210,13 @@ export class GroupMember {
 
   #toTell(): AssignedPartition[] {
     const { offsets } = this.#shard;
+    const inCopy = memoized((topic) =>
+      offsets.copies[this.#membership.fromEarliest ? 'find' : 'begin'](this.groupId, topic),
+    );
     const { told = [], heldBack = [] } = Object.groupBy(
       this.#partitionsOf(this.#assignment),
       (each) =>
-        !this.#told.has(keyOf(each)) && offsets.isPending(this.groupId, each) ? 'heldBack' : 'told',
+        !this.#told.has(keyOf(each)) && this.#mustWait(each, inCopy) ? 'heldBack' : 'told',
     );
     [this.#told, this.#heldBack] = [new Set(told.map(keyOf)), heldBack];
     this.#unwatchOffsets();
@@ -211,11 +225,33 @@ export class GroupMember {
         if (this.#hasReleased()) this.#lookSoon();
       });
     }
-    return told;
+    return told.map((each) => (each.committedOffset < 0 ? this.#placed(each, inCopy) : each));
+  }
+
+  #mustWait(partition: AssignedPartition, inCopy: CopyLookup): boolean {
+    if (this.#shard.offsets.isPending(this.groupId, partition)) return true;
+    if (partition.committedOffset >= 0 || this.#membership.fromEarliest) return false;
+    return inCopy(partition.topic)?.kind === 'waiting';
+  }
+
+  /** Places a partition without an offset. Throws `ApiError` if the group must not begin there. */
+  #placed(assigned: AssignedPartition, inCopy: CopyLookup): AssignedPartition {
+    const { topic, partition } = assigned;
+    const found = inCopy(topic);
+    if (found && this.#membership.fromEarliest) return { ...assigned, repeatsSource: true };
+    if (found?.kind === 'unfinished')
+      throw new ApiError(
+        Errors.POLICY_VIOLATION,
+        unfinishedText(this.groupId, topic, found.source),
+      );
+    if (found?.kind !== 'finished') return assigned;
+    return { ...assigned, committedOffset: found.offsets[partition]! };
   }
 
   #hasReleased(): boolean {
-    return this.#heldBack.some((each) => !this.#shard.offsets.isPending(this.groupId, each));
+    if (this.#heldBack.length === 0) return false;
+    const inCopy = memoized((topic) => this.#shard.offsets.copies.find(this.groupId, topic));
+    return this.#heldBack.some((each) => !this.#mustWait(each, inCopy));
   }
 
   #partitionsOf(assignment: Assignment): AssignedPartition[] {
@@ -286,6 +322,13 @@ export class GroupMember {
     const isNews = news.assignment !== null || news.memberEpoch !== before;
     if (isNews && !this.#isClosed) this.#sink.changed(news);
   }
+}
+
+type CopyLookup = (topic: string) => Continuation | undefined;
+
+function memoized(find: CopyLookup): CopyLookup {
+  const known = new Map<string, Continuation | undefined>();
+  return (topic) => (known.has(topic) ? known : known.set(topic, find(topic))).get(topic);
 }
 
 const keyOf = ({

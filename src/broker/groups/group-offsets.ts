@@ -32,6 +32,7 @@ import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { TransactionMarker } from '../../records/control-batch.ts';
 import type { ProducerEpoch } from '../../transaction/transaction-state.ts';
 import type { ClassicMembers } from './classic-members.ts';
+import { CopyOffsets } from './copy-offsets.ts';
 import type { GroupConfig } from './group-config.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
 import { OffsetExpiry } from './offset-expiry.ts';
@@ -63,6 +64,7 @@ const DELETIONS_AT_A_TIME = 100;
 
 /** The committed offsets of the groups of one shard. They are all in the log. */
 export class GroupOffsets {
+  readonly copies: CopyOffsets;
   readonly #config: GroupConfig;
   readonly #runtime: GroupRuntime;
   readonly #deps: GroupShardDeps;
@@ -80,6 +82,7 @@ export class GroupOffsets {
     this.#runtime = runtime;
     this.#deps = deps;
     this.#classic = classic;
+    this.copies = new CopyOffsets(runtime, deps);
     this.#expiry = new OffsetExpiry(config, runtime, deps);
   }
 
@@ -273,6 +276,7 @@ export class GroupOffsets {
       // A member is about to join it.
       if (this.#classic.active(groupId)?.isEmpty) continue;
       this.#followRenames(groupId);
+      this.copies.outlivePurge(groupId);
       const { clock, image } = this.#deps;
       const [retention, nowMs] = [retentionOf(groupId), clock.wallMs()];
       // The line comes first, as a deletion may count although its write fails.

@@ -1,13 +1,11 @@
 import type { Timer } from '../../env/ports.ts';
 import { topicByName } from '../../metadata/image.ts';
-import type { QueueStart } from '../../metadata/metadata-records.ts';
 import {
   controlsOf,
   jobTopicsOf,
   QUEUE_STATE_TOPIC,
   type QueueImage,
   redriveTopicOf,
-  startIn,
 } from '../../metadata/queues.ts';
 import type { ApiError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
@@ -69,18 +67,13 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       this.#checkTimer.cancel();
       this.#checkLater();
     }
-    const startOf = ({ topicId, topicPartition }: Partition): QueueStart | undefined =>
-      startIn(queue, topicId, topicPartition.partition);
     for (const [partition, lead] of this.#leads) {
-      if (!led.has(partition) || lead.start?.epoch !== startOf(partition)?.epoch) lead.end();
+      if (!led.has(partition) || lead.isOutdated) lead.end();
       if (lead.isEnded) this.#leads.delete(partition);
     }
     for (const partition of led) {
       if (!this.#leads.has(partition))
-        this.#leads.set(
-          partition,
-          new PartitionLead(partition, startOf(partition), this, this.#deps),
-        );
+        this.#leads.set(partition, new PartitionLead(partition, this, this.#deps));
     }
     const { image } = this.#deps.replicas;
     const counts = jobTopicsOf(queue).map(

@@ -1,5 +1,5 @@
-import type { QueueFilter } from '../../metadata/metadata-records.ts';
 import { ApiError } from '../../model/errors.ts';
+import type { QueueFilter } from '../../model/queue-filter.ts';
 import { keyHashOf } from '../../queue/busy-key.ts';
 import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import { type Matcher, matcherOf } from '../../queue/job-filter.ts';

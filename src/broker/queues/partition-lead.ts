@@ -1,13 +1,19 @@
 import type { QueueStart } from '../../metadata/metadata-records.ts';
-import type { QueueImage } from '../../metadata/queues.ts';
+import { type QueueImage, startIn } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { Offset } from '../../model/ids.ts';
 import type { Partition, Subscription } from '../../replication/partition.ts';
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
-import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
+import { copiedEndOf } from './copy-gate.ts';
+import type { CopiedEnd, PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueuePartition } from './queue-partition.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import { SavedJobs } from './saved-jobs.ts';
+
+interface Start {
+  readonly placed: QueueStart | undefined;
+  readonly copiedEnd: CopiedEnd;
+}
 
 /** What a lead tells its queue. */
 export interface LeadEvents {
@@ -26,7 +32,7 @@ export interface LeadEvents {
  * unexpected error.
  */
 export class PartitionLead {
-  readonly start: QueueStart | undefined;
+  readonly #start: Start;
   readonly #partition: Partition;
   readonly #events: LeadEvents;
   readonly #deps: QueueDeps;
@@ -35,16 +41,11 @@ export class PartitionLead {
   readonly #subscription: Subscription;
   #open: { readonly partition: QueuePartition; close(): void } | undefined;
 
-  constructor(
-    partition: Partition,
-    start: QueueStart | undefined,
-    events: LeadEvents,
-    deps: QueueDeps,
-  ) {
-    this.start = start;
+  constructor(partition: Partition, events: LeadEvents, deps: QueueDeps) {
     this.#partition = partition;
     this.#events = events;
     this.#deps = deps;
+    this.#start = this.#currentStart();
     this.#retrier = new QueueRetrier('its state cannot be loaded', deps, this.#ending.signal);
     this.#subscription = {
       // A queue needs no tombstones, so it holds up no compaction.
@@ -59,6 +60,12 @@ export class PartitionLead {
 
   get isEnded(): boolean {
     return this.#ending.signal.aborted;
+  }
+
+  /** Whether the metadata now say that the queue begins elsewhere. */
+  get isOutdated(): boolean {
+    const { placed, copiedEnd } = this.#currentStart();
+    return placed?.epoch !== this.#start.placed?.epoch || copiedEnd !== this.#start.copiedEnd;
   }
 
   /** Retention must keep the records from here on. */
@@ -86,13 +93,22 @@ export class PartitionLead {
     this.#open?.close();
   }
 
+  #currentStart(): Start {
+    const { queue } = this.#events;
+    const { topicId, topicPartition } = this.#partition;
+    return {
+      placed: startIn(queue, topicId, topicPartition.partition),
+      copiedEnd: copiedEndOf(this.#deps.replicas.image, queue, this.#partition),
+    };
+  }
+
   async #lead(): Promise<void> {
     while (!this.isEnded) {
       try {
         const saved = await SavedJobs.load(
           this.#events.queue.queueId,
           this.#partition,
-          this.start,
+          this.#start.placed,
           this.#deps,
         );
         if (this.isEnded) return;
@@ -120,6 +136,7 @@ export class PartitionLead {
       get queue() {
         return events.queue;
       },
+      copiedEnd: this.#start.copiedEnd,
       signal: closing.signal,
       wake: () => events.wake(),
       released: () => events.released(),

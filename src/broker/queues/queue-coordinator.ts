@@ -13,6 +13,7 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { Allowances, type QueueFacts } from '../../queue/allowances.ts';
 import {
+  findBusyKeys,
   loadState,
   type QueueStates,
   removeStates,
@@ -24,6 +25,8 @@ import { longestClaimMs } from '../../rpc/api/queue-service.ts';
 import type {
   AllowJobsRequest,
   AllowJobsResponse,
+  FindBusyKeysRequest,
+  FindBusyKeysResponse,
   LoadQueueStateRequest,
   LoadQueueStateResponse,
   QueueLeader,
@@ -95,6 +98,11 @@ export class QueueCoordinator {
     if (request.progress === undefined) throw new ApiError(Errors.INVALID_REQUEST);
     const { runtime } = await this.#shardOf(request.leader);
     await runtime.write((states) => ({ records: saveState(states, request), response: undefined }));
+  }
+
+  async findBusyKeys(request: FindBusyKeysRequest): Promise<FindBusyKeysResponse> {
+    const { runtime } = await this.#host.shardOf(`${request.queueId}`);
+    return findBusyKeys(runtime.committed, request);
   }
 
   async allow(request: AllowJobsRequest): Promise<AllowJobsResponse> {

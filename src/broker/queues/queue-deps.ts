@@ -8,9 +8,13 @@ import type { Logger } from '../../telemetry/logger.ts';
 import type { Erasures } from '../erasures/erasures.ts';
 import type { QueueMeters } from './queue-meters.ts';
 
+/** Where the events end that a queue knows from another store. Undefined if there are none. */
+export type CopiedEnd = number | 'copying' | undefined;
+
 /** What a partition needs of the queue that it belongs to. */
 export interface PartitionOwner {
   readonly queue: QueueImage;
+  readonly copiedEnd: CopiedEnd;
   /** Aborts when the leadership ends. */
   readonly signal: AbortSignal;
   /** The partition may have something new to hand out. */

@@ -12,6 +12,7 @@ import { type Acknowledgement, AcknowledgeType } from '../../rpc/api/queue-servi
 import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
 import { countHeldBack, countRecords } from '../offsets/count-records.ts';
+import { CopyGate } from './copy-gate.ts';
 import { DyingJobs } from './dying-jobs.ts';
 import { ErasureGate } from './erasure-gate.ts';
 import { JobReader } from './job-reader.ts';
@@ -44,6 +45,7 @@ export class QueuePartition {
   readonly #deps: QueueDeps;
   readonly #retrier: QueueRetrier;
   readonly #dying: DyingJobs;
+  readonly #copyGate: CopyGate;
   readonly #oldest: OldestJob;
   readonly #reserved: ReservedJobs;
   readonly #mayWarn: () => boolean;
@@ -86,7 +88,10 @@ export class QueuePartition {
     this.reserve(this.jobs.locked.splice(0), (job) => this.#unhold(job));
     owner.signal.addEventListener('abort', () => this.#lockTimer?.cancel());
     this.#nowMs();
-    if (this.jobs.hasDying) this.#changed();
+    this.#copyGate = new CopyGate(partition, owner, deps);
+    const copiedEnd = typeof owner.copiedEnd === 'number' ? owner.copiedEnd : 0;
+    const hasSkipped = jobs.skipTo(Math.min(copiedEnd, partition.log.logEndOffset));
+    if (hasSkipped || this.jobs.hasDying) this.#changed();
   }
 
   get running(): number {
@@ -134,8 +139,11 @@ export class QueuePartition {
         this.#retrier.obstacle ||
         this.#dying.obstacle ||
         this.reader.obstacle ||
-        this.gate.obstacle,
+        this.gate.obstacle ||
+        this.#copyGate.obstacle,
     };
+    // Copied events never become jobs.
+    if (this.#owner.copiedEnd === 'copying') return { ...described, oldestMs: undefined };
     // Last, so that all numbers are of one moment.
     const [unread, heldBack] = await Promise.all([
       countRecords(this.#partition, nextOffset),
@@ -161,6 +169,7 @@ export class QueuePartition {
       const offer = this.reader.take(maySuspect);
       if (offer === undefined) break;
       if (this.jobs.drops.has(offer.job.offset)) this.drop(offer.job);
+      else if (this.#copyGate.waitMsOf(offer.job) > 0) this.#awaitSource(offer.job);
       else if (offer.headerCount > MAX_HEADERS) return this.#refuse(offer);
       else {
         this.#count(offer.job, 1);
@@ -261,6 +270,7 @@ export class QueuePartition {
   }
 
   get #mayOffer(): boolean {
+    if (!this.#copyGate.isOpen) return false;
     return this.#running + this.#unsaved.length + this.jobs.dyingCount < MAX_ACTIVE;
   }
 
@@ -293,6 +303,12 @@ export class QueuePartition {
       if (this.jobs.hasChanges) this.#saveSoon();
     }
     this.#lastNowMs = nowMs;
+  }
+
+  #awaitSource(job: Job): void {
+    this.gate.returned(job);
+    this.jobs.postpone(job, this.#nowMs(), this.#copyGate.waitMsOf(job));
+    this.#changed();
   }
 
   /** No worker could decode the job. Its save wakes the queue for the next one. */

@@ -45,6 +45,7 @@ import type { QueuePartition } from './queue-partition.ts';
 import type { Worker, WorkerHost, WorkerIdentity } from './worker.ts';
 import { WorkerSession, type WorkerSink } from './worker-session.ts';
 
+const CATCH_UP_MS = 2_000;
 const BETWEEN_MEASUREMENTS_MS = 5_000;
 
 export interface QueuesDeps
@@ -54,6 +55,7 @@ export interface QueuesDeps
   readonly groupConfig: GroupConfig;
   readonly controller: Pick<ControllerApi, 'createTopics'>;
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition' | 'find'>;
+  readonly metadata: { reached(position: number, signal: AbortSignal): Promise<void> };
   readonly produce: Produce;
   readonly peerChannels: PeerChannels;
 }
@@ -98,6 +100,8 @@ export class Queues implements TopicListener {
         partitions: await this.describe(name),
       }),
       allowJobs: (request) => this.coordinator.allow(request),
+      findBusyKeys: (request) => this.coordinator.findBusyKeys(request),
+      reachMetadata: ({ position }) => this.#reach(position).then(() => ({})),
       recallJobs: (request) => this.#recallHere(request),
       findQueueStarts: async (request) => ({ starts: await findLedStarts(replicas, request) }),
     };
@@ -246,6 +250,16 @@ export class Queues implements TopicListener {
     } finally {
       this.#isMeasuring = false;
     }
+  }
+
+  async #reach(position: number): Promise<void> {
+    const { metadata, timers, nodeId } = this.#deps;
+    const late = new AbortController();
+    const detail = `broker ${nodeId} lags behind the controller`;
+    const timer = timers.after(CATCH_UP_MS, () =>
+      late.abort(new ApiError(Errors.REQUEST_TIMED_OUT, detail)),
+    );
+    await metadata.reached(position, late.signal).finally(() => timer.cancel());
   }
 
   #dispatcherOf(name: string): Dispatcher {

@@ -6,6 +6,7 @@ import { GROUPS_TOPIC, topicByName } from '../../metadata/image.ts';
 import type { Right } from '../../model/acl.ts';
 import type { ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
+import type { KafkaStarts } from '../groups/copy-offsets.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupMember, MemberSink, Membership } from '../groups/group-member.ts';
 import { onCluster, onGroup, onTopic } from './rights.ts';
@@ -46,6 +47,8 @@ export interface GroupUseCases {
   readonly commitOffsets: GroupCoordinator['commit'];
   readonly fetchOffsets: GroupCoordinator['offsets'];
   readonly fetchStableOffsets: GroupCoordinator['stableOffsets'];
+  /** See `CopyOffsets.beginForKafka`. */
+  beginInCopy(groupId: string, topic: string): Promise<KafkaStarts | undefined>;
   readonly deleteOffsets: GroupCoordinator['deleteOffsets'];
 }
 
@@ -144,6 +147,11 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     needs: describe,
     shows: ({ partition }) => onTopic('Describe', partition.topic),
     run: ({ groups }, ...args) => groups.stableOffsets(...args),
+  },
+  beginInCopy: {
+    needs: (groupId, topic) => [...describe(groupId), onTopic('Describe', topic)],
+    run: async ({ groups }, groupId, topic) =>
+      (await groups.shardOf(groupId)).offsets.copies.beginForKafka(groupId, topic),
   },
   deleteOffsets: {
     needs: (groupId) => [onGroup('Delete', groupId)],

@@ -1,7 +1,9 @@
 import { changesRecords, checkAlterLevel } from '../../controller/queues/alter-queue.ts';
+import { narrowingWarning } from '../../controller/queues/declaration-warnings.ts';
 import { deadLettersOf } from '../../controller/queues/queue-settings.ts';
 import { checkControlsLevel, describeQueue } from '../../controller/queues/queues.ts';
 import { topicByName } from '../../metadata/image.ts';
+import { covers } from '../../model/queue-filter.ts';
 import { errorOf } from '../../model/refusal.ts';
 import type {
   AlterQueueRequest,
@@ -20,6 +22,7 @@ import type {
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
+import { hasNoWaitingJobs, spreadFilter } from './queue-filters.ts';
 import { checkNoJobsIn } from './removed-topics.ts';
 import { listRetentionHolds } from './retention-holds.ts';
 import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
@@ -71,11 +74,23 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       const { controller, caller, metadata } = context;
       // A released controller would ignore them.
       checkControlsLevel(metadata.image, request);
-      const isKnown = metadata.image.queues.has(request.name);
-      const quota = mutationQuota(context, request.validateOnly || isKnown);
+      const { name, filter, validateOnly } = request;
+      const known = metadata.image.queues.get(name);
+      // Afterwards the queue may have passed over them already.
+      const isEmpty =
+        known && filter && !covers(filter, known.filter) && (await hasNoWaitingJobs(context, name));
+      const quota = mutationQuota(context, validateOnly || known !== undefined);
       const refusal = quota.take(TOPICS_OF_A_QUEUE);
       if (refusal !== undefined) throw errorOf(refusal);
-      return await quota.settle(controller.createQueue(request, caller), () => TOPICS_OF_A_QUEUE);
+      const { queue, warnings } = await quota.settle(
+        controller.createQueue(request, caller),
+        () => TOPICS_OF_A_QUEUE,
+      );
+      if (!validateOnly) await spreadFilter(context, name);
+      return {
+        queue,
+        warnings: warnings.filter((text) => !isEmpty || text !== narrowingWarning(name)),
+      };
     },
   },
   alterQueue: {
@@ -83,7 +98,7 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       changesRecords(request)
         ? toSetUp(request.name, request.addTopics, request.deadLetters)
         : [onGroup('AlterConfigs', request.name)],
-    changes: ({ name, validateOnly, starts: _, dropJobs, ...changes }) =>
+    changes: ({ name, validateOnly, starts: _, fromEarliest: __, dropJobs, ...changes }) =>
       validateOnly ? [] : [{ queue: name, ...given(changes), ...(dropJobs && { dropJobs }) }],
     async run(context, request) {
       const { controller, caller, metadata } = context;
@@ -94,7 +109,10 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       const quota = mutationQuota(context, validateOnly || !createsTopic);
       const refusal = quota.take(1);
       if (refusal !== undefined) throw errorOf(refusal);
-      return await quota.settle(controller.alterQueue(request, caller), () => 1);
+      const response = await quota.settle(controller.alterQueue(request, caller), () => 1);
+      const setsFilter = request.filter !== undefined || request.unset.includes('filter');
+      if (!validateOnly && setsFilter) await spreadFilter(context, name, true);
+      return response;
     },
   },
   resetQueue: {

@@ -63,11 +63,12 @@ export function addConsume(program: Command, context: CommandContext): void {
 interface Membership {
   readonly group: string;
   /** Where the group begins in a partition for which it has no offset. */
-  readonly from: 'earliest' | 'latest';
+  readonly from?: 'earliest' | 'latest';
 }
 
-function membershipOf({ group, from = 'earliest' }: ConsumeOptions): Membership | undefined {
+function membershipOf({ group, from }: ConsumeOptions): Membership | undefined {
   if (group === undefined) return undefined;
+  if (from === undefined) return { group };
   if (typeof from === 'string') return { group, from };
   const message =
     '--from with --group is earliest or latest, and only counts where the group has no offset; `varve group reset` sets others';

@@ -77,13 +77,15 @@ export function addQueueSettings(noun: Command, context: CommandContext): void {
     .requiredOption('--topic <TOPIC>', 'its records are the jobs; may be repeated', addItem);
   const creating = addSettings(create, true)
     .option('--no-hold-retention', 'let retention delete jobs that are not finished')
+    .option('--force', 'narrow the filter even to an earlier one of this queue')
     .addHelpText('after', CREATE_HELP);
   addAdminOptions(creating).action(async (name, options) => {
-    const { topic: topics, from = 'earliest', holdRetention } = options;
+    const { topic: topics, from, holdRetention, force = false } = options;
     const spec = {
       ...settingsIn(options),
       topics,
-      from: clientPosition(from, context.env.clock.wallMs()),
+      ...(from !== undefined && { from: clientPosition(from, context.env.clock.wallMs()) }),
+      force,
       holdRetention,
     };
     await withAdmin(context, options, async (admin, call) =>

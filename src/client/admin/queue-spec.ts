@@ -20,7 +20,7 @@ const settingNames = {
   concurrency: true,
   priorities: true,
 };
-const specNames = { topics: true, from: true, ...settingNames, paused: true };
+const specNames = { topics: true, from: true, force: true, ...settingNames, paused: true };
 const changeNames = {
   addTopics: true,
   from: true,
@@ -49,6 +49,8 @@ export function requestOf(name: string, spec: QueueSpec): Unplaced<CreateQueueRe
     ordersKeys: fields.ordersKeys ?? false,
     deadLetters: fields.deadLetters ?? '',
     paused: fields.paused ?? false,
+    force: flag('force', spec.force) ?? false,
+    fromEarliest: spec.from === 'earliest',
   };
 }
 
@@ -69,6 +71,7 @@ export function alterRequestOf(name: string, changes: QueueChanges): Unplaced<Al
     unset: [...unset, ...unranked.map((topic) => `priorities.${topic}`)],
     addTopics: addTopics.map(topicName),
     removeTopics: removeTopics.map(topicName),
+    fromEarliest: from === 'earliest',
     dropJobs: flag('dropJobs', dropJobs) ?? false,
   };
 }

@@ -15,12 +15,20 @@ export interface JobFilter {
 export interface QueueSpec {
   /** The topics whose records are the jobs. They must exist. */
   readonly topics: readonly string[];
-  /** Where the queue begins in the topics that are new to it; `'earliest'` by default. */
+  /**
+   * Where the queue begins in the topics that are new to it. Without it, that is the first record,
+   * or the end of the copied events in the copy of an event store that the queue has read.
+   */
   readonly from?: StartPosition;
   /** With `'key'` a job begins only when the previous one of its key and partition is finished. */
   readonly order?: 'key' | 'none';
   /** The queue passes over all other records. */
   readonly filter?: JobFilter;
+  /**
+   * True narrows the filter even if the queue had this one before its current one. Otherwise such a
+   * call counts as that of an old instance during a deploy.
+   */
+  readonly force?: boolean;
   /** How often a job is tried before it becomes a dead letter; 5 by default. */
   readonly attempts?: number;
   /**
@@ -61,7 +69,7 @@ export interface QueueRate {
 export interface QueueChanges {
   /** The topics that the queue is to read, too. */
   readonly addTopics?: readonly string[];
-  /** Where it begins in those; `'earliest'` by default. */
+  /** Where it begins in those; see `QueueSpec.from`. */
   readonly from?: StartPosition;
   /** The topics that it is to read no more. The call fails if they have unfinished jobs. */
   readonly removeTopics?: readonly string[];
@@ -92,7 +100,7 @@ export interface QueueChanges {
 }
 
 /** A queue with all its settings. */
-export interface QueueSettings extends Required<Omit<QueueSpec, 'from'>> {
+export interface QueueSettings extends Required<Omit<QueueSpec, 'from' | 'force'>> {
   /** The name of the queue. */
   readonly name: string;
   /** The wait before a retry doubles from `firstMs` up to `maxMs`. */
@@ -247,7 +255,8 @@ export interface QueueMethods {
   /**
    * Creates a queue, or gives an existing one these settings. Those that are left out get their
    * defaults, except `deadLetters`. An existing queue keeps its other topics, its pause, and what
-   * `alterQueue` has set. The call warns where the queue then differs from what it names.
+   * `alterQueue` has set. An earlier filter does not narrow a newer one. The call warns where the
+   * queue then differs from what it names, and if it drops waiting jobs or removes a limit.
    */
   createQueue(
     name: string,

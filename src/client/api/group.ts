@@ -18,7 +18,8 @@ export interface GroupConsumerOptions<
   readonly topics: readonly string[] | RegExp;
   /**
    * Where a group without any offset begins; `earliest` by default. Partitions that come later
-   * begin at their first record.
+   * begin at their first record. In the copy of an event store that the group has read, it
+   * continues after the copied events, unless you pass `'earliest'`.
    */
   readonly from?: 'earliest' | 'latest';
   /**

@@ -119,6 +119,8 @@ export class Election {
       ...settings,
       topics: [topic],
       topicPattern: '',
+      // A projection rebuilds from the copy of its store, so it need not finish the source.
+      fromEarliest: true,
       instanceId: '',
       clientId: clientIdOf(this.#settings),
       rack: '',

@@ -93,6 +93,7 @@ export function groupSettings(
     session: {
       group,
       ...subscriptionOf(options.topics),
+      ...(options.from === 'earliest' && { fromEarliest: true }),
       rack: fetching.rack,
       instanceId,
       clientId: text('clientId', clientId),

@@ -28,6 +28,7 @@ export interface GroupSessionSettings {
   readonly rack: string;
   readonly topics: readonly string[];
   readonly topicPattern: string;
+  readonly fromEarliest?: boolean;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
   readonly requestTimeoutMs: number;

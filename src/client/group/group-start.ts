@@ -63,6 +63,11 @@ export class GroupStart {
   /** Where to begin in each partition, if the group has no offset for it. */
   async startsOf(partitions: readonly AssignedPartition[]): Promise<number[]> {
     const { metadata } = this.#deps;
+    for (const topic of new Set(partitions.flatMap((one) => (one.repeatsSource ? one.topic : []))))
+      this.#deps.logger.warn(
+        { group: this.#settings.session.group, topic },
+        "this topic is the copy of a store that the group has read, and `from: 'earliest'` repeats its events; without `from` a group continues after them",
+      );
     const unknown = partitions.filter(({ topic, topicId, partition }) => {
       const known = metadata.topic(topic);
       return known?.topicId !== topicId || partition >= known.partitions.length;

@@ -158,7 +158,11 @@ function actionsOf(queue: QueueView, name: QueueSettingName): (Action | false)[]
     const topics = queue.topics.map((topic) => [topic, topic] as const);
     const removing = <Choice label="Topic" name="topic" options={topics} />;
     return [
-      alter('Add topic', adding, ({ topic, from }) => ({ addTopics: [topic], from })),
+      // An explicit `earliest` would repeat the events in the copy of a store.
+      alter('Add topic', adding, ({ topic, from }) => ({
+        addTopics: [topic],
+        ...(from === 'latest' && { from }),
+      })),
       topics.length > 1 &&
         alter('Remove topic', removing, ({ topic }) => ({ removeTopics: [topic] })),
     ];

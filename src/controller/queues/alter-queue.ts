@@ -1,6 +1,7 @@
 import type { Subject } from '../../access/decision.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { linkOf } from '../../metadata/store-copies.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
 import type { AlterQueueRequest, Queue } from '../../rpc/generated/varve/v1/admin.ts';
@@ -45,12 +46,18 @@ export function alterQueue(
     const detail = `queue "${name}" cannot remove topic ${JSON.stringify(wrong.slice(0, 300))}; it reads ${known.topics.join(', ')}, and a call either adds or removes a topic`;
     throw new ApiError(Errors.INVALID_CONFIG, detail);
   }
+  for (const copy of request.dropJobs ? [] : (known.copies ?? [])) {
+    const { source, cutover } = linkOf(image, topicByName(image, copy)) ?? {};
+    if (source === undefined || cutover || !removeTopics.includes(source.name)) continue;
+    const detail = `queue "${name}" would miss the events that ${source.name} gets until its copy ${copy} is finished; finish the copy first, or pass dropJobs (--drop-jobs)`;
+    throw new ApiError(Errors.POLICY_VIOLATION, detail);
+  }
   const topics = [...known.topics.filter((topic) => !removeTopics.includes(topic)), ...addTopics];
   if (addTopics.length + removeTopics.length > 0) checkTopicCount(name, topics);
   const settings = alteredSettings(request, known, topics);
   if (changesRecords(request)) {
     checkNamedTopics(image, settings, known, addTopics);
-    putQueue(plan, settings, request.starts, context);
+    putQueue(plan, settings, request, context);
     askForHolds(plan, name, caller, context.config.access);
   } else {
     // A pause must also work while a topic of the queue is missing, or cannot be created.

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { QueueFilter } from '../../metadata/metadata-records.ts';
 import { controlsOf, NO_CONTROLS, type QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
+import type { QueueFilter } from '../../model/queue-filter.ts';
 import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
 import type {
   AlterQueueRequest,
@@ -81,7 +81,8 @@ export function publicSettingsOf(queue: QueueSettings): Pick<Queue, keyof Wanted
 }
 
 /**
- * The settings after a `createQueue`, and the names of those whose values it could not set.
+ * The settings after a `createQueue`, the filter that it asks for, and the names of the settings
+ * whose values it could not set.
  *
  * @param left the topics that the queue keeps, although the request does not name them
  * @throws ApiError INVALID_CONFIG here and below
@@ -90,7 +91,7 @@ export function declaredSettings(
   request: CreateQueueRequest,
   known: QueueImage | undefined,
   left: readonly string[],
-): { settings: QueueSettings; overruled: string[] } {
+): { settings: QueueSettings; filter: QueueFilter; overruled: string[] } {
   const { keys = [], headers = [] } = request.filter ?? {};
   const wanted: Wanted = {
     ...request,
@@ -100,7 +101,7 @@ export function declaredSettings(
     filter: keys.length + headers.length > 0 ? request.filter : undefined,
   };
   const asked = settingsOf(wanted, known);
-  if (known === undefined) return { settings: asked, overruled: [] };
+  if (known === undefined) return { settings: asked, filter: asked.filter, overruled: [] };
   const { altered = [] } = known;
   const current = publicSettingsOf(known);
   const topics = [...wanted.topics, ...left];
@@ -111,6 +112,7 @@ export function declaredSettings(
   const unkept = settingsWith([]);
   return {
     settings: settingsWith([...kept, ...left.map(priorityName)]),
+    filter: asked.filter,
     overruled: namedIn(wanted).filter(
       (name) => kept.includes(name) && !isDeepStrictEqual(settingsWith([name]), unkept),
     ),
@@ -210,23 +212,26 @@ function checkPriorities({ name, topics, priorities }: Wanted): void {
 
 function filterOf({ name, filter }: Wanted): QueueFilter {
   const { keys = [], headers = [] } = filter ?? {};
-  const invalid = (detail: string): ApiError =>
-    new ApiError(Errors.INVALID_CONFIG, `the filter of queue "${name}" ${detail}`);
+  const fault = faultOf({ keys, headers });
+  if (fault) throw new ApiError(Errors.INVALID_CONFIG, `the filter of queue "${name}" ${fault}`);
+  return { keys, headers: headers.map(({ name, values }) => ({ name, values })) };
+}
+
+/** Why no queue can have this filter; empty if one can. */
+export function faultOf({ keys, headers }: QueueFilter): string {
   const names = headers.map((header) => header.name);
   const texts = [...keys, ...headers.flatMap(({ values }) => values)];
   if (texts.length > MAX_FILTER_TEXTS)
-    throw invalid(
-      `has ${texts.length} patterns and values; at most ${MAX_FILTER_TEXTS} are possible`,
-    );
+    return `has ${texts.length} patterns and values; at most ${MAX_FILTER_TEXTS} are possible`;
   if (headers.some(({ values }) => values.length === 0) || new Set(names).size < names.length)
-    throw invalid('must name each header once, with at least one value');
+    return 'must name each header once, with at least one value';
   if (keys.join('').split('*').length - 1 > MAX_FILTER_STARS)
-    throw invalid(`must have at most ${MAX_FILTER_STARS} stars in its key patterns`);
+    return `must have at most ${MAX_FILTER_STARS} stars in its key patterns`;
   const fits = (text: string): boolean =>
     text.isWellFormed() && Buffer.byteLength(text) <= MAX_FILTER_TEXT_BYTES;
   if (![...names, ...texts].every(fits))
-    throw invalid(`must have texts of at most ${MAX_FILTER_TEXT_BYTES} bytes of UTF-8`);
-  return { keys, headers: headers.map(({ name, values }) => ({ name, values })) };
+    return `must have texts of at most ${MAX_FILTER_TEXT_BYTES} bytes of UTF-8`;
+  return '';
 }
 
 /** @throws ApiError INVALID_REQUEST */

@@ -8,8 +8,10 @@ import {
   NO_CONTROLS,
   type QueueImage,
   redriveTopicOf,
+  withCopies,
 } from '../../metadata/queues.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { hasDeploysLevel } from '../../metadata/store-copies.ts';
 import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
 import { KAFKA_SETTINGS_LEVEL, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
@@ -27,6 +29,8 @@ import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { createTopics } from '../topics/create-topics.ts';
 import { checkProtection } from '../topics/deletion-protection.ts';
 import { hasVersions } from '../topics/keyed-topics.ts';
+import { warningsOfDeclaration } from './declaration-warnings.ts';
+import { declareFilter } from './filter-history.ts';
 import {
   checkQueueName,
   checkTopicCount,
@@ -38,6 +42,7 @@ import {
   settingNamesOf,
 } from './queue-settings.ts';
 import { askForHolds } from './retention-holds.ts';
+import { copiesAfter } from './store-copies.ts';
 
 const MAX_QUEUES = 10_000;
 /** Limits the start offsets of a queue, which are part of the queue's record. */
@@ -49,7 +54,7 @@ const FOR_EVER = { 'retention.ms': '-1', 'retention.bytes': '-1' };
 /**
  * Creates a queue with the topics that it needs, or gives an existing one these settings. Services
  * call it at each start, also in versions that were rolled back. So it takes no topic away, resumes
- * no queue, and leaves alone what `alterQueue` has set.
+ * no queue, narrows no newer filter, and leaves alone what `alterQueue` has set.
  *
  * @throws ApiError
  */
@@ -70,20 +75,16 @@ export function createQueue(
     known?.topics.filter(
       (topic) => !request.topics.includes(topic) && topicByName(image, topic) !== undefined,
     ) ?? [];
-  const { settings, overruled } = declaredSettings(request, known, left);
+  const { settings, filter, overruled } = declaredSettings(request, known, left);
   checkNamedTopics(image, settings, known);
-  putQueue(plan, settings, request.starts, context);
+  const declared =
+    known && hasDeploysLevel(image) ? declareFilter(known, filter, request.force) : undefined;
+  const kept = known?.altered?.includes('filter') ? { filter: known.filter } : undefined;
+  putQueue(plan, { ...settings, ...declared, ...kept }, request, context);
   askForHolds(plan, name, caller, context.config.access);
-  const warnings = [
-    ...left.map(
-      (topic) =>
-        `queue ${name} goes on reading topic ${topic}, which this call does not name; to take it away, run: varve queue alter ${name} --remove-topic ${topic}`,
-    ),
-    ...overruled.map(
-      (setting) =>
-        `queue ${name} keeps the value of ${setting} that alterQueue has set; to let createQueue set it again, run: varve queue alter ${name} --unset ${setting}`,
-    ),
-  ];
+  const warnings = known
+    ? [...warningsOfDeclaration(plan.image, known, { filter, left, overruled })]
+    : [];
   return { queue: describeQueue(plan.image, plan.image.queues.get(name)!), warnings };
 }
 
@@ -96,13 +97,13 @@ export function checkControlsLevel(image: MetadataImage, request: CreateQueueReq
 /**
  * Stores a queue, and creates the topics that it needs.
  *
- * @param wanted count only in topics that are new to the queue
+ * @param from counts only in topics that are new to the queue
  * @throws ApiError
  */
 export function putQueue(
   plan: ChangePlan,
   settings: QueueSettings,
-  wanted: CreateQueueRequest['starts'],
+  from: Partial<Pick<CreateQueueRequest, 'starts' | 'fromEarliest'>>,
   context: DecisionContext,
 ): void {
   const { image } = plan;
@@ -112,11 +113,14 @@ export function putQueue(
   if (known === undefined && image.queues.size >= MAX_QUEUES)
     throw refused('POLICY_VIOLATION', `a cluster has at most ${MAX_QUEUES} queues`);
   checkTopics(image, settings);
-  const ofNewTopics = wanted.filter(({ topic }) => !known?.topics.includes(topic));
+  const ofNewTopics = (from.starts ?? []).filter(({ topic }) => !known?.topics.includes(topic));
+  const placed = from.fromEarliest ? settings.topics : ofNewTopics.map(({ topic }) => topic);
+  const copies = copiesAfter(image, known, settings.topics, new Set(placed));
   const starts = startsOf(plan, { ...settings, starts: known?.starts ?? [] }, ofNewTopics);
   ensureTopic(plan, settings.deadLetters, FOR_EVER, context);
   ensureTopic(plan, redriveTopicOf(settings.name), {}, context);
-  storeQueue(plan, { ...known, ...settings, queueId: known?.queueId ?? plan.position, starts });
+  const queueId = known?.queueId ?? plan.position;
+  storeQueue(plan, withCopies({ ...known, ...settings, queueId, starts }, copies));
 }
 
 /**
@@ -126,7 +130,7 @@ export function putQueue(
  * @throws ApiError
  */
 export function storeQueue(plan: ChangePlan, given: QueueImage): void {
-  const { controls: all = NO_CONTROLS, altered: names = [], ...rest } = given;
+  const { controls: all = NO_CONTROLS, altered: names = [], filterHistory = [], ...rest } = given;
   const priorities = all.priorities.filter(
     ({ topic, priority }) => priority > 0 && rest.topics.includes(topic),
   );
@@ -136,6 +140,7 @@ export function storeQueue(plan: ChangePlan, given: QueueImage): void {
     ...rest,
     ...(!isDeepStrictEqual(controls, NO_CONTROLS) && { controls }),
     ...(altered.length > 0 && { altered }),
+    ...(filterHistory.length > 1 && { filterHistory }),
   };
   if (!isDeepStrictEqual(queue, plan.image.queues.get(queue.name)))
     orThrow(plan.add([{ type: 'queue', ...queue }]));
@@ -149,7 +154,12 @@ function checkVersion(image: MetadataImage): void {
 export function resetQueue(plan: ChangePlan, request: ResetQueueRequest): ResetQueueResponse {
   const queue = plan.image.queues.get(request.name);
   if (queue === undefined) throw unknownQueue(request.name);
-  orThrow(plan.add([{ type: 'queue', ...queue, starts: startsOf(plan, queue, request.starts) }]));
+  const starts = startsOf(plan, queue, request.starts);
+  // A reset may go back among the copied events.
+  const copies = queue.copies?.filter(
+    (name) => !request.starts.some(({ topic }) => topic === name),
+  );
+  orThrow(plan.add([{ type: 'queue', ...withCopies(queue, copies ?? []), starts }]));
   return {};
 }
 

@@ -56,7 +56,8 @@ export function changeShareGroup(
   putQueue(
     plan,
     { ...settings, topics: [...new Set([...kept, ...addedTopics])].sort() },
-    starts,
+    // These come from a default of the group, and not from a choice for this topic.
+    { starts: starts.filter(({ topic }) => !known?.copies?.includes(topic)) },
     context,
   );
 }
@@ -77,5 +78,5 @@ export function followGroupSettings(
   const values = names.map((name) => [name, valueIn<unknown>(changed, shareSettings[name])]);
   const settings: QueueSettings = { ...queue, ...Object.fromEntries(values) };
   const deadLetters = settings.deadLetters || deadLettersOf(queue.name);
-  putQueue(plan, { ...settings, deadLetters }, [], context);
+  putQueue(plan, { ...settings, deadLetters }, {}, context);
 }

@@ -9,6 +9,7 @@ import {
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { EPOCH_GAP } from '../../metadata/recovery-gaps.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { COPY_CUTOVER, clampEnds, formatCutover, parseCutover } from '../../model/cutover.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { BACKUP_LEVEL } from '../../model/features.ts';
 import { leaderEpoch, type TopicId } from '../../model/ids.ts';
@@ -38,7 +39,7 @@ export function beginRestore(
   request: BeginRestoreRequest,
   context: DecisionContext,
 ): TopicId {
-  const { name, source, partitionCount, replicationFactor, configs } = request;
+  const { name, source, partitionCount, replicationFactor } = request;
   checkBackupLevel(plan.image);
   const known = topicByName(plan.image, name);
   if (known?.restore?.source === source) return known.topicId;
@@ -49,6 +50,12 @@ export function beginRestore(
       throw invalid('an origin needs the id of a topic, and offsets from 0 on');
     return { topicId: topicId as TopicId, ends };
   });
+  const configs = { ...request.configs };
+  const cutover = parseCutover(configs[COPY_CUTOVER]);
+  if (cutover !== undefined) {
+    const ends = clampEnds(cutover.ends, origins[0]?.ends);
+    configs[COPY_CUTOVER] = formatCutover({ ...cutover, ends });
+  }
   const draft = new ChangePlan(plan.image, plan.position);
   const topic = { name, partitionCount, replicationFactor, configs };
   const created = createTopics(draft, [topic], context)[0]!;

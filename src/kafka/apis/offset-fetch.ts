@@ -62,7 +62,7 @@ interface AskedTopic {
 
 const responseOf = (
   partitionIndex: number,
-  committed: PartitionOffset | undefined,
+  committed: Partial<PartitionOffset> | undefined,
   error: ProtocolError,
 ) => ({
   partitionIndex,
@@ -93,20 +93,29 @@ async function offsetsOf(
   }));
   // Version 1 has no error for the whole group.
   const isDenied = error === Errors.GROUP_AUTHORIZATION_FAILED && version > 1;
-  return {
-    groupId,
-    topics: (isDenied ? [] : (topics ?? all)).map(({ name, partitionIndexes }) => {
-      const denial = error === Errors.NONE ? refusalIn(topicNamed(broker, name)) : undefined;
-      const partitions = partitionIndexes.map((partition) => {
-        const offset = byName.get(partitionName({ topic: name, partition }));
-        if (offset !== undefined && 'isPending' in offset)
-          return responseOf(partition, undefined, Errors.UNSTABLE_OFFSET_COMMIT);
-        return responseOf(partition, offset, denial?.error ?? error);
-      });
-      return { name, partitions };
-    }),
-    errorCode: codeOf(error),
-  };
+  const responses = [];
+  for (const { name, partitionIndexes } of isDenied ? [] : (topics ?? all)) {
+    const denial = error === Errors.NONE ? refusalIn(topicNamed(broker, name)) : undefined;
+    const failure = denial?.error ?? error;
+    const offsets = partitionIndexes.map((partition) =>
+      byName.get(partitionName({ topic: name, partition })),
+    );
+    const starts =
+      failure === Errors.NONE && offsets.includes(undefined)
+        ? await broker.beginInCopy(groupId, name).catch(() => Errors.UNSTABLE_OFFSET_COMMIT)
+        : undefined;
+    const partitions = partitionIndexes.map((partition, at) => {
+      const offset = offsets[at];
+      if (offset !== undefined && 'isPending' in offset)
+        return responseOf(partition, undefined, Errors.UNSTABLE_OFFSET_COMMIT);
+      if (offset !== undefined || starts === undefined)
+        return responseOf(partition, offset, failure);
+      if ('code' in starts) return responseOf(partition, undefined, starts);
+      return responseOf(partition, { offset: starts[partition] ?? -1 }, failure);
+    });
+    responses.push({ name, partitions });
+  }
+  return { groupId, topics: responses, errorCode: codeOf(error) };
 }
 
 /** Tells how far groups have read partitions. -1 is the offset of a partition without a commit. */

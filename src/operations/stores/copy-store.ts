@@ -1,4 +1,5 @@
 import { VarveError } from '../../client/errors.ts';
+import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE, formatCutover } from '../../model/cutover.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { appendsOf } from './appends.ts';
@@ -7,8 +8,7 @@ import {
   createTarget,
   Filling,
   firstOffsetAbove,
-  INCOMPLETE,
-  SOURCE,
+  OFFSET_STEP,
   type Target,
 } from './filling.ts';
 import {
@@ -51,7 +51,7 @@ export const isClosed = ({ topic }: Store): boolean =>
 /** A history with a gap must not pass for a whole one. */
 export async function openWholeStore(deps: StoreDeps, name: string): Promise<Store> {
   const store = await openStore(deps, name);
-  if (store.topic.configs[INCOMPLETE] !== 'true') return store;
+  if (store.topic.configs[COPY_INCOMPLETE] !== 'true') return store;
   throw refused(`${name} is still being filled; finish its copy or import first`);
 }
 
@@ -79,7 +79,7 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
     replicationFactor: to.replicationFactor ?? shape.replicationFactor,
     configs: { ...inherited, ...to.configs },
   };
-  const { [SOURCE]: source, [INCOMPLETE]: isIncomplete } = existing?.topic.configs ?? {};
+  const { [COPY_SOURCE]: source, [COPY_INCOMPLETE]: isIncomplete } = existing?.topic.configs ?? {};
   const hasFinished = Boolean(source) && isIncomplete !== 'true';
   const hasGrown = hasFinished && existing!.topic.configs[SOURCE_END] !== sumOf(await endsOf(old));
   return {
@@ -151,8 +151,28 @@ export class StoreCopy {
     this.step = 'closing';
     const ends = await closeStore(old);
     await this.#copyTo(filling, ends);
-    await filling.finish({ [SOURCE_END]: sumOf(ends) });
+    await this.#finish(filling, ends);
     this.step = 'done';
+  }
+
+  async #finish(filling: Filling, ends: readonly number[]): Promise<void> {
+    const { old, target } = this.#plan;
+    // In a store that was filled itself, an empty partition ends at a high offset.
+    const isEmpty = (end: number) => old.topic.configs[COPY_SOURCE] && end % OFFSET_STEP === 0;
+    const cutover = formatCutover({
+      sourceEnds: ends.map((end) => (isEmpty(end) ? 0 : end)),
+      ends: filling.partitions.map(({ end }) => end),
+    });
+    const settings = { [SOURCE_END]: sumOf(ends) };
+    try {
+      await filling.finish({ ...settings, [COPY_CUTOVER]: cutover });
+    } catch (error) {
+      if (!VarveError.is(error) || error.code !== 'INVALID_CONFIG') throw error;
+      this.#deps.warn(
+        `queues and groups get all events of ${target.name} again, unless you start them at its end before applications write to it (${error.message})`,
+      );
+      await filling.finish(settings);
+    }
   }
 
   async #begin(): Promise<Filling> {
@@ -202,7 +222,7 @@ export class StoreCopy {
         `the versions of ${old.topic.name} have reached those of ${target.name}; delete ${target.name}, and copy again`,
       );
     this.#ends = ends;
-    if (old.topic.configs[SOURCE]) await this.#skipEmptyStarts(ends);
+    if (old.topic.configs[COPY_SOURCE]) await this.#skipEmptyStarts(ends);
     let count = 0;
     for (const [partition, end] of ends.entries()) {
       for await (const piece of old.read(partition, this.#positions[partition]!, end)) {

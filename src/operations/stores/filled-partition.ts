@@ -51,6 +51,11 @@ export class FilledPartition {
     return this.#firstOffset ?? Math.max(this.#end, this.#source.firstOffset);
   }
 
+  /** Where the copied events end. */
+  get end(): number {
+    return this.#end;
+  }
+
   positionIn(source: number): number {
     return this.#positions.get(source) ?? 0;
   }

@@ -1,4 +1,5 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
+import { COPY_INCOMPLETE, COPY_SOURCE } from '../../model/cutover.ts';
 import type { Append } from './appends.ts';
 import { Batches } from './copied-batch.ts';
 import { FilledPartition, inUse, type Source } from './filled-partition.ts';
@@ -6,10 +7,7 @@ import { type Configs, openStore, refused, type Store, type StoreDeps } from './
 
 /** How many bytes are buffered while the previous round is written. */
 const ROUND_BYTES = 4 * 1024 * 1024;
-const OFFSET_STEP = 1e9;
-
-export const SOURCE = 'copy.source';
-export const INCOMPLETE = 'copy.incomplete';
+export const OFFSET_STEP = 1e9;
 
 /** A round number that leaves room for half a billion more events in each old partition. */
 export const firstOffsetAbove = (version: number): number =>
@@ -29,7 +27,7 @@ export async function createTarget(
   { name, partitionCount = 1, replicationFactor = 0, configs }: Target,
   sourceId: string,
 ): Promise<Store> {
-  const own = { 'key.index': 'events', [SOURCE]: sourceId, [INCOMPLETE]: 'true' };
+  const own = { 'key.index': 'events', [COPY_SOURCE]: sourceId, [COPY_INCOMPLETE]: 'true' };
   const spec = { name, partitionCount, replicationFactor, configs: { ...configs, ...own } };
   await deps.client.admin().createTopic(spec, { ifNotExists: true, signal: deps.signal });
   return await openStore(deps, name);
@@ -38,7 +36,7 @@ export async function createTarget(
 /** @throws VarveError if the store is not the one that was asked for */
 export function checkTarget({ topic }: Store, target: Target, sourceId: string): void {
   const { name, partitionCount, configs } = topic;
-  if ((configs[SOURCE] || sourceId) !== sourceId)
+  if ((configs[COPY_SOURCE] || sourceId) !== sourceId)
     throw refused(`${name} was filled from another source; choose a new name, or delete it`);
   if ((target.partitionCount ?? partitionCount) !== partitionCount)
     throw refused(
@@ -64,7 +62,7 @@ export class Filling {
     this.#source = source;
     this.partitions = Array.from({ length }, (_, at) => new FilledPartition(store, at, source));
     this.#batches = this.partitions.map(() => new Batches());
-    this.#isClaimed = configs[INCOMPLETE] === 'true' && configs[SOURCE] === source.id;
+    this.#isClaimed = configs[COPY_INCOMPLETE] === 'true' && configs[COPY_SOURCE] === source.id;
   }
 
   /** The events that the store has. */
@@ -91,14 +89,14 @@ export class Filling {
       await this.partitions[at]!.catchUp(endOffset);
     if (!this.partitions.some(({ isUsed }) => isUsed)) return;
     // An application has written just before the store was closed, and must go on.
-    if (this.#isClaimed) await this.store.alter({ unset: [INCOMPLETE] });
+    if (this.#isClaimed) await this.store.alter({ unset: [COPY_INCOMPLETE] });
     throw inUse(this.store);
   }
 
   /** Closes a store that has existed before to other writers. */
   async claim(): Promise<void> {
     if (this.#isClaimed) return;
-    await this.store.alter({ set: { [SOURCE]: this.#source.id, [INCOMPLETE]: 'true' } });
+    await this.store.alter({ set: { [COPY_SOURCE]: this.#source.id, [COPY_INCOMPLETE]: 'true' } });
     this.#isClaimed = true;
     await this.resume();
   }
@@ -132,7 +130,7 @@ export class Filling {
     await this.flush();
     for (const partition of this.partitions) partition.checkInput();
     if (!this.#isClaimed) return;
-    await this.store.alter({ set, unset: [INCOMPLETE] });
+    await this.store.alter({ set, unset: [COPY_INCOMPLETE] });
     await this.store.ends();
   }
 

@@ -1,11 +1,5 @@
-import {
-  checkTarget,
-  createTarget,
-  Filling,
-  firstOffsetAbove,
-  SOURCE,
-  type Target,
-} from './filling.ts';
+import { COPY_SOURCE } from '../../model/cutover.ts';
+import { checkTarget, createTarget, Filling, firstOffsetAbove, type Target } from './filling.ts';
 import { findTopic, openStore, type StoreDeps } from './store.ts';
 
 const ID = 'import';
@@ -31,7 +25,7 @@ export async function beginImport(
   const store = await (exists ? openStore(deps, name) : createTarget(deps, target, ID));
   checkTarget(store, target, ID);
   const { partitionCount, replicationFactor, configs } = store.topic;
-  if (!configs[SOURCE] && (target.configs ?? target.replicationFactor) !== undefined)
+  if (!configs[COPY_SOURCE] && (target.configs ?? target.replicationFactor) !== undefined)
     warn(`${name} exists, and keeps its own settings`);
   const firstOffset = firstOffsetAbove(above);
   const filling = new Filling(store, { id: ID, partitionCount: 1, firstOffset, mayDiffer: true });

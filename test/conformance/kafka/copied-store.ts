@@ -25,8 +25,17 @@ async function prepare() {
   await cluster.ask(1, 'events', 'copy', 'old', 'new', ...shape);
   const runKcat = (args: readonly string[], input = '') =>
     execute(env['KCAT']!, ['-b', kafkaAddress, '-t', 'new', ...args], { env, input });
+  const member = ['-b', kafkaAddress, '-e', '-q', '-X', 'auto.offset.reset=earliest', '-G'];
+  const readAsGroup = (group: string, topic: string) =>
+    execute(env['KCAT']!, [...member, group, topic], { env });
   const owned = stack.move();
-  return { cluster, packages, runKcat, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return {
+    cluster,
+    packages,
+    runKcat,
+    readAsGroup,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
 }
 
 /** The offsets of a copied store begin high, and one of these partitions has nothing but that gap. */
@@ -44,6 +53,20 @@ export const copiedStoreSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
     'librdkafka reads each time, and finds the end of each partition': async ({ runKcat }) => {
       const printed = await runKcat(['-C', '-e', '-q', '-o', 'beginning', '-f', '%o %T\n']);
       deepStrictEqual(printed, TIMES.map((time, at) => `${2e9 + at} ${time}\n`).join(''));
+    },
+    'a librdkafka group continues after the copied events, or is refused': async (prepared) => {
+      const { cluster, readAsGroup } = prepared;
+      const append = (store: string, event: string) =>
+        cluster.ask(1, 'events', 'append', store, 'k', event, '--expected', 'any');
+      await cluster.ask(1, 'events', 'create', 'a');
+      await append('a', '1');
+      deepStrictEqual(await readAsGroup('behind', 'a'), '1\n');
+      await append('a', '2');
+      deepStrictEqual(await readAsGroup('finished', 'a'), '1\n2\n');
+      await cluster.ask(1, 'events', 'copy', 'a', 'b', '--partitions', '2');
+      await append('b', '3');
+      deepStrictEqual(await readAsGroup('finished', 'b'), '3\n');
+      await rejects(readAsGroup('behind', 'b'), /Policy violation/);
     },
     'a Kafka producer is refused with allowed.writes=appends': async ({ runKcat }) => {
       const produce = ['-P', '-k', 'k', '-X', 'partitioner=murmur2_random'];

@@ -136,7 +136,7 @@ async function warnOfLeftovers(deps: StoreDeps, from: string, to: string): Promi
     const queue = topics.includes(from) && (await orNothing(admin.describeQueue(name, BRIEFLY)));
     if (queue && queue.waiting + queue.running + queue.retrying > 0)
       deps.warn(
-        `queue ${name} may have unfinished jobs in ${from}; keep its workers running, and let them write to ${to}`,
+        `queue ${name} may have unfinished jobs in ${from}; let its workers finish them before you purge ${from}, and let them write to ${to}`,
       );
   }
 }
@@ -146,11 +146,11 @@ function* warningsOf({ old, target, existing, hasGrown }: CopyPlan): Generator<s
   if (hasGrown) yield `${from} has got records since it was copied, which ${target.name} lacks`;
   if (partitionCount % target.partitionCount !== 0)
     yield `an append across keys is split if its keys part in ${target.name}, and appendMany refuses such keys there`;
-  yield `snapshots, groups, queues, checkpoints of projections and rights stay with ${from}; readers of ${target.name} get all events again`;
+  yield `snapshots and rights stay with ${from}, and projections rebuild; from metadata.version 7 on, queues and groups that read ${from} continue after the copied events, unless they have a \`from\``;
   if (existing === undefined && isClosed(old) && !target.configs?.['allowed.writes'])
     yield `${from} is closed already, so ${target.name} gets allowed.writes=all`;
   if (existing !== undefined && !existing.topic.configs['copy.source'])
-    yield `${target.name} exists, and keeps its own settings`;
+    yield `${target.name} exists, and keeps its own settings; a group that has begun to read it gets all copied events`;
 }
 
 function warnOfSplits({ warn }: StoreDeps, count: number): void {

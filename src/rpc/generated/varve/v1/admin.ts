@@ -658,6 +658,8 @@ export interface CreateQueueRequest {
   readonly rate?: QueueRate | undefined;
   readonly concurrency?: number | undefined;
   readonly priorities: readonly TopicPriority[];
+  readonly force: boolean;
+  readonly fromEarliest: boolean;
 }
 
 export interface QueueRate {
@@ -690,6 +692,7 @@ export interface AlterQueueRequest {
   readonly starts: readonly QueueStart[];
   readonly removeTopics: readonly string[];
   readonly dropJobs: boolean;
+  readonly fromEarliest: boolean;
 }
 
 export interface AlterQueueResponse {

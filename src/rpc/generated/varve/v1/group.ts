@@ -31,6 +31,7 @@ export interface Membership {
   readonly topicPattern: string;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
+  readonly fromEarliest?: boolean | undefined;
 }
 
 export interface OwnedPartitions {
@@ -72,6 +73,7 @@ export interface AssignedPartition {
   readonly committedOffset: number;
   readonly committedMetadata: string;
   readonly committedLeaderEpoch?: number | undefined;
+  readonly repeatsSource?: boolean | undefined;
 }
 
 export interface CommittedOffset {

@@ -57,7 +57,7 @@ test('a copy has the order, times, headers and ids of each key, and takes the pl
   const before = await Promise.all(KEYS.map((key) => history('old', key)));
   const copied = await run('events copy old new --partitions 5');
   expect(copied).toMatchObject({ code: 0, stdout: expect.stringContaining('new has 120 events') });
-  expect(copied.stderr).toMatch(/across keys is split.*\n.*snapshots, groups, queues, checkpoints/);
+  expect(copied.stderr).toMatch(/across keys is split.*\n.*snapshots and rights stay/);
   expect(await Promise.all(KEYS.map((key) => history('new', key)))).toEqual(before);
   expect(await settingsOf('new')).toMatchObject({
     'allowed.writes': 'appends',

@@ -108,6 +108,24 @@ export interface AllowJobsResponse {
   readonly waitMs: number;
 }
 
+export interface FindBusyKeysRequest {
+  readonly queueId: number;
+  readonly topicId: string;
+  readonly ends: readonly number[];
+}
+
+export interface FindBusyKeysResponse {
+  readonly isKnown: boolean;
+  readonly keyHashes: readonly number[];
+}
+
+export interface ReachMetadataRequest {
+  readonly position: number;
+}
+
+export interface ReachMetadataResponse {
+}
+
 export interface QueueStateService {
   loadQueueState(request: LoadQueueStateRequest): Promise<LoadQueueStateResponse>;
   saveQueueState(request: SaveQueueStateRequest): Promise<SaveQueueStateResponse>;
@@ -116,4 +134,6 @@ export interface QueueStateService {
   findQueueStarts(request: FindQueueStartsRequest): Promise<FindQueueStartsResponse>;
   recallJobs(request: RecallJobsRequest): Promise<RecallJobsResponse>;
   allowJobs(request: AllowJobsRequest): Promise<AllowJobsResponse>;
+  findBusyKeys(request: FindBusyKeysRequest): Promise<FindBusyKeysResponse>;
+  reachMetadata(request: ReachMetadataRequest): Promise<ReachMetadataResponse>;
 }

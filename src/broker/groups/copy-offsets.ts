@@ -1,0 +1,93 @@
+import { type Continuation, continuationOf, unfinishedText } from '../../group/copied-offsets.ts';
+import { offsetsOf } from '../../group/group-state.ts';
+import { claimKey, findOffset, isPending } from '../../group/offset-keys.ts';
+import { commitOffsets, subscriptionsOf } from '../../group/offset-rules.ts';
+import { topicByName } from '../../metadata/image.ts';
+import { linkOf } from '../../metadata/store-copies.ts';
+import { COPY_SOURCE } from '../../model/cutover.ts';
+import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
+
+/** By partition, where a group without an offset begins; or why it cannot begin yet. */
+export type KafkaStarts = readonly number[] | ProtocolError;
+
+/** Lets the groups of one shard go on in the copy of an event store, after the copied events. */
+export class CopyOffsets {
+  readonly #runtime: GroupRuntime;
+  readonly #deps: GroupShardDeps;
+
+  constructor(runtime: GroupRuntime, deps: GroupShardDeps) {
+    this.#runtime = runtime;
+    this.#deps = deps;
+  }
+
+  /** It counts only for the partitions in which the group has no offset. */
+  find(groupId: string, topic: string): Continuation | undefined {
+    const image = this.#deps.image();
+    return continuationOf(this.#runtime.committed, groupId, image, topicByName(image, topic));
+  }
+
+  /** Like `find`, but also stores the offsets, so that they outlive those in the source. */
+  begin(groupId: string, topic: string): Continuation | undefined {
+    const found = this.find(groupId, topic);
+    if (found?.kind === 'finished') this.#store(groupId, topic, found.offsets);
+    return found;
+  }
+
+  /**
+   * Like `begin`, for Kafka's OffsetFetch. Tools send that too, so it needs a member that subscribes
+   * to the copy. One that subscribes to both stores gets all events of both: a Kafka client reads
+   * nothing while one offset is missing, so it could never finish the source.
+   */
+  beginForKafka(groupId: string, topic: string): KafkaStarts | undefined {
+    const image = this.#deps.image();
+    const link = linkOf(image, topicByName(image, topic));
+    if (link === undefined) return undefined;
+    const readers = subscriptionsOf(this.#runtime.latest, groupId).filter((reads) => reads(topic));
+    if (readers.every((reads) => link.source && reads(link.source.name))) return undefined;
+    const found = this.begin(groupId, topic);
+    if (found?.kind === 'waiting') return Errors.UNSTABLE_OFFSET_COMMIT;
+    if (found?.kind !== 'unfinished') return found?.offsets;
+    // The response has no field for a text.
+    this.#deps.logger.warn({ groupId }, unfinishedText(groupId, topic, found.source));
+    return Errors.POLICY_VIOLATION;
+  }
+
+  /** Stores what follows from a group's offsets in purged stores, before those are deleted. */
+  outlivePurge(groupId: string): void {
+    const { topics } = this.#deps.image();
+    const ids = Array.from(offsetsOf(this.#runtime.latest, groupId).values(), (one) => one.topicId);
+    const purged = new Set<unknown>(ids.filter((id) => id !== null && !topics.has(id)));
+    for (const { name, configs, deletion } of purged.size > 0 ? topics.values() : [])
+      if (!deletion && purged.has(configs.get(COPY_SOURCE))) this.begin(groupId, name);
+  }
+
+  /** Nobody waits for this write: if it is lost, the next coordinator derives the same offsets. */
+  #store(groupId: string, topic: string, offsets: readonly number[]): void {
+    const { latest } = this.#runtime;
+    const image = this.#deps.image();
+    const isOfKafka = [...offsetsOf(latest, groupId).values()].some((one) => one.isOfKafka);
+    const records = offsets.flatMap((offset, index) => {
+      const partition = { topic, partition: index };
+      const place = [latest, groupId, image, partition] as const;
+      const claim = claimKey(...place);
+      if (claim === null || findOffset(...place) || isPending(...place)) return [];
+      const first = {
+        partition,
+        offset,
+        leaderEpoch: -1,
+        metadata: '',
+        ...(isOfKafka && { isOfKafka }),
+      };
+      return [
+        ...claim,
+        ...commitOffsets(groupId, [first], image, 0, this.#deps.clock.wallMs()).records,
+      ];
+    });
+    try {
+      if (records.length > 0) this.#runtime.append(records);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+    }
+  }
+}

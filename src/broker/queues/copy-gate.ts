@@ -1,0 +1,94 @@
+import { delay } from '../../env/abortable.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
+import type { QueueImage } from '../../metadata/queues.ts';
+import { lineageOf, linkOf } from '../../metadata/store-copies.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+import type { Partition } from '../../replication/partition.ts';
+import type { CopiedEnd, PartitionOwner, QueueDeps } from './queue-deps.ts';
+import { QueueRetrier } from './queue-retrier.ts';
+
+const FIRST_CHECK_MS = 50;
+const MAX_CHECK_MS = 1_000;
+/** Each wait of a job is saved, so it is longer than that between two checks. */
+const MAX_JOB_WAIT_MS = 5_000;
+
+export function copiedEndOf(image: MetadataImage, queue: QueueImage, led: Partition): CopiedEnd {
+  const { topic, partition } = led.topicPartition;
+  if (!queue.copies?.includes(topic)) return undefined;
+  const link = linkOf(image, image.topics.get(led.topicId));
+  return link && (link.cutover?.ends[partition] ?? 'copying');
+}
+
+/**
+ * Holds back the jobs in the copy of an event store until the queue has read the whole source. Then
+ * only keys wait that have an ordered job left there, so one long retry does not stop all work.
+ */
+export class CopyGate {
+  isOpen: boolean;
+  readonly #partition: Partition;
+  readonly #owner: PartitionOwner;
+  readonly #deps: QueueDeps;
+  readonly #retrier: QueueRetrier;
+  #busyKeys: ReadonlySet<number> = new Set();
+  #waitsFor = '';
+
+  constructor(partition: Partition, owner: PartitionOwner, deps: QueueDeps) {
+    this.#partition = partition;
+    this.#owner = owner;
+    this.#deps = deps;
+    this.#retrier = new QueueRetrier(
+      'the source of its copy cannot be checked',
+      deps,
+      owner.signal,
+    );
+    this.isOpen = owner.copiedEnd === undefined;
+    if (owner.copiedEnd === 'copying') this.#waitsFor = 'the end of "varve events copy"';
+    else if (!this.isOpen) owner.run(this.#watch());
+  }
+
+  /** Empty if there is none. */
+  get obstacle(): string {
+    return this.#retrier.obstacle || (this.#waitsFor && `it waits for ${this.#waitsFor}`);
+  }
+
+  /** How long to postpone a job; 0 if it may begin. */
+  waitMsOf({ keyHash, waitMs }: Job): number {
+    if (keyHash === undefined || !this.#busyKeys.has(keyHash)) return 0;
+    return Math.min(2 * waitMs + FIRST_CHECK_MS, MAX_JOB_WAIT_MS);
+  }
+
+  async #watch(): Promise<void> {
+    const { signal } = this.#owner;
+    for (let ms = FIRST_CHECK_MS; !signal.aborted; ms = Math.min(2 * ms, MAX_CHECK_MS)) {
+      try {
+        await this.#check();
+        this.#retrier.succeeded();
+      } catch (error) {
+        await this.#retrier.failed(error);
+        continue;
+      }
+      if (this.isOpen && this.#busyKeys.size === 0) return;
+      await delay(ms, this.#deps.timers, signal).catch(() => {});
+    }
+  }
+
+  /** Only the stored state counts, as a new leader of the source would repeat all other jobs. */
+  async #check(): Promise<void> {
+    const { image } = this.#deps.replicas;
+    const { queueId, topics } = this.#owner.queue;
+    const busyKeys = new Set<number>();
+    for (const { source, cutover } of lineageOf(image, image.topics.get(this.#partition.topicId))) {
+      if (!source || !cutover || !topics.includes(source.name)) continue;
+      const request = { queueId, topicId: source.topicId, ends: cutover.sourceEnds };
+      const coordinator = await this.#deps.coordinatorOf(queueId);
+      const { isKnown, keyHashes } = await coordinator.findBusyKeys(request);
+      if (!isKnown) {
+        this.#waitsFor = `the jobs in ${source.name}, which it was copied from`;
+        return;
+      }
+      for (const hash of keyHashes) busyKeys.add(hash);
+    }
+    [this.isOpen, this.#busyKeys, this.#waitsFor] = [true, busyKeys, ''];
+    this.#owner.wake();
+  }
+}

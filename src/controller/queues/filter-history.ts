@@ -1,0 +1,37 @@
+import { createHash } from 'node:crypto';
+import type { QueueImage } from '../../metadata/queues.ts';
+import { canonicalFilter, type QueueFilter, unionOf } from '../../model/queue-filter.ts';
+import { faultOf } from './queue-settings.ts';
+
+const MAX_FILTERS = 16;
+
+const hashOf = (filter: QueueFilter): number =>
+  createHash('sha256').update(canonicalFilter(filter)).digest().readUIntBE(0, 6);
+
+/**
+ * Decides the filter of a queue that a service declares again. During a deploy an old instance may
+ * start last. Its filter, which the queue knows from before, must not drop the new version's jobs.
+ *
+ * @param force makes the declared filter the newest
+ */
+export function declareFilter(
+  { filter: current, filterHistory: history = [hashOf(current)] }: FilterState,
+  declared: QueueFilter,
+  force: boolean,
+): Required<FilterState> {
+  const hash = hashOf(declared);
+  const rank = history.indexOf(hash);
+  if (rank < 0 || force) {
+    const filterHistory = [...history.filter((each) => each !== hash), hash].slice(-MAX_FILTERS);
+    return { filter: declared, filterHistory };
+  }
+  // A filter that nobody has declared, such as a union, gives way only to the newest.
+  const currentRank = history.indexOf(hashOf(current));
+  const isOlder = rank < (currentRank < 0 ? history.length - 1 : currentRank);
+  if (!isOlder) return { filter: declared, filterHistory: history };
+  // After a rollback, the old version needs its own jobs again.
+  const union = unionOf(current, declared);
+  return { filter: union && !faultOf(union) ? union : current, filterHistory: history };
+}
+
+type FilterState = Pick<QueueImage, 'filter' | 'filterHistory'>;

@@ -1,0 +1,81 @@
+import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
+import { type QueueImage, withCopies } from '../../metadata/queues.ts';
+import { hasDeploysLevel, linkOf } from '../../metadata/store-copies.ts';
+import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE } from '../../model/cutover.ts';
+import type { TopicId } from '../../model/ids.ts';
+import type { ChangePlan } from '../change-plan.ts';
+
+// A queue that reads an event store must not get its events again from a copy of that store.
+
+type Reader = Pick<QueueImage, 'topics' | 'copies'>;
+
+function readsSourceOf(image: MetadataImage, queue: Reader, copy: TopicImage | undefined): boolean {
+  const source = linkOf(image, copy)?.source?.name;
+  return source !== undefined && [...queue.topics, ...(queue.copies ?? [])].includes(source);
+}
+
+/**
+ * Notes a copy that begins in the queues of its source. They may read the empty copy already, or add
+ * it only when the source is long gone.
+ */
+export function noteNewCopies(plan: ChangePlan): void {
+  if (!hasDeploysLevel(plan.image)) return;
+  for (const record of [...plan.records]) {
+    if (record.type !== 'topic-config' || record.key !== COPY_INCOMPLETE) continue;
+    const { image } = plan;
+    const copy = image.topics.get(record.topicId);
+    if (record.value !== 'true' || copy === undefined || copy.restore?.isRunning) continue;
+    // It is left from an earlier run, or a released command has inherited it from the source.
+    if (copy.configs.has(COPY_CUTOVER))
+      plan.addWithoutLimit([{ ...record, key: COPY_CUTOVER, value: null }]);
+    for (const queue of image.queues.values()) {
+      const { copies = [] } = queue;
+      const isReader = readsSourceOf(image, queue, copy);
+      if (isReader === copies.includes(copy.name)) continue;
+      const others = copies.filter((name) => name !== copy.name && topicByName(image, name));
+      const changed = withCopies(queue, isReader ? [...others, copy.name] : others);
+      plan.addWithoutLimit([{ type: 'queue', ...changed }]);
+    }
+  }
+}
+
+/**
+ * The `copies` of a queue that is to read these topics.
+ *
+ * @param placed the topics for which the caller has said where the queue begins
+ */
+export function copiesAfter(
+  image: MetadataImage,
+  known: Reader = { topics: [] },
+  topics: readonly string[],
+  placed: ReadonlySet<string>,
+): string[] {
+  const reader = { ...known, topics: [...known.topics, ...topics] };
+  const copies = new Set(known.copies);
+  for (const name of topics.filter((each) => !known.topics.includes(each))) {
+    if (placed.has(name)) copies.delete(name);
+    else if (readsSourceOf(image, reader, topicByName(image, name))) copies.add(name);
+  }
+  return [...copies];
+}
+
+/** Warns where a queue that gets a copy as a new topic repeats events or leaves some out. */
+export function* warningsOfCopies(
+  image: MetadataImage,
+  before: QueueImage,
+  { name, topics, copies = [] }: QueueImage,
+): Generator<string> {
+  for (const topic of topics.filter((each) => !before.topics.includes(each))) {
+    const copy = topicByName(image, topic);
+    const source = image.topics.get((copy?.configs.get(COPY_SOURCE) ?? '') as TopicId);
+    if (source === undefined || source.deletion) continue;
+    const subject = `${topic} is a copy of ${source.name}`;
+    if (!topics.includes(source.name)) {
+      if (copies.includes(topic))
+        yield `${subject}, which queue ${name} does not read; to handle the events that were appended there, run: varve queue alter ${name} --add-topic ${source.name}`;
+    } else if (linkOf(image, copy) === undefined)
+      yield `${subject} that lacks ${COPY_CUTOVER}, so queue ${name} gets the copied events as jobs again, unless \`from\` or "varve queue reset" places it after them`;
+    else if (!copies.includes(topic))
+      yield `${subject}, but queue ${name} begins where \`from\` says, so it may repeat or miss events; without \`from\` a queue continues after the copied events`;
+  }
+}

@@ -1,0 +1,24 @@
+/** The topic settings by which `varve events copy` describes a copy of an event store. */
+export const COPY_SOURCE = 'copy.source';
+export const COPY_INCOMPLETE = 'copy.incomplete';
+export const COPY_CUTOVER = 'copy.cutover';
+
+/** Where a copy took the place of its source. Both have the same events before these offsets. */
+export interface Cutover {
+  /** By partition of the source; 0 for one without events. */
+  readonly sourceEnds: readonly number[];
+  /** By partition of the copy. */
+  readonly ends: readonly number[];
+}
+
+export const formatCutover = ({ sourceEnds, ends }: Cutover): string => `${sourceEnds}/${ends}`;
+
+export function parseCutover(text = ''): Cutover | undefined {
+  if (!/^\d{1,15}(,\d{1,15})*\/\d{1,15}(,\d{1,15})*$/.test(text)) return undefined;
+  const [sourceEnds, ends] = text.split('/').map((list) => list.split(',').map(Number));
+  return { sourceEnds: sourceEnds!, ends: ends! };
+}
+
+/** A restore to an earlier time has fewer events, and gives their offsets to new ones. */
+export const clampEnds = (ends: readonly number[], restored: readonly number[] = []): number[] =>
+  ends.map((end, at) => Math.min(end, restored[at] ?? end));

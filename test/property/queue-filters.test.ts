@@ -1,0 +1,52 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { declareFilter } from '../../src/controller/queues/filter-history.ts';
+import { canonicalFilter, covers, unionOf } from '../../src/model/queue-filter.ts';
+import { matcherOf } from '../../src/queue/job-filter.ts';
+
+const values = fc.shuffledSubarray(['x', 'y'], { minLength: 1 });
+const filters = fc.record({
+  keys: fc.shuffledSubarray(['*', 'a*', 'ab*', 'a', '*b', 'a\\*'], { maxLength: 2 }),
+  headers: fc.uniqueArray(fc.record({ name: fc.constantFrom('h', 'i'), values }), {
+    selector: ({ name }) => name,
+    maxLength: 2,
+  }),
+});
+
+const header = (key) => ['x', 'y', 'z'].map((text) => ({ key, value: Buffer.from(text) }));
+const RECORDS = [null, 'a', 'ab', 'ac', 'b', 'c', 'a*'].flatMap((key) =>
+  header('h').flatMap((h) =>
+    header('i').map((i) => ({ key: key && Buffer.from(key), headers: [h, i] })),
+  ),
+);
+const jobsOf = (filter) => new Set(RECORDS.filter((record) => matcherOf(filter)?.(record) ?? true));
+
+test('covers and unionOf agree with the records that filters match', () => {
+  fc.assert(
+    fc.property(filters, filters, (a, b) => {
+      if (covers(a, b)) expect(jobsOf(a).isSupersetOf(jobsOf(b))).toBe(true);
+      const union = unionOf(a, b);
+      const both = jobsOf(a).union(jobsOf(b));
+      if (union) expect(jobsOf(union).symmetricDifference(both).size).toBe(0);
+    }),
+  );
+});
+
+test('while two versions start in any order, the queue keeps the jobs of the newer one', () => {
+  const versions = fc.uniqueArray(filters, {
+    minLength: 2,
+    maxLength: 20,
+    selector: canonicalFilter,
+  });
+  fc.assert(
+    fc.property(versions, fc.array(fc.constantFrom(-1, -2)), (all, starts) => {
+      let state = all.reduce((queue, next) => declareFilter(queue, next, false), {
+        filter: all[0],
+      });
+      for (const version of starts) {
+        state = declareFilter(state, all.at(version), false);
+        expect(jobsOf(state.filter).isSupersetOf(jobsOf(all.at(-1)))).toBe(true);
+      }
+    }),
+  );
+});

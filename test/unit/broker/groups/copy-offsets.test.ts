@@ -1,0 +1,76 @@
+import { expect, test } from 'vitest';
+import { copyWorld } from '../../../support/copy-world.ts';
+
+/** The group `g` has read `x1` in the store `a`. */
+async function world() {
+  const all = await copyWorld({}, { settings: { 'offsets.retention.check.interval.ms': '500' } });
+  const seen: string[] = [];
+  const join = (topics: string[], options = {}) => {
+    const member = all.client.consumer({ group: 'g', topics, value: 'json', ...options });
+    const ended = member.run({}, async ({ topic, value }) => {
+      await all.sleep(topic === 'a' ? 1_000 : 1);
+      seen.push(value);
+    });
+    ended.catch(() => {});
+    return { member, ended };
+  };
+  const read = async (topics: string[], options = {}) => {
+    const { member, ended } = join(topics, options);
+    await all.pass(6_000);
+    await all.run(member.close());
+    await ended;
+    return seen.splice(0);
+  };
+  await all.append('a', 'x1');
+  await read(['a']);
+  return { ...all, join, read };
+}
+
+test.each([false, true])(
+  'a group continues after the copied events (source purged: %s)',
+  async (purges) => {
+    const { append, copy, read, purge, pass } = await world();
+    await copy('a', 'b');
+    await append('b', 'x2');
+    if (purges) await purge('a');
+    await pass(3_000);
+    expect(await read(['b'])).toEqual(['x2']);
+  },
+);
+
+test('an unfinished group is refused, and goes on in order when it reads both stores', async () => {
+  const { append, copy, read } = await world();
+  await append('a', 'x2');
+  await copy('a', 'b');
+  await append('b', 'x3');
+  await expect(read(['b'])).rejects.toThrow("`topics: ['a', 'b']`");
+  expect(await read(['a', 'b'])).toEqual(['x2', 'x3']);
+});
+
+test('a new member waits while an old one finishes the source', async () => {
+  const { append, copy, read, join } = await world();
+  join(['a']);
+  await append('a', 'x2', 'x3');
+  await copy('a', 'b');
+  await append('b', 'x4');
+  expect(await read(['b'])).toEqual(['x2', 'x3', 'x4']);
+});
+
+test('a group may leave out a copy only if nothing was appended to it', async () => {
+  const { append, copy, read } = await world();
+  await copy('a', 'b');
+  await copy('b', 'c');
+  await append('c', 'x2');
+  await copy('c', 'd');
+  await expect(read(['d'])).rejects.toThrow('has not finished c');
+  expect(await read(['c', 'd'])).toEqual(['x2']);
+});
+
+test('a new group, and one that asks for the earliest event, get the copied events', async () => {
+  const { copy, read, warnings } = await world();
+  await copy('a', 'b');
+  expect(await read(['b'], { group: 'new' })).toEqual(['x1']);
+  expect(warnings().join()).not.toContain('repeats its events');
+  expect(await read(['b'], { from: 'earliest' })).toEqual(['x1']);
+  expect(warnings().join()).toContain('repeats its events');
+});

@@ -1,0 +1,100 @@
+import { expect, test } from 'vitest';
+import { copyWorld } from '../../../support/copy-world.ts';
+import { IDLE } from '../../../support/queue-world.ts';
+
+test('a queue finishes the source, and continues after the copied events', async () => {
+  const { append, copy, declare, work, pass, counts } = await copyWorld({ concurrency: 1 });
+  await append('a', 'x1', 'x2', 'x3');
+  await copy('a', 'b');
+  await append('b', 'x4');
+  await declare('b');
+  await pass(1_000);
+  expect((await counts()).waiting).toBe(4);
+  const { seen } = work();
+  await pass(5_000);
+  expect(seen).toEqual(['x1#1', 'x2#1', 'x3#1', 'x4#1']);
+});
+
+test('a postponed job holds up only its own key, also through two copies and a restart', async () => {
+  const { append, copy, declare, work, pass, cluster } = await copyWorld({ order: 'key' });
+  const { seen } = work((job) => seen.length === 1 && job.postpone({ delayMs: 60_000 }));
+  await append('a', 'x1', 'x2');
+  await copy('a', 'b');
+  await declare('b');
+  await copy('b', 'c');
+  await declare('c');
+  await append('c', 'x3', 'y1');
+  await pass(5_000);
+  await cluster.killNode(1);
+  await cluster.startNode(1);
+  await pass(10_000);
+  expect(seen).toEqual(['x1#1', 'y1#1']);
+  await pass(60_000);
+  expect(seen.slice(2)).toEqual(['x1#1', 'x2#1', 'x3#1']);
+});
+
+test.each(['before the copy', 'during the copy', 'after a purge of the source'])(
+  'a queue that gets the new store %s repeats nothing',
+  async (when) => {
+    const { append, copy, declare, purge, work, pass, admin, run, counts } = await copyWorld();
+    const { seen } = work();
+    await append('a', 'x1');
+    if (when === 'before the copy') {
+      await run(admin.createEventStore('b', { partitionCount: 3 }));
+      await declare('b');
+    }
+    await copy('a', 'b', true);
+    if (when === 'during the copy') await declare('b');
+    await append('a', 'x2');
+    await pass(1_000);
+    expect(await counts()).toEqual(IDLE);
+    await expect(run(admin.alterQueue('q', { removeTopics: ['a'] }))).rejects.toThrow(
+      'finish the copy',
+    );
+    await copy('a', 'b');
+    await purge('a');
+    await append('b', 'x3');
+    await declare('b');
+    await pass(3_000);
+    expect(seen).toEqual(['x1#1', 'x2#1', 'x3#1']);
+  },
+);
+
+test.each(['from', 'a reset'])('%s places a queue among the copied events', async (how) => {
+  const { append, copy, declare, work, pass, admin, run, warnings } = await copyWorld();
+  await append('a', 'x1');
+  await copy('a', 'b');
+  await declare('b', how === 'from' ? { from: 'earliest' } : {});
+  if (how === 'from') expect(warnings().join()).toContain('begins where `from` says');
+  else await run(admin.resetQueue('q', { to: 'earliest', topics: ['b'] }));
+  await declare('b');
+  const { seen } = work();
+  await pass(3_000);
+  expect(seen).toEqual(['x1#1', 'x1#1']);
+});
+
+test('a queue that has not read the source gets all events of the copy', async () => {
+  const { append, copy, declare, work, pass, admin, run } = await copyWorld();
+  await append('a', 'x1');
+  await copy('a', 'b');
+  await run(admin.deleteQueue('q'));
+  await declare('b');
+  const { seen } = work();
+  await pass(3_000);
+  expect(seen).toEqual(['x1#1']);
+});
+
+test('a queue repeats nothing when the source is opened, grows and is copied again', async () => {
+  const { append, copy, declare, work, pass, admin, run } = await copyWorld();
+  const { seen } = work();
+  await append('a', 'x1');
+  await copy('a', 'b');
+  await declare('b');
+  await pass(3_000);
+  await run(admin.alterConfigs([{ name: 'a', unset: ['allowed.writes'] }]));
+  await append('a', 'x2');
+  await copy('a', 'b');
+  await append('b', 'x3');
+  await pass(3_000);
+  expect(seen).toEqual(['x1#1', 'x2#1', 'x3#1']);
+});

@@ -49,7 +49,7 @@ import { Producer } from './producer/producer.ts';
 import type { ProducerLimits } from './producer/producer-options.ts';
 import { Queue } from './queue/queue.ts';
 import { type AnyDatabaseOptions, DatabaseProjection } from './replay/database-projection.ts';
-import { Projection, type ProjectionDeps } from './replay/projection.ts';
+import { applyAppend, Projection, type ProjectionDeps } from './replay/projection.ts';
 import { Replay, type ReplayDeps } from './replay/replay.ts';
 import { Requester } from './request/requester.ts';
 import { RunningPipeline } from './transaction/pipeline.ts';
@@ -271,7 +271,9 @@ class Client implements api.Client {
         'a projection has no `from`; it reads all records, or goes on from its `store`',
       );
     const any = options as ProjectionOptions<State, Serialization, Serialization>;
-    return this.#track((onClosed) => new Projection(any, this.#projectionDeps(topic, onClosed)));
+    // A table's view is the same in any order, so no partition need wait for another.
+    const isMerged = !(applyAppend in options);
+    return this.#track((onClosed) => new Projection(any, this.#projectionDeps(topic, onClosed, isMerged)));
   }
 
   databaseProjection<Tx, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
@@ -284,17 +286,18 @@ class Client implements api.Client {
     );
   }
 
-  #projectionDeps(topic: string | readonly string[], onClosed: () => void): ProjectionDeps {
+  #projectionDeps(topic: string | readonly string[], onClosed: () => void, isMerged = true): ProjectionDeps {
     const logger = this.#logger.child({ component: 'projection', topic: `${topic}` });
     return {
       topics: [topic].flat(),
       replay: (options, onWaiting) =>
-        this.#replay(topic, options, { needsTombstones: true, onWaiting }),
+        this.#replay(topic, options, { needsTombstones: true, onWaiting }, isMerged),
       election: (settings) =>
         new Election(settings, this.#env, { channels: this.#channels, admin: this.#admin, logger }),
       requestTimeoutMs: this.#limits.requestTimeoutMs,
       clock: this.#env.clock,
       timers: this.#env.timers,
+      random: this.#env.random,
       logger,
       unknown: this.#unknown,
       onClosed,
@@ -360,6 +363,7 @@ class Client implements api.Client {
     topic: string | readonly string[],
     options: ReplayOptions<Serialization, Serialization>,
     hooks: Pick<ReplayDeps<unknown, unknown>, 'needsTombstones' | 'onWaiting'>,
+    isMerged = false,
   ): Replay<unknown, unknown> {
     if ('topics' in options)
       this.#unknown.tell('a replay has no `topics`; name them in its first argument');
@@ -376,6 +380,7 @@ class Client implements api.Client {
           };
           return new Consumer(consuming, this.#env, {
             ...events,
+            isMerged,
             ...this.#consumerDeps(onClosed),
           });
         }),

@@ -72,13 +72,15 @@ export class GroupStream implements TypedStreamEvents<JoinRequest> {
 
   async #respond(request: JoinRequest): Promise<void> {
     if (this.#isClosed) return;
-    const { correlationId, owned, commits, leave } = request;
+    const { correlationId, owned, commits, leave, progress } = request;
     if (correlationId <= 0) throw invalid(`correlation id ${correlationId} is not above 0`);
     const member = this.#member ?? (await this.#memberOf(request));
     const errors =
       commits.length === 0
         ? []
         : await this.#useCases.commitAsMember(member, commits.map(offsetOf));
+    if (progress !== undefined)
+      await this.#useCases.commitAsMember(member, progress.offsets.map(offsetOf), 'any');
     // A member that joined now would never be closed, as its stream has closed already.
     if (this.#isClosed) return;
     const ownedPartitions = owned === undefined ? null : owned.partitions.map(ownedOf);

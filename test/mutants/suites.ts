@@ -267,6 +267,7 @@ const all: readonly Suite[] = [
   property('peer-frames', 1),
   property('peer-hostile', 6),
   property('prefetch', 1),
+  property('projections', 8),
   property('raft-hostile', 1),
   property('records', 1),
   property('replication', 150, 10),

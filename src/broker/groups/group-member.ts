@@ -127,13 +127,18 @@ export class GroupMember {
     });
   }
 
-  /** Commits offsets of partitions that the member has. One outcome for each. */
-  async commit(all: readonly OffsetToCommit[]): Promise<readonly ProtocolError[]> {
+  /** Commits offsets, by default only of partitions that the member has. One outcome for each. */
+  async commit(
+    all: readonly OffsetToCommit[],
+    scope: 'owned' | 'any' = 'owned',
+  ): Promise<readonly ProtocolError[]> {
     const { groupId, memberId, instanceId } = this.#membership;
     const { modern } = this.#shard;
     const generation = modern.epochOf(groupId, memberId) ?? this.#memberEpoch;
     // A commit that comes late must not undo those of the next member.
-    const isOwned = all.map(({ partition }) => modern.owns(groupId, memberId, partition));
+    const isOwned = all.map(
+      ({ partition }) => scope === 'any' || modern.owns(groupId, memberId, partition),
+    );
     const offsets = all.filter((_, at) => isOwned[at]);
     const claim = { memberId, instanceId, generation, offsets };
     const errors = (await this.#shard.offsets.commit(groupId, claim)).values();

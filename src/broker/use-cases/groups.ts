@@ -43,6 +43,7 @@ export interface GroupUseCases {
   commitAsMember(
     member: OpenMember,
     offsets: readonly OffsetToCommit[],
+    scope?: 'owned' | 'any',
   ): Promise<readonly ProtocolError[]>;
   readonly commitOffsets: GroupCoordinator['commit'];
   readonly fetchOffsets: GroupCoordinator['offsets'];
@@ -121,8 +122,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
   },
   commitAsMember: {
     needs: ({ groupId }) => read(groupId),
-    run: (context, member, offsets) =>
-      onReadable(context, offsets, (allowed) => (member as GroupMember).commit(allowed)),
+    run: (context, member, offsets, scope) =>
+      onReadable(context, offsets, (allowed) => (member as GroupMember).commit(allowed, scope)),
   },
   commitOffsets: {
     needs: read,

@@ -119,6 +119,11 @@ export interface DatabaseProjectionOptions<
   ) => unknown;
   /** Deletes the rows and the checkpoint, in one transaction, before a rebuild. */
   readonly clear: () => unknown;
+  /**
+   * Retries after errors as a named projection does; false by default. Each retry calls `load`,
+   * which must read the database again. A function returns true for further transient errors.
+   */
+  readonly retry?: boolean | ((error: unknown) => boolean);
 }
 
 /** Options of `Client.databaseProjection` for an application with several instances. */
@@ -138,6 +143,16 @@ export interface NamedProjectionOptions<
   readonly write: (records: readonly ConsumerRecord<OutputOf<K>, OutputOf<V>>[], tx: Tx) => unknown;
   /** Deletes the rows, within `tx`: before the first record, and before a rebuild. */
   readonly clear: (tx: Tx) => unknown;
+  /**
+   * Gets an append for which `write` has failed twice with an error that is not transient. Return to
+   * skip it, or throw to end the projection, as happens by default. `tx` is a new transaction, which
+   * moves the checkpoint past the append.
+   */
+  readonly onRefused?: (
+    records: readonly ConsumerRecord<OutputOf<K>, OutputOf<V>>[],
+    error: unknown,
+    tx: Tx,
+  ) => unknown;
   /**
    * A standby takes over from an instance that is silent for this long, in ms; 5,000 by default.
    */
@@ -164,6 +179,11 @@ export interface DatabaseStore<Tx> {
     tx: Tx,
     change: { readonly name: string; readonly expected: string; readonly next: string },
   ): boolean | Promise<boolean>;
+  /**
+   * Returns true for an error that passes by itself, such as a lock timeout. The projection then
+   * retries without limit. It knows those of PostgreSQL, SQLite and the network already.
+   */
+  isTransient?(error: unknown): boolean;
 }
 
 /** The part of a `PoolClient` of the package `pg` that `postgresStore` uses. */

@@ -16,7 +16,7 @@ export interface FetchedBatch {
 }
 
 /** Unread batches of one partition, or a callback that runs after the earlier arrivals. */
-interface Arrival {
+export interface Arrival {
   readonly reader: PartitionReader;
   readonly generation: number;
   readonly owner: BytesOwner | undefined;
@@ -28,22 +28,37 @@ interface Arrival {
   readonly reached: (() => void) | undefined;
 }
 
+/** Decides the order in which arrivals are read. Those of one partition keep theirs. */
+export interface ArrivalQueue extends Iterable<Arrival> {
+  push(arrival: Arrival): void;
+  /** The arrival whose next batch is due, if any. */
+  peek(): Arrival | undefined;
+  /** Removes the arrival that `peek` has returned. */
+  shift(): void;
+  remove(isUnwanted: (arrival: Arrival) => boolean): void;
+}
+
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Fetched batches in arrival order, which is fair because brokers serve partitions round-robin.
- * Errors wait in the same queue, so each is thrown only after the records that were fetched before
- * it.
+ * Fetched batches, by default in arrival order, which is fair because brokers serve partitions
+ * round-robin. Errors wait in the same queue, so each is thrown only after the records that were
+ * fetched before it.
  */
 export class FetchBuffer {
   readonly #checkCrcs: boolean;
   readonly #onFinished: (reader: PartitionReader) => void;
-  readonly #arrivals = new Fifo<Arrival>();
+  readonly #arrivals: ArrivalQueue;
   #arrival: PromiseWithResolvers<void> | undefined;
   #isClosed = false;
 
   /** @param onFinished called when a reader has reached its end offset */
-  constructor(checkCrcs: boolean, onFinished: (reader: PartitionReader) => void) {
+  constructor(
+    checkCrcs: boolean,
+    onFinished: (reader: PartitionReader) => void,
+    arrivals: ArrivalQueue = new Fifo<Arrival>(),
+  ) {
+    this.#arrivals = arrivals;
     this.#checkCrcs = checkCrcs;
     this.#onFinished = onFinished;
   }
@@ -119,7 +134,7 @@ export class FetchBuffer {
 
   /** Resolves when `take` may have more to give, or never will again. */
   whenArrived(): Promise<void> {
-    if (this.#arrivals.size > 0 || this.#isClosed) return Promise.resolve();
+    if (this.#arrivals.peek() !== undefined || this.#isClosed) return Promise.resolve();
     this.#arrival ??= Promise.withResolvers();
     return this.#arrival.promise;
   }

@@ -21,6 +21,7 @@ import { FetchConnection } from './fetch-connection.ts';
 import type { OffsetLookup } from './offset-lookup.ts';
 import type { PartitionReader, ReaderTable } from './partition-reader.ts';
 import { PrefetchBudget } from './prefetch-budget.ts';
+import { TimestampMerge } from './timestamp-merge.ts';
 
 export interface FetcherDeps {
   readonly channels: BrokerChannels;
@@ -28,6 +29,8 @@ export interface FetcherDeps {
   readonly offsets: OffsetLookup;
   readonly logger: Logger;
   readonly control?: FetchControl;
+  /** Merges the partitions by timestamp. The owner must not pause any. */
+  readonly isMerged?: boolean;
 }
 
 /** Lets the gateway decide when brokers send records. Without it, they send up to their credit. */
@@ -61,6 +64,7 @@ export class Fetcher {
   readonly buffer: FetchBuffer;
   readonly #leaders: LeaderFinder;
   readonly #budget: PrefetchBudget;
+  readonly #merge: TimestampMerge | undefined;
   readonly #connections = new Map<number, FetchConnection>();
   readonly #watcher: Watcher = {
     intervalMs: IDLE_WATCH_MS,
@@ -79,9 +83,15 @@ export class Fetcher {
     this.#deps = deps;
     this.#readers = readers;
     this.#leaders = new LeaderFinder(env, deps.metadata);
-    this.#budget = new PrefetchBudget(settings.prefetchBytes);
-    this.buffer = new FetchBuffer(settings.checkCrcs, (reader) =>
-      reader.link?.connection.stop(reader),
+    if (deps.isMerged)
+      this.#merge = new TimestampMerge(readers.all, settings.prefetchBytes, (reader, isPaused) =>
+        this.#setPaused(reader, isPaused),
+      );
+    this.#budget = new PrefetchBudget(this.#merge?.shareBytes ?? settings.prefetchBytes);
+    this.buffer = new FetchBuffer(
+      settings.checkCrcs,
+      (reader) => reader.link?.connection.stop(reader),
+      this.#merge,
     );
     this.#unlisten = deps.metadata.onChange(() => this.wake());
     this.wake();
@@ -118,6 +128,16 @@ export class Fetcher {
     this.#connections.clear();
     for (const reader of this.#readers.all) reader.rewind();
     this.buffer.close();
+  }
+
+  /** The link stays during the pause, so that records in flight need not be fetched again. */
+  #setPaused(reader: PartitionReader, isPaused: boolean): void {
+    reader.isPaused = isPaused;
+    if (isPaused) reader.link?.connection.stop(reader);
+    else {
+      reader.link = undefined;
+      this.wake();
+    }
   }
 
   /** Sends positions of readers that are not being read. */
@@ -275,8 +295,18 @@ export class Fetcher {
     } else if (error !== undefined) {
       connection.release(bytes.length);
       this.#refused(reader!, error, fetched);
-    } else if (bytes.length > 0) this.#arrived(reader!, bytes, connection);
+    } else {
+      if (bytes.length > 0) this.#arrived(reader!, bytes, connection);
+      this.#noteEnd(reader!, fetched);
+    }
     this.#deps.control?.onFetched(connection, fetched, isCurrent ? reader : undefined);
+  }
+
+  #noteEnd(reader: PartitionReader, fetched: FetchedPartition): void {
+    if (this.#merge === undefined) return;
+    const end = this.#settings.readCommitted ? fetched.lastStableOffset : fetched.highWatermark;
+    this.#merge.setBehind(reader, Math.max(reader.fetchOffset, fetched.nextOffset ?? -1) < end);
+    this.buffer.wake();
   }
 
   #arrived(reader: PartitionReader, bytes: Uint8Array, connection: FetchConnection): void {

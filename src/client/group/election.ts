@@ -1,7 +1,7 @@
 import { murmur2 } from '../../codec/murmur2.ts';
 import { orAbort } from '../../env/abortable.ts';
 import type { Timer } from '../../env/ports.ts';
-import type { AssignedPartition } from '../../rpc/generated/varve/v1/group.ts';
+import type { AssignedPartition, OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { GroupSession, type GroupSessionDeps } from './group-session.ts';
@@ -31,8 +31,8 @@ const clientIdOf = ({ topic, version }: ElectionSettings): string =>
     : `${clientIdFor(topic)}@${(murmur2(Buffer.from(JSON.stringify(version))) >>> 0).toString(16)}`;
 
 /**
- * Elects one member of a group: the one that has partition 0 of the topic. Members read nothing and
- * commit nothing.
+ * Elects one member of a group: the one that has partition 0 of the topic. Members read nothing
+ * through the group.
  *
  * A member that is frozen or cut off learns late that its term is over, so two may act at a time.
  * The caller must fence their work.
@@ -69,6 +69,11 @@ export class Election {
   /** Resolves when the coordinator has answered. A term that was over at the call has ended then. */
   confirm(): Promise<void> {
     return this.#session.commit([]);
+  }
+
+  /** Sets the group's offsets if this member is elected. It may fail without notice. */
+  report(offsets: readonly OffsetCommit[]): void {
+    if (this.#term !== undefined) this.#session.report(offsets);
   }
 
   /** Whether a member of the group subscribes to this topic. */

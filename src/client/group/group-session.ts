@@ -141,6 +141,11 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     expectStored(await this.#ask({ commits, leave: false }));
   }
 
+  /** Sets offsets also of partitions that the member does not own. It is not retried. */
+  report(offsets: readonly OffsetCommit[]): void {
+    this.#send({ progress: { offsets } });
+  }
+
   /**
    * Leaves the group after a last commit. Rejects if the offsets are not stored; the session is
    * over in any case.

@@ -2,9 +2,7 @@ import type { Checkpoint } from '../api/replay.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { RecordWaits } from './record-waits.ts';
 import type { Replay } from './replay.ts';
-
-/** One write gets more only if they are a single append. */
-const MAX_RECORDS = 1_000;
+import type { Batch, WriteRetries } from './write-retries.ts';
 
 export type AnyReplay = Replay<unknown, unknown>;
 
@@ -37,17 +35,21 @@ export interface DatabaseWriter {
 /** Collects the records of a replay into writes to a database. None ends within an append. */
 export class DatabaseFeed {
   readonly replay: AnyReplay;
-  readonly #write: (records: readonly AnyRecord[], replay: AnyReplay) => Promise<void>;
+  readonly #limit: Pick<WriteRetries, 'maxRecords'>;
+  readonly #write: (batch: Batch, replay: AnyReplay) => Promise<void>;
   #records: AnyRecord[] = [];
+  #isDivisible = false;
   #writing: Promise<void> | undefined;
 
-  /** @param write the replay stands still until it has settled; `records` may be empty */
+  /** @param write the replay stands still until it has settled; the batch may be empty */
   constructor(
     open: OpenReplay,
     from: Checkpoint | undefined,
-    write: (records: readonly AnyRecord[], replay: AnyReplay) => Promise<void>,
+    limit: Pick<WriteRetries, 'maxRecords'>,
+    write: (batch: Batch, replay: AnyReplay) => Promise<void>,
   ) {
     this.replay = open(from ?? 'earliest', () => this.#flush());
+    this.#limit = limit;
     this.#write = write;
   }
 
@@ -56,12 +58,13 @@ export class DatabaseFeed {
     const close = (): void => void this.replay.close();
     signal.addEventListener('abort', close);
     const ensureCapacity = (count: number): Promise<void> | undefined =>
-      this.#records.length + count > MAX_RECORDS ? this.#flush() : undefined;
+      this.#records.length + count > this.#limit.maxRecords ? this.#flush() : undefined;
     try {
       for await (const write of this.replay.atomicWrites(ensureCapacity)) {
+        this.#isDivisible = this.#records.length > 0;
         if ('records' in write) for (const record of write.records) this.#records.push(record);
         else this.#records.push(write);
-        if (this.#records.length >= MAX_RECORDS) await this.#flush();
+        if (this.#records.length >= this.#limit.maxRecords) await this.#flush();
       }
     } catch (error) {
       // The projection was closed before the replay had begun.
@@ -76,9 +79,10 @@ export class DatabaseFeed {
 
   #flush(): Promise<void> | undefined {
     if (!this.replay.hasBegun) return undefined;
-    const records = this.#records;
+    const batch = { records: this.#records, isDivisible: this.#isDivisible };
+    this.#isDivisible = false;
     this.#records = [];
-    this.#writing = this.#write(records, this.replay);
+    this.#writing = this.#write(batch, this.replay);
     return this.#writing;
   }
 }

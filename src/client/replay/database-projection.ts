@@ -15,8 +15,8 @@ import { type SoleOptions, SoleWriter } from './sole-writer.ts';
 export type AnyDatabaseOptions = SoleOptions | NamedOptions;
 
 const shared = { write: true, clear: true, version: true, name: true, ...replayNames };
-const soleNames = { load: true, ...shared };
-const namedNames = { store: true, sessionTimeoutMs: true, ...shared };
+const soleNames = { load: true, retry: true, ...shared };
+const namedNames = { store: true, onRefused: true, sessionTimeoutMs: true, ...shared };
 
 const isNamed = (options: AnyDatabaseOptions): options is NamedOptions =>
   Object(options).name !== undefined || Object(options).store !== undefined;
@@ -28,6 +28,13 @@ function checkOptions(options: AnyDatabaseOptions): void {
     if (typeof Reflect.get(options, name) !== 'function')
       throw argumentError(`option \`${name}\` must be a function`);
   }
+  const { onRefused, retry = false } = Object(options);
+  if (onRefused !== undefined && typeof onRefused !== 'function')
+    throw argumentError('option `onRefused` must be a function that returns to skip, or throws');
+  if (typeof retry !== 'boolean' && typeof retry !== 'function')
+    throw argumentError(
+      'option `retry` must be a boolean, or a function that tells transient errors',
+    );
   checkVersion(options);
 }
 
@@ -48,8 +55,18 @@ export class DatabaseProjection implements api.DatabaseProjection {
     this.#signal = options.signal;
     this.#deps = deps;
     this.#waits = new RecordWaits(deps.topics, deps.timers, deps.requestTimeoutMs);
-    const { load, write, clear, version, name, store, sessionTimeoutMs, ...replaying } =
-      options as Partial<SoleOptions & Omit<NamedOptions, keyof SoleOptions>> & { name?: string };
+    const {
+      load,
+      write,
+      clear,
+      version,
+      name,
+      store,
+      sessionTimeoutMs,
+      onRefused,
+      retry,
+      ...replaying
+    } = options as Partial<SoleOptions & Omit<NamedOptions, keyof SoleOptions>> & { name?: string };
     const writerDeps: WriterDeps = {
       open: (from, onWaiting) =>
         deps.replay({ ...replaying, from }, () => runInScope(this.#scope, onWaiting)),
@@ -59,7 +76,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
     };
     this.#writer = isNamed(options)
       ? new ElectedWriter(options, { ...deps, ...writerDeps })
-      : new SoleWriter(options, writerDeps, deps.logger);
+      : new SoleWriter(options, { ...deps, ...writerDeps });
     const running = runInScope(this.#scope, () => this.#writer.run());
     running.then(this.#milestones.done.resolve, (error: unknown) => this.#failed(error));
   }

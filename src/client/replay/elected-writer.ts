@@ -2,7 +2,6 @@ import { delay, orAbort } from '../../env/abortable.ts';
 import type { NamedProjectionOptions } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
-import type { AnyRecord } from '../client-env.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import type { Election } from '../group/election.ts';
 import { text, wholeNumber } from '../options.ts';
@@ -12,16 +11,24 @@ import {
   type DatabaseWriter,
   type WriterDeps,
 } from './database-feed.ts';
-import { Fenced, FencedStore, type Stored, Unreachable } from './fenced-store.ts';
+import { Fenced, FencedStore, isMistake, type Stored, Unreachable } from './fenced-store.ts';
+import { LagReport } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
-import { MissedTombstones } from './replay.ts';
+import { checkpointsOf, MissedTombstones } from './replay.ts';
 import { StoredProgress } from './stored-progress.ts';
+import {
+  type Batch,
+  describeBatch,
+  NO_RECORDS,
+  Retry,
+  reportRefusal,
+  WriteRetries,
+} from './write-retries.ts';
 
 export type NamedOptions = NamedProjectionOptions<unknown, Serialization, Serialization>;
 
-const RETRY_MS = 200;
 const RIVAL_POLL_MS = 1_000;
-const WARN_AGAIN_MS = 60_000;
+const WAITING = 'the projection waits for its database';
 
 /**
  * Writes for a projection with a name, while it is elected. The election only avoids wasted work:
@@ -33,6 +40,8 @@ export class ElectedWriter implements DatabaseWriter {
   readonly #sessionTimeoutMs: number;
   readonly #store: FencedStore<unknown>;
   readonly #progress: StoredProgress;
+  readonly #lag: LagReport;
+  readonly #retries: WriteRetries;
   readonly #end = new AbortController();
   /** Aborts when the projection ends, for whatever reason. */
   readonly #ended: AbortSignal;
@@ -40,13 +49,8 @@ export class ElectedWriter implements DatabaseWriter {
   /** Set while this instance follows the topics. */
   #term: AbortSignal | undefined;
   #isStoreChecked = false;
-  /** The last transaction may have failed only because the database has ended it. */
-  #wasOverdue = false;
-  /** The last transaction has failed for the first time. */
-  #mayRepeat = false;
-  #hasFailed = false;
-  /** When this instance found the database down or last made way for that, and when it warned. */
-  #outage: { sinceMs: number; warnedMs: number } | undefined;
+  /** When this instance found the database down, or last made way for that. */
+  #outageSinceMs: number | undefined;
   #hasResigned = false;
   /**
    * How long the last write took, also one that failed. The next may take twice as long: a successor
@@ -66,6 +70,8 @@ export class ElectedWriter implements DatabaseWriter {
     this.#options = options;
     this.#deps = deps;
     this.#store = new FencedStore(store, name, sessionTimeoutMs);
+    this.#lag = new LagReport(deps.timers, (offsets) => this.#election?.report(offsets));
+    this.#retries = new WriteRetries(sessionTimeoutMs);
     this.#ended = AbortSignal.any([deps.stopped, this.#end.signal, signal ?? []].flat());
     this.#progress = new StoredProgress(
       this.#store,
@@ -102,27 +108,44 @@ export class ElectedWriter implements DatabaseWriter {
 
   async release(): Promise<void> {
     this.#end.abort();
+    this.#lag.pause();
     await this.#election?.leave();
   }
 
   /** A wrong option, topic or database fails a standby now, and not when it has to take over. */
   async #start(): Promise<Election> {
-    const { open, logger } = this.#deps;
-    await using replay = open('earliest', () => undefined);
+    await using replay = this.#deps.open('earliest', () => undefined);
     const places = await orAbort(replay.lastPlaces(), this.#ended);
+    while (!(await this.#tryStore())) await this.#backOff(this.#ended);
+    const election = this.#join();
+    this.#progress.begin(places);
+    this.#lag.begin(places);
+    return election;
+  }
+
+  /** False after a transient error. */
+  async #tryStore(): Promise<boolean> {
+    const { logger, clock } = this.#deps;
     let stored: Stored | undefined;
     try {
       stored = await this.#store.load();
       await this.#store.checkComparison(stored);
     } catch (err) {
       if (!(err instanceof Unreachable)) throw err;
-      if (stored === undefined || this.#store.hasEverBegun) throw err.cause;
+      if (stored === undefined || this.#store.hasEverBegun) {
+        if (!this.#store.isTransient(err)) throw err.cause;
+        if (this.#retries.shouldWarn(clock.monotonicMs())) logger.warn({ err }, WAITING);
+        return false;
+      }
       // In SQLite, the active instance may just have the only lock.
-      logger.warn({ err }, 'the store cannot begin a transaction; that fails an active instance');
+      if (!this.#store.isTransient(err))
+        logger.warn({ err }, 'the store cannot begin a transaction; that fails an active instance');
     }
-    const election = this.#join();
-    this.#progress.begin(places);
-    return election;
+    return true;
+  }
+
+  #backOff(signal: AbortSignal): Promise<void> {
+    return delay(this.#retries.nextBackoffMs(this.#deps.random), this.#deps.timers, signal);
   }
 
   #join(): Election {
@@ -142,42 +165,42 @@ export class ElectedWriter implements DatabaseWriter {
   /** Works until the term ends, or until a failure after which it may try again. */
   async #serve(election: Election, elected: AbortSignal): Promise<void> {
     const term = AbortSignal.any([elected, this.#ended]);
-    const { logger, timers } = this.#deps;
-    this.#wasOverdue = false;
-    this.#mayRepeat = false;
     try {
-      const stored = await this.#timed(() => this.#store.load());
+      const stored = await this.#attempt(() => this.#store.load());
       // An instance that was frozen before the load must not clear the rows of a newer version.
       await orAbort(election.confirm(), term);
       if (term.aborted) return;
       if (await this.#standBack(election, stored, term)) return;
       await this.#follow(stored, term);
-    } catch (err) {
+    } catch (error) {
       // The two reasons differ if the term was lost before the projection ended.
-      if (term.aborted && err === term.reason) return;
-      if (this.#ended.aborted && (err === this.#ended.reason || err instanceof Unreachable)) return;
-      // Only a second try could tell a deadlock from a bug, and none follows the end.
-      const willRepeat = this.#mayRepeat && !this.#ended.aborted;
-      if (!elected.aborted && !this.#wasOverdue && !willRepeat && !isPassing(err)) throw err;
-      if (err instanceof Unreachable) await this.#noteOutage(err, term);
-      else logger.warn({ err }, 'the projection goes on from the stored checkpoint, or stands by');
-      await delay(RETRY_MS, timers, term).catch(() => {});
+      if ([term, this.#ended].some(({ aborted, reason }) => aborted && error === reason)) return;
+      if (!(error instanceof Retry) && !elected.aborted && !isPassing(error)) throw error;
+      await this.#noteFailure(error instanceof Retry ? error : new Retry(error, NO_RECORDS), term);
+      await this.#backOff(term).catch(() => {});
     } finally {
       this.#term = undefined;
       this.#progress.poll();
+      this.#lag.pause();
     }
   }
 
   /** @throws what the store has failed with, if it has never worked */
-  async #noteOutage(err: Unreachable, term: AbortSignal): Promise<void> {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (!this.#store.hasEverBegun) throw err.cause;
-    if (this.#outage === undefined || nowMs - this.#outage.warnedMs > WARN_AGAIN_MS) {
-      this.#outage = { sinceMs: this.#outage?.sinceMs ?? nowMs, warnedMs: nowMs };
-      this.#deps.logger.warn({ err }, 'the projection waits for its database');
-    }
-    if (nowMs - this.#outage.sinceMs < this.#sessionTimeoutMs) return;
-    this.#outage.sinceMs = nowMs;
+  async #noteFailure({ cause: err, logFields }: Retry, term: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const isTransient = this.#store.isTransient(err);
+    if (!isTransient && !(err instanceof Unreachable))
+      return logger.warn(
+        logFields,
+        'the projection goes on from the stored checkpoint, or stands by',
+      );
+    if (this.#ended.aborted) return;
+    if (!isTransient && !this.#store.hasEverBegun) throw (err as Unreachable).cause;
+    if (this.#retries.shouldWarn(nowMs)) logger.warn(logFields, WAITING);
+    this.#outageSinceMs ??= nowMs;
+    if (nowMs - this.#outageSinceMs < this.#sessionTimeoutMs) return;
+    this.#outageSinceMs = nowMs;
     await this.#makeWay(term);
   }
 
@@ -202,44 +225,57 @@ export class ElectedWriter implements DatabaseWriter {
     term: AbortSignal,
   ): Promise<boolean> {
     const { topics, logger, timers } = this.#deps;
-    if (checkpoint === undefined || checkpoint.version === this.#options.version) return false;
+    if (checkpoint === undefined || this.#canResume(checkpoint)) return false;
     const { topic } = checkpoint;
     const hasRival = (): Promise<boolean> => orAbort(election.hasMemberFor(topic), term);
     if (topic === topics[0] || !(await hasRival())) return false;
     logger.warn(
       { topic },
-      'an instance with another `version` and another first topic has the rows; this one stands by until that has ended',
+      'an instance with another first topic has the rows; this one stands by until that has ended',
     );
     do await delay(RIVAL_POLL_MS, timers, term);
     while (await hasRival());
     return true;
   }
 
+  /** False if the rows are from other code, or from a topic that this instance does not read. */
+  #canResume(checkpoint: Checkpoint): boolean {
+    const isRead = checkpointsOf(checkpoint).every(({ topic }) =>
+      this.#deps.topics.includes(topic),
+    );
+    return isRead && checkpoint.version === this.#options.version;
+  }
+
   async #follow(loaded: Stored, term: AbortSignal): Promise<void> {
-    const { version } = this.#options;
     let stored = loaded;
     // Rows without a checkpoint would count twice.
-    let mustClear = stored.checkpoint === undefined || stored.checkpoint.version !== version;
-    const write = async (records: readonly AnyRecord[], replay: AnyReplay): Promise<void> => {
+    let mustClear = stored.checkpoint === undefined || !this.#canResume(stored.checkpoint);
+    if (mustClear && stored.checkpoint && stored.checkpoint.version === this.#options.version)
+      this.#deps.logger.warn(
+        {},
+        'the rows are from a topic that this instance does not read, so it rebuilds them',
+      );
+    const write = async (batch: Batch, replay: AnyReplay): Promise<void> => {
       // Standbys trust the stored checkpoint, so it never passes a tombstone that was missed.
       const isWhole = await orAbort(replay.confirmTombstones(), term).catch(() => false);
       if (!isWhole || term.aborted) return;
       const checkpoint = withVersion(replay.checkpoint(), this.#options);
-      if (records.length === 0 && !mustClear && JSON.stringify(checkpoint) === stored.text) return;
-      stored = await this.#commit(stored, checkpoint, mustClear, records);
+      if (batch.records.length === 0 && !mustClear && JSON.stringify(checkpoint) === stored.text)
+        return;
+      stored = await this.#commit(stored, checkpoint, mustClear, batch);
       mustClear = false;
-      this.#hasFailed = false;
-      this.#outage = undefined;
-      this.#progress.committed(stored.checkpoint);
+      this.#retries.committed(this.#lastWriteMs);
+      this.#outageSinceMs = undefined;
+      this.#reached(stored.checkpoint);
     };
     this.#term = term;
-    this.#progress.committed(mustClear ? undefined : stored.checkpoint);
-    if (!this.#isStoreChecked) await this.#timed(() => this.#store.check(stored));
+    this.#reached(mustClear ? undefined : stored.checkpoint);
+    if (!this.#isStoreChecked) await this.#attempt(() => this.#store.check(stored));
     this.#isStoreChecked = true;
     while (!term.aborted) {
       const from = mustClear ? undefined : stored.checkpoint;
       try {
-        await new DatabaseFeed(this.#deps.open, from, write).run(term);
+        await new DatabaseFeed(this.#deps.open, from, this.#retries, write).run(term);
       } catch (err) {
         if (!(err instanceof MissedTombstones)) throw err;
         this.#deps.logger.warn({ err }, 'the projection rebuilds its state');
@@ -248,20 +284,44 @@ export class ElectedWriter implements DatabaseWriter {
     }
   }
 
-  async #commit(
-    from: Stored,
-    to: Checkpoint,
-    mustClear: boolean,
-    records: readonly AnyRecord[],
-  ): Promise<Stored> {
-    const work = async (tx: unknown): Promise<void> => {
-      if (mustClear) await this.#options.clear(tx);
-      if (records.length > 0) await this.#options.write(records as never, tx);
-    };
-    const { clock } = this.#deps;
+  #reached(checkpoint: Checkpoint | undefined): void {
+    this.#progress.committed(checkpoint);
+    this.#lag.committed(checkpoint);
+  }
+
+  async #commit(from: Stored, to: Checkpoint, mustClear: boolean, batch: Batch): Promise<Stored> {
+    const options = this.#options;
+    const { clock, logger } = this.#deps;
     const startMs = clock.monotonicMs();
+    /** The records are not to blame for a failure before `write`. */
+    let blamed = NO_RECORDS;
+    const commit = (write: (records: never, tx: unknown) => unknown): Promise<Stored> => {
+      const work = async (tx: unknown): Promise<void> => {
+        if (mustClear) await options.clear(tx);
+        blamed = batch;
+        // A copy, as the function may sort or empty its list.
+        if (batch.records.length > 0) await write([...batch.records] as never, tx);
+      };
+      return this.#attempt(
+        () => this.#store.commit(from, to, work),
+        () => blamed,
+      );
+    };
+    const fail = (error: unknown): never => {
+      if (!(error instanceof Retry))
+        reportRefusal(error, blamed, 'fix `write`, or skip events with `onRefused`', logger);
+      throw error;
+    };
     try {
-      return await this.#timed(() => this.#store.commit(from, to, work));
+      return await commit((records, tx) => options.write(records, tx));
+    } catch (err) {
+      if (err instanceof Retry || isMistake(err) || this.#term!.aborted) throw err;
+      if (options.onRefused === undefined || blamed.records.length === 0) return fail(err);
+      const stored = await commit((records, tx) => options.onRefused!(records, err, tx)).catch(
+        fail,
+      );
+      logger.warn({ err }, `the projection has skipped ${describeBatch(batch)}`);
+      return stored;
     } finally {
       this.#lastWriteMs = clock.monotonicMs() - startMs;
     }
@@ -280,7 +340,8 @@ export class ElectedWriter implements DatabaseWriter {
     }
   }
 
-  async #timed<T>(transaction: () => Promise<T>): Promise<T> {
+  /** @throws `Retry`, or the error itself if no retry follows */
+  async #attempt<T>(transaction: () => Promise<T>, blamed = (): Batch => NO_RECORDS): Promise<T> {
     const { clock, timers } = this.#deps;
     const startMs = clock.monotonicMs();
     let watch: AbortController | undefined;
@@ -291,11 +352,14 @@ export class ElectedWriter implements DatabaseWriter {
     try {
       return await transaction();
     } catch (error) {
-      // One lost connection or deadlock looks like a bug of `write`, but does not come again.
-      this.#mayRepeat = !this.#hasFailed && !VarveError.is(error);
-      this.#wasOverdue = clock.monotonicMs() - startMs >= this.#sessionTimeoutMs;
-      this.#hasFailed ||= !this.#wasOverdue && !isPassing(error);
-      throw error;
+      const tookMs = clock.monotonicMs() - startMs;
+      const isTransient = isPassing(error) || this.#store.isTransient(error);
+      const isExcused = isTransient || tookMs >= this.#sessionTimeoutMs;
+      // Only a second try could tell a deadlock from a bug, and none follows the end.
+      if (!isExcused && (isMistake(error) || this.#ended.aborted)) throw error;
+      throw this.#retries.failed(blamed(), tookMs, isTransient)
+        ? new Retry(error, blamed())
+        : error;
     } finally {
       timer.cancel();
       watch?.abort();

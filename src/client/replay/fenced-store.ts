@@ -1,6 +1,7 @@
 import type { DatabaseStore } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import { argumentError, VarveError } from '../errors.ts';
+import { isNetworkError, isTransientDatabaseError } from './transient-errors.ts';
 
 /** Another instance has changed the checkpoint. */
 export class Fenced extends Error {
@@ -45,6 +46,8 @@ export class FencedStore<Tx> {
         'a projection with a `name` needs a `store` with `load`, `transaction` and `compareAndSet`, which fences other instances; give `postgresStore(pool)`, for example',
       );
     }
+    if (store.isTransient !== undefined && typeof store.isTransient !== 'function')
+      throw argumentError('`store.isTransient` must be a function');
     this.#store = store;
     this.#name = name;
     this.#idleTimeoutMs = idleTimeoutMs;
@@ -53,6 +56,16 @@ export class FencedStore<Tx> {
   /** Until a transaction has begun, a failure of the store is more likely a mistake than an outage. */
   get hasEverBegun(): boolean {
     return this.#hasEverBegun;
+  }
+
+  /** Whether the error is known to pass by itself. */
+  isTransient(error: unknown): boolean {
+    const cause = error instanceof Unreachable ? error.cause : error;
+    return (
+      isTransientDatabaseError(cause) ||
+      (this.#hasEverBegun && isNetworkError(cause)) ||
+      this.#store.isTransient?.(cause) === true
+    );
   }
 
   async load(): Promise<Stored> {
@@ -163,12 +176,15 @@ export class FencedStore<Tx> {
   }
 }
 
+/** The program uses the store or `tx` wrongly, which no retry changes. */
+export const isMistake = (error: unknown): boolean =>
+  VarveError.is(error) && error.code === 'INVALID_ARGUMENT';
+
 async function orUnreachable<T>(call: () => T | Promise<T>): Promise<T> {
   try {
     return await call();
   } catch (cause) {
-    const isMistake = VarveError.is(cause) && cause.code === 'INVALID_ARGUMENT';
-    throw isMistake ? cause : new Unreachable(cause);
+    throw isMistake(cause) ? cause : new Unreachable(cause);
   }
 }
 

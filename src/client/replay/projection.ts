@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { nextTurn, orAbort } from '../../env/abortable.ts';
 import { currentScopes, runInScope } from '../../env/async-scopes.ts';
-import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';
@@ -43,6 +43,7 @@ export interface ProjectionDeps {
   readonly requestTimeoutMs: number;
   readonly clock: Clock;
   readonly timers: Timers;
+  readonly random: Random;
   readonly logger: Logger;
   readonly unknown: UnknownOptions;
   readonly onClosed: () => void;

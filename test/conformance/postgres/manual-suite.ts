@@ -9,6 +9,7 @@ import type { Suite } from '../check.ts';
 import { execute } from '../command.ts';
 import { startPostgres } from './postgres.ts';
 import { copyShop, poolOf } from './project.ts';
+import { unattendedChecks } from './unattended-checks.ts';
 
 const BLOCKS = {
   'balances.ts': example('src/manual/guides/database.md', 'Project into a database'),
@@ -342,5 +343,7 @@ export const postgresSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       match(`${error}`, /has rolled the transaction back/);
       throws(() => postgresStore(new pool.Client()), /takes a `Pool`/);
     },
+
+    ...unattendedChecks,
   },
 };

@@ -18,6 +18,11 @@ export interface JoinRequest {
   readonly owned?: OwnedPartitions | undefined;
   readonly commits: readonly OffsetCommit[];
   readonly leave: boolean;
+  readonly progress?: ReportedProgress | undefined;
+}
+
+export interface ReportedProgress {
+  readonly offsets: readonly OffsetCommit[];
 }
 
 export interface Membership {

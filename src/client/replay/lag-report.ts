@@ -1,0 +1,70 @@
+import type { Timer, Timers } from '../../env/ports.ts';
+import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import type { Checkpoint } from '../api/replay.ts';
+import { checkpointsOf, type LastPlace } from './replay.ts';
+
+const INTERVAL_MS = 1_000;
+/** A report is lost with its stream, and a deposed instance's may come late. So it is repeated. */
+const REPEAT_INTERVALS = 30;
+
+/**
+ * Mirrors a named projection's checkpoint in its group's offsets, so that the cluster shows its lag,
+ * also when no instance runs. Nothing reads them back.
+ */
+export class LagReport {
+  readonly #timers: Timers;
+  readonly #send: (offsets: readonly OffsetCommit[]) => void;
+  #places: readonly LastPlace[] = [];
+  #checkpoint: Checkpoint | undefined;
+  /** Intervals until the next report. */
+  #dueIn = 0;
+  #timer: Timer | undefined;
+
+  constructor(timers: Timers, send: (offsets: readonly OffsetCommit[]) => void) {
+    this.#timers = timers;
+    this.#send = send;
+  }
+
+  /** @param places the partitions, which are all unread while there is no checkpoint */
+  begin(places: readonly LastPlace[]): void {
+    this.#places = places;
+  }
+
+  /** This instance is the active one, and the database has reached `checkpoint`. */
+  committed(checkpoint: Checkpoint | undefined): void {
+    this.#checkpoint = checkpoint;
+    this.#dueIn = 0;
+    if (this.#timer === undefined) this.#tick();
+  }
+
+  /** Sends what is due, and nothing more until the next commit. */
+  pause(): void {
+    if (this.#timer === undefined) return;
+    this.#timer.cancel();
+    this.#timer = undefined;
+    if (this.#dueIn === 0) this.#report();
+  }
+
+  #tick(): void {
+    if (this.#dueIn-- === 0) this.#report();
+    this.#timer = this.#timers.after(INTERVAL_MS, () => this.#tick());
+    this.#timer.unref();
+  }
+
+  #report(): void {
+    this.#dueIn = REPEAT_INTERVALS;
+    this.#send(
+      this.#checkpoint === undefined
+        ? this.#places.map((place) => ({ ...place, offset: 0, metadata: '' }))
+        : checkpointsOf(this.#checkpoint).flatMap(({ topic, topicId, offsets }) =>
+            offsets.map((offset, partition) => ({
+              topic,
+              topicId,
+              partition,
+              offset,
+              metadata: '',
+            })),
+          ),
+    );
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * PostgreSQL's SQLSTATEs after which the same transaction can succeed. Whole classes would be too
+ * wide: 08P01 also reports a wrong number of parameters, and 40002 a violated constraint.
+ */
+const SQLSTATES: ReadonlySet<unknown> = new Set([
+  ...['08000', '08001', '08003', '08004', '08006', '08007'], // connection failures
+  '25006', // read-only, as after a failover
+  '25P03', // idle_in_transaction_session_timeout
+  ...['40000', '40001', '40003', '40P01'], // serialization failures and deadlocks
+  ...['53000', '53100', '53200', '53300', '53400'], // out of disk, memory or connections
+  ...['55006', '55P03'], // object in use, lock_timeout
+  '57014', // statement_timeout, or cancelled
+  ...['57P01', '57P02', '57P03', '57P05'], // shutdown, start-up, idle_session_timeout
+  '58030', // I/O error
+  '72000', // snapshot too old
+]);
+
+/** The timeouts and connection losses of `pg` have no code. */
+const PG_MESSAGES: ReadonlySet<unknown> = new Set([
+  'Query read timeout',
+  'Connection terminated unexpectedly',
+  'Client has encountered a connection error and is not queryable',
+  'timeout exceeded when trying to connect',
+]);
+
+/** SQLite's primary result codes. An extended code has one in its low byte, or as its prefix. */
+const SQLITE = { BUSY: 5, LOCKED: 6, NOMEM: 7, IOERR: 10, FULL: 13, PROTOCOL: 15 };
+
+const NETWORK = /^E(CONNREFUSED|CONNRESET|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|AI_AGAIN)$/;
+
+/** Also ends a cycle of causes. */
+const MAX_CAUSES = 8;
+
+/** Query builders wrap the driver's error. */
+function withCauses(error: unknown): Record<string, unknown>[] {
+  const chain: Record<string, unknown>[] = [];
+  for (let link = error; link && chain.length < MAX_CAUSES; link = Object(link).cause)
+    chain.push(Object(link));
+  return chain;
+}
+
+/** Whether PostgreSQL or SQLite reports a condition that passes by itself. */
+export const isTransientDatabaseError = (error: unknown): boolean =>
+  withCauses(error).some(
+    ({ code, message, routine, errcode }) =>
+      SQLSTATES.has(code) ||
+      PG_MESSAGES.has(message) ||
+      // A migration has changed the result of a statement that this connection had prepared.
+      (code === '0A000' && routine === 'RevalidateCachedQuery') ||
+      Object.entries(SQLITE).some(([name, number]) =>
+        code === 'ERR_SQLITE_ERROR'
+          ? (Number(errcode) & 0xff) === number
+          : String(code).startsWith(`SQLITE_${name}`),
+      ),
+  );
+
+/** Transient once the address has worked. Before that, the address is more likely wrong. */
+export const isNetworkError = (error: unknown): boolean =>
+  withCauses(error).some(({ code }) => NETWORK.test(String(code)));

@@ -1,6 +1,6 @@
 import { VarveError } from '../client/errors.ts';
 import { delay } from '../env/abortable.ts';
-import { FileError } from '../env/ports.ts';
+import { FileError, type Timer } from '../env/ports.ts';
 import { DamageError, RefusedError } from '../object-store/store.ts';
 import type { Series } from './copies.ts';
 import { type BackupDeps, continueSeries, leaseDeps } from './create.ts';
@@ -23,6 +23,8 @@ const NO_SPACE_FACTOR = 4;
 const MAX_RETRY_MS = 10 * 60_000;
 /** A warning that keeps coming is repeated so often. */
 const REPEAT_MS = 10 * 60_000;
+/** A backup that is this late is reported, and then again at this interval. */
+const OVERDUE_MS = 5 * 60_000;
 
 /** Backs up until the cluster's signal aborts. It throws only what no later attempt can mend. */
 export async function backUpContinuously(
@@ -40,6 +42,18 @@ export async function backUpContinuously(
     });
     upkeep = undefined;
   };
+  // An attempt that hangs reports no failure, and one that keeps failing does not say for how long.
+  let overdue: Timer | undefined;
+  const expectBackup = (waitMs: number, sinceMs = env.clock.wallMs()): void => {
+    overdue?.cancel();
+    overdue = env.timers.after(waitMs, () => {
+      given.warn(
+        `no backup has completed since ${new Date(sinceMs).toISOString()}; a disaster would lose all newer records`,
+      );
+      expectBackup(OVERDUE_MS, sinceMs);
+    });
+  };
+  expectBackup(everyMs + OVERDUE_MS);
   try {
     for (let made = 0; !signal?.aborted; ) {
       const beganMs = env.clock.monotonicMs();
@@ -55,6 +69,7 @@ export async function backUpContinuously(
       series.trusted = everyMs <= TRUSTING_MS ? manifest : undefined;
       if (manifest !== undefined) {
         series.lastId = manifest.id;
+        expectBackup(everyMs + OVERDUE_MS);
         await onBackup(manifest);
         // Early, for a run that is often restarted. Backups go on meanwhile.
         if (++made % UPKEEP_BACKUPS === 10) {
@@ -69,6 +84,7 @@ export async function backUpContinuously(
       await delay(pauseMs, env.timers, signal).catch(() => {});
     }
   } finally {
+    overdue?.cancel();
     await upkeep;
   }
 }

@@ -273,7 +273,9 @@ class Client implements api.Client {
     const any = options as ProjectionOptions<State, Serialization, Serialization>;
     // A table's view is the same in any order, so no partition need wait for another.
     const isMerged = !(applyAppend in options);
-    return this.#track((onClosed) => new Projection(any, this.#projectionDeps(topic, onClosed, isMerged)));
+    return this.#track(
+      (onClosed) => new Projection(any, this.#projectionDeps(topic, onClosed, isMerged)),
+    );
   }
 
   databaseProjection<Tx, K extends Serialization = 'bytes', V extends Serialization = 'bytes'>(
@@ -286,7 +288,11 @@ class Client implements api.Client {
     );
   }
 
-  #projectionDeps(topic: string | readonly string[], onClosed: () => void, isMerged = true): ProjectionDeps {
+  #projectionDeps(
+    topic: string | readonly string[],
+    onClosed: () => void,
+    isMerged = true,
+  ): ProjectionDeps {
     const logger = this.#logger.child({ component: 'projection', topic: `${topic}` });
     return {
       topics: [topic].flat(),
@@ -484,6 +490,7 @@ export async function openClient(options: ClientOptions, ports: ClientPorts): Pr
     transport,
   );
   try {
+    if (transport.open !== undefined) await transport.open();
     const timeoutMs = Math.min(requestTimeoutMs, FIRST_CALL_TIMEOUT_MS);
     const first = adminMethods.getCapabilities;
     const { maxMessageBytes } = await channels.callFirst(first, {}, { timeoutMs, signal });

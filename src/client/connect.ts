@@ -7,11 +7,11 @@ import { warnProcess } from '../env/process-warning.ts';
 import { loadHttp2PastFakes } from '../env/real-time.ts';
 import { uncaughtErrors } from '../env/uncaught-errors.ts';
 import { GrpcTransport } from '../rpc/grpc/grpc-transport.ts';
-import type { TlsOptions } from '../rpc/transport.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
-import type { Client, ClientTls, ConnectOptions } from './api/client.ts';
+import type { Client, ConnectOptions } from './api/client.ts';
 import { openClient } from './client.ts';
-import { onlyKnown, UnknownOptions } from './options.ts';
+import { clientTls } from './cluster/client-tls.ts';
+import { onlyKnown } from './options.ts';
 import { loadTracing } from './tracing.ts';
 import { warningLogger } from './warnings.ts';
 
@@ -44,22 +44,11 @@ export async function connectWith(options: ConnectOptions, timers: Timers): Prom
   loadHttp2PastFakes();
   // Half of a reader's time goes into checksums without it.
   useNativeCrc32c();
-  const { tls } = options;
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
-  new UnknownOptions(logger).check('option `tls`', tls, { ca: true, cert: true, key: true });
+  const tls = await clientTls(options.tls, timers, logger);
   const tracing = options.tracing === false ? undefined : await loadTracing();
   const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing, uncaughtErrors };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const transport = new GrpcTransport({ onUnexpectedError }, env);
-  return openClient(
-    { ...options, logger },
-    { env, transport, tls: tls === undefined ? undefined : pem(tls) },
-  );
-}
-
-function pem(tls: ClientTls): TlsOptions {
-  const given = Object.entries(tls).filter(([, value]) => value !== undefined);
-  return Object.fromEntries(
-    given.map(([name, value]) => [name, typeof value === 'string' ? Buffer.from(value) : value]),
-  );
+  return openClient({ ...options, logger }, { env, transport, tls });
 }

@@ -1,3 +1,5 @@
+import type { Timers } from '../env/ports.ts';
+import { Renewable } from '../env/renewable.ts';
 import { StoreError } from './store.ts';
 
 export interface Credentials {
@@ -9,9 +11,12 @@ export interface Credentials {
 export interface CredentialSource {
   /** Renews them in time. @throws StoreError if another attempt is of no use */
   get(): Promise<Credentials>;
-  /** Makes `get` fetch new ones. Missing for fixed keys. */
-  forget?(): void;
+  /** Reads their source again. Missing for fixed keys. */
+  reload?(): Promise<unknown>;
 }
+
+/** Amazon's provider. It renews only credentials that expire. `$source` says where they are from. */
+type Provider = () => Promise<Credentials & { expiration?: Date; $source?: object }>;
 
 const PACKAGE = '@aws-sdk/credential-provider-node';
 const SOURCES = [
@@ -29,6 +34,7 @@ export function credentialSource(
   location: string,
   region: string,
   variable: (name: string) => string | undefined,
+  { timers, warn }: { readonly timers: Timers; readonly warn?: (text: string) => void },
 ): CredentialSource {
   const accessKeyId = variable('AWS_ACCESS_KEY_ID');
   const secretAccessKey = variable('AWS_SECRET_ACCESS_KEY');
@@ -42,24 +48,41 @@ export function credentialSource(
     throw new StoreError(
       `${needsKeys}, AWS_PROFILE, the role of a pod, or AWS_EC2_METADATA_DISABLED=false for the role of this instance`,
     );
-  let provider: Promise<() => Promise<Credentials>> | undefined;
+  const source = new Renewable<{ provider: Provider; isOfProfile: boolean }>(
+    {
+      async read(previous) {
+        const provider = await loadProvider(location, region);
+        const isOfProfile = Object.keys((await provider()).$source ?? {}).some((name) =>
+          name.startsWith('CREDENTIALS_PROFILE'),
+        );
+        // For a half-written file, the provider falls back to the role of the pod or machine.
+        if (previous?.isOfProfile && !isOfProfile) throw new Error('the profile has no keys');
+        return { provider, isOfProfile };
+      },
+      onFailed: (error) =>
+        warn?.(
+          `the credentials for ${location} cannot be reloaded, so the previous ones stay in use: ${Object(error).message}`,
+        ),
+    },
+    timers,
+  );
   return {
     async get() {
-      provider ??= loadProvider(location, region);
-      return await (await provider)();
+      const credentials = await (source.value ?? (await source.reload())).provider();
+      if (credentials.expiration === undefined) source.reloadIfOld();
+      return credentials;
     },
-    forget() {
-      provider = undefined;
-    },
+    reload: () => source.reload(),
   };
 }
 
-async function loadProvider(location: string, region: string): Promise<() => Promise<Credentials>> {
+async function loadProvider(location: string, region: string): Promise<Provider> {
   const library = await import('@aws-sdk/credential-provider-node').catch((cause: unknown) => {
     throw new StoreError(
       `a role or profile for ${location} needs Amazon's provider; run "npm install ${PACKAGE}" where varve is installed`,
       { cause },
     );
   });
-  return library.defaultProvider({ parentClientConfig: { region } });
+  // Without `ignoreCache`, a process reads the files of profiles only once.
+  return library.defaultProvider({ ignoreCache: true, parentClientConfig: { region } });
 }

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';
+import { isDeepStrictEqual } from 'node:util';
 import { delay, nextTurn, orAbort } from '../env/abortable.ts';
 import { backoffMs } from '../env/backoff.ts';
 import { mapLimited } from '../env/concurrency.ts';
 import type { Http, HttpResponse } from '../env/http-request.ts';
 import type { Random, Timers } from '../env/ports.ts';
-import { type CredentialSource, credentialSource } from './s3-credentials.ts';
+import { type CredentialSource, type Credentials, credentialSource } from './s3-credentials.ts';
 import {
   type GetOptions,
   RefusedError,
@@ -19,6 +20,8 @@ const BETWEEN_ATTEMPTS = { firstMs: 100, maxMs: 10_000 };
 /** A request that was slow, or was damaged on its way. */
 const PASSING_CODES = ['RequestTimeout', 'BadDigest'];
 const EXPIRED_CODES = ['ExpiredToken', 'TokenRefreshRequired'];
+/** The keys may have been replaced. */
+const WRONG_KEY_CODES = ['InvalidAccessKeyId', 'SignatureDoesNotMatch', 'InvalidToken'];
 const REFUSING_CODES = [
   'NoSuchBucket',
   'AccessDenied',
@@ -100,7 +103,7 @@ export class S3Store implements Store {
     this.#prefix = folders.map((each) => `${each}/`).join('');
     this.#bucket = addressOf(bucket, region, endpoint);
     this.#region = region;
-    this.#credentials = credentialSource(location, region, variable);
+    this.#credentials = credentialSource(location, region, variable, deps);
   }
 
   async put(name: string, body: Uint8Array, signal?: AbortSignal): Promise<void> {
@@ -233,7 +236,8 @@ export class S3Store implements Store {
     for (let attempt = 1; ; attempt++) {
       let lastError = `cannot get credentials for ${this.location}`;
       try {
-        const { url, headers } = await orAbort(this.#sign(request), signal);
+        const credentials = await orAbort(this.#credentials.get(), signal);
+        const { url, headers } = await orAbort(this.#sign(request, credentials), signal);
         lastError = `${url.origin} does not answer`;
         const response = await http({
           method,
@@ -244,10 +248,8 @@ export class S3Store implements Store {
           onData: request.onData,
         });
         const code = codeOf(response) ?? '';
-        const renews = EXPIRED_CODES.includes(code) && this.#credentials.forget !== undefined;
-        if (renews) this.#credentials.forget?.();
         const isPassing =
-          renews ||
+          (await orAbort(this.#renewsAfter(code, credentials), signal)) ||
           response.status >= 500 ||
           response.status === 429 ||
           PASSING_CODES.includes(code);
@@ -263,10 +265,21 @@ export class S3Store implements Store {
     }
   }
 
-  async #sign({ method, path, headers }: S3Request): Promise<{ url: URL; headers: Headers }> {
+  /** Reloads credentials that S3 has refused. True if another attempt may succeed. */
+  async #renewsAfter(code: string, used: Credentials): Promise<boolean> {
+    const isExpired = EXPIRED_CODES.includes(code);
+    if (!this.#credentials.reload || !(isExpired || WRONG_KEY_CODES.includes(code))) return false;
+    await this.#credentials.reload();
+    return isExpired || !isDeepStrictEqual(await this.#credentials.get(), used);
+  }
+
+  async #sign(
+    { method, path, headers }: S3Request,
+    credentials: Credentials,
+  ): Promise<{ url: URL; headers: Headers }> {
     if (this.#signingKeys.size > MAX_SIGNING_KEYS) this.#signingKeys.clear();
     return await new this.#library.AwsV4Signer({
-      ...(await this.#credentials.get()),
+      ...credentials,
       method,
       url: this.#bucket + path,
       headers,

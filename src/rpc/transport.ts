@@ -24,6 +24,8 @@ export interface TlsOptions {
    * new certificate to clients that connect afterwards.
    */
   whenRenewed?(listener: () => void): void;
+  /** For certificates that can change: those for a client's next handshake. It never rejects. */
+  latest?(): TlsOptions | Promise<TlsOptions>;
 }
 
 /** Largest response that a client takes. A broker gathers 1 MiB, but one batch may be larger. */

@@ -268,7 +268,7 @@ export class Server {
     const tierConfig = parseSettings(tierSettings, options.settings);
     const remoteStore =
       this.#deps.remoteStore ??
-      (tierConfig.url === '' ? undefined : await openBucket(tierConfig, env));
+      (tierConfig.url === '' ? undefined : await openBucket(tierConfig, env, this.#deps.logger));
     const access = new NodeAccess(options.settings, this.#deps);
     this.#access = access;
     await access.open(options.firstAccess);

@@ -241,6 +241,12 @@ describe('OpenID Connect', async () => {
     });
     expect((await logIn({ claims: { aud: id } }, other)).response.status).toBe(200);
     expect(authorization).toBe(`Basic ${btoa(`${id}:a-b_c.d~e%3A%2B%25`)}`);
+    // A renewed secret counts at once, and a half-written file changes nothing.
+    for (const text of ['renewed', '']) {
+      writeFileSync(file, text);
+      expect((await logIn({ claims: { aud: id } }, other)).response.status).toBe(200);
+      expect(authorization).toBe(`Basic ${btoa(`${id}:renewed`)}`);
+    }
   });
 
   test.each<[string, Flaw]>([

@@ -4,6 +4,7 @@ import { printable } from '../../model/printable.ts';
 import { brokerList } from '../arguments/option-values.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { openCredentialFile } from './credential-file.ts';
 import { readCredentials } from './credentials.ts';
 
 /** The options of every command that talks to a broker. */
@@ -72,7 +73,7 @@ function brokersOfVariable(text: string | undefined): readonly string[] {
 async function readTlsFiles(
   options: ConnectionOptions,
   { variables, env: { files } }: CommandContext,
-): Promise<ClientTls | undefined> {
+): Promise<(() => Promise<ClientTls>) | undefined> {
   const {
     tls = variables['VARVE_TLS'] === 'true',
     tlsCa = variables['VARVE_TLS_CA'] || undefined,
@@ -83,12 +84,14 @@ async function readTlsFiles(
     throw new CommandError(ExitCode.usage, '--tls-cert and --tls-key go together, give both');
   }
   if (!tls && tlsCa === undefined && tlsCert === undefined) return undefined;
-  const read = async (path: string | undefined): Promise<Uint8Array | undefined> =>
-    path === undefined ? undefined : await files.readFile(path);
-  const [ca, cert, key] = await Promise.all([read(tlsCa), read(tlsCert), read(tlsKey)]);
-  return {
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
-  };
+  const [ca, cert, key] = await Promise.all(
+    [tlsCa, tlsCert, tlsKey].map((path) =>
+      path === undefined ? undefined : openCredentialFile(path, files),
+    ),
+  );
+  return async () => ({
+    ...(ca && { ca: await ca() }),
+    ...(cert && { cert: await cert() }),
+    ...(key && { key: await key() }),
+  });
 }

@@ -3,6 +3,7 @@ import { SettingError } from '../../config/setting.ts';
 import { readYaml } from '../../config/settings-file.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { openCredentialFile } from './credential-file.ts';
 
 type Given = { readonly [field in 'username' | 'password' | 'token']?: unknown };
 
@@ -24,8 +25,9 @@ export async function readCredentials(
     );
     return typeof auth === 'string' ? { token: () => auth } : auth;
   }
+  const content = await openCredentialFile(path, env.files);
   const read = async () => {
-    const text = new TextDecoder().decode(await env.files.readFile(path));
+    const text = new TextDecoder().decode(await content());
     const given = await readYaml('the file of credentials', path, text).catch((error: unknown) => {
       throw error instanceof SettingError ? new CommandError(ExitCode.usage, error.message) : error;
     });
@@ -40,9 +42,14 @@ export async function readCredentials(
     );
   };
   const auth = await read();
-  if (typeof auth !== 'string') return auth;
-  // A command that runs for long finds the renewed token there.
-  return { token: () => read().then((again) => (typeof again === 'string' ? again : auth)) };
+  const readLike = async <Kind>(first: Kind): Promise<Kind> => {
+    const again = await read();
+    if (typeof again === typeof first) return again as Kind;
+    throw new Error(`${path} has changed between a password and a token; restart the command`);
+  };
+  return typeof auth === 'string'
+    ? { token: () => readLike(auth) }
+    : { credentials: () => readLike(auth) };
 }
 
 function checked(

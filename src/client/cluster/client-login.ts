@@ -5,11 +5,14 @@ import type { ClientAuth } from '../api/client.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError } from '../errors.ts';
 import { text } from '../options.ts';
+import { PasswordLogin } from './password-login.ts';
 import { TokenChannel } from './token-channel.ts';
 import { TokenSource } from './token-source.ts';
 
 /** A transport whose calls say who the client is. */
 export interface LoginTransport extends Pick<Transport, 'connect'> {
+  /** Reads the first password. Await it before the first call. */
+  open?(): Promise<void>;
   /** Stops renewing tokens. */
   close?(): void;
 }
@@ -32,8 +35,16 @@ export function withLogin(
   if (auth === undefined) return { connect: connector(() => ({ clientId })) };
   checkAuth(auth);
   if ('username' in auth && auth.username !== undefined) {
-    const authorization = `Basic ${Buffer.from(`${auth.username}:${auth.password}`).toString('base64')}`;
+    const authorization = basic(auth);
     return { connect: connector(() => ({ clientId, authorization })) };
+  }
+  if ('credentials' in auth && auth.credentials !== undefined) {
+    const login = new PasswordLogin(async () => basic(await auth.credentials()), env, logger);
+    const connect = connector(() => ({ clientId, authorization: login.authorization() }));
+    return {
+      connect: (address, options) => login.wrap(connect(address, options)),
+      open: () => login.open(),
+    };
   }
   const tokens = new TokenSource(() => (auth as { token(): string }).token(), env, logger);
   const loginId = Buffer.from(env.random.bytes(16)).toString('base64url');
@@ -48,16 +59,27 @@ export function withLogin(
   };
 }
 
+const isText = (value: unknown): boolean => typeof value === 'string' && value !== '';
+
 /** The error messages quote no value, as any value may be a secret. */
 function checkAuth(auth: ClientAuth): void {
-  const { username, password, token, ...others } = Object(auth);
-  const isText = (value: unknown): boolean => typeof value === 'string' && value !== '';
-  const isToken = typeof token === 'function' && username === undefined && password === undefined;
-  const isPassword = token === undefined && isText(username) && isText(password);
-  if (!(isToken || isPassword) || Object.values(others).some((value) => value !== undefined))
+  const { username, password, token, credentials, ...others } = Object(auth);
+  const given = [username, password, token, credentials, ...Object.values(others)];
+  const { length } = given.filter((value) => value !== undefined);
+  if (length === 1 && typeof (token ?? credentials) === 'function') return;
+  if (length === 2 && isText(username) && isText(password)) return;
+  throw argumentError(
+    '`auth` must be `{ username, password }` with two texts that are not empty, or `{ token: () => … }` or `{ credentials: () => … }` with a function',
+  );
+}
+
+function basic(login: object): string {
+  const { username, password } = Object(login);
+  if (!isText(username) || !isText(password))
     throw argumentError(
-      '`auth` must be `{ username, password }` with two texts that are not empty, or `{ token: () => … }` with a function',
+      '`auth.credentials` must return `{ username, password }` with two texts that are not empty',
     );
-  if (isPassword && username.includes(':'))
+  if (username.includes(':'))
     throw argumentError('`auth.username` must have no colon; give the name without "User:"');
+  return `Basic ${Buffer.from(`${username}:${password}`).toString('base64')}`;
 }

@@ -2,6 +2,7 @@ import { createHmac } from 'node:crypto';
 import type { ClientAuth, Configuration } from 'openid-client';
 import type { ClientEnv } from '../../client/client-env.ts';
 import { randomId } from '../../env/random-id.ts';
+import { Renewable } from '../../env/renewable.ts';
 import { LoginError } from '../../login/login.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ConsoleConfig } from '../console-config.ts';
@@ -17,7 +18,7 @@ const TIMEOUT_SECONDS = 10;
 type Config = Pick<ConsoleConfig, 'oidcIssuer' | 'oidcClientId' | 'oidcScopes'>;
 
 export interface OidcDeps {
-  readonly env: Pick<ClientEnv, 'clock' | 'random'>;
+  readonly env: Pick<ClientEnv, 'clock' | 'random' | 'timers'>;
   readonly logger: Logger;
   /** Empty for a public client. */
   oidcSecret(): Promise<string>;
@@ -31,6 +32,7 @@ export class Oidc {
   readonly #config: Config;
   readonly #deps: OidcDeps;
   readonly #key: Uint8Array;
+  readonly #secret: Renewable<string>;
   #provider: Promise<Configuration> | undefined;
   #providerUntilMs = 0;
 
@@ -38,6 +40,12 @@ export class Oidc {
     this.#config = config;
     this.#deps = deps;
     this.#key = deps.env.random.bytes(32);
+    const onFailed = (err: unknown): void =>
+      deps.logger.warn(
+        { err },
+        'the client secret cannot be reloaded; the previous one stays in use',
+      );
+    this.#secret = new Renewable({ read: () => deps.oidcSecret(), onFailed }, deps.env.timers);
   }
 
   /** Returns where the browser must go, and the value of the cookie that it must bring back. */
@@ -71,6 +79,7 @@ export class Oidc {
       throw new LoginError('this browser has not begun that login, or too long ago; try again');
     if (url.searchParams.has('error')) throw new LoginError('the provider has refused the login');
     const [library, provider] = await Promise.all([import('openid-client'), this.#discovered()]);
+    await this.#secret.reload();
     try {
       const tokens = await library.authorizationCodeGrant(provider, url, {
         expectedState,
@@ -111,9 +120,9 @@ export class Oidc {
 
   async #discover(): Promise<Configuration> {
     const { oidcIssuer, oidcClientId } = this.#config;
-    const [library, secret] = await Promise.all([import('openid-client'), this.#deps.oidcSecret()]);
+    const [library, secret] = await Promise.all([import('openid-client'), this.#secret.reload()]);
     const issuer = new URL(oidcIssuer);
-    const proof = secret === '' ? library.None() : secretBasic(secret);
+    const proof = secret === '' ? library.None() : secretBasic(() => this.#secret.value!);
     const provider = await library.discovery(issuer, oidcClientId, undefined, proof, {
       timeout: TIMEOUT_SECONDS,
       // The settings allow http: only on this machine.
@@ -133,9 +142,9 @@ export class Oidc {
  * decodes reads both forms alike.
  */
 const secretBasic =
-  (secret: string): ClientAuth =>
+  (secret: () => string): ClientAuth =>
   (_provider, client, _body, headers) => {
-    const pair = [client.client_id, secret].map(encodeURIComponent).join(':');
+    const pair = [client.client_id, secret()].map(encodeURIComponent).join(':');
     headers.set('authorization', `Basic ${btoa(pair)}`);
   };
 

@@ -36,6 +36,7 @@ import { withHeaders } from './grpc-headers.ts';
 import {
   http2StreamOf,
   maxStreamsOf,
+  renewAtEachHandshake,
   stopReadingAhead,
   useAssembler,
   writeMessage,
@@ -434,11 +435,15 @@ function clientCredentials(
   address: Address,
 ): ChannelCredentials {
   if (tls === undefined) return ChannelCredentials.createInsecure();
-  const { ca, cert, key } = tls;
-  return ChannelCredentials.createSsl(
-    ca === undefined ? null : toBuffer(ca),
-    key === undefined ? null : toBuffer(key),
-    cert === undefined ? null : toBuffer(cert),
-    { checkServerIdentity: (_name, peer) => checkServerIdentity(address.host, peer) },
-  );
+  const create = ({ ca, cert, key }: TlsOptions): ChannelCredentials =>
+    ChannelCredentials.createSsl(
+      ca === undefined ? null : toBuffer(ca),
+      key === undefined ? null : toBuffer(key),
+      cert === undefined ? null : toBuffer(cert),
+      { checkServerIdentity: (_name, peer) => checkServerIdentity(address.host, peer) },
+    );
+  const first = create(tls);
+  if (tls.latest !== undefined)
+    renewAtEachHandshake(first, async () => create(await tls.latest!()));
+  return first;
 }

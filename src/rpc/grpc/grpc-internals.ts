@@ -7,6 +7,7 @@ import type {
   ServerOptions,
 } from 'node:http2';
 import type {
+  ChannelCredentials,
   Client,
   ClientDuplexStream,
   Server,
@@ -254,4 +255,26 @@ export function resetCall(call: ServerInterceptingCallInterface): boolean {
   if (stream?.close === undefined) return false;
   realTime.setImmediate(() => stream.close(HTTP2_CANCEL));
   return true;
+}
+
+/**
+ * grpc-js reconnects with the certificates that a channel began with. This makes it ask `latest`
+ * before each connection instead. Open connections are not disturbed.
+ */
+export function renewAtEachHandshake(
+  credentials: ChannelCredentials,
+  latest: () => Promise<ChannelCredentials>,
+): void {
+  const createFirst = credentials._createSecureConnector.bind(credentials);
+  credentials._createSecureConnector = (...args) => {
+    let connector = createFirst(...args);
+    return {
+      async waitForReady() {
+        connector = (await latest())._createSecureConnector(...args);
+      },
+      connect: (socket) => connector.connect(socket),
+      getCallCredentials: () => connector.getCallCredentials(),
+      destroy: () => connector.destroy(),
+    };
+  };
 }

@@ -1,6 +1,8 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { SettingError } from '../../config/setting.ts';
 import type { FileSystem } from '../../env/ports.ts';
+import { checkRenewal } from '../../rpc/check-renewal.ts';
+import type { TlsOptions } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 
 /** Settings of the certificates of one listener. */
@@ -52,6 +54,10 @@ export class Certificates {
     return this.#content.expiresMs;
   }
 
+  latest(): TlsOptions {
+    return this.#content;
+  }
+
   /** Calls `listener` whenever the files have changed and were taken over. */
   whenRenewed(listener: () => void): void {
     this.#listeners.add(listener);
@@ -68,6 +74,7 @@ export class Certificates {
       Buffer.from(content[part] ?? []).equals(before[part] ?? Buffer.of()),
     );
     if (isSame) return false;
+    checkRenewal(content, before);
     this.#content = content;
     for (const listener of this.#listeners) listener();
     return true;

@@ -3,6 +3,7 @@ import { SettingError } from '../../config/setting.ts';
 import { type Env, FileError } from '../../env/ports.ts';
 import { systemFiles } from '../../env/system-files.ts';
 import { type Store, StoreError } from '../../object-store/store.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 import { type TierConfig, tierSettings } from '../../tier/tier-config.ts';
 
 /**
@@ -13,6 +14,7 @@ import { type TierConfig, tierSettings } from '../../tier/tier-config.ts';
 export async function openBucket(
   { url: location, keyFile: file }: TierConfig,
   env: Env,
+  logger: Logger,
 ): Promise<Store> {
   const { openRemoteStore } = await import('../../object-store/open-store.ts');
   try {
@@ -21,7 +23,8 @@ export async function openBucket(
       file === ''
         ? undefined
         : { file, text: Buffer.from(await systemFiles().readFile(file)).toString() };
-    return await openRemoteStore({ location, key }, { ...env, variables: process.env });
+    const warn = (text: string): void => logger.warn({}, text);
+    return await openRemoteStore({ location, key }, { ...env, variables: process.env, warn });
   } catch (error) {
     if (error instanceof FileError) throw new SettingError(tierSettings.keyFile.key, error.message);
     if (error instanceof StoreError) throw new SettingError(tierSettings.url.key, error.message);

@@ -378,3 +378,16 @@ test('backups that keep failing at their end write no record twice', async () =>
   await world.stop();
   await expectWhole(world);
 });
+
+test('a run whose destination hangs keeps saying that it makes no backups', async () => {
+  const world = await running();
+  const overdue = () => world.warnings.filter((text) => text.includes('no backup has completed'));
+  const mended = Promise.withResolvers<void>();
+  world.store.before = () => mended.promise;
+  await world.pass(11 * 60_000);
+  expect(overdue()).toHaveLength(2);
+  mended.resolve();
+  await world.pass(6 * 60_000);
+  expect(overdue()).toHaveLength(2);
+  await world.stop();
+});

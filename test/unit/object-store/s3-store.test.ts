@@ -275,3 +275,38 @@ test('the checksum covers all of a large object', async () => {
   await store.put('x', bytes);
   expect(requests[0]!.headers['content-md5']).toBe(hash('md5', bytes, 'base64'));
 });
+
+/** A profile, and a role to which the provider would fall back. */
+async function mockProfile(responses: Response[]) {
+  const { variables } = await mockRole('container');
+  vi.stubEnv('AWS_PROFILE', 'p');
+  const write = (id: string, secret = 'aws_secret_access_key=s') =>
+    writeFileSync(
+      variables['AWS_SHARED_CREDENTIALS_FILE'],
+      `[p]\naws_access_key_id=${id}\n${secret}`,
+    );
+  const { store, requests } = storeAt('s3://bucket', responses, variables);
+  const nextKey = async () => {
+    await store.get('x');
+    return /Credential=(\w+)/.exec(requests.at(-1).headers['authorization'])[1];
+  };
+  write('old');
+  expect(await nextKey()).toBe('old');
+  return { write, nextKey };
+}
+
+test('new keys in a profile are read after a while, and when S3 refuses the old ones', async () => {
+  const responses: Response[] = [[200]];
+  const { write, nextKey } = await mockProfile(responses);
+  write('second');
+  responses.unshift(error(403, 'InvalidAccessKeyId'));
+  expect(await nextKey()).toBe('second');
+  write('third');
+  await expect.poll(nextKey).toBe('third');
+});
+
+test('a half-written profile keeps its keys, and does not fall back to a role', async () => {
+  const { write, nextKey } = await mockProfile([[200], error(400, 'ExpiredToken'), [200]]);
+  write('next', '');
+  expect(await nextKey()).toBe('old');
+});

@@ -177,3 +177,55 @@ test('a fresh token prolongs only the streams of its own client', async () => {
   const { message } = await failure(Array.fromAsync(thief.consumer({ topics: ['t'] })));
   expect(message).toContain('takes for expired');
 });
+
+test.for(['cluster', 'file'])(
+  'all work outlasts a password that changes in the %s first',
+  async (first) => {
+    const { connect, admin, run, pass } = await open();
+    const file = { ...passwordOf('root') };
+    const client = await connect({ auth: { credentials: () => file } });
+    const seen = { jobs: 0, records: 0, failures: [] };
+    const failed = (error) => seen.failures.push(error);
+    client
+      .queue('q')
+      .run(() => void seen.jobs++)
+      .catch(failed);
+    await pass(1_000);
+    const steps = [
+      () => run(admin.setPassword('root', 'next')),
+      () => Object.assign(file, { password: 'next' }),
+    ];
+    if (first === 'file') steps.reverse();
+    file.password = '';
+    await pass(65_000);
+    await steps[0]();
+    await pass(65_000);
+    client
+      .consumer({ group: 'g', topics: ['t'], from: 'earliest' })
+      .run(() => void seen.records++)
+      .catch(failed);
+    client.producer().send({ topic: 't', value: 'x' }).catch(failed);
+    client.admin().createTopic({ name: 'u' }).catch(failed);
+    await pass(5_000);
+    await steps[1]();
+    await pass(10_000);
+    expect(seen).toEqual({ jobs: 1, records: 1, failures: [] });
+  },
+);
+
+test('a reloaded password that stays wrong fails in the end, and at once at the start', async () => {
+  const { connect, admin, run, pass, log } = await open();
+  const options = { auth: { credentials: () => passwordOf('root') }, logger: recordingLogger(log) };
+  const codes = [];
+  const client = await connect(options);
+  client
+    .queue('q')
+    .run(() => {})
+    .catch(({ code }) => codes.push(code));
+  await pass(1_000);
+  await run(admin.setPassword('root', 'next'));
+  await pass(200_000);
+  expect(codes).toEqual(['SASL_AUTHENTICATION_FAILED']);
+  expect(log.filter(({ message }) => message.includes('refuses the password'))).toHaveLength(1);
+  await expect(connect(options)).rejects.toMatchObject({ code: 'SASL_AUTHENTICATION_FAILED' });
+});

@@ -1,0 +1,44 @@
+import type { Timers } from '../../env/ports.ts';
+import { Renewable } from '../../env/renewable.ts';
+import { checkRenewal } from '../../rpc/check-renewal.ts';
+import type { TlsOptions } from '../../rpc/transport.ts';
+import type { Logger } from '../../telemetry/logger.ts';
+import type { ClientTls, ConnectOptions } from '../api/client.ts';
+import { argumentError } from '../errors.ts';
+import { UnknownOptions } from '../options.ts';
+
+/** A connection waits this long for the function, and then uses the previous certificates. */
+const READ_TIMEOUT_MS = 5_000;
+
+/** Turns the option `tls` into the transport's. A function is called again before each handshake. */
+export async function clientTls(
+  given: ConnectOptions['tls'],
+  timers: Timers,
+  logger: Logger,
+): Promise<TlsOptions | undefined> {
+  const unknown = new UnknownOptions(logger);
+  const pem = (tls: ClientTls): TlsOptions => {
+    if (typeof tls !== 'object' && typeof given === 'function')
+      throw argumentError('the function `tls` must return `{ ca, cert, key }`, or some of them');
+    unknown.check('option `tls`', tls, { ca: true, cert: true, key: true });
+    const parts = Object.entries(tls).filter(([, value]) => value !== undefined);
+    return Object.fromEntries(
+      parts.map(([name, value]) => [name, typeof value === 'string' ? Buffer.from(value) : value]),
+    );
+  };
+  if (typeof given !== 'function') return given === undefined ? undefined : pem(given);
+  const certificates = new Renewable<TlsOptions>(
+    {
+      async read(previous) {
+        const next = pem(await given());
+        if (previous !== undefined) checkRenewal(next, previous);
+        return next;
+      },
+      onFailed: (err) =>
+        logger.warn({ err }, 'the certificates cannot be reloaded; the previous ones stay in use'),
+      timeoutMs: READ_TIMEOUT_MS,
+    },
+    timers,
+  );
+  return { ...(await certificates.reload()), latest: () => certificates.reload() };
+}

@@ -73,7 +73,7 @@ export interface TopicBackup {
   /** The prefix of its scheduled records, if it is from before metadata.version 6. */
   readonly nameAtUpgrade?: string | undefined;
   readonly replicationFactor: number;
-  /** The topic's own settings. */
+  /** The topic's own settings, over the defaults of its kind. */
   readonly configs: Readonly<Record<string, string>>;
   readonly origins: readonly TopicOrigin[];
   readonly partitions: readonly PartitionBackup[];

@@ -1,8 +1,13 @@
 import type { MetadataImage } from '../metadata/image.ts';
 import type { ChangePlan, DecisionContext } from './change-plan.ts';
-import { limitAgeOfQueueStates, markDeadLetterTopics } from './queues/dead-letter-topics.ts';
+import {
+  adoptQueueTopics,
+  limitAgeOfQueueStates,
+  markDeadLetterTopics,
+} from './queues/dead-letter-topics.ts';
 import { adoptHolds, followReaders } from './queues/retention-holds.ts';
 import { noteNewCopies } from './queues/store-copies.ts';
+import { recognizeKindsAtUpgrade } from './topics/assign-kinds.ts';
 import { renewSnapshotTables } from './topics/renew-snapshot-tables.ts';
 
 /** Adds what must be in the same entry as a change, whichever request has brought that about. */
@@ -15,6 +20,8 @@ export function planConsequences(
   renewSnapshotTables(plan, before, context);
   markDeadLetterTopics(plan, before);
   noteNewCopies(plan);
+  recognizeKindsAtUpgrade(plan, before);
+  adoptQueueTopics(plan);
   limitAgeOfQueueStates(plan);
   adoptHolds(plan, before, context.config.access);
   followReaders(plan, before, context.config.access);

@@ -21,6 +21,7 @@ import {
   type TopicId,
 } from '../model/ids.ts';
 import { PersistentMap } from '../model/persistent-map.ts';
+import { kindDefaults, type TopicKind } from '../model/topic-kinds.ts';
 import { type AccessImage, accessRecords, noAccess, replayAccess } from './access.ts';
 import type { TopicRestore } from './backups.ts';
 import { levelOf } from './metadata-record-codec.ts';
@@ -39,6 +40,7 @@ import type {
   RenameTopicRecord,
   TopicConfigRecord,
   TopicDeletion,
+  TopicKindRecord,
   TopicRecord,
   UnregisterBrokerRecord,
 } from './metadata-records.ts';
@@ -65,8 +67,12 @@ export interface TopicImage {
   readonly deletion?: TopicDeletion | undefined;
   /** By partition index. A change of one partition copies this array. */
   readonly partitions: readonly PartitionImage[];
-  /** The topic's own settings. */
+  /** The topic's own settings, over the defaults of its kind. */
   readonly configs: ReadonlyMap<string, string>;
+  /** Stored from metadata.version 7 on. An ordinary topic has none. */
+  readonly kind?: TopicKind;
+  /** Set with `kind`. Read it with `ownConfigsOf`. */
+  readonly ownConfigs?: ReadonlyMap<string, string>;
   /** Set if a restore has made the topic. */
   readonly restore?: TopicRestore;
   /**
@@ -275,6 +281,10 @@ export const COORDINATOR_TOPICS: ReadonlyMap<string, string> = new Map([
   [TRANSACTIONS_TOPIC, 'transactions'],
 ]);
 
+/** The settings that are stored with a topic. */
+export const ownConfigsOf = (topic: TopicImage): ReadonlyMap<string, string> =>
+  topic.ownConfigs ?? topic.configs;
+
 export const isEventStore = ({ configs }: TopicImage): boolean =>
   configs.get('key.index') === 'events';
 
@@ -373,7 +383,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   yield* image.snapshotTables;
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const topic of image.topics.values()) {
-    const { topicId, name, formerNames, namedFrom = [], partitions, configs, restore } = topic;
+    const { topicId, name, formerNames, namedFrom = [], partitions, kind, restore } = topic;
     yield { type: 'topic', topicId, name };
     // Before the partitions, whose epochs it would raise.
     if (formerNames !== undefined) {
@@ -383,7 +393,9 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
     for (const [index, partition] of partitions.entries()) {
       yield { type: 'partition', topicId, index, ...partition };
     }
-    for (const [key, value] of configs) yield { type: 'topic-config', topicId, key, value };
+    if (kind !== undefined) yield { type: 'topic-kind', topicId, kind };
+    for (const [key, value] of ownConfigsOf(topic))
+      yield { type: 'topic-config', topicId, key, value };
     if (restore !== undefined) yield { type: 'topic-restore', topicId, ...restore };
     if (topic.nameAtUpgrade !== undefined)
       yield { type: 'name-at-upgrade', topicId, name: topic.nameAtUpgrade };
@@ -435,6 +447,8 @@ function changes(
     }
     case 'snapshot-table':
       return { snapshotTables: withSnapshotTable(image.snapshotTables, record) };
+    case 'topic-kind':
+      return withTopicKind(image, record);
     case 'name-at-upgrade':
       return changedTopic(image, {
         ...knownTopic(image, record.topicId),
@@ -663,11 +677,26 @@ function withEpochsOf(
 
 function withTopicConfig(image: MetadataImage, record: TopicConfigRecord): Partial<MetadataImage> {
   const topic = knownTopic(image, record.topicId);
-  const configs = new Map(topic.configs);
+  const configs = new Map(ownConfigsOf(topic));
   if (record.value === null) configs.delete(record.key);
   else configs.set(record.key, record.value);
-  return changedTopic(image, { ...topic, configs });
+  return changedTopic(image, withOwnConfigs(topic, configs));
 }
+
+function withTopicKind(
+  image: MetadataImage,
+  { topicId, kind }: TopicKindRecord,
+): Partial<MetadataImage> {
+  const topic = knownTopic(image, topicId);
+  const defaults = kindDefaults(kind);
+  const own = [...ownConfigsOf(topic)].filter(([key, value]) => defaults.get(key) !== value);
+  return changedTopic(image, withOwnConfigs({ ...topic, kind }, new Map(own)));
+}
+
+const withOwnConfigs = (topic: TopicImage, own: ReadonlyMap<string, string>): TopicImage =>
+  topic.kind === undefined
+    ? { ...topic, configs: own }
+    : { ...topic, ownConfigs: own, configs: new Map([...kindDefaults(topic.kind), ...own]) };
 
 /** The topic may not exist, because a snapshot also lists topics that were removed earlier. */
 function withoutTopic(image: MetadataImage, id: TopicId): Partial<MetadataImage> {

@@ -13,10 +13,12 @@ import {
   REPLICATION_LEVEL,
   rangeOf,
   supportedFeatures,
+  TOPIC_KINDS_LEVEL,
   TRANSACTIONS_LEVEL,
   UNDELETE_LEVEL,
 } from '../model/features.ts';
 import { nodeId, producerId } from '../model/ids.ts';
+import { TOPIC_KINDS } from '../model/topic-kinds.ts';
 import {
   readAcl,
   readQuota,
@@ -119,6 +121,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'tier-pointer': 32,
   'tier-purge': 33,
   'broker-degraded': 40,
+  'topic-kind': 41,
 };
 
 /**
@@ -154,6 +157,7 @@ function versionOf(record: MetadataRecord): number {
 export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
   if (type === 'broker-degraded') return DEGRADED_LEVEL;
+  if (type === 'topic-kind') return TOPIC_KINDS_LEVEL;
   if (typeNumbers[type] >= typeNumbers['snapshot-table']) return LIFE_CYCLE_LEVEL;
   if (type === 'queue' && queueVersion(record) > 3) return DEPLOYS_LEVEL;
   if (type === 'queue' && queueVersion(record) > 1) return LIFE_CYCLE_LEVEL;
@@ -257,6 +261,7 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         0 int8, or 1 int8 and the sweep's revision int64 | root text | generation int64
  *     33 tier-purge       topic id | generation int64
  *     40 broker-degraded  node int32 | broker epoch int64 | cause int8 (0 none, 1 slow disk, 2 full disk)
+ *     41 topic-kind       topic id | kind int8 (its index in `TOPIC_KINDS`)
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -361,6 +366,10 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       writeText(out, record.name);
       out.int8(Number(record.isExpected));
       break;
+    case 'topic-kind':
+      out.utf8(record.topicId);
+      out.int8(TOPIC_KINDS.indexOf(record.kind));
+      break;
     case 'name-at-upgrade':
       out.utf8(record.topicId);
       writeText(out, record.name);
@@ -423,6 +432,15 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
       name: readText(reader),
       isExpected: readFlag(reader),
     }),
+  ],
+  [
+    typeNumbers['topic-kind'],
+    (reader) => {
+      const topicId = readTopicId(reader);
+      const kind = TOPIC_KINDS[reader.int8()];
+      if (kind === undefined) throw new NewerFormatError('the kind of a topic');
+      return { type: 'topic-kind', topicId, kind };
+    },
   ],
   [
     typeNumbers['name-at-upgrade'],

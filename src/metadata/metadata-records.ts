@@ -1,6 +1,7 @@
 import type { FeatureRange } from '../model/features.ts';
 import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../model/ids.ts';
 import type { QueueFilter } from '../model/queue-filter.ts';
+import type { TopicKind } from '../model/topic-kinds.ts';
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
@@ -278,6 +279,13 @@ export interface NameAtUpgradeRecord {
   readonly name: string;
 }
 
+/** Sets the kind of a topic, and drops its own settings that equal the defaults of that kind. */
+export interface TopicKindRecord {
+  readonly type: 'topic-kind';
+  readonly topicId: TopicId;
+  readonly kind: TopicKind;
+}
+
 /** Where a queue has begun in a partition, or was reset to. */
 export interface QueueStart {
   readonly topicId: TopicId;
@@ -367,6 +375,7 @@ export type MetadataRecord =
   | RenameTopicRecord
   | TopicRestoreRecord
   | NameAtUpgradeRecord
+  | TopicKindRecord
   | BackupRecord
   | TierRecord
   | RemoveTopicRecord

@@ -1,4 +1,5 @@
 import type { TopicId } from '../model/ids.ts';
+import { DEAD_LETTERS_SETTING } from '../model/topic-kinds.ts';
 import type { QueueControls, QueueRecord, QueueStart } from './metadata-records.ts';
 
 export type { QueueControls };
@@ -37,9 +38,6 @@ export const redriveTopicOf = (queue: string): string => REDRIVE + queue;
 
 export const queueOfRedriveTopic = (topic: string): string | undefined =>
   topic.startsWith(REDRIVE) ? topic.slice(REDRIVE.length) : undefined;
-
-/** Kafka's setting for topics of dead letters. It outlives their queue, and a backup keeps it. */
-export const DEAD_LETTERS_SETTING = 'errors.deadletterqueue.group.enable';
 
 /** Whether a topic has dead letters, or redriven ones. None has before metadata.version 6. */
 export const hasDeadLetters = (topic: NamedTopic): boolean =>

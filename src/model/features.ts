@@ -24,7 +24,7 @@ export interface FeatureRange {
  * their deletion. Queues can be paused, and have limits and priorities. Old records can move to a
  * bucket.
  * 7. Replicas store the start of a leader epoch before it has records, and partitions remember
- * their last unclean election. Brokers can be marked as degraded.
+ * their last unclean election. Brokers can be marked as degraded. Topics have a kind.
  */
 export const METADATA_VERSION = 'metadata.version';
 
@@ -88,6 +88,12 @@ export const TIERS_LEVEL = 6;
 
 /** From this level on, brokers report their disks, and the metadata say which are degraded. */
 export const DEGRADED_LEVEL = 7;
+
+/** From this level on, every broker finds the jobs that an erasure would drop. */
+export const ERASED_JOBS_LEVEL = 7;
+
+/** From this level on, a topic stores its kind in place of the defaults that follow from it. */
+export const TOPIC_KINDS_LEVEL = 7;
 
 /** From this level on, replicas store epoch markers, and unclean elections are recorded. */
 export const EPOCH_MARKERS_LEVEL = 7;

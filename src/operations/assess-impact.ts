@@ -31,6 +31,7 @@ import {
   WATCHED_KEYS,
   weakeningOf,
 } from './impact.ts';
+import { impactOfDeletingDeadLetters } from './queue-impact.ts';
 import { impactsOfTiering, impactsOfUntiering } from './tier-impact.ts';
 
 // Asks the cluster for the facts that `impact.ts` needs. A failure becomes a warning: it must not
@@ -206,13 +207,19 @@ export const deletionImpacts = (
     const logs = await measure(asking, topics.flatMap(placesOf));
     const logsOf = (topic: TopicDescription) =>
       placesOf(topic).map((each) => logs.get(partitionName(each)));
-    return isFinal
+    const ofRecords = isFinal
       ? impactsOfPurge(
           topics.map(({ name }) => name),
           topics.flatMap(logsOf),
           reason,
         )
       : topics.flatMap((topic) => impactsOfDeletingStore(topic.name, logsOf(topic)));
+    // Older brokers have no queues.
+    const queues = (await orNothing(asking.admin.listQueues(limitsOf(asking)))) ?? [];
+    const affected = queues.filter(({ deadLetters }) =>
+      described.some(({ name }) => name === deadLetters),
+    );
+    return [...ofRecords, ...affected.map(impactOfDeletingDeadLetters)];
   });
 
 /** The names of those that are known to refuse their deletion. */
@@ -364,7 +371,8 @@ async function describe(
 const settingsOf = (asking: Asking, topics: readonly string[], keys = WATCHED_KEYS) =>
   inParts(topics, (some) => asking.admin.describeConfigs(some, { ...limitsOf(asking), keys }));
 
-async function inParts<T>(
+/** Asks about many topics, in requests of a bounded size. */
+export async function inParts<T>(
   names: readonly string[],
   ask: (some: string[]) => Promise<T[]>,
 ): Promise<T[]> {

@@ -1,6 +1,6 @@
 import { isInternalTopic } from '../../metadata/image.ts';
-import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { counted } from '../../model/quantities.ts';
+import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { type Promises, promisesOf } from '../../operations/impact.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
 import type { UnreadFiles } from './unread-files.ts';

@@ -1,7 +1,7 @@
 import { topicByName } from '../../metadata/image.ts';
-import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
+import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { impactsOfSettings, promisesOf } from '../../operations/impact.ts';
 import { bytesOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';

@@ -1,5 +1,5 @@
-import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
+import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { type Origin, originOf } from '../../queue/origin.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';

@@ -6,8 +6,9 @@ import {
   topicLogDefaultSettings,
   topicLogSettings,
 } from '../../log/topic-config.ts';
-import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
+import { type MetadataImage, ownConfigsOf, type TopicImage } from '../../metadata/image.ts';
 import { isTiered } from '../../metadata/tiers.ts';
+import { kindDefaultsOf } from '../../metadata/topic-kinds.ts';
 import { MIN_IN_SYNC, minInSyncOf } from '../../metadata/topic-safety.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
@@ -26,12 +27,13 @@ export function describeConfigs(
 ): ConfigEntry[] {
   const isWanted = ({ key }: Setting<unknown>): boolean => keys.length === 0 || keys.includes(key);
   const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
+  const layers = { topic: ownConfigsOf(topic), default: kindDefaultsOf(image, topic) };
   const withoutDefault = [...settingsWithoutDefault, ...Object.values(inertTopicSettings)]
     .filter(isWanted)
-    .map((setting) => describe(setting, topic, []));
+    .map((setting) => describe(setting, layers, []));
   return names
     .filter((name) => isWanted(topicLogSettings[name]))
-    .map((name) => describe(topicLogSettings[name], topic, defaultsOf(name, image, own)))
+    .map((name) => describe(topicLogSettings[name], layers, defaultsOf(name, image, own)))
     .map((entry) =>
       entry.name === topicLogSettings.segmentBytes.key && isTiered(topic)
         ? { ...entry, value: `${logConfigOf(image, topic.configs, own).config.segmentBytes}` }
@@ -60,12 +62,14 @@ function defaultsOf<Name extends keyof TopicDefaults>(
 
 function describe(
   setting: Setting<unknown>,
-  { configs }: TopicImage,
+  layers: Record<'topic' | 'default', ReadonlyMap<string, string>>,
   defaults: readonly ConfigSynonym[],
 ): ConfigEntry {
   const { key } = setting;
-  const value = configs.get(key);
-  const own: ConfigSynonym[] = value === undefined ? [] : [{ name: key, value, source: 'topic' }];
+  const own = (['topic', 'default'] as const).flatMap((source): ConfigSynonym | [] => {
+    const value = layers[source].get(key);
+    return value === undefined ? [] : { name: key, value, source };
+  });
   const synonyms = [...own, ...defaults].map((each) => ({
     ...each,
     value: shown(setting, each.value!),

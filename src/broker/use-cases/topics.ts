@@ -174,16 +174,23 @@ export const topicUseCases: UseCaseTable<TopicUseCases> = {
         sumOfDone(results, (at) => topicByName(image, results[at]!.name)?.partitions.length ?? 0),
       );
       const copies = new RemainingCopies(context);
+      const deadLetterTopics = new Set(
+        Array.from(image.queues.values(), (each) => each.deadLetters),
+      );
       return outcomes.map((outcome) => {
         const topic = outcome.error ? undefined : image.topics.get(outcome.topicId!);
         if (topic === undefined || 'warning' in outcome) return outcome;
         const table = tableOfStore(context.metadata.image, topic);
-        const warning =
+        const ofCopies =
           outcome.purgeAtMs === undefined
             ? copies.ofPurge(topic, outcome.snapshots !== undefined)
             : table &&
               `the snapshots of ${topic.name} are not deleted; "varve topic delete ${table.name}" does that, or says why it cannot`;
-        return warning === undefined ? outcome : { ...outcome, warning };
+        const ofQueue =
+          deadLetterTopics.has(topic.name) &&
+          `${topic.name} was the dead-letter topic of a queue, whose failed jobs now wait until the topic is undeleted or createQueue is called again`;
+        const warning = [ofCopies, ofQueue].filter(Boolean).join('. ');
+        return warning === '' ? outcome : { ...outcome, warning };
       });
     },
   },

@@ -137,7 +137,7 @@ function plain<T extends object>(what: string, given: T, example: string): T {
 const plainPriorities = <T extends object>(given: T): T =>
   plain('priorities', given, '{ urgent: 2, mail: 1 }');
 
-function filterOf(filter: JobFilter): QueueFilter {
+export function filterOf(filter: JobFilter): QueueFilter {
   onlyKnown('`filter`', plain('filter', filter, "{ key: 'eu.*' }"), { key: true, headers: true });
   const { key, headers = {} } = filter;
   return {
@@ -155,7 +155,15 @@ function textsOf(what: string, given: string | readonly string[], hint = ''): st
   throw argumentError(`${what} must be a text or a list of at least one text${hint}`);
 }
 
-export function settingsOf(queue: Queue): QueueSettings {
+type QueueStatus =
+  | 'altered'
+  | 'redriveTopic'
+  | 'leaderIds'
+  | 'unheldTopics'
+  | 'redriveFence'
+  | 'hasSettledLetters';
+
+export function settingsOf(queue: Omit<Queue, QueueStatus>): QueueSettings {
   const { keys = [], headers = [] } = queue.filter ?? {};
   const byName = Object.fromEntries(headers.map(({ name, values }) => [name, values]));
   return {

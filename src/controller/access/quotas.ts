@@ -37,7 +37,7 @@ function alter(
   return plan.add([{ type: 'quota', entity, rates }]);
 }
 
-function checkEntity({ user, clientId, ip }: QuotaEntity): Refusal | null {
+export function checkEntity({ user, clientId, ip }: QuotaEntity): Refusal | null {
   if ((ip === undefined) === (user === undefined && clientId === undefined))
     return invalid('a quota is for a user, a client id, both of them, or else for an IP address');
   if (ip && canonicalAddress(ip) === undefined)

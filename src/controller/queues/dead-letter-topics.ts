@@ -5,17 +5,54 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import {
-  DEAD_LETTERS_SETTING,
   hasDeadLetters,
   QUEUE_STATE_TOPIC,
+  type QueueImage,
   redriveTopicOf,
 } from '../../metadata/queues.ts';
-import type { ChangePlan } from '../change-plan.ts';
-import { MIN_COMPACTION_LAG_MS } from '../topics/keyed-topics.ts';
+import { storesKinds } from '../../metadata/topic-kinds.ts';
+import { orThrow } from '../../model/refusal.ts';
+import { DEAD_LETTERS_SETTING, MIN_COMPACTION_LAG_MS } from '../../model/topic-kinds.ts';
+import type { ChangePlan, DecisionContext } from '../change-plan.ts';
+import { adopt } from '../topics/assign-kinds.ts';
+import { createTopic } from '../topics/create-topics.ts';
 import { deadLettersOf } from './queue-settings.ts';
 
 const LAG = 'max.compaction.lag.ms';
 const DAY_MS = 86_400_000;
+
+type Queue = Pick<QueueImage, 'name' | 'deadLetters'>;
+
+/** With the kind that each gets if the queue creates it, and if it exists already. */
+const topicsOf = ({ name, deadLetters }: Queue) =>
+  [
+    { name: deadLetters, created: 'dead-letters', adopted: 'adopted-dead-letters' },
+    { name: redriveTopicOf(name), created: 'redrive', adopted: 'redrive' },
+  ] as const;
+
+/** @throws ApiError */
+export function ensureQueueTopics(plan: ChangePlan, queue: Queue, context: DecisionContext): void {
+  for (const { name, created, adopted } of topicsOf(queue)) {
+    const known = topicByName(plan.image, name);
+    if (known === undefined) {
+      const topic = { name, partitionCount: 1, replicationFactor: -1, configs: {} };
+      const outcome = createTopic(plan, topic, context, created);
+      if ('detail' in outcome) orThrow(outcome);
+    } else {
+      orThrow(plan.add(adopt(plan.image, known, adopted)));
+    }
+  }
+}
+
+/** Gives a kind to a topic that has taken the name of a queue's topic, such as after a deletion. */
+export function adoptQueueTopics(plan: ChangePlan): void {
+  if (!storesKinds(plan.image)) return;
+  for (const { name, adopted } of [...plan.image.queues.values()].flatMap(topicsOf)) {
+    const topic = topicByName(plan.image, name);
+    if (topic !== undefined && topic.kind === undefined)
+      plan.addWithoutLimit(adopt(plan.image, topic, adopted));
+  }
+}
 
 /** Marks the topics in which queues keep copies of jobs, however those topics have come about. */
 export function markDeadLetterTopics(plan: ChangePlan, before: MetadataImage): void {
@@ -45,7 +82,11 @@ export function limitAgeOfQueueStates(plan: ChangePlan): void {
   const topic = topicByName(plan.image, QUEUE_STATE_TOPIC);
   if (topic === undefined) return;
   const current = topic.configs.get(LAG);
-  const setsLag = plan.records.some((each) => each.type === 'topic-config' && each.key === LAG);
+  const setsLag = plan.records.some(
+    (each) =>
+      (each.type === 'topic-config' && each.key === LAG) ||
+      (each.type === 'topic-kind' && each.kind === 'events'),
+  );
   if (current !== undefined && !setsLag) return;
   const lagMs = [...plan.image.topics.values()]
     .filter(isEventStore)

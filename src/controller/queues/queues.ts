@@ -26,9 +26,9 @@ import type {
   ResetQueueResponse,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
-import { createTopics } from '../topics/create-topics.ts';
 import { checkProtection } from '../topics/deletion-protection.ts';
 import { hasVersions } from '../topics/keyed-topics.ts';
+import { ensureQueueTopics } from './dead-letter-topics.ts';
 import { warningsOfDeclaration } from './declaration-warnings.ts';
 import { declareFilter } from './filter-history.ts';
 import {
@@ -47,9 +47,6 @@ import { copiesAfter } from './store-copies.ts';
 const MAX_QUEUES = 10_000;
 /** Limits the start offsets of a queue, which are part of the queue's record. */
 const MAX_STARTS = 20_000;
-/** A dead letter is not compressed, and has more headers than its record. */
-const MESSAGE_BYTES = `${8 * 1024 * 1024}`;
-const FOR_EVER = { 'retention.ms': '-1', 'retention.bytes': '-1' };
 
 /**
  * Creates a queue with the topics that it needs, or gives an existing one these settings. Services
@@ -117,8 +114,7 @@ export function putQueue(
   const placed = from.fromEarliest ? settings.topics : ofNewTopics.map(({ topic }) => topic);
   const copies = copiesAfter(image, known, settings.topics, new Set(placed));
   const starts = startsOf(plan, { ...settings, starts: known?.starts ?? [] }, ofNewTopics);
-  ensureTopic(plan, settings.deadLetters, FOR_EVER, context);
-  ensureTopic(plan, redriveTopicOf(settings.name), {}, context);
+  ensureQueueTopics(plan, settings, context);
   const queueId = known?.queueId ?? plan.position;
   storeQueue(plan, withCopies({ ...known, ...settings, queueId, starts }, copies));
 }
@@ -270,30 +266,6 @@ function checkTopics(image: MetadataImage, { name, topics, deadLetters }: QueueS
     throw invalid(
       `needs an ordinary topic for dead letters, but "${deadLetters}" is compacted or an event store`,
     );
-}
-
-/** An existing topic gets those of the settings for which it has no value of its own. */
-function ensureTopic(
-  plan: ChangePlan,
-  name: string,
-  settings: Readonly<Record<string, string>>,
-  context: DecisionContext,
-): void {
-  const configs = {
-    'cleanup.policy': 'delete',
-    durability: 'durable',
-    'max.message.bytes': MESSAGE_BYTES,
-    ...settings,
-  };
-  const known = topicByName(plan.image, name);
-  if (known === undefined) {
-    const topic = { name, partitionCount: 1, replicationFactor: -1, configs };
-    orThrow(createTopics(plan, [topic], context)[0]!.error);
-    return;
-  }
-  const { topicId } = known;
-  const lacking = Object.entries(settings).filter(([key]) => !known.configs.has(key));
-  orThrow(plan.add(lacking.map(([key, value]) => ({ type: 'topic-config', topicId, key, value }))));
 }
 
 const refused = (name: ErrorName, detail: string): ApiError => new ApiError(Errors[name], detail);

@@ -1,5 +1,5 @@
-import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
+import { isSafeguard } from '../../model/topic-kinds.ts';
 import { type ConfigTexts, shownKey, type TopicConfigRules } from '../topics/topic-configs.ts';
 
 /**
@@ -22,7 +22,7 @@ export interface ConfigText {
 /**
  * Changes to the settings of one topic, in one of three forms. `set` and `unset` set some and reset
  * others to the broker's default. `operations` change one setting each. `replacement` replaces all
- * settings but the `SAFEGUARDS`.
+ * settings but the safeguards.
  */
 export type ConfigChanges = { readonly name: string } & (
   | { readonly set: ConfigTexts; readonly unset: readonly string[] }
@@ -132,9 +132,6 @@ function afterOperation(
   return rules.normalizeOne(key, changed.join(','));
 }
 
-/** A replacement changes these only by name, as its sender may not know that they are set. */
-const SAFEGUARDS: ReadonlySet<string> = new Set(['deletion.protection', DEAD_LETTERS_SETTING]);
-
 function replaced(
   replacement: readonly ConfigText[],
   configs: ReadonlyMap<string, string>,
@@ -143,7 +140,7 @@ function replaced(
   const refusal = checkTexts(replacement, replacement);
   if (refusal !== null) return refusal;
   const wanted = new Map<string, string | null>();
-  for (const key of configs.keys()) if (!SAFEGUARDS.has(key)) wanted.set(key, null);
+  for (const [key, value] of configs) if (!isSafeguard(key, value)) wanted.set(key, null);
   for (const { key, value } of replacement) {
     const result = rules.normalizeOne(key, value ?? '');
     if (typeof result !== 'string') return result;

@@ -3,10 +3,12 @@ import {
   hasLifeCycleLevel,
   liveTopic,
   type MetadataImage,
+  ownConfigsOf,
   type TopicImage,
   topicByName,
 } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
+import { kindDefaultsOf } from '../../metadata/topic-kinds.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
 import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
@@ -170,7 +172,8 @@ export function alterTopicConfigs(
   changes: readonly ConfigChanges[],
   rules: TopicConfigRules,
 ): ChangedTopic[] {
-  const results = changeEach(plan, changes, ({ name, topicId, configs }, change) => {
+  const results = changeEach(plan, changes, (topic, change) => {
+    const { name, topicId, configs } = topic;
     const wanted = wantedConfigs(change, configs, rules);
     if ('error' in wanted) return wanted;
     const kept = COORDINATOR_TOPICS.get(name);
@@ -184,13 +187,18 @@ export function alterTopicConfigs(
       const detail = `${name} needs durability=durable: otherwise a power cut would lose what ${kept} have committed`;
       return refuse('INVALID_CONFIG', detail);
     }
+    // A setting that is reset returns to the default of the topic's kind, not that of the cluster.
+    const defaults = kindDefaultsOf(plan.image, topic);
+    const inForce = new Map(
+      [...wanted].map(([key, value]) => [key, value ?? defaults.get(key) ?? null]),
+    );
     const refusal =
-      checkKeyedConfigs(configs, wanted) ??
-      checkOlderNodes(wanted, plan.image) ??
-      checkTieredConfigs(plan.image, { name, topicId, configs }, wanted);
+      checkKeyedConfigs(configs, inForce) ??
+      checkOlderNodes(inForce, plan.image) ??
+      checkTieredConfigs(plan.image, topic, inForce);
     if (refusal !== null) return refusal;
-    return [...wanted]
-      .filter(([key, value]) => (configs.get(key) ?? null) !== value)
+    return [...(topic.kind ? wanted : inForce)]
+      .filter(([key, value]) => (ownConfigsOf(topic).get(key) ?? null) !== value)
       .map(([key, value]) => ({ type: 'topic-config', topicId, key, value }));
   });
   const changed = results.filter(({ error }) => error === undefined);

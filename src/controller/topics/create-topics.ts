@@ -2,11 +2,13 @@ import { collidingTopic, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
+import { keyedKind, storedDefaults, type TopicKind } from '../../model/topic-kinds.ts';
 import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
 import type { ControllerConfig } from '../controller-config.ts';
 import { type ConfigText, initialConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
-import { hasVersions, withPinnedConfigs } from './keyed-topics.ts';
+import { settingRecords } from './assign-kinds.ts';
+import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
 import { assignReplicas, type ReplicaAssignment } from './manual-assignment.ts';
 import {
   checkPlaces,
@@ -61,10 +63,12 @@ export function createTopics(
   });
 }
 
-function createTopic(
+/** @param ofQueue the kind of a topic that a queue creates for itself */
+export function createTopic(
   plan: ChangePlan,
   topic: NewTopic,
   context: DecisionContext,
+  ofQueue?: TopicKind,
 ): CreatedTopic | Refusal {
   const { image } = plan;
   const { name } = topic;
@@ -72,7 +76,7 @@ function createTopic(
   const refusal = checkNewName(image, name, context.config);
   if (refusal !== null) return refusal;
   const given = initialConfigs(topic.configs, configRules);
-  const configs = 'error' in given ? given : withPinnedConfigs(given);
+  const configs = 'error' in given ? given : (checkKeyedConfigs(given, given) ?? given);
   // One partition gives one order, and lets any keys share an append.
   const isOne = topic.partitionCount === DEFAULT && !('error' in configs) && hasVersions(configs);
   const { replicaAssignments = [] } = topic;
@@ -82,16 +86,18 @@ function createTopic(
       : placeByRule(image, isOne ? { ...topic, partitionCount: 1 } : topic, context);
   if ('error' in place) return place;
   if ('error' in configs) return configs;
-  const unfit = checkOlderNodes(configs, image) ?? checkTieredConfigs(image, { name, configs });
+  const kind = ofQueue ?? keyedKind(configs.get('key.index'));
+  const all = new Map([...storedDefaults(kind), ...configs]);
+  const unfit = checkOlderNodes(all, image) ?? checkTieredConfigs(image, { name, configs: all });
   if (unfit !== null) return unfit;
 
-  const full = plan.checkCapacity(1 + place.partitionCount + configs.size);
+  const full = plan.checkCapacity(1 + place.partitionCount + all.size);
   if (full !== null) return full;
   const topicId = drawTopicId(random, image);
   const placed = place.replicas();
   const records: MetadataRecord[] = [{ type: 'topic', topicId, name }];
   records.push(...newPartitions(image, topicId, 0, placed));
-  for (const [key, value] of configs) records.push({ type: 'topic-config', topicId, key, value });
+  records.push(...settingRecords(image, topicId, kind, configs));
   const partitionCount = placed.length;
   const replicationFactor = placed[0]!.length;
   return plan.add(records) ?? { name, topicId, partitionCount, replicationFactor };

@@ -1,75 +1,28 @@
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import { keyedKind, kindDefaults } from '../../model/topic-kinds.ts';
 import type { WantedConfigs } from '../settings/config-changes.ts';
 
 const KEY_INDEX = 'key.index';
-
-/**
- * A client repeats an append for less long than this, and the record with its id must still be
- * there.
- */
-export const MIN_COMPACTION_LAG_MS = 600_000;
-
-/** A setting that a topic with a key index must have, and why. */
-interface Pinned {
-  readonly value: string;
-  readonly reason: string;
-  /** The other values that are safe, and how a refusal names them. */
-  readonly others?: { readonly text: string; allows(value: string): boolean };
-}
+const MIN_LAG = 'min.compaction.lag.ms';
 
 const WHOLE = 'a part of a history gives a wrong state';
 
-const shared: Record<string, Pinned> = {
-  durability: { value: 'durable', reason: 'a version that was given out must survive a power cut' },
-  'unclean.leader.election.enable': {
-    value: 'false',
-    reason: 'such a leader would give out versions a second time',
-  },
-  'message.timestamp.type': {
-    value: 'LogAppendTime',
-    reason: 'the age of a record must not depend on its client',
-  },
-  'min.compaction.lag.ms': {
-    value: `${MIN_COMPACTION_LAG_MS}`,
-    reason: 'a repeated write is recognised by its record',
-    others: {
-      text: `min.compaction.lag.ms=${MIN_COMPACTION_LAG_MS} or more`,
-      allows: (value) => Number(value) >= MIN_COMPACTION_LAG_MS,
-    },
-  },
-  'max.compaction.lag.ms': {
-    value: '86400000',
-    reason: 'erased events and deleted values must leave the files within a known time',
-    others: { text: 'a value for max.compaction.lag.ms', allows: () => true },
-  },
+/** Why a topic with a key index must keep these defaults of its kind. */
+const shared = {
+  durability: 'a version that was given out must survive a power cut',
+  'unclean.leader.election.enable': 'such a leader would give out versions a second time',
+  'message.timestamp.type': 'the age of a record must not depend on its client',
+  [MIN_LAG]: 'a repeated write is recognised by its record',
 };
-
-/** A topic stores these as its own settings, so that no default of the cluster can change them. */
-const pinnedByKind: Record<string, Record<string, Pinned> | undefined> = {
-  events: {
-    ...shared,
-    'cleanup.policy': { value: 'delete', reason: WHOLE },
-    'retention.ms': { value: '-1', reason: WHOLE },
-    'retention.bytes': { value: '-1', reason: WHOLE },
-  },
-  table: {
-    ...shared,
-    'cleanup.policy': { value: 'compact', reason: 'retention would delete the value of a key' },
-  },
+const pinnedByKind: Record<string, Record<string, string> | undefined> = {
+  events: { ...shared, 'cleanup.policy': WHOLE, 'retention.ms': WHOLE, 'retention.bytes': WHOLE },
+  table: { ...shared, 'cleanup.policy': 'retention would delete the value of a key' },
 };
 
 type Configs = ReadonlyMap<string, string>;
 
 export const hasVersions = (configs: Configs): boolean =>
-  pinnedByKind[configs.get(KEY_INDEX) ?? ''] !== undefined;
-
-/** The settings of a new topic, with those that its key index needs. */
-export function withPinnedConfigs(configs: Configs): Configs | Refusal {
-  const pinned = Object.entries(pinnedByKind[configs.get(KEY_INDEX) ?? ''] ?? {});
-  if (pinned.length === 0) return checkWriters(configs, configs) ?? configs;
-  const values = pinned.map(([key, { value }]) => [key, value] as const);
-  return checkKeyedConfigs(configs, configs) ?? new Map([...values, ...configs]);
-}
+  keyedKind(configs.get(KEY_INDEX)) !== undefined;
 
 /** Why a topic with these settings must not get the wanted ones; null if it may. */
 export function checkKeyedConfigs(configs: Configs, wanted: WantedConfigs): Refusal | null {
@@ -79,11 +32,12 @@ export function checkKeyedConfigs(configs: Configs, wanted: WantedConfigs): Refu
     const detail = `${KEY_INDEX} cannot change from ${kind} to ${wantedKind}; events and table are chosen when a topic is created`;
     return refuse('INVALID_CONFIG', detail);
   }
-  for (const [key, { value, reason, others }] of Object.entries(pinnedByKind[kind] ?? {})) {
-    const given = wanted.get(key);
-    if (given === undefined || given === value || (given !== null && others?.allows(given)))
-      continue;
-    const needed = others?.text ?? `${key}=${value}`;
+  const defaults = kindDefaults(keyedKind(kind));
+  for (const [key, reason] of Object.entries(pinnedByKind[kind] ?? {})) {
+    const value = defaults.get(key);
+    const given = wanted.get(key) ?? value;
+    if (key === MIN_LAG ? Number(given) >= Number(value) : given === value) continue;
+    const needed = `${key}=${value}${key === MIN_LAG ? ' or more' : ''}`;
     return refuse('INVALID_CONFIG', `a topic with ${KEY_INDEX}=${kind} needs ${needed}: ${reason}`);
   }
   return checkWriters(configs, wanted);

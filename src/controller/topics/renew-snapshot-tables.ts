@@ -1,4 +1,4 @@
-import { isEventStore, type MetadataImage } from '../../metadata/image.ts';
+import { isEventStore, type MetadataImage, ownConfigsOf } from '../../metadata/image.ts';
 import { topicEvents } from '../../metadata/topic-events.ts';
 import { INHERITED_SETTINGS, snapshotTableOf } from '../../model/snapshot-table.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
@@ -21,7 +21,7 @@ export function renewSnapshotTables(
       continue;
     const known = rememberedTable(plan.image, { name: snapshotTableOf(topic.name) });
     if (!known?.isExpected) continue;
-    const inherited = [...topic.configs].filter(([key]) => INHERITED_SETTINGS.includes(key));
+    const inherited = [...ownConfigsOf(topic)].filter(([key]) => INHERITED_SETTINGS.includes(key));
     const table = {
       name: known.name,
       partitionCount: topic.partitions.length,

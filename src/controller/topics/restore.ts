@@ -17,6 +17,7 @@ import { orThrow } from '../../model/refusal.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
 import { withRestoredDeadLetters } from '../queues/settle-dead-letters.ts';
+import { recognizeKind } from './assign-kinds.ts';
 import { createTopics } from './create-topics.ts';
 
 /** Leader epochs have 31 bits. */
@@ -61,6 +62,8 @@ export function beginRestore(
   const created = createTopics(draft, [topic], context)[0]!;
   orThrow(created.error);
   const topicId = created.topicId!;
+  // A backup has the values in force, so that a cluster of any level can restore it.
+  draft.addWithoutLimit(recognizeKind(draft.image, draft.image.topics.get(topicId)!));
   // The original may have had many more leaders after the backup, and clients remember their
   // epochs.
   const first = leaderEpoch((Math.floor(request.leaderEpoch / EPOCH_GAP) + 1) * EPOCH_GAP);

@@ -1,7 +1,7 @@
 import { isInternalTopic, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
-import { DEAD_LETTERS_SETTING } from '../../metadata/queues.ts';
 import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
+import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import type { WantedConfigs } from '../settings/config-changes.ts';
 
 /** A new topic has no id yet. */

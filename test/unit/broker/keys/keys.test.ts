@@ -211,7 +211,10 @@ test('nothing deletes a part of a history, or moves its keys', async () => {
   const alter = async (name, set, unset = []) =>
     (await world.run(useCases.alterTopicConfigs([{ name, set, unset }], false)))[0].error?.detail;
   expect(await alter('k', { 'retention.ms': '1d' })).toContain('needs retention.ms=-1');
-  expect(await alter('k', {}, ['retention.bytes'])).toContain('needs retention.bytes=-1');
+  expect(await alter('k', { 'retention.bytes': '1' })).toContain('needs retention.bytes=-1');
+  expect(await alter('k', {}, ['retention.ms', 'retention.bytes'])).toBeUndefined();
+  await world.pass(5_000);
+  expect(await keys.read('a')).toBe('0:1 @0');
   expect(await alter('k', { 'cleanup.policy': 'compact' })).toContain(
     'needs cleanup.policy=delete',
   );

@@ -19,7 +19,9 @@ const valuesOf = async (key: string, ...args: string[]) =>
 test('create makes a topic that keeps its history', async () => {
   const made = await run(['events', 'create', 'kept', '--json']);
   expect(JSON.parse(made.stdout)).toMatchObject({ name: 'kept', partitionCount: 1 });
-  expect((await run(['topic', 'describe', 'kept'])).stdout).toMatch(/retention\.ms\W+-1/);
+  expect((await run(['topic', 'describe', 'kept', '--json'])).stdout).toMatch(
+    /"retention\.ms"\W+value\W+-1/,
+  );
   expect((await run(['events', 'create', 'a', '--config', 'retention.ms=1d'])).code).toBe(4);
   expect((await run(['events', 'create', 'a', '--config', 'key.index=none'])).code).toBe(2);
 });

@@ -139,7 +139,7 @@ test.each([
   expect(await world.snapshot()).toBe('{}');
 });
 
-test('snapshots are erased as soon as their events, and that time cannot be unset', async () => {
+test('snapshots are erased as soon as their events, and that time returns to a day if it is unset', async () => {
   const { client, run } = await open();
   const admin = client.admin();
   const LAG = 'max.compaction.lag.ms';
@@ -147,7 +147,8 @@ test('snapshots are erased as soon as their events, and that time cannot be unse
   const [{ entries }] = await run(admin.describeConfigs(['soon.snapshots']));
   expect(entries.find(({ name }) => name === LAG).value).toBe('3600000');
   for (const name of ['soon', 'soon.snapshots']) {
-    const [{ error }] = await run(admin.alterConfigs([{ name, unset: [LAG] }]));
-    expect(error?.message).toContain(`needs a value for ${LAG}`);
+    await run(admin.alterConfigs([{ name, unset: [LAG] }]));
+    const [reset] = await run(admin.describeConfigs([name], { keys: [LAG] }));
+    expect(reset.entries[0].value).toBe('86400000');
   }
 });

@@ -77,8 +77,8 @@ function append(
 }
 
 async function* piecesFrom(
-  { archive }: BackupDeps,
-  { histories, name, limits }: Target,
+  { archive, cluster }: BackupDeps,
+  { backup, histories, name, limits }: Target,
   index: number,
   first: number,
   pieceBytes: number,
@@ -88,6 +88,8 @@ async function* piecesFrom(
   let to = first;
   // Also the markers past the end: what was erased must not come back.
   const erasures = await findErasures(archive, history.folder, allChunksOf(history));
+  const idsFromMs =
+    cluster.env.clock.wallMs() - Number(backup.configs['min.compaction.lag.ms'] ?? 0);
   let pending: Uint8Array[] = [];
   let size = 0;
   let unchecked = false;
@@ -95,7 +97,7 @@ async function* piecesFrom(
     for (const batch of batches) {
       const { baseOffset, nextOffset } = batch;
       if (baseOffset !== to) break;
-      const restored = restoredBatch(batch, limit, erasures);
+      const restored = restoredBatch(batch, limit, erasures, idsFromMs);
       if (size > 0 && size + restored.length > pieceBytes) {
         yield { batches: joined(pending), to, unchecked };
         [pending, size, unchecked] = [[], 0, false];

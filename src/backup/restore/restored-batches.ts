@@ -1,10 +1,13 @@
 import { crc32c } from '../../codec/crc32c.ts';
 import { NO_LEADER_EPOCH } from '../../model/ids.ts';
+import { ID_HEADER } from '../../records/append-id.ts';
 import { BatchAttribute, BatchField, type BatchView } from '../../records/batch-view.ts';
 import { blankMarker } from '../../records/control-batch.ts';
+import { withMarkers } from '../../records/erase-marker.ts';
 import { rebuildBatch } from '../../records/rebuild-batch.ts';
 import { RecordCursor, recordsOf } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { textOf } from '../../schedule/stored-records.ts';
 import { type Erasures, isErased } from '../erasures.ts';
 import { gap } from './history.ts';
 import type { Limit } from './limits.ts';
@@ -15,8 +18,15 @@ import type { Limit } from './limits.ts';
  * The result names no producer: the new cluster gives the same ids to other producers, whose first
  * batches would pass for repeats. A backup has only committed transactions, so their batches become
  * plain ones.
+ *
+ * @param idsFromMs the original still knows the id of an erased append that is younger than this
  */
-export function restoredBatch(batch: BatchView, limit: Limit, erasures: Erasures): Uint8Array {
+export function restoredBatch(
+  batch: BatchView,
+  limit: Limit,
+  erasures: Erasures,
+  idsFromMs: number,
+): Uint8Array {
   const { baseOffset, nextOffset, producerId, recordCount } = batch;
   const to = Math.min(nextOffset, limit.end);
   if (batch.isControl && recordCount > 0) return blankMarker(batch, NO_LEADER_EPOCH);
@@ -24,7 +34,7 @@ export function restoredBatch(batch: BatchView, limit: Limit, erasures: Erasures
     batch.isTransactional && baseOffset >= (limit.leftOut.get(producerId) ?? limit.end);
   if (recordCount === 0 || isLeftOut) return gap(baseOffset, to);
   const isWhole = to === nextOffset && erasures.size === 0;
-  const bytes = isWhole ? batch.bytes : keptRecords(batch, to, erasures);
+  const bytes = isWhole ? batch.bytes : keptRecords(batch, limit.end, erasures, idsFromMs);
   if (bytes === undefined) return gap(baseOffset, to);
   if (!batch.hasProducer && !batch.isTransactional && to === nextOffset) return bytes;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -38,17 +48,35 @@ export function restoredBatch(batch: BatchView, limit: Limit, erasures: Erasures
 }
 
 /** Undefined if no record stays. */
-function keptRecords(batch: BatchView, end: number, erasures: Erasures): Uint8Array | undefined {
+function keptRecords(
+  batch: BatchView,
+  end: number,
+  erasures: Erasures,
+  idsFromMs: number,
+): Uint8Array | undefined {
   const records = recordsOf(batch, MAX_DECOMPRESSED_BYTES);
   const cursor = new RecordCursor(batch, { records });
   const isKept: boolean[] = [];
+  const ids = new Map<number, Uint8Array>();
   let latestMs = -1;
   while (cursor.advance()) {
-    const stays = cursor.offset < end && !isErased(erasures, cursor);
+    const isGone = isErased(erasures, cursor);
+    // A marker stands in for the event. The key's own marker must follow, so that the store forgets
+    // and removes it as it would the event.
+    const mayRepeat =
+      isGone && cursor.timestamp > idsFromMs && erasures.get(textOf(cursor.key!))! < end;
+    const id = mayRepeat && cursor.headers.findLast(({ key }) => key === ID_HEADER)?.value;
+    if (id) ids.set(isKept.length, id);
+    const stays = cursor.offset < end && (!isGone || Boolean(id));
     isKept.push(stays);
     if (stays) latestMs = Math.max(latestMs, cursor.timestamp);
   }
-  if (!isKept.includes(false)) return batch.bytes;
+  if (ids.size === 0 && !isKept.includes(false)) return batch.bytes;
   if (!isKept.includes(true)) return undefined;
-  return rebuildBatch(batch, { records, isKept, latestMs, deleteHorizonMs: batch.deleteHorizonMs });
+  return rebuildBatch(batch, {
+    records: ids.size === 0 ? records : withMarkers(records, ids),
+    isKept,
+    latestMs,
+    deleteHorizonMs: batch.deleteHorizonMs,
+  });
 }

@@ -329,7 +329,8 @@ test('a restore to a time ends within a batch, holds groups back, and applies la
   expect(await other.read('e')).toEqual(['1:bob=bob']);
   await other.run(other.client.eventStore('e').append('bob', ['x'], { expected: 1 }));
   await other.restore({ topic: 'e', as: 'all' });
-  expect(await other.read('all')).toEqual(['1:bob=bob', '2:bob=later', '3:ann=null']);
+  // The first marker keeps the id of the erased append, which is still recent.
+  expect(await other.read('all')).toEqual(['0:ann=null', '1:bob=bob', '2:bob=later', '3:ann=null']);
 });
 
 test('a transaction that is open at the cut, or at the time, is left out as a whole', async () => {

@@ -55,3 +55,31 @@ test('a restore of dead letters warns if their store is gone, and with it what w
   await world.restore({ topic: 'q.dead-letters', as: 'second' });
   expect(world.warnings).toEqual([expect.stringContaining('may have erased events of s,')]);
 });
+
+test('a restored store knows the id of an erased append as long as the original, without its data', async () => {
+  const world = await backupWorld();
+  const { run, client, cluster } = world;
+  const register = (topic: string) =>
+    run(
+      client.eventStore(topic).append('a', ['SECRET', 'SECRET'], {
+        expected: 'any',
+        id: 'first',
+        headers: { who: 'SECRET' },
+      }),
+    );
+  await run(world.admin.createEventStore('s'));
+  await register('s');
+  await run(client.eventStore('s').erase('a'));
+  await world.backUp();
+  await world.restore({ topic: 's', as: 'copy' });
+  const records = await run(
+    Array.fromAsync(client.consumer({ topics: ['copy'], from: 'earliest', until: 'end' })),
+  );
+  expect(records.map(({ value, headers }) => `${value} ${headers.map(({ key }) => key)}`)).toEqual(
+    Array(2).fill('null varve-erase,varve-id'),
+  );
+  for (const topic of ['s', 'copy'])
+    expect(await register(topic)).toMatchObject({ duplicate: true, version: 1 });
+  cluster.servers.node(1).machine.clock.jumpWall(600_000);
+  for (const topic of ['s', 'copy']) expect((await register(topic)).duplicate).toBe(false);
+});

@@ -32,6 +32,7 @@ import { DeadLetterEraser } from './erasures/dead-letter-eraser.ts';
 import { Erasures } from './erasures/erasures.ts';
 import { RedriveFence } from './erasures/redrive-fence.ts';
 import { SnapshotEraser } from './erasures/snapshot-eraser.ts';
+import { findKeyJobs } from './erasures/unfinished-jobs.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
@@ -245,6 +246,7 @@ export function makeServices(
     nodeId,
     replicas,
     checkErased: (request) => deadLetterEraser.checkErased(request),
+    findKeyJobs: (request) => findKeyJobs({ queues, deadLetters }, request),
   });
   const deadLetterEraser = new DeadLetterEraser({
     ...deps,

@@ -7,6 +7,7 @@ export type { Acl, AclFilter, Operation, Resource, Right } from '../model/acl.ts
 export type { ErrorName } from '../model/errors.ts';
 export type { Grant, Names } from '../model/grants.ts';
 export type { TopicPartition } from '../model/ids.ts';
+export type { UnfinishedJobs } from '../model/unfinished-jobs.ts';
 export type { RecordHeader } from '../records/record.ts';
 export type { LogFields, Logger } from '../telemetry/logger.ts';
 export type { Admin } from './api/admin.ts';
@@ -165,6 +166,7 @@ export type {
   Appended,
   AppendedMany,
   AppendOptions,
+  Erased,
   EraseOptions,
   EventStore,
   KeyEvents,

@@ -1,5 +1,7 @@
 import type { Expected } from '../client/api/keys.ts';
 import { Append } from '../client/keys/append.ts';
+import { eraseKey } from '../client/keys/erase.ts';
+import type { Key } from '../client/keys/key-codec.ts';
 import { KeyedTopic, type Page } from '../client/keys/keyed-topic.ts';
 import { crc32c } from '../codec/crc32c.ts';
 import type {
@@ -34,6 +36,7 @@ export async function append(call: Call, request: AppendRequest): Promise<Append
   if (request.key === undefined) throw invalid('the request has no key');
   const { keyed, isTable } = await open(call, request.topic);
   const key = keyed.codec.key(request.key);
+  if (request.erase || request.ifFinished) return await erase(call, request, keyed, key, isTable);
   const change = {
     key,
     expected: expectedOf(request, isTable),
@@ -59,6 +62,27 @@ export async function append(call: Call, request: AppendRequest): Promise<Append
   return { version: version === 'none' ? NO_VERSION : version, duplicate: written.duplicate };
 }
 
+async function erase(
+  call: Call,
+  request: AppendRequest,
+  keyed: KeyedTopic,
+  key: Key,
+  isTable: boolean,
+): Promise<AppendResponse> {
+  const { values, headers, id, ifFinished } = request;
+  if (!request.erase) throw invalid('if_finished counts only with erase');
+  if (isTable)
+    throw invalid(`${request.topic} is a table, and erase is for event stores; use delete`);
+  if (request.delete || values.length + headers.length + id.length > 0)
+    throw invalid('erase takes no values, headers, id or delete');
+  const change = { key, expected: expectedOf(request, false), ifFinished };
+  const warnings: string[] = [];
+  const { version } = await eraseKey(keyed, change, writeLimits(call), (text) =>
+    warnings.push(text),
+  );
+  return { version, duplicate: false, warning: warnings[0] };
+}
+
 function expectedOf({ expectedVersion }: AppendRequest, isTable: boolean): Expected {
   const version = expectedVersion ?? (isTable ? ANY_VERSION : undefined);
   if (version === undefined || version < ANY_VERSION)
@@ -75,7 +99,7 @@ function valuesOf(
 ): readonly (Uint8Array | undefined)[] {
   if (!isTable && deletes)
     throw invalid(
-      `${topic} is an event store, and delete is for tables; "varve events erase" erases a key`,
+      `${topic} is an event store, and delete is for tables; erase, or "varve events erase", erases a key`,
     );
   if (isTable && values.length !== (deletes ? 0 : 1))
     throw invalid(`${topic} is a table; give either one value, or delete`);

@@ -44,10 +44,19 @@ export const appendService = (
   async run(append) {
     const { correlationId } = append;
     // Hot path: a spread would copy the fields one by one.
-    const { versions, conflicts, duplicate, endOffset, timestampMs } =
+    const { versions, conflicts, duplicate, endOffset, timestampMs, erasedJobs } =
       await broker.appendToKeys(append);
     const error = conflicts.length > 0 ? CONFLICT : undefined;
-    return { correlationId, error, versions, conflicts, duplicate, endOffset, timestampMs };
+    return {
+      correlationId,
+      error,
+      versions,
+      conflicts,
+      duplicate,
+      endOffset,
+      timestampMs,
+      erasedJobs,
+    };
   },
   refused: ({ correlationId }, { error, message }) => ({
     correlationId,
@@ -57,7 +66,10 @@ export const appendService = (
     duplicate: false,
     endOffset: 0,
   }),
-  sizeOf: ({ versions, conflicts }) => ITEM_BYTES + bytesOfKeys(versions) + bytesOfKeys(conflicts),
+  sizeOf: ({ versions, conflicts, erasedJobs }) =>
+    ITEM_BYTES * (1 + (erasedJobs?.queues.length ?? 0)) +
+    bytesOfKeys(versions) +
+    bytesOfKeys(conflicts),
   responseOf: (appends) => ({ appends }),
 });
 

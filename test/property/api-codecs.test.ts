@@ -185,6 +185,7 @@ const kinds: Kind[] = [
           id: text,
           records: keyRecords,
           conditions: keyVersions,
+          ifFinished: fc.boolean(),
           timeoutMs: int32,
         }),
       ),

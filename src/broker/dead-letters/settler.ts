@@ -1,6 +1,5 @@
 import { nextTurn } from '../../env/abortable.ts';
 import { SerialQueue } from '../../env/concurrency.ts';
-import { scanLog } from '../../log/read/scan.ts';
 import { topicByName } from '../../metadata/image.ts';
 import type { LetterRange } from '../../metadata/metadata-records.ts';
 import { joinRanges, rangesFrom, sharedEndOf } from '../../metadata/settled-dead-letters.ts';
@@ -15,7 +14,7 @@ import type {
   SettleLettersResponse,
 } from '../../rpc/generated/varve/internal/v1/dead_letters.ts';
 import type { Peers } from '../peers/peer-services.ts';
-import { deadLetterHeadersAt, RecordWalk } from '../queues/record-walk.ts';
+import { deadLetterHeadersAt, walkLog } from '../queues/record-walk.ts';
 import {
   awaitMetadata,
   type DeadLetterDeps,
@@ -135,14 +134,14 @@ export class Settler {
     const from = this.checkpoint;
     const pause = () => nextTurn(this.#deps.timers).then(() => this.#checkLeading());
     let ranges: LetterRange[] = [];
-    for await (const { batches, bytes, nextOffset } of scanLog(log, { from, to: end, pause })) {
-      for (const cursor of new RecordWalk(batches, bytes, nextOffset).records(from)) {
+    for await (const { walk } of walkLog(log, { from, to: end, pause })) {
+      for (const cursor of walk.records(from)) {
         const deadLetter = deadLetterOfJob(deadLetterHeadersAt(cursor));
         if (deadLetter !== undefined && cursor.offset < end) ranges.push(deadLetter);
       }
       ranges = joinRanges(ranges);
-      if (ranges.length >= RANGES_PER_NOTE && nextOffset < end)
-        await this.#note(ranges.splice(0), nextOffset);
+      if (ranges.length >= RANGES_PER_NOTE && walk.nextOffset < end)
+        await this.#note(ranges.splice(0), walk.nextOffset);
     }
     if (from < end) await this.#note(ranges, end);
     // The response of the controller does not wait long for the metadata of this broker.

@@ -1,12 +1,11 @@
 import type { Pace } from '../../log/compaction/compaction-pass.ts';
 import type { Log } from '../../log/log.ts';
-import { scanLog } from '../../log/read/scan.ts';
 import { isActive, topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import type { Origin } from '../../queue/origin.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
-import { originAt, RecordWalk } from '../queues/record-walk.ts';
+import { originAt, walkLog } from '../queues/record-walk.ts';
 import type { Copy, Erasures } from './erasures.ts';
 
 /** The most results of one search, to bound its memory. The next search finds the rest. */
@@ -56,12 +55,11 @@ export class ErasedDeadLetters {
   async #search(pace: Pace): Promise<void> {
     const log = this.#log;
     const end = log.logEndOffset;
-    const reads = scanLog(log, { from: log.logStartOffset, to: end, pause: pace });
-    for await (const { from, batches, bytes, nextOffset } of reads) {
+    const reads = walkLog(log, { from: log.logStartOffset, to: end, pause: pace });
+    for await (const { from, walk } of reads) {
       if (this.#signal.aborted) throw new ApiError(Errors.BROKER_STOPPING);
       if (this.#found.size >= MAX_FOUND)
         throw new ApiError(Errors.BROKER_OVERLOADED, 'there are too many for one pass');
-      const walk = new RecordWalk(batches, bytes, nextOffset);
       let count = 0;
       const copies: Copy[] = [];
       for (const cursor of walk.records(from)) {

@@ -15,7 +15,7 @@ import type {
   FindRemovedRequest,
 } from '../../rpc/generated/varve/internal/v1/erasure.ts';
 import { erasurePeerMethods, type PeerDeps, Peers } from '../peers/peer-services.ts';
-import { type RecordWalk, walkLog } from '../queues/record-walk.ts';
+import { walkLog } from '../queues/record-walk.ts';
 
 const KEYS_AT_A_TIME = 1_000;
 
@@ -34,6 +34,7 @@ export interface ErasuresDeps extends PeerDeps {
   readonly replicas: Pick<ReplicaManager, 'image' | 'partition'>;
   /** @throws ApiError */
   checkErased(request: CheckErasedRequest): void;
+  readonly findKeyJobs: ErasureService['findKeyJobs'];
 }
 
 /**
@@ -51,6 +52,7 @@ export class Erasures {
     this.service = {
       findMarkers: (request) => this.#findMarkers(request),
       findRemoved: async (request) => ({ offsets: await this.#findRemoved(request) }),
+      findKeyJobs: deps.findKeyJobs,
       async checkErased(request) {
         deps.checkErased(request);
         return {};
@@ -61,7 +63,7 @@ export class Erasures {
 
   /** The offsets of the erased ones among events of a store that this broker leads. */
   async ofEvents(partition: Partition, events: readonly KeyedRecord[]): Promise<number[]> {
-    const markers = await this.#markersIn(
+    const markers = await this.markersIn(
       partition,
       events.map(({ key }) => key),
     );
@@ -105,7 +107,7 @@ export class Erasures {
       const detail = `the leader of ${partitionName(partition.topicPartition)} changes`;
       throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER, detail);
     }
-    const offsets = await this.#markersIn(partition, request.keys);
+    const offsets = await this.markersIn(partition, request.keys);
     const leaderEpochs = offsets.map((at) =>
       at < 0 ? -1 : partition.log.leaderEpochs.epochAt(at as Offset),
     );
@@ -113,7 +115,7 @@ export class Erasures {
   }
 
   /** For each key, the offset of its newest committed marker, or -1. */
-  async #markersIn(partition: Partition, keys: readonly Uint8Array[]): Promise<number[]> {
+  async markersIn(partition: Partition, keys: readonly Uint8Array[]): Promise<number[]> {
     const range = { from: 0, to: pointerTo(partition.highWatermark), isBackwards: true, limit: 1 };
     const offsets: number[] = [];
     for (const key of keys) {
@@ -132,11 +134,17 @@ export class Erasures {
   async #findRemoved(request: FindRemovedRequest): Promise<number[]> {
     const { log } = this.#replicaOf(request);
     const removed: number[] = [];
-    let walk: RecordWalk | undefined;
-    for (const offset of request.offsets) {
-      if (offset < log.logStartOffset || offset >= log.highWatermark) continue;
-      if (walk === undefined || offset >= walk.nextOffset) walk = await walkLog(log, offset);
-      if (walk.seek(offset)?.offset !== offset) removed.push(offset);
+    const pause = () => nextTurn(this.#deps.timers);
+    const left = request.offsets.filter((offset) => offset < log.highWatermark);
+    while (left.length > 0) {
+      const from = left[0]!;
+      // One read serves all offsets that it covers. None is made if retention has passed `from`.
+      for await (const { walk } of walkLog(log, { from, to: from + 1, pause }))
+        while (left.length > 0 && left[0]! < walk.nextOffset) {
+          const offset = left.shift()!;
+          if (walk.seek(offset)?.offset !== offset) removed.push(offset);
+        }
+      if (left[0] === from) left.shift();
     }
     return removed;
   }

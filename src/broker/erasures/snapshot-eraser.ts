@@ -1,6 +1,5 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import type { Log } from '../../log/log.ts';
-import { scanLog } from '../../log/read/scan.ts';
 import { hasLifeCycleLevel, type TopicImage, topicState } from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { EMPTY_SNAPSHOT, snapshotHead, snapshotTableOf } from '../../model/snapshot-table.ts';
@@ -8,7 +7,7 @@ import { storesByName } from '../../queue/origin.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import { type AppendDeps, appendToKeys } from '../keys/append-to-keys.ts';
-import { RecordWalk } from '../queues/record-walk.ts';
+import { walkLog } from '../queues/record-walk.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { ErasureSchedule, type ErasureScheduleDeps } from './erasure-schedule.ts';
 import type { Copy, Erasures, KeyedRecord } from './erasures.ts';
@@ -64,10 +63,9 @@ export class SnapshotEraser implements TopicListener {
     // A partition of a store that does not answer must not hold up the others.
     const failures = new Map<string, string>();
     const pause = (bytes: number) => logs.cleaner.pace(bytes);
-    const reads = scanLog(log, { from: log.logStartOffset, to: log.logEndOffset, pause });
-    for await (const { from, batches, bytes, nextOffset } of reads) {
+    const reads = walkLog(log, { from: log.logStartOffset, to: log.logEndOffset, pause });
+    for await (const { from, walk } of reads) {
       if (signal.aborted) throw new ApiError(Errors.BROKER_STOPPING);
-      const walk = new RecordWalk(batches, bytes, nextOffset);
       const copies: Copy[] = [];
       for (const record of walk.records(from)) copies.push(...this.#copiesAt(log, record));
       const bySource = Map.groupBy(copies, ({ origin }) => `${origin.topicId}/${origin.partition}`);
@@ -111,6 +109,7 @@ export class SnapshotEraser implements TopicListener {
       records: [{ key, value, headers: [], offset: 0, timestampMs: 0 }],
       conditions: [{ key, version: offset }],
       id: '',
+      ifFinished: false,
       correlationId: 0,
       timeoutMs: 0,
     });

@@ -20,6 +20,17 @@ export interface AppendDeps extends KeyDeps {
   readonly partitionMeters: PartitionMeters;
 }
 
+/** A further condition of an append, which may take time to decide. */
+export interface AppendGuard {
+  /**
+   * Returns undefined to let the append happen at once, or a promise after which it is asked again.
+   *
+   * @param newest the newest record of the append's first key, committed or not
+   * @throws ApiError to refuse the append
+   */
+  check(keyed: KeyedPartition, newest: Pointer): Promise<void> | undefined;
+}
+
 /** An append has failed its conditions if `conflicts` is not empty. */
 export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
 
@@ -29,7 +40,11 @@ export type AppendResult = Omit<KeyAppended, 'correlationId' | 'error'>;
  *
  * @throws ApiError
  */
-export async function appendToKeys(deps: AppendDeps, append: KeyAppend): Promise<AppendResult> {
+export async function appendToKeys(
+  deps: AppendDeps,
+  append: KeyAppend,
+  guard?: AppendGuard,
+): Promise<AppendResult> {
   const { records, conditions } = append;
   checkAppend(append);
   const keys = [...records, ...conditions].map(({ key }) => key);
@@ -52,6 +67,7 @@ export async function appendToKeys(deps: AppendDeps, append: KeyAppend): Promise
       tables ??= await keyed.tables();
       const hashes = conditions.map(({ key }) => tables.hashOfKey(key));
       for (const { key } of idKeys) hashes.push(tables.hashOfId(tables.hashOfKey(key), id!));
+      if (guard !== undefined) hashes.push(tables.hashOfKey(records[0]!.key));
       const newest = tables.newestAtHand(hashes) ?? (await tables.lookUp(hashes))();
       // From here to the append nothing waits, so no other record can come between.
       if (newest === undefined || keyed.currentTables !== tables) continue;
@@ -77,6 +93,11 @@ export async function appendToKeys(deps: AppendDeps, append: KeyAppend): Promise
       }
       const isMet = conditions.every(({ version }, at) => version === keyed.versionOf(newest[at]));
       if (!isMet) return await conflicting(keyed, append, newest);
+      const checking = guard?.check(keyed, newest.at(-1)!);
+      if (checking !== undefined) {
+        await checking;
+        continue;
+      }
       const { baseOffset, lastOffset, logAppendTimeMs } = store(deps, keyed, batch, records.length);
       await keyed.committed(lastOffset);
       const timestampMs = logAppendTimeMs < 0 ? nowMs : logAppendTimeMs;

@@ -55,7 +55,7 @@ export const transactionPeerMethods: MethodsOf<TransactionPeerService> = reflect
 /** The largest request has a key of the largest size. Each key is a field. */
 export const erasurePeerMethods: MethodsOf<ErasureService> = reflectedMethods(
   'varve/internal/v1/erasure.proto',
-  { ...budgetOf(32, 16), maxFields: 4_096 },
+  { ...budgetOf(32, 16), maxFields: 8_192 },
 );
 
 export const cutPeerMethods: MethodsOf<CutService> = reflectedMethods(

@@ -1,8 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
-import type { Log } from '../../log/log.ts';
-import { SCAN_BYTES } from '../../log/read/scan.ts';
+import { type ScannedLog, type ScanOptions, scanLog } from '../../log/read/scan.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import type { Offset } from '../../model/ids.ts';
 import { type Origin, originOf } from '../../queue/origin.ts';
 import { RecordCursor } from '../../records/record-cursor.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
@@ -72,16 +70,13 @@ function* cursorsOf(batches: readonly Uint8Array[]): Generator<RecordCursor, und
   }
 }
 
-/**
- * Reads any replica, also beyond its high watermark. The walk covers `from`.
- *
- * @throws ApiError
- */
-export async function walkLog(log: Log, from: number): Promise<RecordWalk> {
-  const read = await log.read(from as Offset, SCAN_BYTES, log.logEndOffset);
-  if (!read.ok) throw new ApiError(read.error, read.detail);
-  if (read.nextOffset > from) return new RecordWalk(read.batches, read.bytes, read.nextOffset);
-  throw new ApiError(Errors.OFFSET_NOT_AVAILABLE, `offset ${from} cannot be read yet`);
+/** `scanLog` by records. A walk is valid until the next one, and may begin before its `from`. */
+export async function* walkLog(
+  log: ScannedLog,
+  options: ScanOptions,
+): AsyncGenerator<{ readonly from: number; readonly walk: RecordWalk }> {
+  for await (const { from, batches, bytes, nextOffset } of scanLog(log, options))
+    yield { from, walk: new RecordWalk(batches, bytes, nextOffset) };
 }
 
 /** None if the record has too many for a dead letter, which has only a few more than its job. */

@@ -1,12 +1,13 @@
-import { Errors } from '../../model/errors.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import type { KeyAppend, KeyRead } from '../../rpc/generated/varve/v1/key.ts';
+import { JobGuard } from '../erasures/job-guard.ts';
 import { type AppendResult, appendToKeys } from '../keys/append-to-keys.ts';
 import { erasureOfRecords } from '../keys/erasure.ts';
 import type { KeyWait } from '../keys/key-waits.ts';
 import { type ReadResult, readKey } from '../keys/read-key.ts';
 import { Erasing } from './erasing.ts';
-import { onTopic } from './rights.ts';
-import type { UseCaseTable } from './use-case.ts';
+import { onGroup, onTopic } from './rights.ts';
+import type { Context, UseCaseTable } from './use-case.ts';
 
 /** The use cases of topics with a key index. `key.proto` documents their fields. */
 export interface KeyUseCases {
@@ -18,6 +19,15 @@ export interface KeyUseCases {
 const outcomeOf = ({ conflicts }: AppendResult) =>
   conflicts.length > 0 ? Errors.VERSION_CONFLICT : Errors.NONE;
 
+async function eraseKey(context: Context, append: KeyAppend): Promise<AppendResult> {
+  const { access, caller } = context;
+  const guard = new JobGuard(context, append, (queue) =>
+    access.shows(caller, onGroup('Describe', queue)),
+  );
+  const result = await appendToKeys(context, append, guard);
+  return result.conflicts.length > 0 ? result : { ...result, erasedJobs: { queues: guard.report } };
+}
+
 export const keyUseCases: UseCaseTable<KeyUseCases> = {
   appendToKeys: {
     // A conflict tells the version of a key.
@@ -27,11 +37,17 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
     ],
     async run(context, append) {
       const erasure = erasureOfRecords(append.records);
-      const write = () => appendToKeys(context, append);
       // In a table such a record is a plain tombstone.
       const erases =
         erasure !== undefined &&
         context.replicas.partition(append.topic, append.partition)?.log.config.keyIndex !== 'table';
+      const isOneMarker = erases && append.records.length === 1;
+      if (append.ifFinished && !isOneMarker)
+        throw new ApiError(
+          Errors.INVALID_REQUEST,
+          'if_finished needs an append whose only record is an erase marker',
+        );
+      const write = () => (isOneMarker ? eraseKey(context, append) : appendToKeys(context, append));
       const result = await (erases
         ? new Erasing(context).run(append, erasure, write, outcomeOf)
         : write());

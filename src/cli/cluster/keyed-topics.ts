@@ -101,7 +101,7 @@ export async function writeKey(
   write: (
     client: Client,
     options: WriteOptions & { readonly expected: Expected },
-  ) => Promise<Written & { readonly version: Version }>,
+  ) => Promise<Written & { readonly version: Version; readonly unfinishedJobs?: unknown }>,
 ): Promise<void> {
   const { output, errors, signal } = context;
   const { expected, id, timeout: timeoutMs, json } = options;
@@ -109,8 +109,9 @@ export async function writeKey(
   await withKeyedTopic(place, options, context, async (client) => {
     try {
       const written = await write(client, { expected, id, timeoutMs, signal });
-      const { version, partition, duplicate } = written;
-      if (json) return await output.writeJson({ key, version, partition, duplicate });
+      const { version, partition, duplicate, unfinishedJobs } = written;
+      if (json)
+        return await output.writeJson({ key, version, partition, duplicate, unfinishedJobs });
       if (duplicate) errors.tell('warning: a write with this --id is stored; nothing was added\n');
       await output.write(`${version}\n`);
     } catch (cause) {

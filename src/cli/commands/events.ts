@@ -90,6 +90,7 @@ export function addEvents(program: Command, context: CommandContext): void {
 
   const erase = addKeyed(noun, 'erase', 'erase all events of a key, for good')
     .addOption(expectedOption().default('any'))
+    .option('--if-finished', 'refuse if a queue has unfinished jobs or dead letters of the key')
     .option('--yes', 'do it; otherwise it only says what is lost');
   // Prints the version that the key has afterwards.
   addAdminOptions(erase).action(async (topic, key, options) => {
@@ -99,7 +100,10 @@ export function addEvents(program: Command, context: CommandContext): void {
         place,
         { ...options, timeout: ERASE_TIMEOUT_MS },
         context,
-        (client, { id: _, ...write }) => client.eventStore(topic).erase(key, write),
+        (client, { id: _, ...write }) =>
+          client
+            .eventStore(topic)
+            .erase(key, { ...write, ifFinished: options.ifFinished ?? false }),
       );
     }
     let count = 0;
@@ -109,7 +113,7 @@ export function addEvents(program: Command, context: CommandContext): void {
     const lost = count === 1 ? '1 event' : `${count} events`;
     throw new CommandError(
       ExitCode.refused,
-      `this erases ${lost} of key ${JSON.stringify(key)} in ${topic} for good; add --yes to do it`,
+      `this erases ${lost} of key ${JSON.stringify(key)} in ${topic} for good; add --yes to do it${options.ifFinished ? '' : ', and --if-finished to keep it from dropping unfinished jobs'}`,
     );
   });
 

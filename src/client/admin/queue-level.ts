@@ -1,18 +1,13 @@
-import { METADATA_VERSION, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
-import { adminMethods } from '../../rpc/api/services.ts';
+import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
-import { VarveError } from '../errors.ts';
-
-const ATTEMPT_MS = 2_000;
+import { levelError, metadataLevel } from '../cluster/metadata-level.ts';
 
 /** Whether all nodes can alter queues, and settle dead letters. */
 export async function hasQueueControls(
   channels: BrokerChannels,
   limits: BrokerCallOptions,
 ): Promise<boolean> {
-  const options = { ...limits, attemptTimeoutMs: ATTEMPT_MS };
-  const { metadataVersions } = await channels.callAny(adminMethods.getCapabilities, {}, options);
-  return (metadataVersions?.level ?? 0) >= QUEUE_CONTROLS_LEVEL;
+  return (await metadataLevel(channels, limits)) >= QUEUE_CONTROLS_LEVEL;
 }
 
 /**
@@ -26,8 +21,5 @@ export async function requireQueueControls(
   needs: string,
 ): Promise<void> {
   if (await hasQueueControls(channels, limits)) return;
-  throw new VarveError(
-    'UNSUPPORTED_VERSION',
-    `${needs} ${METADATA_VERSION} ${QUEUE_CONTROLS_LEVEL}; update all nodes, then run "varve cluster upgrade"`,
-  );
+  throw levelError(needs, QUEUE_CONTROLS_LEVEL);
 }

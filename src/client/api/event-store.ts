@@ -1,3 +1,4 @@
+import type { UnfinishedJobs } from '../../model/unfinished-jobs.ts';
 import type { CallOptions } from './calls.ts';
 import type { Entity, EntityDefinition, EntityOptions } from './entity.ts';
 import type { EventOptions, Expected, Version, Written } from './keys.ts';
@@ -10,7 +11,7 @@ export interface AppendOptions<Event = unknown> extends EventOptions<Event> {
   readonly expected: Expected;
 }
 
-/** The result of `append` and `erase`. */
+/** The result of `append`. */
 export interface Appended extends Written {
   /** The version that the append gave to its key. */
   readonly version: number;
@@ -68,6 +69,20 @@ export interface SubscribeOptions extends StartOptions {
 export interface EraseOptions extends CallOptions {
   /** The version that the key must have; `any` by default. */
   readonly expected?: Expected;
+  /**
+   * True fails with `POLICY_VIOLATION` and erases nothing if a queue has unfinished jobs or dead
+   * letters for the key's events, or may have. It needs `metadata.version` 7.
+   */
+  readonly ifFinished?: boolean;
+}
+
+/** The result of `erase`. */
+export interface Erased extends Appended {
+  /**
+   * The jobs that the erasure has dropped, for each queue that had some. Absent if the broker is
+   * older than 0.4.0.
+   */
+  readonly unfinishedJobs?: readonly UnfinishedJobs[];
 }
 
 /**
@@ -114,7 +129,7 @@ export interface EventStore<V extends Serialization = 'bytes', K extends Seriali
    * them from their files within the topic's `max.compaction.lag.ms`. The key itself stays, with a
    * new version.
    */
-  erase(key: InputOf<K>, options?: EraseOptions): Promise<Appended>;
+  erase(key: InputOf<K>, options?: EraseOptions): Promise<Erased>;
 
   /** An entity whose `apply` also gets the key, version, time and headers of each event. */
   entity<State>(

@@ -1,8 +1,10 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
+import { ERASED_JOBS_LEVEL } from '../../model/features.ts';
 import { withAppendId } from '../../records/append-id.ts';
 import type { RecordHeader } from '../../records/record.ts';
 import type { KeyAppended, KeyHeader, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { Expected, Version, WriteOptions, Written } from '../api/keys.ts';
+import { levelError, metadataLevel } from '../cluster/metadata-level.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { text } from '../options.ts';
@@ -19,6 +21,8 @@ export interface Change {
   readonly values: readonly (Uint8Array | undefined)[];
   /** The headers of each individual value. */
   readonly headers?: EncodedEvents['headers'];
+  /** For an erase marker: unfinished jobs refuse it. */
+  readonly ifFinished?: boolean;
 }
 
 export interface AppendOutcome {
@@ -30,6 +34,7 @@ export interface AppendOutcome {
    * tell.
    */
   readonly timestampMs: number | undefined;
+  readonly erasedJobs: KeyAppended['erasedJobs'];
 }
 
 export const writeNames = { id: true, headers: true, signal: true, timeoutMs: true } as const;
@@ -127,6 +132,8 @@ export class Append {
       response = await topic.client.appendMutex.run(names, deadline, async () => {
         const { topicId, partitionCount } = topic.opened ?? (await topic.open(deadline));
         partition = this.#partitionOf(partitionCount);
+        const { ifFinished = false } = this.#changes[0]!;
+        if (ifFinished) await requireJobCheck(topic, deadline);
         const item = {
           correlationId: 0,
           topic: topic.name,
@@ -141,6 +148,7 @@ export class Append {
               version: typeof expected === 'number' ? expected : undefined,
             })),
           timeoutMs: BROKER_TIMEOUT_MS,
+          ifFinished,
         };
         const sent = { item, bytes: this.#bytes, isInDoubt: false };
         call = sent;
@@ -161,6 +169,7 @@ export class Append {
       },
       versions: this.#byName(response.versions),
       timestampMs: response.timestampMs,
+      erasedJobs: response.erasedJobs,
     };
   }
 
@@ -210,6 +219,16 @@ export class Append {
     const message = `${cause.message}; nothing was stored`;
     return new VarveError('DELIVERY_TIMEOUT', message, { cause, retriable: true });
   }
+}
+
+/** An older leader would ignore `ifFinished`, and erase. */
+async function requireJobCheck({ client }: KeyedTopic, deadline: Deadline): Promise<void> {
+  const { channels, limits } = client.deps;
+  const level = await deadline.race(
+    metadataLevel(channels, { timeoutMs: limits.requestTimeoutMs }),
+  );
+  if (level < ERASED_JOBS_LEVEL)
+    throw levelError('erasing only if all jobs are finished needs', ERASED_JOBS_LEVEL);
 }
 
 export const outcomeUnknown = (cause: VarveError, appendId: string): VarveError =>

@@ -1,17 +1,16 @@
-import { ERASE_HEADER } from '../../records/erase-marker.ts';
-import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/event-store.ts';
 import type {
   Appended,
   AppendedMany,
   AppendOptions,
+  Erased,
   EraseOptions,
   KeyEvents,
   ReadOptions,
   StartOptions,
   SubscribeOptions,
 } from '../api/event-store.ts';
-import type { EventHeaders, EventOptions, Written } from '../api/keys.ts';
+import type { EventHeaders, EventOptions } from '../api/keys.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
@@ -19,11 +18,11 @@ import { isPromise } from '../is-promise.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { Append, type Change, checkedExpected, eventNames } from './append.ts';
 import { Entity } from './entity.ts';
+import { eraseKey } from './erase.ts';
 import { headersIn, type Key, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import { type KeyedTopic, PAGE_EVENTS, type Page } from './keyed-topic.ts';
 import type { Definition } from './reducer.ts';
-import { eraseSnapshot } from './snapshots.ts';
 
 const appendNames = { expected: true, ...eventNames };
 const readNames = {
@@ -136,34 +135,20 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     }
   }
 
-  async erase(key: InputOf<K>, options: EraseOptions = {}): Promise<Appended> {
-    onlyKnown('`erase`', options, { expected: true, signal: true, timeoutMs: true });
-    const { expected = 'any', ...call } = options;
-    const change = {
-      key: this.#topic.codec.key(key),
-      expected: checkedExpected(expected),
-      values: [undefined],
-    };
-    return await this.#topic.client.task(() => this.#erase(change, call));
-  }
-
-  async #erase(change: Change, call: CallOptions): Promise<Appended> {
-    const marking = { ...call, headers: { [ERASE_HEADER]: '' } };
-    let written: Written | undefined;
-    try {
-      ({ written } = await Append.run(this.#topic, [change], marking));
-      await eraseSnapshot(this.#topic, change.key, call);
-      return { version: written.offset, ...written };
-    } catch (cause) {
-      if (!VarveError.is(cause) || (written === undefined && cause.code !== 'OUTCOME_UNKNOWN'))
-        throw cause;
-      // A repeat would meet the same refusal, and its message says that a snapshot may remain.
-      if (cause.code === 'TOPIC_AUTHORIZATION_FAILED') throw cause;
-      // The marker has changed the version, so a repeat that expects the old one would not reach
-      // the snapshot.
-      const message = `key ${shownKey(change.key)} of ${this.#topic.name} may be erased only in part; call \`erase\` again, without \`expected\``;
-      throw new VarveError('OUTCOME_UNKNOWN', message, { cause, retriable: cause.retriable });
-    }
+  async erase(key: InputOf<K>, options: EraseOptions = {}): Promise<Erased> {
+    onlyKnown('`erase`', options, {
+      expected: true,
+      ifFinished: true,
+      signal: true,
+      timeoutMs: true,
+    });
+    const { expected = 'any', ifFinished = false, ...call } = options;
+    if (typeof ifFinished !== 'boolean') throw argumentError('`ifFinished` must be true or false');
+    const { codec, client, name } = this.#topic;
+    const change = { key: codec.key(key), expected: checkedExpected(expected), ifFinished };
+    // The key stays out of the log, which no erasure reaches.
+    const warn = (text: string) => client.deps.logger.warn({ topic: name }, text);
+    return await client.task(() => eraseKey(this.#topic, change, call, warn));
   }
 
   entity<State>(

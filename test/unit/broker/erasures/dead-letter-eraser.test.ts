@@ -27,7 +27,10 @@ test('erased events leave the dead letters on all replicas, and nothing else doe
   expect(await world.letters()).toEqual(['later', null, 'other key', 'other topic']);
   expect((await world.counts()).dead).toBe(4);
   expect(await world.run(world.admin.redrive('q'))).toBe(4);
-  expect(world.warnings()).toEqual([expect.stringContaining('the redrive returns erase markers')]);
+  expect(world.warnings()).toEqual([
+    expect.stringContaining('1 dead in queue q'),
+    expect.stringContaining('the redrive returns erase markers'),
+  ]);
 });
 
 test('they leave the redriven jobs, and the part of the dead letters that the redrive has deleted', async () => {

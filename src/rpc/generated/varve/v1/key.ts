@@ -17,6 +17,7 @@ export interface KeyAppend {
   readonly records: readonly KeyRecord[];
   readonly conditions: readonly KeyVersion[];
   readonly timeoutMs: number;
+  readonly ifFinished: boolean;
 }
 
 export interface KeyRecord {
@@ -49,6 +50,20 @@ export interface KeyAppended {
   readonly duplicate: boolean;
   readonly endOffset: number;
   readonly timestampMs?: number | undefined;
+  readonly erasedJobs?: ErasedJobs | undefined;
+}
+
+export interface ErasedJobs {
+  readonly queues: readonly QueueJobs[];
+}
+
+export interface QueueJobs {
+  readonly queue: string;
+  readonly waiting: number;
+  readonly running: number;
+  readonly delayed: number;
+  readonly dead: number;
+  readonly isComplete: boolean;
 }
 
 export interface ReadKeyRequest {

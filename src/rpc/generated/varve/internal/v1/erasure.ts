@@ -32,8 +32,31 @@ export interface CheckErasedRequest {
 export interface CheckErasedResponse {
 }
 
+export interface FindKeyJobsRequest {
+  readonly queue: string;
+  readonly topic: string;
+  readonly topicId: string;
+  readonly partition: number;
+  readonly position: number;
+  readonly key: Uint8Array;
+  readonly from: number;
+}
+
+export interface FindKeyJobsResponse {
+  readonly jobs: readonly KeyJob[];
+  readonly next: number;
+  readonly hasMore: boolean;
+}
+
+export interface KeyJob {
+  readonly topic: string;
+  readonly offset: number;
+  readonly state: string;
+}
+
 export interface ErasureService {
   findMarkers(request: FindMarkersRequest): Promise<FindMarkersResponse>;
   findRemoved(request: FindRemovedRequest): Promise<FindRemovedResponse>;
   checkErased(request: CheckErasedRequest): Promise<CheckErasedResponse>;
+  findKeyJobs(request: FindKeyJobsRequest): Promise<FindKeyJobsResponse>;
 }

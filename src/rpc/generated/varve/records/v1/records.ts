@@ -55,11 +55,14 @@ export interface AppendRequest {
   readonly id: string;
   readonly headers: readonly Header[];
   readonly delete: boolean;
+  readonly erase: boolean;
+  readonly ifFinished: boolean;
 }
 
 export interface AppendResponse {
   readonly version: number;
   readonly duplicate: boolean;
+  readonly warning?: string | undefined;
 }
 
 export interface ReadRequest {

@@ -9,6 +9,8 @@ export const ExitCode = {
   refused: 4,
   timeout: 5,
   conflict: 6,
+  /** Only `varve apply --dry-run`. */
+  drift: 7,
   /** `EX_CONFIG` of sysexits: only `varve start`. */
   badConfig: 78,
 } as const;
@@ -24,6 +26,7 @@ export const exitCodeHelp: readonly (readonly [code: string, meaning: string])[]
   ['4', 'the broker refuses it; also a version conflict'],
   ['5', 'not done in time'],
   ['6', 'exists already'],
+  ['7', 'apply --dry-run: the cluster differs from the file'],
   ['78', 'start: a setting is wrong'],
   ['130, 143', 'ended by SIGINT, SIGTERM'],
 ];

@@ -3,6 +3,7 @@ import { SERVER_VERSION } from '../server/version.ts';
 import { completionScript } from './arguments/completion.ts';
 import type { CommandContext } from './command-context.ts';
 import { addAcl } from './commands/acl.ts';
+import { addApply } from './commands/apply.ts';
 import { addBackup } from './commands/backup.ts';
 import { addBroker } from './commands/broker.ts';
 import { addCluster } from './commands/cluster.ts';
@@ -55,6 +56,7 @@ export function buildProgram(context: CommandContext): Command {
 const commands = [
   addStart,
   addLocal,
+  addApply,
   addTopic,
   addProduce,
   addConsume,

@@ -54,7 +54,7 @@ export async function readYaml(key: string, path: string, text: string): Promise
 }
 
 /** YAML ends a line at a lone carriage return, too. The library would let a comment run on. */
-const withLineFeeds = (text: string): string => text.replace(/\r\n?/g, '\n');
+export const withLineFeeds = (text: string): string => text.replace(/\r\n?/g, '\n');
 
 /** These mean "no value" in YAML and JSON, unless they are in quotes. */
 const nothing: ReadonlySet<string> = new Set(['', '~', 'null']);

@@ -81,6 +81,21 @@ export function aclsOf(grant: Grant): Acl[] {
   );
 }
 
+/** The grant that stands for just this ACL. A literal name that ends with `*` has none. */
+export function grantOf(acl: Acl): Grant | undefined {
+  const { principal, operation, resource, host } = acl;
+  const name = acl.pattern === 'prefixed' ? acl.name + WILDCARD : acl.name;
+  if (patternOf(name).pattern !== acl.pattern) return undefined;
+  return {
+    user: principal.replace(/^User:(?!User:)/, ''),
+    operation,
+    [resource === 'transactional-id' ? 'transactionalId' : resource]:
+      resource === 'cluster' || name,
+    ...(host !== WILDCARD && { host }),
+    ...(acl.permission === 'deny' && { deny: true }),
+  };
+}
+
 function partsOf(grant: Grant): Part[] {
   const operations = [grant.operation ?? []].flat().map(operationOf);
   const hasRole = grant.producer !== undefined || grant.consumer !== undefined || grant.admin;

@@ -15,7 +15,7 @@ import { testLogger } from './test-logger.ts';
 import {
   type AdminAuth,
   adminTarget,
-  createTopics,
+  createResources,
   settingTexts,
   type TestOptions,
   testSettings,
@@ -110,6 +110,7 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
   const logger = unfailingLogger(options.logger ?? testLogger());
   new UnknownOptions(logger).check('`startBroker`', options, {
     topics: true,
+    apply: true,
     users: true,
     grants: true,
     httpApi: true,
@@ -148,7 +149,7 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
     },
   );
   try {
-    await createTopics(adminTarget([server.grpcAddress], access?.adminAuth), topics);
+    await createResources(adminTarget([server.grpcAddress], access?.adminAuth), topics, options);
   } catch (error) {
     await server.close();
     throw error;

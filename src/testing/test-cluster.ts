@@ -15,7 +15,7 @@ import {
   type AdminAuth,
   type AdminTarget,
   adminTarget,
-  createTopics,
+  createResources,
   settingTexts,
   type TestOptions,
   testSettings,
@@ -102,6 +102,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   onlyKnown('`startCluster`', options, {
     nodes: true,
     topics: true,
+    apply: true,
     users: true,
     grants: true,
     httpApi: true,
@@ -119,7 +120,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const cluster = new Cluster();
   try {
     await cluster.start(size, options);
-    await createTopics(cluster.asAdmin(cluster.addresses), topics);
+    await createResources(cluster.asAdmin(cluster.addresses), topics, options);
     await cluster.settle();
   } catch (error) {
     await cluster.close();

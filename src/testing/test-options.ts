@@ -19,6 +19,11 @@ export interface TestOptions {
   /** Topics that exist when the start resolves, such as `{ orders: 3 }`. */
   readonly topics?: TestTopics;
   /**
+   * The path of a file for `varve apply`, which is applied after `topics`. Its numbers of replicas
+   * are lowered to the number of nodes.
+   */
+  readonly apply?: string | URL;
+  /**
    * Passwords by user name. With it or with `grants`, rights are enforced, and Kafka's clients log
    * in with SASL.
    */
@@ -82,14 +87,22 @@ export function topicSpecs(topics: TestTopics = {}): TopicSpec[] {
 }
 
 /** Leaves a topic as it is if it exists: a broker may start on a folder that it has used before. */
-export async function createTopics(target: AdminTarget, specs: TopicSpec[]): Promise<void> {
-  if (specs.length === 0) return;
+export async function createResources(
+  target: AdminTarget,
+  specs: TopicSpec[],
+  { apply, settings }: TestOptions,
+): Promise<void> {
+  if (specs.length === 0 && apply === undefined) return;
   const client = await connect({ ...target, tracing: false });
-  const outcomes = await client
-    .admin()
-    .createTopics(specs)
-    .finally(() => client.close());
-  for (const { error } of outcomes) {
-    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+  try {
+    for (const { error } of specs.length === 0 ? [] : await client.admin().createTopics(specs))
+      if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
+    if (apply === undefined) return;
+    // Loading the YAML parser takes longer than the start of a broker.
+    const { applyFile } = await import('./apply-file.ts');
+    const hasBucket = Boolean(settings?.['remote.storage.url']);
+    await applyFile(client.admin(), apply, { nodes: target.brokers.length, hasBucket });
+  } finally {
+    await client.close();
   }
 }

@@ -402,3 +402,11 @@ test.concurrent('the saga is exact when it is killed before and after each step'
     'refused',
   ]);
 });
+
+test.concurrent('a test broker takes the file of varve apply', async () => {
+  writeFileSync(
+    `${folder.path}/varve.yaml`,
+    example('src/manual/guides/apply.md', 'Write the file'),
+  );
+  expect(await run(example('src/manual/guides/apply.md', 'Use the file in a test'))).toBe('key\n');
+});

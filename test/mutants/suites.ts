@@ -204,6 +204,9 @@ const all: readonly Suite[] = [
   vitest('share-groups', ['test/unit/broker/share']),
   scheduleClusters,
   vitest('schedules', ['test/unit/broker/schedules']),
+  vitest('apply-rules', ['test/unit/apply', 'test/unit/cli/commands/apply.test.ts']),
+  vitest('topic-kinds', ['test/unit/controller/topics/assign-kinds.test.ts']),
+  vitest('erased-jobs', ['test/unit/broker/erasures/job-guard.test.ts']),
   vitest('backups', ['test/unit/backup']),
   vitest('undelete', [
     'test/unit/broker/topics/undelete.test.ts',
@@ -247,6 +250,7 @@ const all: readonly Suite[] = [
   property('broker-lifecycle', 1),
   property('restored-majority', 16),
   property('forwarding', 30, 20),
+  property('apply', 1),
   property('changing-requests', 1),
   property('classic-group', 300),
   property('codec', 1),

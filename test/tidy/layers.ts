@@ -39,6 +39,7 @@ export const layers: ReadonlyMap<string, Module> = new Map([
   ['transaction', pureModuleIn(5)],
   ['tier', moduleIn(5)],
   ['broker', moduleIn(6)],
+  ['apply', moduleIn(6)],
   ['backup', moduleIn(6)],
   ['grpc', moduleIn(7)],
   ['gateway', moduleIn(7)],
@@ -110,7 +111,8 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
       ...['node:perf_hooks', 'node:readline', 'node:tty', 'node:v8'],
     ],
   ],
-  ['testing', ['node:net']],
+  // A test broker has its files in memory, but reads the file for `apply` from the disk.
+  ['testing', ['node:fs', 'node:net']],
 ]);
 
 /** Imports that break the layers, lead out of `src/` or into no known module. */

@@ -1,0 +1,125 @@
+import type { QueueSettings } from '../client/api/admin-queues.ts';
+import { mistake } from '../config/yaml-value.ts';
+import { deadLettersOf } from '../controller/queues/queue-settings.ts';
+import {
+  type ClusterState,
+  type DeclaredQueue,
+  type DeclaredTopic,
+  resolveQueue,
+} from './resources.ts';
+import { differences, type Step } from './steps.ts';
+
+export interface PlannedQueue extends DeclaredQueue {
+  readonly before: QueueSettings | undefined;
+  readonly after: QueueSettings;
+  /** The topics that it goes on reading, although the file does not list them. */
+  readonly keptTopics: readonly string[];
+}
+
+/** A queue remembers the name of a deleted topic, but no call can declare that. */
+export function withinTopics(
+  queue: QueueSettings,
+  keeps: (topic: string) => boolean,
+): QueueSettings {
+  const priorities = Object.entries(queue.priorities).filter(([topic]) => keeps(topic));
+  return {
+    ...queue,
+    topics: queue.topics.filter(keeps).sort(),
+    priorities: Object.fromEntries(priorities),
+  };
+}
+
+export function planQueue(
+  queue: DeclaredQueue,
+  state: ClusterState,
+  mayRemove: boolean,
+): PlannedQueue {
+  const { name, spec: given } = queue;
+  const known = state.queues.get(name);
+  if (known === undefined)
+    return { ...queue, before: undefined, after: resolveQueue(name, given), keptTopics: [] };
+  const before = withinTopics(known, (topic) => state.topics.has(topic));
+  const kept = withinTopics(before, (topic) => !mayRemove && !given.topics.includes(topic));
+  const spec = {
+    ...given,
+    topics: [...given.topics, ...kept.topics],
+    priorities: { ...given.priorities, ...kept.priorities },
+    deadLetters: given.deadLetters ?? before.deadLetters,
+  };
+  const after = { ...resolveQueue(name, spec), paused: before.paused };
+  return { ...queue, spec, before, after, keptTopics: kept.topics };
+}
+
+/**
+ * Puts a queue that reads dead letters after the one that creates them. It checks the references
+ * itself, as the controller cannot validate a queue whose topics do not exist yet.
+ */
+export function queueSteps(
+  queues: readonly PlannedQueue[],
+  declared: ReadonlyMap<string, DeclaredTopic>,
+  state: ClusterState,
+): Step[] {
+  const owners = new Map(
+    Array.from(state.queues.values(), (each) => [each.deadLetters, each.name]),
+  );
+  for (const queue of queues) {
+    const { deadLetters } = queue.after;
+    const problem = deadLetterProblem(queue, owners.get(deadLetters), declared, state);
+    if (problem)
+      throw mistake(
+        queue.at,
+        `queue ${queue.name} cannot put its dead letters into ${deadLetters}, which ${problem}`,
+      );
+    owners.set(deadLetters, queue.name);
+  }
+  const ofQueues = new Set(queues.map(({ after }) => after.deadLetters));
+  const present = new Set([
+    ...state.topics.keys(),
+    ...[...declared.keys()].filter((name) => !ofQueues.has(name)),
+  ]);
+  const missingOf = ({ after }: PlannedQueue) => after.topics.find((topic) => !present.has(topic));
+  const steps: Step[] = [];
+  for (let left = queues; left.length > 0; ) {
+    const { ready = [], later = [] } = Object.groupBy(left, (each) =>
+      missingOf(each) ? 'later' : 'ready',
+    );
+    if (ready.length === 0) {
+      const stuck = later.find((each) => !ofQueues.has(missingOf(each)!)) ?? later[0]!;
+      throw mistake(
+        stuck.at,
+        `queue ${stuck.name} reads ${missingOf(stuck)}, which does not exist; declare it, or create it first`,
+      );
+    }
+    for (const { at, name, spec, before, after } of ready) {
+      if (before === undefined) steps.push({ action: 'create-queue', at, name, spec, after });
+      else if (differences(before, after).length > 0 || !present.has(after.deadLetters))
+        steps.push({ action: 'change-queue', at, name, spec, before, after });
+      present.add(after.deadLetters);
+    }
+    left = later;
+  }
+  return steps;
+}
+
+function deadLetterProblem(
+  { name, after: { deadLetters, topics } }: PlannedQueue,
+  owner: string | undefined,
+  declared: ReadonlyMap<string, DeclaredTopic>,
+  state: ClusterState,
+): string | false {
+  const { type = 'topic', configs } =
+    declared.get(deadLetters) ?? state.topics.get(deadLetters) ?? {};
+  if (owner !== undefined && owner !== name) return `has those of queue ${owner}`;
+  if (topics.includes(deadLetters)) return 'it reads';
+  if (type !== 'topic') return `is a ${type}`;
+  if (configs?.get('cleanup.policy')?.includes('compact')) return 'is compacted';
+  if (configs?.get('remote.storage.enable') === 'true') return 'has tiered storage';
+  const isChosenNow = owner === undefined && deadLetters !== deadLettersOf(name);
+  return (
+    isChosenNow &&
+    [...state.queues.values()].some(
+      (other) => other.name !== name && other.topics.includes(deadLetters),
+    ) &&
+    'has the jobs of another queue'
+  );
+}

@@ -1,0 +1,170 @@
+import type { QueueSettings } from '../client/api/admin-queues.ts';
+import { mistake } from '../config/yaml-value.ts';
+import { deadLettersOf } from '../controller/queues/queue-settings.ts';
+import { aclText, EVERY_USER } from '../model/acl.ts';
+import { snapshotTableOf } from '../model/snapshot-table.ts';
+import { planQueue, queueSteps } from './plan-queues.ts';
+import { NEW_DEAD_LETTERS, planTopic, withSnapshotTables } from './plan-topics.ts';
+import {
+  aclKey,
+  type ClusterState,
+  type Declarations,
+  type DeclaredTopic,
+  type ExistingTopic,
+  quotaName,
+  RATES,
+  type Scope,
+  scopeOf,
+} from './resources.ts';
+import type { Step } from './steps.ts';
+
+export interface Plan {
+  /** In the order in which they must run. */
+  readonly steps: readonly Step[];
+  /** What stays although the file does not have it, and why. */
+  readonly notes: readonly string[];
+}
+
+/**
+ * The changes that make a cluster match a file. Pure.
+ *
+ * @throws Error INVALID_ARGUMENT with the line, if no change can
+ */
+export function planChanges(file: Declarations, state: ClusterState, prune: boolean): Plan {
+  if (prune && file.prefixes.length === 0)
+    throw mistake(
+      file.at,
+      '--prune removes only within the prefixes of the file; add a line such as "prefixes: [shop.]"',
+    );
+  const pruned = scopeOf(prune ? file.prefixes : []);
+  const declared = withSnapshotTables(file.topics, state);
+  const queues = file.queues.map((queue) => planQueue(queue, state, pruned.name(queue.name)));
+  // A queue creates its dead-letter topic, which then has all defaults of that kind.
+  const deadLetters = new Set(queues.map(({ after }) => after.deadLetters));
+  const {
+    topic = [],
+    table = [],
+    store = [],
+    ofQueues = [],
+  } = Object.groupBy(declared.values(), ({ name, type }) =>
+    deadLetters.has(name) && !state.topics.has(name) ? 'ofQueues' : type,
+  );
+  const remaining = new Map([...state.queues].filter(([name]) => !pruned.name(name)));
+  for (const { name, after } of queues) remaining.set(name, after);
+  const topics = pruneTopics(state, pruned, declared, [...remaining.values()]);
+  const acls = planAcls(file, state, pruned);
+  return {
+    steps: [
+      // The controller gives a store that is created again a snapshot table, unless it has one.
+      ...[...topic, ...table, ...store].flatMap((each) =>
+        planTopic(each, state.topics.get(each.name)),
+      ),
+      ...queueSteps(queues, declared, state),
+      ...ofQueues.flatMap((each) => planTopic(each, NEW_DEAD_LETTERS)),
+      ...[...state.queues.keys()]
+        .filter((name) => !remaining.has(name))
+        .map((name): Step => ({ action: 'delete-queue', name })),
+      ...topics.steps,
+      // Last, as these may limit the caller.
+      ...planQuotas(file, state, pruned),
+      ...acls.steps,
+    ],
+    notes: [
+      ...queues.flatMap(({ name, keptTopics }) =>
+        keptTopics.map(
+          (kept) =>
+            `queue ${name} goes on reading ${kept}: only --prune removes a topic, from a queue within the prefixes`,
+        ),
+      ),
+      ...topics.notes,
+      ...acls.notes,
+    ],
+  };
+}
+
+function pruneTopics(
+  state: ClusterState,
+  pruned: Scope,
+  declared: ReadonlyMap<string, DeclaredTopic>,
+  queues: readonly QueueSettings[],
+): Plan {
+  const users = new Map(
+    queues.flatMap(({ name, topics, deadLetters }) =>
+      [...topics, deadLetters].map((topic) => [topic, name]),
+    ),
+  );
+  const whyKept = ({ name, type, configs, isFilling }: ExistingTopic): string | undefined => {
+    if (users.has(name)) return `queue ${users.get(name)} uses it`;
+    if (configs === undefined) return 'you may not read its settings';
+    if (configs.get('deletion.protection') === 'true') return 'it has deletion.protection';
+    if (isFilling) return 'it is being restored or copied';
+    const table = snapshotTableOf(name);
+    if (type === 'store' && (declared.has(table) || users.has(table)))
+      return `${table} is in use, and would go with it`;
+    return state.whyDeletionIsFinal && `nobody could undelete it, as ${state.whyDeletionIsFinal}`;
+  };
+  const steps: Step[] = [];
+  const notes: string[] = [];
+  for (const topic of state.topics.values()) {
+    const { name, type } = topic;
+    if (!pruned.name(name) || declared.has(name) || isDependent(topic)) continue;
+    const reason = whyKept(topic);
+    if (reason === undefined) steps.push({ action: 'delete-topic', name, type });
+    else notes.push(`${type} ${name} stays: ${reason}`);
+  }
+  return { steps, notes };
+}
+
+/** At metadata.version 5, only the name tells of the dead letters of a deleted queue. */
+const isDependent = ({ name, type, hasDeadLetters }: ExistingTopic): boolean =>
+  hasDeadLetters || name.endsWith(type === 'table' ? snapshotTableOf('') : deadLettersOf(''));
+
+function planQuotas({ quotas }: Declarations, state: ClusterState, pruned: Scope): Step[] {
+  if (quotas === undefined) return [];
+  const left = new Map(state.quotas.map((quota) => [quotaName(quota), quota]));
+  const steps: Step[] = [];
+  for (const { at, quota } of quotas) {
+    const name = quotaName(quota);
+    const before = left.get(name);
+    left.delete(name);
+    if (RATES.some((key) => before?.[key] !== quota[key]))
+      steps.push({ action: 'set-quota', at, name, quota, before });
+  }
+  for (const [name, before] of left) {
+    const { user, clientId, ip } = before;
+    if (pruned.quota(before))
+      steps.push({ action: 'delete-quota', name, quota: { user, clientId, ip }, before });
+  }
+  return steps;
+}
+
+function planAcls({ acls }: Declarations, state: ClusterState, pruned: Scope): Plan {
+  if (acls === undefined) return { steps: [], notes: [] };
+  const wanted = new Map(acls.map((each) => [aclKey(each.acl), each]));
+  const existing = new Set(state.acls.map(aclKey));
+  const steps: Extract<Step, { acl: unknown }>[] = [];
+  const notes: string[] = [];
+  for (const [key, { at, acl }] of wanted) {
+    if (existing.has(key)) continue;
+    if (acl.permission === 'deny' && acl.principal === state.caller)
+      throw mistake(
+        at,
+        `this denies a right to ${state.caller}, who applies the file; apply it as another user`,
+      );
+    steps.push({ action: 'create-acl', at, name: acl.name, acl });
+  }
+  for (const acl of state.acls) {
+    if (!pruned.acl(acl) || wanted.has(aclKey(acl))) continue;
+    if (acl.permission === 'allow' && [state.caller, EVERY_USER].includes(acl.principal))
+      notes.push(`an ACL stays, as it is one of your own rights: ${aclText(acl)}`);
+    else steps.push({ action: 'delete-acl', name: acl.name, acl });
+  }
+  // An interrupted run must not leave a grant without the denial that limits it.
+  const order = ['create-acl deny', 'create-acl allow', 'delete-acl allow', 'delete-acl deny'];
+  return {
+    steps: order.flatMap((phase) =>
+      steps.filter(({ action, acl }) => `${action} ${acl.permission}` === phase),
+    ),
+    notes,
+  };
+}

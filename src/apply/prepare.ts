@@ -1,0 +1,157 @@
+import { VarveError } from '../client/errors.ts';
+import { endOfHoldText } from '../client/warnings.ts';
+import { aclText, EVERY_USER } from '../model/acl.ts';
+import { counted } from '../model/quantities.ts';
+import {
+  type Asking,
+  deletionImpacts,
+  moveImpacts,
+  queueDeletionImpacts,
+  topicSettingImpacts,
+} from '../operations/assess-impact.ts';
+import type { Impact } from '../operations/impact.ts';
+import { impactsOfAlteringQueue, impactsOfLiftingLimits } from '../operations/queue-impact.ts';
+import { type Plan, planChanges } from './plan.ts';
+import { ifSupported, readCluster } from './read-cluster.ts';
+import type { ClusterState, Declarations } from './resources.ts';
+import { overrides, send, succeeded, withLine } from './run-step.ts';
+import { type QueueChange, removedTopics, type Step } from './steps.ts';
+
+export interface PreparedPlan extends Plan {
+  /** What the steps would delete or weaken. */
+  readonly warnings: readonly string[];
+}
+
+/** Plans, lets the cluster validate the steps, and assesses their impact. It changes nothing. */
+export async function prepare(
+  asking: Asking,
+  file: Declarations,
+  prune: boolean,
+): Promise<PreparedPlan> {
+  const state = await readCluster(asking, {
+    acls: file.acls !== undefined,
+    quotas: file.quotas !== undefined,
+  });
+  const plan = planChanges(file, state, prune);
+  const warnings: string[] = [];
+  for (const step of plan.steps)
+    warnings.push(...(await withLine(step, assess(asking, step, state))));
+  warnings.push(...(await lostHistories(asking, plan)), ...(await endedHolds(asking, plan)));
+  return { ...plan, warnings };
+}
+
+const callOf = ({ signal }: Asking) => ({ ...(signal && { signal }) });
+const textsOf = (impacts: readonly Impact[]): string[] => impacts.map(({ text }) => text);
+
+async function assess(asking: Asking, step: Step, { topics }: ClusterState): Promise<string[]> {
+  const { admin } = asking;
+  const { name } = step;
+  const validating = { ...callOf(asking), validateOnly: true };
+  const validate = () => send(admin, step, validating);
+  /** For a dead-letter topic that its queue has yet to create. */
+  const validateAsNew = (spec: object) =>
+    admin.createTopic({ name, ...spec }, validating).then(() => []);
+  switch (step.action) {
+    case 'create-topic':
+      await validate();
+      return [];
+    case 'configure-topic':
+      if (!topics.has(name)) return await validateAsNew({ configs: step.set });
+      await validate();
+      return textsOf(await topicSettingImpacts(asking, name, step));
+    case 'add-partitions':
+      if (!topics.has(name)) return await validateAsNew({ partitionCount: step.to });
+      await validate();
+      return [];
+    case 'change-replicas': {
+      if (!topics.has(name)) return await validateAsNew({ replicationFactor: step.to });
+      const moves = await admin.reassignPartitions(
+        { topics: [{ topic: name, replicationFactor: step.to }] },
+        validating,
+      );
+      return textsOf(await moveImpacts(asking, succeeded(moves)));
+    }
+    case 'delete-topic':
+      return textsOf(await deletionImpacts(asking, [name], false));
+    case 'create-queue':
+      if (
+        step.spec.topics.every((topic) => topics.has(topic)) &&
+        !topics.has(step.after.deadLetters)
+      )
+        await validate();
+      return [];
+    case 'change-queue':
+      return await assessQueue(asking, step);
+    case 'delete-queue':
+      return textsOf(await queueDeletionImpacts(asking, name));
+    case 'create-acl':
+      return step.acl.permission === 'deny' && step.acl.principal === EVERY_USER
+        ? [`this denial also applies to you, unless you are a super user: ${aclText(step.acl)}`]
+        : [];
+    case 'delete-acl':
+      return step.acl.permission === 'deny' ? [`this lifts a denial: ${aclText(step.acl)}`] : [];
+    case 'set-quota':
+    case 'delete-quota':
+      return [];
+  }
+}
+
+async function assessQueue(asking: Asking, step: QueueChange): Promise<string[]> {
+  const { name, before, after } = step;
+  const { altered, partitions } = await asking.admin.describeQueue(name, callOf(asking));
+  for (const topic of removedTopics(step)) {
+    const count = partitions
+      .filter((each) => each.topic === topic)
+      .reduce((sum, each) => sum + each.waiting + each.running + each.retrying + each.dying, 0);
+    if (count > 0)
+      throw new VarveError(
+        'POLICY_VIOLATION',
+        `it has ${counted(count, 'unfinished job')} in ${topic}; keep that topic in the file until they are finished`,
+      );
+  }
+  return [
+    ...textsOf([
+      ...impactsOfAlteringQueue(before, after),
+      ...impactsOfLiftingLimits(before, after),
+    ]),
+    ...Object.keys(overrides(step, altered)).map(
+      (key) => `this overrides the ${key} that an operator has set with "varve queue alter"`,
+    ),
+  ].map((text) => `queue ${name}: ${text}`);
+}
+
+/** A deploy must not hide that somebody has deleted a store or a table by mistake. */
+async function lostHistories(asking: Asking, { steps }: Plan): Promise<string[]> {
+  const created = steps.filter(
+    (step) => step.action === 'create-topic' && step.topic.type !== 'topic',
+  );
+  if (created.length === 0) return [];
+  const deleted = (await ifSupported(asking.admin.listDeletedTopics(callOf(asking)))) ?? [];
+  return created
+    .filter(({ name }) => deleted.some((each) => each.name === name))
+    .map(
+      ({ name }) =>
+        `${name} was deleted, and would start again without its records. "varve topic undelete ${name}" brings them back`,
+    );
+}
+
+async function endedHolds(asking: Asking, { steps }: Plan): Promise<string[]> {
+  const aclsOf = (action: Step['action']) =>
+    steps.flatMap((step) =>
+      step.action === action && 'acl' in step && ['All', 'Read'].includes(step.acl.operation)
+        ? step.acl
+        : [],
+    );
+  const endedBy = { createdAcls: aclsOf('create-acl'), deletedAcls: aclsOf('delete-acl') };
+  if (
+    endedBy.deletedAcls.length === 0 &&
+    endedBy.createdAcls.every(({ permission }) => permission === 'allow')
+  )
+    return [];
+  const holds = await ifSupported(asking.admin.listRetentionHolds({ ...callOf(asking), endedBy }));
+  return (holds ?? [])
+    .filter(
+      ({ queue }) => !steps.some(({ action, name }) => action === 'delete-queue' && name === queue),
+    )
+    .map(endOfHoldText);
+}

@@ -1,0 +1,110 @@
+import type { Admin } from '../client/api/admin.ts';
+import type { QueueChanges } from '../client/api/admin-queues.ts';
+import type { CallOptions, Outcome, ValidateOption } from '../client/api/calls.ts';
+import { errorText } from '../client/error-text.ts';
+import { VarveError } from '../client/errors.ts';
+import { grantOf } from '../model/grants.ts';
+import { RATES, withKeyIndex } from './resources.ts';
+import { differences, type QueueChange, removedTopics, type Step, stepText } from './steps.ts';
+
+/** Makes one change. If it fails, the next run plans it again. */
+export const runStep = (admin: Admin, step: Step, call: CallOptions = {}): Promise<unknown> =>
+  withLine(step, send(admin, step, call));
+
+/** Adds the step and its line to a failure. */
+export const withLine = <T>(step: Step, work: Promise<T>): Promise<T> =>
+  work.catch((cause: unknown) => {
+    if (!VarveError.is(cause)) throw cause;
+    const message = `${step.at ? `${step.at}: ` : ''}cannot ${stepText(step)}: ${errorText(cause)}`;
+    throw new VarveError(cause.code, message, { retriable: cause.retriable });
+  });
+
+export function succeeded<T>(outcomes: readonly Outcome<T>[]): readonly Outcome<T>[] {
+  for (const { error } of outcomes) if (error !== undefined) throw error;
+  return outcomes;
+}
+
+/** @param call only the creations and changes of topics, and new queues, take `validateOnly` */
+export async function send(
+  admin: Admin,
+  step: Step,
+  call: CallOptions & ValidateOption,
+): Promise<unknown> {
+  const { name } = step;
+  // The plan has warned of the holds that end.
+  const quietly = { ...call, onHoldsEnd: () => {} };
+  switch (step.action) {
+    case 'create-topic': {
+      const { type, partitionCount = 0, replicationFactor = 0 } = step.topic;
+      const configs = Object.fromEntries(withKeyIndex(type, step.topic.configs));
+      return await admin.createTopic({ name, partitionCount, replicationFactor, configs }, call);
+    }
+    case 'configure-topic':
+      return succeeded(
+        await admin.alterConfigs([{ name, set: step.set, unset: step.unset }], call),
+      );
+    case 'add-partitions':
+      return succeeded(await admin.createPartitions([{ name, totalCount: step.to }], call));
+    case 'change-replicas':
+      return succeeded(
+        await admin.reassignPartitions(
+          { topics: [{ topic: name, replicationFactor: step.to }] },
+          call,
+        ),
+      );
+    case 'delete-topic':
+      return await admin.deleteTopic(name, call);
+    case 'create-queue':
+      return await admin.createQueue(name, step.spec, call);
+    case 'change-queue':
+      return await changeQueue(admin, step, call);
+    case 'delete-queue':
+      return await admin.deleteQueue(name, call);
+    case 'create-acl':
+      return await admin.grant(grantOf(step.acl)!, quietly);
+    case 'delete-acl':
+      return await admin.deleteAcls(step.acl, quietly);
+    case 'set-quota':
+    case 'delete-quota': {
+      const { quota, before } = step;
+      const { user, clientId, ip } = quota;
+      const rates = RATES.filter((key) => quota[key] !== before?.[key]).map((key) => [
+        key,
+        quota[key] ?? null,
+      ]);
+      return await admin.setQuota({ user, clientId, ip }, Object.fromEntries(rates), call);
+    }
+  }
+}
+
+/** The changed settings that `alterQueue` has set, and that `createQueue` therefore leaves alone. */
+export function overrides(
+  { before, after }: QueueChange,
+  altered: readonly string[] = [],
+): QueueChanges {
+  const priorities = after.topics
+    .filter(
+      (topic) =>
+        altered.includes(`priorities.${topic}`) &&
+        before.priorities[topic] !== after.priorities[topic],
+    )
+    .map((topic) => [topic, after.priorities[topic] ?? null]);
+  const others = differences(before, after).filter((key) => altered.includes(key));
+  return {
+    ...Object.fromEntries(others.map((key) => [key, after[key]])),
+    ...(priorities.length > 0 && { priorities: Object.fromEntries(priorities) }),
+  };
+}
+
+async function changeQueue(admin: Admin, step: QueueChange, call: CallOptions): Promise<void> {
+  const { name, spec, before } = step;
+  const removeTopics = removedTopics(step);
+  // Topics leave first, so that no new filter applies to them. But a queue always needs one.
+  const replacesAll = removeTopics.length === before.topics.length;
+  const remove = () => removeTopics.length > 0 && admin.alterQueue(name, { removeTopics }, call);
+  if (!replacesAll) await remove();
+  const changes = overrides(step, (await admin.describeQueue(name, call)).altered);
+  if (Object.keys(changes).length > 0) await admin.alterQueue(name, changes, call);
+  await admin.createQueue(name, { ...spec, force: true }, call);
+  if (replacesAll) await remove();
+}

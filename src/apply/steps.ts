@@ -1,0 +1,91 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { Quota } from '../client/api/admin-access.ts';
+import type { QueueSettings, QueueSpec } from '../client/api/admin-queues.ts';
+import { type Acl, aclText } from '../model/acl.ts';
+import { type Configs, type DeclaredTopic, quotaName, RATES, type TopicType } from './resources.ts';
+
+/** One change of the cluster. `at` is the line that asks for it; a removal has none. */
+export type Step = { readonly name: string; readonly at?: string } & (
+  | { readonly action: 'create-topic'; readonly topic: DeclaredTopic }
+  | {
+      readonly action: 'configure-topic';
+      readonly before: Configs;
+      readonly set: Readonly<Record<string, string>>;
+      readonly unset: readonly string[];
+    }
+  | {
+      readonly action: 'add-partitions' | 'change-replicas';
+      readonly from: string;
+      readonly to: number;
+    }
+  | { readonly action: 'delete-topic'; readonly type: TopicType }
+  | { readonly action: 'create-queue'; readonly spec: QueueSpec; readonly after: QueueSettings }
+  | {
+      readonly action: 'change-queue';
+      readonly spec: QueueSpec;
+      readonly before: QueueSettings;
+      readonly after: QueueSettings;
+    }
+  | { readonly action: 'delete-queue' }
+  | { readonly action: 'create-acl' | 'delete-acl'; readonly acl: Acl }
+  | {
+      readonly action: 'set-quota' | 'delete-quota';
+      readonly quota: Quota;
+      readonly before: Quota | undefined;
+    }
+);
+
+export type QueueChange = Extract<Step, { action: 'change-queue' }>;
+
+/** The names of the settings in which two versions of a queue differ. */
+export const differences = (before: QueueSettings, after: QueueSettings): (keyof QueueSettings)[] =>
+  (Object.keys(after) as (keyof QueueSettings)[]).filter(
+    (key) => !isDeepStrictEqual(before[key], after[key]),
+  );
+
+export const removedTopics = ({ before, after }: QueueChange): string[] =>
+  before.topics.filter((topic) => !after.topics.includes(topic));
+
+const arrow = (key: string, from: unknown, to: unknown, absent = 'none'): string =>
+  `${key} ${[from ?? absent, to ?? absent].map((each) => (typeof each === 'string' ? each : JSON.stringify(each))).join(' -> ')}`;
+
+export function stepText(step: Step): string {
+  const { name } = step;
+  switch (step.action) {
+    case 'create-topic':
+      return `create ${step.topic.type} ${name}`;
+    case 'configure-topic': {
+      const keys = [...Object.keys(step.set), ...step.unset];
+      const changes = keys.map((key) => arrow(key, step.before.get(key), step.set[key], 'default'));
+      return `change ${name}: ${changes.join(', ')}`;
+    }
+    case 'add-partitions':
+      return `change ${name}: ${arrow('partitionCount', step.from, step.to)}`;
+    case 'change-replicas':
+      return `change ${name}: ${arrow('replicationFactor', step.from, step.to)}`;
+    case 'delete-topic':
+      return `delete ${step.type} ${name}`;
+    case 'create-queue':
+      return `create queue ${name}`;
+    case 'change-queue': {
+      const { before, after } = step;
+      const changes = differences(before, after).map((key) => arrow(key, before[key], after[key]));
+      return `change queue ${name}: ${changes.join(', ') || `create ${after.deadLetters} again`}`;
+    }
+    case 'delete-queue':
+      return `delete queue ${name}`;
+    case 'create-acl':
+      return `create ACL: ${aclText(step.acl)}`;
+    case 'delete-acl':
+      return `delete ACL: ${aclText(step.acl)}`;
+    case 'set-quota': {
+      const { before = {}, quota } = step;
+      const changes = RATES.filter((key) => before[key] !== quota[key]).map((key) =>
+        arrow(key, before[key], quota[key]),
+      );
+      return `set the quota of ${quotaName(quota)}: ${changes.join(', ')}`;
+    }
+    case 'delete-quota':
+      return `delete the quota of ${name}`;
+  }
+}

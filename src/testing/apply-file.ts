@@ -1,0 +1,41 @@
+import { createReadStream } from 'node:fs';
+import { prepare } from '../apply/prepare.ts';
+import { readDeclarations } from '../apply/read-file.ts';
+import type { DeclaredTopic } from '../apply/resources.ts';
+import { runStep } from '../apply/run-step.ts';
+import type { Admin } from '../client/api/admin.ts';
+import { argumentError } from '../client/errors.ts';
+import { nodeEnv } from '../env/node-env.ts';
+
+/** What a test cluster has, where the cluster for which the file was written may have more. */
+interface Capacity {
+  readonly nodes: number;
+  readonly hasBucket: boolean;
+}
+
+/** Does what `varve apply --yes` does. */
+export async function applyFile(
+  admin: Admin,
+  path: string | URL,
+  capacity: Capacity,
+): Promise<void> {
+  if (typeof path !== 'string' && !(path instanceof URL))
+    throw argumentError('`apply` must be the path or URL of a YAML file');
+  const file = await readDeclarations(`${path}`, createReadStream(path));
+  const topics = file.topics.map((topic) => scaledDown(topic, capacity));
+  const { steps } = await prepare(
+    { admin, nowMs: nodeEnv().clock.wallMs() },
+    { ...file, topics },
+    false,
+  );
+  for (const step of steps) await runStep(admin, step);
+}
+
+function scaledDown(topic: DeclaredTopic, { nodes, hasBucket }: Capacity): DeclaredTopic {
+  const configs = new Map(topic.configs);
+  if (Number(configs.get('min.insync.replicas')) > nodes)
+    configs.set('min.insync.replicas', `${nodes}`);
+  if (!hasBucket) configs.delete('remote.storage.enable');
+  const replicationFactor = topic.replicationFactor && Math.min(topic.replicationFactor, nodes);
+  return { ...topic, configs, replicationFactor };
+}

@@ -1,0 +1,90 @@
+import { expect, test } from 'vitest';
+import { queueWorld } from '../../support/queue-world.ts';
+import { securedWorld } from '../../support/secured-world.ts';
+import { apply } from './applying.ts';
+
+test('what the cluster cannot take is refused with its line, before any change', async () => {
+  const { run, admin, failure, send } = await queueWorld({}, { partitions: 2 });
+  await send([1]);
+  for (const [line, message] of [
+    ['  t: { partitionCount: 1 }', 'can only grow'],
+    ['  u: { replicationFactor: 3 }', 'cannot create topic u'],
+    ['stores: { t: }', 'cannot become a store'],
+    ['queues: { r: { topics: nowhere } }', 'does not exist'],
+    ['queues: { r: { topics: first, deadLetters: q.dead-letters } }', 'those of queue q'],
+    ['queues: { r: { topics: first, deadLetters: t } }', 'jobs of another queue'],
+    ['queues: { q: { topics: first } }', '1 unfinished job in t'],
+  ])
+    expect(
+      (await failure(apply(admin, `prefixes: q\ntopics:\n  first:\n${line}`, true))).message,
+    ).toMatch(new RegExp(`^f:4: .*${message}`));
+  expect((await run(admin.listTopics())).map(({ name }) => name)).not.toContain('first');
+});
+
+test('a queue gets the settings of the file after a warning, and stays paused', async () => {
+  const { run, admin } = await queueWorld({ filter: { key: 'a' } });
+  const wider = await run(
+    apply(admin, 'queues: { q: { topics: t, concurrency: 2, filter: { key: [a, b] } } }'),
+  );
+  expect(wider.warnings).toEqual([]);
+  await run(admin.alterQueue('q', { attempts: 9, paused: true }));
+  const { warnings } = await run(apply(admin, 'queues: { q: { topics: t, filter: { key: a } } }'));
+  expect(warnings.join()).toMatch(/new filter.*concurrency.*overrides the attempts/);
+  expect(await run(admin.listQueues())).toMatchObject([
+    { attempts: 5, paused: true, concurrency: null, filter: { key: ['a'] } },
+  ]);
+});
+
+test('replicas follow the file, with a warning if they get fewer', async () => {
+  const { run, admin, pass } = await queueWorld({}, { nodes: 2 });
+  const to = (count: number) =>
+    run(apply(admin, `topics: { t: { partitionCount: 2, replicationFactor: ${count} } }`));
+  expect((await to(2)).warnings).toEqual([]);
+  expect((await to(2)).steps).toEqual([]);
+  await pass(2_000);
+  expect((await to(1)).warnings.join()).toContain('1 copy instead of 2');
+});
+
+test('prune spares what others need, and a store comes back only after a warning', async () => {
+  const { run, admin } = await queueWorld();
+  await run(
+    apply(
+      admin,
+      `
+topics: { ta: { configs: { deletion.protection: true } }, tb: }
+stores: { ts: { snapshots: true }, tt: }
+queues: { tq: { topics: tb, deadLetters: td } }`,
+    ),
+  );
+  await run(admin.alterConfigs([{ name: 'ts', set: { 'allowed.writes': 'none' } }]));
+  const file = 'prefixes: t\nstores: { ts: { configs: { allowed.writes: appends } } }';
+  const { steps, notes } = await run(apply(admin, file, true));
+  expect(steps).toEqual(['delete queue tq', 'delete topic tb', 'delete store tt']);
+  expect(notes).toEqual([
+    'topic t stays: queue q uses it',
+    'topic ta stays: it has deletion.protection',
+  ]);
+  expect((await run(apply(admin, file, true))).steps).toEqual([]);
+  expect((await run(apply(admin, 'stores: { tt: }'))).warnings.join()).toContain('undelete tt');
+});
+
+test('prune deletes no topic where that would purge it', async () => {
+  const { run, admin } = await queueWorld({}, { settings: { 'delete.topic.retention.ms': '0' } });
+  expect((await run(apply(admin, 'prefixes: [q, t]', true))).steps).toEqual(['delete queue q']);
+});
+
+test('the caller keeps its rights, and a file without ACLs needs none on the cluster', async () => {
+  const { run, user, grant, failure } = await securedWorld();
+  const admin = (await user('team', { operation: 'All', topic: 'a.*', group: 'a.*' })).admin();
+  const file = 'prefixes: a.\ntopics: { a.t: }\nqueues: { a.q: { topics: a.t } }\n';
+  expect((await run(apply(admin, file, true))).steps).toHaveLength(2);
+  await grant('team', { operation: 'Alter', cluster: true });
+  await grant('other', { group: ['a.q', 'b.q'] });
+  expect((await run(apply(admin, `${file}acls:`, true))).steps).toEqual([
+    'delete ACL: allow User:other Read on group "a.q"',
+  ]);
+  const denying = (who: string) =>
+    apply(admin, `${file}acls: [{ user: '${who}', group: a.q, deny: true }]`);
+  expect((await failure(denying('team'))).message).toContain('f:4: this denies');
+  expect((await run(denying('*'))).warnings.join()).toMatch(/also applies to you.*retention/);
+});

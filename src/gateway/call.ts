@@ -19,12 +19,16 @@ export interface GatewayNode {
   readonly requestMemoryBytes: number;
   readonly routes: {
     to(nodeId: number, caller: Caller): Channel;
+    isInService(nodeId: number): boolean;
     openClient(caller: Caller, options: Partial<ClientOptions>): Promise<Client>;
   };
   /** The largest batch that the topic takes. */
   maxBatchBytes(topic: string): number;
   /** @throws ApiError if the cluster is below this `metadata.version` */
   requireLevel(level: number, needs: string): void;
+  hasLevel(level: number): boolean;
+  /** All registered nodes. */
+  nodeIds(): number[];
   hasProducerQuota(caller: Caller): boolean;
   /** @throws ApiError if the caller lacks the right */
   demand(caller: Caller, right: Right): void;

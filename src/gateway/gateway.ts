@@ -12,6 +12,7 @@ import {
   type ReadCall,
   TIMEOUT_MS,
 } from './call.ts';
+import { CallerSuspects } from './caller-suspects.ts';
 import { Clients } from './clients.ts';
 import type { GatewayConfig } from './gateway-config.ts';
 import { groupOf } from './group-source.ts';
@@ -71,7 +72,8 @@ export class Gateway {
     this.#clients = new Clients(node, this.#writes, TIMEOUT_MS);
     this.#sessions = new Sessions(memoryBytes, () => this.#reads.dropIdle());
     this.#reads = new TopicReads(this.#sessions);
-    this.#members = new Members(this.#sessions);
+    this.#members = new Members(node, this.#sessions);
+    const suspects = new CallerSuspects();
     const sends = new Sends();
     this.handlers = {
       send: this.#limited(
@@ -102,7 +104,7 @@ export class Gateway {
         ({ queue }) => queue,
         cursorOfMember,
         async (call, request, cursor) => {
-          const queue = queueOf(call, request.queue);
+          const queue = queueOf(call, request, suspects);
           const response = await this.#members.serve(call, queue, request, cursor);
           return { ...response, jobs: response.records };
         },

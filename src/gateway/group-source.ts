@@ -3,11 +3,11 @@ import { GroupDriver } from '../client/group/group-driver.ts';
 import { groupSettings } from '../client/group/group-options.ts';
 import type { HeldPartition, Work } from '../client/group/held-partition.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { MAX_RECORDS } from '../rpc/api/record-service.ts';
+import { MAX_RECORDS, recordMethods } from '../rpc/api/record-service.ts';
 import type { ConsumeRequest, Record } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
-import { CREDIT_BYTES, FetchQueue } from './fetch-queue.ts';
+import { CREDIT_BYTES } from './fetch-queue.ts';
 import type { NeedsPermit, Permit } from './large-responses.ts';
 import type { Ending, Source } from './member.ts';
 import type { Subject } from './members.ts';
@@ -32,14 +32,23 @@ export function groupOf(call: Call, request: ConsumeRequest): Subject {
     minWaitMs: 0,
     isExclusive: true,
     open,
+    leaveWith: (cursor) => ({
+      path: recordMethods.consume.path,
+      request: recordMethods.consume.request.encode({
+        ...request,
+        cursor,
+        extend: false,
+        leave: true,
+      }),
+    }),
   };
 }
 
 /** Serves `Consume` with the client's group member, which joins, rebalances and commits as usual. */
 class GroupSource implements Source {
+  readonly locks = [];
   readonly #driver: GroupDriver;
   readonly #batches: BatchSource;
-  readonly #queue: FetchQueue;
   readonly #records: RecordCache;
   #inHand: readonly Work[] = [];
   #finished: readonly Work[] = [];
@@ -58,8 +67,8 @@ class GroupSource implements Source {
       clientId: caller.clientId || 'varve-consume',
     } as const;
     const settings = groupSettings(options, client.deps);
-    this.#queue = new FetchQueue(node.env.timers, () => this.#driver.fetcher, onRecords);
-    const deps = { ...client.deps, logger, control: this.#queue };
+    this.#records = new RecordCache(node.env.timers, onRecords);
+    const deps = { ...client.deps, logger, control: this.#records.queue };
     this.#driver = new GroupDriver(settings, options, node.env, deps);
     this.#batches = this.#driver.open({
       kind: 'in order',
@@ -67,7 +76,7 @@ class GroupSource implements Source {
       onClosedBy() {},
       onAbort() {},
     });
-    this.#records = new RecordCache(this.#driver.fetcher, this.#batches, this.#queue);
+    this.#records.attach(this.#driver.fetcher, this.#batches);
   }
 
   get heldBytes(): number {
@@ -79,7 +88,7 @@ class GroupSource implements Source {
   }
 
   get isRefetching(): boolean {
-    return this.#queue.isRefetching;
+    return this.#records.queue.isRefetching;
   }
 
   get hasLost(): boolean {
@@ -109,7 +118,7 @@ class GroupSource implements Source {
   }
 
   rest(): void {
-    this.#queue.endCall();
+    this.#records.queue.endCall();
   }
 
   finish(): void {
@@ -118,7 +127,7 @@ class GroupSource implements Source {
   }
 
   giveBack(): void {
-    this.#queue.expectRefetch();
+    this.#records.queue.expectRefetch();
     this.#putDown(false);
     this.#driver.update();
   }
@@ -129,7 +138,7 @@ class GroupSource implements Source {
 
   async close(why: Ending): Promise<void> {
     this.giveBack();
-    this.#queue.stopWaiting();
+    this.#records.queue.stopWaiting();
     this.#batches.end();
     // A caller that leaves waits for the commit, also through a failover. The node itself does not.
     await this.#driver.close(why === 'dismissed' ? AbortSignal.abort() : undefined);

@@ -53,9 +53,8 @@ export async function append(call: Call, request: AppendRequest): Promise<Append
     ...writeLimits(call),
   });
   const version = versions.get(key.name)!;
-  // A repeat cannot expect the version that its own first attempt has given, or a later one.
-  const isEarlier = version !== 'none' && version <= (request.expectedVersion ?? ANY_VERSION);
-  if (isEarlier || (version === 'none') !== request.delete)
+  // The expected version tells nothing: a command that is handled again has read its own event.
+  if (isTable && (version === 'none') !== request.delete)
     throw invalid(
       `id ${JSON.stringify(request.id)} belongs to another change of this key; nothing was stored`,
     );

@@ -17,6 +17,10 @@ export interface Source {
   readonly isRefetching: boolean;
   /** Some of the unfinished records may have gone to others. */
   readonly hasLost: boolean;
+  /** With these, any node can finish the unfinished records. Empty if only this source can. */
+  readonly locks: readonly number[];
+  /** Has the leaders keep the records of `locks` for the caller, also after `close`. */
+  reserve?(leaseMs: number): void;
   /** The records that are at hand. Without any, the source tries to get `limit` until `rest`. */
   take(limit: number, permit: Permit): Record[] | NeedsPermit;
   /** Resolves when `take` may have records. */
@@ -62,6 +66,8 @@ export interface MemberOptions {
   readonly startsSlowly: boolean;
   /** `recordBytes` may have changed, or its records may be evicted now. */
   readonly onResize: () => void;
+  /** A call has ended. This implies `onResize`. */
+  readonly onCalled: () => void;
   readonly onEnd: () => void;
 }
 
@@ -69,6 +75,9 @@ export interface Response {
   readonly records: readonly Record[];
   /** For its cursor. */
   readonly serial: number;
+  readonly locks?: readonly number[];
+  /** Set if the caller is to go on at another node. */
+  readonly nodeId?: number | undefined;
 }
 
 /** For a caller that has hung up while it waited, or may lack the cursor. It has no records to lose. */
@@ -79,7 +88,15 @@ const DUE_MS = 2_000;
 const LOST =
   'records of the last answer may have gone to others, as a leader or a right has changed';
 
-export const DRAINED: ApiError = new ApiError(Errors.BROKER_STOPPING);
+/** Ends a member that has nothing unfinished. Its caller goes on at this node, or else at any. */
+export class Moved extends ApiError {
+  readonly nodeId: number | undefined;
+
+  constructor(nodeId?: number) {
+    super(nodeId === undefined ? Errors.BROKER_STOPPING : Errors.STALE_METADATA);
+    this.nodeId = nodeId;
+  }
+}
 
 /**
  * The session of a caller of `Consume` or `Take`. It numbers the responses, so that the next call
@@ -109,6 +126,7 @@ export class Member implements Session {
    */
   #window: number;
   #leaseMs = 0;
+  #leaseEndMs = 0;
   #lease: Timer | undefined;
   #calls = 0;
   /** Those of the calls that wait for a permit. */
@@ -164,7 +182,7 @@ export class Member implements Session {
     } finally {
       if (--this.#calls === 0 && this.#ended === undefined)
         this.#rest(call.caller.signal.aborted || request.onlyJoins);
-      this.#options.onResize();
+      this.#options.onCalled();
     }
   }
 
@@ -179,13 +197,17 @@ export class Member implements Session {
   /** Leaves as soon as the caller has finished its records. */
   drain(): void {
     this.#isDraining = true;
-    if (this.#unfinished === 0) this.end(DRAINED);
+    if (this.#unfinished === 0) this.end(new Moved());
   }
 
   /** The node can wait no longer. */
   abort(): void {
-    if (this.#ended === undefined)
-      this.#warnOfUnfinished('a caller has not finished its records within gateway.drain.ms');
+    if (this.#ended !== undefined) return;
+    if (this.#source.locks.length > 0)
+      this.#source.reserve?.(
+        Math.max(0, Math.ceil(this.#leaseEndMs - this.#node.env.clock.monotonicMs())),
+      );
+    else this.#warnOfUnfinished('a caller has not finished its records within gateway.drain.ms');
     this.end(new ApiError(Errors.BROKER_STOPPING));
   }
 
@@ -252,7 +274,8 @@ export class Member implements Session {
         dueMs = undefined;
         continue;
       }
-      if (this.#unfinished > 0) return { records: this.#kept, serial: this.#serial };
+      if (this.#unfinished > 0)
+        return { records: this.#kept, serial: this.#serial, locks: this.#source.locks };
       const nowMs = clock.monotonicMs();
       if (permit.isTaken() || this.#source.isRefetching) dueMs ??= nowMs + DUE_MS;
       const endMs = Math.max(untilMs, dueMs ?? untilMs);
@@ -308,6 +331,7 @@ export class Member implements Session {
     const leaseMs =
       mayBeGone && records === 0 ? Math.min(DOUBTFUL_LEASE_MS, this.#leaseMs) : this.#leaseMs;
     this.#source.rest();
+    this.#leaseEndMs = env.clock.monotonicMs() + leaseMs;
     this.#lease = env.timers.after(leaseMs, () => {
       this.#warnOfUnfinished('a caller has not finished its records within its lease');
       this.end(undefined, 'vanished');

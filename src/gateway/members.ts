@@ -3,8 +3,9 @@ import { nameList } from '../model/name-list.ts';
 import { RecentMap } from '../model/recent-map.ts';
 import type { ConsumeResponse, TakeRequest } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
-import { bound, type Call, MAX_WAIT_MS, type ReadCall } from './call.ts';
-import { DRAINED, Member, type MemberRequest, type Response, type Source } from './member.ts';
+import { bound, type Call, type GatewayNode, MAX_WAIT_MS, type ReadCall } from './call.ts';
+import { Member, type MemberRequest, Moved, type Response, type Source } from './member.ts';
+import { type EncodedCall, PendingLeaves } from './pending-leaves.ts';
 import type { Sessions } from './sessions.ts';
 import { invalid } from './statuses.ts';
 import { hashOf, LEASE_MS, type MemberCursor, memberCursor, randomNumber } from './tokens.ts';
@@ -22,6 +23,10 @@ export interface Subject {
   readonly isExclusive: boolean;
   /** @param onRecords is called when records arrive, also between calls */
   open(logger: Logger, onRecords: () => void): Source;
+  /** Finishes or extends the records of `Source.locks`. False if some may come again. */
+  settle?(locks: readonly number[], request: MemberRequest): Promise<boolean>;
+  /** The caller's request, as one that leaves with this cursor. */
+  leaveWith(cursor: string): EncodedCall;
 }
 
 type Request = Omit<TakeRequest, 'queue'>;
@@ -57,9 +62,11 @@ export class Members {
   readonly #unclosed = new Set<Member>();
   /** `Member.closed` of those that have ended, so that `leave` can be repeated. */
   readonly #former = new RecentMap<number, Promise<number | undefined>>(MAX_FORMER);
+  readonly #leaves: PendingLeaves;
   #isDraining = false;
 
-  constructor(sessions: Sessions) {
+  constructor(node: GatewayNode, sessions: Sessions) {
+    this.#leaves = new PendingLeaves(node);
     this.#sessions = sessions;
   }
 
@@ -72,7 +79,7 @@ export class Members {
     const { node, caller } = call;
     const names = [subject.name, ...subject.topics];
     const owner = JSON.stringify([caller.principal, names]);
-    const fields = { node: node.nodeId, user: hashOf(caller.principal), subject: hashOf(...names) };
+    const fields = { user: hashOf(caller.principal), subject: hashOf(...names) };
     const known = cursor && this.#entries.get(cursor.member);
     if (cursor && cursor.subject !== fields.subject)
       throw invalid(
@@ -86,30 +93,38 @@ export class Members {
     const leaseMs = given.leaseMs || known?.member.leaseMs || cursor?.leaseMs || LEASE_MS.usual;
     const request = checked({ ...given, leaseMs }, subject, known ? cursor.serial : 0);
     if (given.leave || given.extend) {
-      await known?.member.serve(request, call);
-      const isKept = given.extend && known !== undefined;
-      if (!isKept && (await this.#isLost(cursor)))
-        throw new ApiError(Errors.UNKNOWN_MEMBER_ID, GONE);
-      if (isKept && this.#isDraining) known.warnings.push(STOPPING);
+      const isKept = known
+        ? await this.#extendOrLeave(known, request, call, cursor)
+        : await this.#takeOver(call, subject, request, cursor);
+      if (!isKept) throw new ApiError(Errors.UNKNOWN_MEMBER_ID, GONE);
       return {
         records: [],
         cursor: given.leave ? '' : given.cursor,
         warnings: known?.warnings.splice(0) ?? [],
       };
     }
-    const isLost = known === undefined && (await this.#isLost(cursor));
+    const isLost = known === undefined && !(await this.#takeOver(call, subject, request, cursor));
     // A repeat comes to this node only if the cursor names it.
-    const former = cursor?.node === node.nodeId ? `${owner} ${given.cursor}` : undefined;
+    const former =
+      cursor?.node === node.nodeId ? `${owner} ${cursor.member} ${cursor.serial}` : undefined;
     const found = known ?? (former === undefined ? undefined : this.#entries.get(former));
     const entry = found ?? this.#open(call, subject, { owner, isLost, former });
     const isUnnamed = found === undefined && former === undefined;
-    const { records, serial } = await this.#poll(
+    const {
+      records,
+      serial,
+      locks,
+      nodeId = node.nodeId,
+    } = await this.#poll(
       entry,
       isUnnamed,
       { ...request, onlyJoins: isUnnamed && subject.isExclusive },
       call,
     );
-    const next = memberCursor.write({ ...fields, member: entry.id, serial, leaseMs });
+    const next = memberCursor.write(
+      { ...fields, node: nodeId, member: entry.id, serial, leaseMs },
+      locks,
+    );
     const missing = records.length > 0 ? [] : subject.topics.filter((name) => !node.topic(name));
     if (missing.length > 0)
       entry.warnings.push(`the member waits for deleted topics: ${nameList(missing)}`);
@@ -123,15 +138,13 @@ export class Members {
     call: ReadCall,
   ): Promise<Response> {
     try {
-      const response = await member.serve(request, call);
-      this.#sessions.touch(member);
-      return response;
+      return await member.serve(request, call);
     } catch (error) {
       // No cursor leads to this member.
       if (isUnnamed) member.end(error);
       // Serial 0 tells the next node that nothing was lost.
-      if (error === DRAINED && (await member.closed) === request.serial)
-        return { records: [], serial: 0 };
+      if (error instanceof Moved && (await member.closed) === request.serial)
+        return { records: [], serial: 0, nodeId: error.nodeId };
       throw error;
     }
   }
@@ -145,11 +158,46 @@ export class Members {
     });
     for (const member of members) member.drain();
     await Promise.all(members.map(({ closed }) => closed));
+    this.#leaves.close();
   }
 
-  /** Whether records of a member that has ended may come again, though the cursor finishes them. */
-  async #isLost(cursor: { member: number; serial: number } | undefined): Promise<boolean> {
-    return cursor !== undefined && cursor.serial > ((await this.#former.get(cursor.member)) ?? 0);
+  async #extendOrLeave(
+    { member, warnings }: Entry,
+    request: MemberRequest,
+    call: ReadCall,
+    cursor: MemberCursor,
+  ): Promise<boolean> {
+    await member.serve(request, call);
+    if (request.leave) return await this.#isFinished(cursor);
+    if (this.#isDraining && cursor.offsets.length === 0) warnings.push(STOPPING);
+    return true;
+  }
+
+  /** Stands in for a member that has ended, or is out of reach. False if records may come again. */
+  async #takeOver(
+    call: Call,
+    subject: Subject,
+    request: MemberRequest,
+    cursor: MemberCursor | undefined,
+  ): Promise<boolean> {
+    if (cursor === undefined) return true;
+    const isKept =
+      (await this.#isFinished(cursor)) ||
+      (cursor.offsets.length > 0 && (await subject.settle?.(cursor.offsets, request)) === true);
+    if (cursor.node === call.node.nodeId || (request.extend && isKept)) return isKept;
+    // `extend` finishes nothing, and neither does the cursor before. The member refuses that one
+    // only if it has nothing unfinished.
+    const serials = request.extend ? [cursor.serial - 1, cursor.serial] : [cursor.serial];
+    const calls = serials.map((serial) =>
+      subject.leaveWith(memberCursor.write({ ...cursor, serial })),
+    );
+    this.#leaves.set(call.caller, cursor, calls);
+    return isKept;
+  }
+
+  /** Whether a member that has ended has stored the cursor's records as finished. */
+  async #isFinished({ member, serial }: MemberCursor): Promise<boolean> {
+    return serial <= ((await this.#former.get(member)) ?? 0);
   }
 
   #open(call: Call, { name, open }: Subject, { owner, isLost, former }: Opening): Entry {
@@ -162,7 +210,8 @@ export class Members {
       this.#sessions.delete(member);
     };
     const onResize = (): void => this.#sessions.resize(member);
-    const options = { name, startsSlowly: isLost, onResize, onEnd };
+    const onCalled = (): void => this.#sessions.touch(member);
+    const options = { name, startsSlowly: isLost, onResize, onCalled, onEnd };
     if (this.#isDraining) throw new ApiError(Errors.BROKER_STOPPING);
     const member = this.#sessions.add(
       call.caller.principal,

@@ -1,27 +1,30 @@
 import { VarveError } from '../client/errors.ts';
-import type { Delivery } from '../client/queue/delivery.ts';
-import { Suspects } from '../client/queue/suspects.ts';
+import { ACCEPTED, type Delivery, errorText, type Outcome } from '../client/queue/delivery.ts';
 import { Worker } from '../client/queue/worker.ts';
+import { JOB_LEASES_LEVEL } from '../model/features.ts';
 import { AcknowledgeType, MAX_DELAY_MS } from '../rpc/api/queue-service.ts';
-import type { FailedJob, Record } from '../rpc/generated/varve/records/v1/records.ts';
+import { recordMethods } from '../rpc/api/record-service.ts';
+import type { FailedJob, Record, TakeRequest } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Logger } from '../telemetry/logger.ts';
 import { type Call, demandOn } from './call.ts';
+import { type CallerSuspects, suspectsNodeOf } from './caller-suspects.ts';
+import { decodeLocks, encodeLocks, MAX_JOBS, settleLocks } from './job-locks.ts';
 import type { NeedsPermit, Permit } from './large-responses.ts';
-import type { Ending, Source } from './member.ts';
+import { type Ending, type MemberRequest, Moved, type Source } from './member.ts';
 import type { Subject } from './members.ts';
 import { RESPONSE_BYTES, sizeOf } from './records.ts';
 import { invalid } from './statuses.ts';
 
-const MAX_JOBS = 1_000;
 /**
  * Jobs that come after the call go back, so it must outlast two round trips: to their leader, and
  * from there to the coordinator of a rate or a concurrency.
  */
 const MIN_WAIT_MS = 500;
 
-export function queueOf(call: Call, queue: string): Subject {
+export function queueOf(call: Call, request: TakeRequest, suspects: CallerSuspects): Subject {
+  const { queue } = request;
   demandOn(call, 'queue', queue, 'Read');
-  const open = (logger: Logger): Source => new QueueSource(call, queue, logger);
+  const open = (logger: Logger): Source => new QueueSource(call, queue, logger, suspects);
   return {
     name: `queue ${queue}`,
     topics: [],
@@ -30,13 +33,77 @@ export function queueOf(call: Call, queue: string): Subject {
     minWaitMs: MIN_WAIT_MS,
     isExclusive: false,
     open,
+    settle: (locks, checked) => settle(call, queue, locks, checked),
+    leaveWith: (cursor) => ({
+      path: recordMethods.take.path,
+      request: recordMethods.take.request.encode({
+        ...request,
+        cursor,
+        extend: false,
+        leave: true,
+      }),
+    }),
   };
+}
+
+async function settle(
+  call: Call,
+  queue: string,
+  encoded: readonly number[],
+  { failed, extend, leave, leaseMs }: MemberRequest,
+): Promise<boolean> {
+  const locks = decodeLocks(encoded);
+  const failures = outcomesOf(failed, new Set(locks.map(({ jobId }) => jobId)));
+  const others = extend
+    ? { ...ACCEPTED, type: AcknowledgeType.reserve, delayMs: leaseMs }
+    : ACCEPTED;
+  try {
+    return await settleLocks(call, queue, locks, (jobId) => failures.get(jobId) ?? others);
+  } catch (error) {
+    if (extend || leave) throw explained(error, queue);
+    // One partition without a leader must not keep the caller from the others.
+    return false;
+  }
+}
+
+/** By job id. The first entry for a job counts. */
+function outcomesOf(
+  failed: readonly FailedJob[],
+  jobIds: { has(jobId: number): boolean },
+): Map<number, Outcome> {
+  const outcomes = new Map<number, Outcome>();
+  for (const { jobId, error, delayMs, reject, postpone } of failed.toReversed()) {
+    if (!jobIds.has(jobId))
+      throw invalid(
+        `the cursor's answer has no job with job_id ${jobId}; list only its jobs in failed`,
+      );
+    if (delayMs !== undefined && (delayMs < 0 || delayMs > MAX_DELAY_MS))
+      throw invalid(`delay_ms is ${delayMs}; give 0 to ${MAX_DELAY_MS}`);
+    if (postpone && reject) throw invalid('set only one of reject and postpone');
+    outcomes.set(jobId, {
+      ...ACCEPTED,
+      type: AcknowledgeType[reject ? 'reject' : postpone ? 'postpone' : 'retry'],
+      error: errorText(error || 'the worker has given no reason'),
+      delayMs: reject ? undefined : delayMs,
+    });
+  }
+  return outcomes;
+}
+
+function explained(error: unknown, queue: string): unknown {
+  if (!VarveError.is(error) || error.code !== 'UNKNOWN_QUEUE') return error;
+  return new VarveError(
+    error.code,
+    `queue ${queue} does not exist; create it with "varve queue create", or check the name`,
+  );
 }
 
 /** The client's worker. It asks for jobs only while a call waits, so that it hoards none. */
 class QueueSource implements Source {
   readonly isPlaced = true;
   readonly isRefetching = false;
+  locks: readonly number[] = [];
+  readonly #call: Call;
   readonly #queue: string;
   readonly #worker: Worker;
   /** By job id. */
@@ -52,18 +119,22 @@ class QueueSource implements Source {
    */
   #fitting = 32;
 
-  constructor({ node, client }: Call, queue: string, logger: Logger) {
+  constructor(call: Call, queue: string, logger: Logger, shared: CallerSuspects) {
+    const { node, client } = call;
+    const { suspects, release } = shared.retain(call);
+    this.#call = call;
     this.#queue = queue;
     this.#worker = new Worker(
       queue,
       {
         concurrency: 0,
         timeoutMs: Number.POSITIVE_INFINITY,
-        suspects: new Suspects(),
+        suspects,
         asksOneBroker: true,
       },
       { ...client.deps, env: node.env, logger },
     );
+    void this.#worker.closed.then(release);
   }
 
   get heldBytes(): number {
@@ -76,16 +147,24 @@ class QueueSource implements Source {
 
   take(limit: number, permit: Permit): Record[] | NeedsPermit {
     const worker = this.#worker;
-    if (worker.failure !== undefined) throw this.#explained(worker.failure.error);
+    if (worker.failure !== undefined) throw explained(worker.failure.error, this.#queue);
     worker.setConcurrency(Math.min(limit, this.#fitting));
     this.#bytesInHand = 0;
     const neededBytes = Math.min(worker.waitingBytes, RESPONSE_BYTES);
     this.#bytesWaiting = permit.tryTake(neededBytes) ? 0 : worker.waitingBytes;
     if (this.#bytesWaiting > 0) return { neededBytes };
     const jobs: Record[] = [];
+    const { node } = this.#call;
+    const isUpgraded = node.hasLevel(JOB_LEASES_LEVEL);
     while (this.#bytesInHand < RESPONSE_BYTES) {
       const delivery = worker.begin();
       if (delivery === undefined) break;
+      const nodeId = delivery.job.suspect && isUpgraded ? suspectsNodeOf(this.#call) : node.nodeId;
+      if (nodeId !== node.nodeId) {
+        worker.finish(delivery, AcknowledgeType.release);
+        this.giveBack();
+        throw new Moved(nodeId);
+      }
       const { record, topic, partition, attempt } = delivery.job;
       const job = { ...record, topic, partition, attempt, jobId: ++this.#lastId };
       // Only the response keeps the content, so that the node can drop it during the job.
@@ -96,6 +175,7 @@ class QueueSource implements Source {
     }
     if (jobs.length > 0)
       this.#fitting = Math.ceil((jobs.length * RESPONSE_BYTES) / this.#bytesInHand);
+    if (isUpgraded) this.locks = encodeLocks(this.#inHand);
     return jobs;
   }
 
@@ -109,25 +189,12 @@ class QueueSource implements Source {
   }
 
   finish(failed: readonly FailedJob[]): void {
-    for (const { jobId, delayMs = 0, reject, postpone } of failed) {
-      if (!this.#inHand.has(jobId))
-        throw invalid(
-          `the cursor's answer has no job with job_id ${jobId}; list only its jobs in failed`,
-        );
-      if (delayMs < 0 || delayMs > MAX_DELAY_MS)
-        throw invalid(`delay_ms is ${delayMs}; give 0 to ${MAX_DELAY_MS}`);
-      if (postpone && reject) throw invalid('set only one of reject and postpone');
+    const failures = outcomesOf(failed, this.#inHand);
+    for (const { jobId, postpone } of failed)
       if (postpone && this.#inHand.get(jobId)!.holder?.isVersion2 === false)
         throw invalid('the leader of the job is too old for postpone; update all nodes');
-    }
-    for (const { jobId, error, delayMs, reject, postpone } of failed)
-      this.#inHand
-        .get(jobId)!
-        .acknowledge(
-          AcknowledgeType[reject ? 'reject' : postpone ? 'postpone' : 'retry'],
-          error || 'the worker has given no reason',
-          reject ? undefined : delayMs,
-        );
+    for (const [jobId, { type, error, delayMs }] of failures)
+      this.#inHand.get(jobId)!.acknowledge(type, error, delayMs);
     this.#confirmations = Array.from(this.#inHand.values(), (delivery) => {
       this.#worker.finish(delivery, AcknowledgeType.accept);
       // A worker that has failed has given the job back, which finishes nothing.
@@ -136,13 +203,18 @@ class QueueSource implements Source {
         type === AcknowledgeType.release ? AcknowledgeType.accept : type,
       );
     });
-    this.#inHand = new Map();
+    [this.#inHand, this.locks] = [new Map(), []];
+  }
+
+  reserve(leaseMs: number): void {
+    for (const delivery of this.#inHand.values())
+      delivery.acknowledge(AcknowledgeType.reserve, '', leaseMs);
   }
 
   giveBack(): void {
     for (const delivery of this.#inHand.values())
       this.#worker.finish(delivery, AcknowledgeType.release);
-    this.#inHand = new Map();
+    [this.#inHand, this.locks] = [new Map(), []];
   }
 
   /** A worker without capacity soon gives back the jobs that have not begun. */
@@ -167,13 +239,5 @@ class QueueSource implements Source {
     worker.stop();
     await worker.closed;
     await Promise.all(this.#confirmations);
-  }
-
-  #explained(error: unknown): unknown {
-    if (!VarveError.is(error) || error.code !== 'UNKNOWN_QUEUE') return error;
-    return new VarveError(
-      error.code,
-      `queue ${this.#queue} does not exist; create it with "varve queue create", or check the name`,
-    );
   }
 }

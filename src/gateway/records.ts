@@ -4,9 +4,10 @@ import type { FetchedBatch } from '../client/consumer/fetch-buffer.ts';
 import type { Fetcher } from '../client/consumer/fetcher.ts';
 import type { Failure } from '../client/consumer/pull-iterator.ts';
 import { RecordDecoder } from '../client/consumer/record-decoder.ts';
+import type { Timers } from '../env/ports.ts';
 import { MAX_DECOMPRESSED_BYTES } from '../records/record-times.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
-import type { FetchQueue } from './fetch-queue.ts';
+import { FetchQueue } from './fetch-queue.ts';
 import type { NeedsPermit, Permit } from './large-responses.ts';
 
 export const USUAL_LIMIT = 500;
@@ -26,9 +27,10 @@ export function sizeOf({ topic, key, value, headers }: Record): number {
  * whole batches, so a small `limit` leaves some for later calls. The node may evict those.
  */
 export class RecordCache {
-  readonly #queue: FetchQueue;
-  readonly #fetcher: Fetcher;
-  readonly #source: BatchSource;
+  /** The `control` of the fetcher, which must exist before the fetcher does. */
+  readonly queue: FetchQueue;
+  #fetcher!: Fetcher;
+  #source!: BatchSource;
   #puller: RecordPuller<Uint8Array, Uint8Array> | undefined;
   #failure: Failure | undefined;
   /** The permit of the call that takes records. */
@@ -38,9 +40,13 @@ export class RecordCache {
   /** The memory that the last response and the rest of its batch keep. */
   #responseBytes = 0;
 
+  /** Call `attach` before any other use. */
+  constructor(timers: Timers, onRecords: () => void) {
+    this.queue = new FetchQueue(timers, () => this.#fetcher, onRecords);
+  }
+
   /** @param source gives the batches of `fetcher` */
-  constructor(fetcher: Fetcher, source: BatchSource, queue: FetchQueue) {
-    this.#queue = queue;
+  attach(fetcher: Fetcher, source: BatchSource): void {
     this.#fetcher = fetcher;
     this.#source = source;
   }
@@ -52,7 +58,7 @@ export class RecordCache {
 
   /** The next records, or none until `changed`. An error is thrown after the records before it. */
   take(limit: number, permit: Permit): Record[] | NeedsPermit {
-    const queue = this.#queue;
+    const { queue } = this;
     // Small writes may keep the cache from ever being empty, so a request does not wait for that.
     const needs = queue.isConsumed ? queue.requestNext(permit) : undefined;
     if (needs !== undefined || queue.response !== undefined) return needs ?? [];
@@ -65,15 +71,15 @@ export class RecordCache {
   }
 
   changed(): Promise<unknown> {
-    return this.#queue.response ?? this.#source.wait();
+    return this.queue.response ?? this.#source.wait();
   }
 
   /** Evicts all records. The next `take` fetches those again that it has not handed out. */
   drop(): void {
     const { readers } = this.#fetcher.buffer;
     if (readers.values().some(({ position, fetchOffset }) => position < fetchOffset))
-      this.#queue.expectRefetch();
-    this.#queue.suspend(readers);
+      this.queue.expectRefetch();
+    this.queue.suspend(readers);
     this.#puller = undefined;
     this.#next = undefined;
     this.#responseBytes = 0;

@@ -1,13 +1,12 @@
 import type { TopicMetadata } from '../client/cluster/cluster-metadata.ts';
 import { consumerSettings } from '../client/consumer/consumer-options.ts';
-import type { BatchSource } from '../client/consumer/consumer-pullers.ts';
 import { Fetcher } from '../client/consumer/fetcher.ts';
 import { PartitionReader, ReaderTable } from '../client/consumer/partition-reader.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import type { TopicPartition } from '../model/ids.ts';
 import type { Record } from '../rpc/generated/varve/records/v1/records.ts';
 import { type Call, type ReadCall, TIMEOUT_MS } from './call.ts';
-import { CREDIT_BYTES, FetchQueue } from './fetch-queue.ts';
+import { CREDIT_BYTES } from './fetch-queue.ts';
 import type { NeedsPermit } from './large-responses.ts';
 import { LongPolls } from './long-polls.ts';
 import { RecordCache } from './records.ts';
@@ -50,8 +49,6 @@ export class TopicReader implements Session {
   readonly partitionBytes: number;
   readonly warnings: string[] = [];
   readonly #partitions: readonly PartitionReader[];
-  readonly #fetcher: Fetcher;
-  readonly #queue: FetchQueue;
   readonly #records: RecordCache;
   readonly #polls: LongPolls;
   readonly #cleanups: readonly (() => void)[];
@@ -86,37 +83,36 @@ export class TopicReader implements Session {
       client.deps,
     );
     this.#onResize = onResize;
-    this.#queue = new FetchQueue(env.timers, () => this.#fetcher, onResize);
-    this.#fetcher = new Fetcher(
+    this.#records = new RecordCache(env.timers, onResize);
+    const fetcher = new Fetcher(
       settings,
       env,
       {
         ...client.deps,
         logger: loggerInto(this.warnings),
-        control: this.#queue,
+        control: this.#records.queue,
       },
       table,
     );
-    // Nor must the nearest leader always answer first.
-    const leaderOf = ({ partition }: PartitionReader) => topic.partitions[partition]!.leaderId;
-    const firstId = table.all.map(leaderOf).find((leaderId) => leaderId >= 0);
-    if (firstId !== undefined) {
-      this.#queue.suspend(table.all.filter((each) => leaderOf(each) !== firstId));
-      this.#queue.waitFor(table.all.filter((each) => leaderOf(each) === firstId));
-    }
-    const { buffer } = this.#fetcher;
-    const source: BatchSource = {
+    const { buffer } = fetcher;
+    this.#records.attach(fetcher, {
       take: () => buffer.take(),
       advance: (reader, offset) => buffer.advance(reader, offset),
       wait: () => buffer.whenArrived().then(() => true),
       end() {},
-    };
-    this.#records = new RecordCache(this.#fetcher, source, this.#queue);
+    });
+    // Nor must the nearest leader always answer first.
+    const leaderOf = ({ partition }: PartitionReader) => topic.partitions[partition]!.leaderId;
+    const firstId = table.all.map(leaderOf).find((leaderId) => leaderId >= 0);
+    if (firstId !== undefined) {
+      this.#records.queue.suspend(table.all.filter((each) => leaderOf(each) !== firstId));
+      this.#records.queue.waitFor(table.all.filter((each) => leaderOf(each) === firstId));
+    }
     this.#polls = new LongPolls(env.timers, () => this.#records.changed());
     this.#cleanups = [
       onEnd,
-      () => this.#queue.stopWaiting(),
-      () => this.#fetcher.close(),
+      () => this.#records.queue.stopWaiting(),
+      () => fetcher.close(),
       client.retain(),
     ];
   }
@@ -179,7 +175,7 @@ export class TopicReader implements Session {
       if ('neededBytes' in taken || taken.length > 0 || isAtEnd?.()) return taken;
       this.#onResize();
       const leftMs =
-        this.#queue.response !== undefined ? TIMEOUT_MS : untilMs - clock.monotonicMs();
+        this.#records.queue.response !== undefined ? TIMEOUT_MS : untilMs - clock.monotonicMs();
       if (leftMs <= 0) return undefined;
       await this.#polls.wait(Math.ceil(leftMs), caller.signal);
     }

@@ -101,6 +101,12 @@ export const EPOCH_MARKERS_LEVEL = 7;
 /** From this level on, queues remember their filters, and readers follow the copy of a store. */
 export const DEPLOYS_LEVEL = 7;
 
+/** From this level on, every leader reserves a job for a lease, and every gateway can claim it. */
+export const JOB_LEASES_LEVEL = 7;
+
+/** From this level on, every leader of a queue can skip the missed ticks of a schedule. */
+export const MISSED_TICKS_LEVEL = 7;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

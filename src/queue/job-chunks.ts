@@ -6,7 +6,7 @@ export interface Job {
   readonly offset: number;
   /** The attempts that have ended without success. */
   failures: number;
-  /** The wall time before which no worker gets it; 0 for none. */
+  /** The wall time before which no worker gets it, except by its lock; 0 for none. */
   dueMs: number;
   /** How long it was to wait until then; 0 if that is not known. */
   waitMs: number;

@@ -269,6 +269,12 @@ export class PartitionJobs {
     this.#touch(job);
   }
 
+  /** The worker of a locked job may take this long to reclaim it. The job stays taken. */
+  lease(job: Job, nowMs: number, leaseMs: number): void {
+    [job.dueMs, job.waitMs] = [Math.ceil(nowMs + leaseMs), leaseMs];
+    this.#touch(job);
+  }
+
   /** Whether the job may end. A key's next job must be known by then. */
   hasSuccessor({ keyHash }: Job): boolean {
     const key = keyHash === undefined ? undefined : this.#keys.get(keyHash);

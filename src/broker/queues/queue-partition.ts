@@ -83,7 +83,7 @@ export class QueuePartition {
     const source = { ...events, jobs, records, gate };
     this.#dying = new DyingJobs(partition, source, owner, deps);
     this.#lastLockId = (deps.random.uint32() >>> 16) * 2 ** 32 + deps.random.uint32();
-    this.#reserved = new ReservedJobs(deps.timers, owner.signal);
+    this.#reserved = new ReservedJobs(deps, owner.signal);
     for (const job of this.jobs.locked) this.#count(job, 1);
     this.reserve(this.jobs.locked.splice(0), (job) => this.#unhold(job));
     owner.signal.addEventListener('abort', () => this.#lockTimer?.cancel());
@@ -202,12 +202,20 @@ export class QueuePartition {
     });
   }
 
+  /** Reserves a taken job for a lease, which later leaders honour, too. */
+  lease(job: Job, leaseMs: number, onSaved: () => void): void {
+    this.jobs.lease(job, this.#nowMs(), leaseMs);
+    this.reserve([job], () => this.lose(job, 'the lease of the worker has run out', 1));
+    this.#changed(onSaved);
+  }
+
   /** Like `take`, for the job with this lock. Undefined if it has gone on without its worker. */
   reclaim(lockId: number): Job | 'later' | undefined {
     const job = this.#reserved.find(lockId);
-    if (job === undefined) return undefined;
+    // Another stream of the same worker may hold the job only to extend its lease.
+    if (job === undefined) return this.#reserved.isReclaimed(lockId) ? 'later' : undefined;
     if (!this.jobs.hasSuccessor(job)) return 'later';
-    this.#reserved.delete(job);
+    this.#reserved.reclaim(job);
     return job;
   }
 
@@ -282,6 +290,7 @@ export class QueuePartition {
     this.#running += running;
     job.isRunning = running > 0;
     if (running < 0) this.gate.returned(job);
+    if (running < 0) this.#reserved.returned(job);
     if (job.failures > 0) this.#runningAgain += running;
   }
 

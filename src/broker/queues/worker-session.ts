@@ -6,6 +6,7 @@ import {
   type DeliveredJob,
   MAX_CAPACITY,
   MAX_DELAY_MS,
+  MAX_RESERVE_MS,
   type PartitionClaims,
   type Reclaim,
   WORK_VERSION,
@@ -275,15 +276,19 @@ export class WorkerSession implements Worker {
   /** @param crashed how many jobs the worker loses by a crash */
   #acknowledge(acknowledgement: Acknowledgement, crashed: number): void {
     const { deliveryId: id, type, delayMs = 0 } = acknowledgement;
-    if (type < AcknowledgeType.accept || type > AcknowledgeType.postpone)
+    if (type < AcknowledgeType.accept || type > AcknowledgeType.reserve)
       throw invalid(
-        `an acknowledgement has type ${type}; it must accept, retry, reject, release or postpone`,
+        `an acknowledgement has type ${type}; it must accept, retry, reject, release, postpone or reserve`,
       );
     if (delayMs < 0 || delayMs > MAX_DELAY_MS)
       throw invalid(`the delay of a retry must be from 0 to ${MAX_DELAY_MS} ms, not ${delayMs}`);
     const delivery = this.#held.get(id);
     if (delivery === undefined) return;
     const { partition, job } = delivery;
+    if (type === AcknowledgeType.reserve && (job.lockId === 0 || delayMs > MAX_RESERVE_MS))
+      throw invalid(
+        `only a job with a lock_id can be reserved, and for up to ${MAX_RESERVE_MS} ms`,
+      );
     this.#unhold(id, delivery);
     if (type === AcknowledgeType.release) {
       partition.release(job);
@@ -296,6 +301,7 @@ export class WorkerSession implements Worker {
     };
     if (type === AcknowledgeType.retry && acknowledgement.crashed)
       partition.lose(job, acknowledgement.error, crashed, onSaved);
+    else if (type === AcknowledgeType.reserve) partition.lease(job, delayMs, onSaved);
     else partition.acknowledge(job, acknowledgement, onSaved);
     if (acknowledgement.skipped) this.#host.skipped();
   }

@@ -1,4 +1,5 @@
 import { delay } from '../../env/abortable.ts';
+import { randomId } from '../../env/random-id.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
 import { adminMethods, groupMethods } from '../../rpc/api/services.ts';
 import { errorOfRpcStatus } from '../../rpc/error-message.ts';
@@ -61,6 +62,9 @@ interface Unanswered {
   readonly answered: PromiseWithResolvers<readonly CommittedOffset[]>;
 }
 
+/** So much of the client id begins a member id. */
+const MAX_NAME_LENGTH = 200;
+
 /** Heartbeats per session timeout. */
 const HEARTBEATS = 4;
 const MAX_HEARTBEAT_MS = 3_000;
@@ -88,6 +92,9 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   readonly #deps: GroupSessionDeps;
   readonly #events: GroupSessionEvents;
   #stream: TypedStream<JoinRequest> | undefined;
+  /** A join that is repeated under this id adds no second member. */
+  readonly #proposedId: string;
+  /** Empty until the coordinator has responded. */
   #memberId = '';
   #memberEpoch = 0;
   /** The partitions that the member last confirmed, and those assigned to it since. */
@@ -115,6 +122,8 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
     this.#env = env;
     this.#deps = deps;
     this.#events = events;
+    const name = settings.clientId.slice(0, MAX_NAME_LENGTH).toWellFormed();
+    this.#proposedId = `${name}-${randomId(env.random)}`;
     this.#stopBeating = this.#beat();
     void this.#connect();
   }
@@ -293,7 +302,12 @@ export class GroupSession implements TypedStreamEvents<JoinResponse> {
   #join(): void {
     const { requestTimeoutMs: _, group: groupId, ...settings } = this.#settings;
     this.#send({
-      membership: { ...settings, groupId, ...this.claim },
+      membership: {
+        ...settings,
+        groupId,
+        ...this.claim,
+        memberId: this.#memberId || this.#proposedId,
+      },
       owned: { partitions: this.#owned, assignmentNumber: 0 },
     });
     // These may have arrived already, but storing an offset twice does no harm.

@@ -13,7 +13,7 @@ const MAX_CAUSES = 3;
 
 export type Outcome = Omit<Acknowledgement, 'deliveryId'>;
 
-const ACCEPTED: Outcome = {
+export const ACCEPTED: Outcome = {
   type: AcknowledgeType.accept,
   error: '',
   delayMs: undefined,
@@ -59,7 +59,7 @@ export class Delivery implements AsyncScope {
   #ending: 'confirmed' | VarveError | undefined;
   #confirmation: PromiseWithResolvers<void> | undefined;
 
-  constructor(job: DeliveredJob, attempts: number, holder: Holder) {
+  constructor(job: DeliveredJob, attempts: number, holder: Holder | undefined) {
     this.job = job;
     this.isLastAttempt = job.attempt >= attempts;
     this.holder = holder;

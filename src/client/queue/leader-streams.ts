@@ -17,6 +17,7 @@ export interface WorkerDeps {
 }
 
 export interface LeaderEvents extends Pick<StreamOwner, 'onJobs' | 'onLost' | 'onChange'> {
+  onDescribed?(queue: Queue): void;
   /** Called on a non-retriable error. */
   onFailed(error: unknown): void;
 }
@@ -51,6 +52,7 @@ export class LeaderStreams {
 
   #follow(queue: Queue): void {
     this.#queue = queue;
+    this.#events.onDescribed?.(queue);
     for (const nodeId of queue.leaderIds) this.#open(nodeId);
     for (const stream of this.streams) {
       if (queue.leaderIds.includes(stream.nodeId)) continue;

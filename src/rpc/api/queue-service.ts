@@ -21,7 +21,14 @@ import { plainRecordCodec } from './plain-record-codec.ts';
 // The messages of `proto/varve/v1/queue.proto`, which documents them. Their codecs follow the rules
 // of `log-codecs.ts`.
 
-export const AcknowledgeType = { accept: 1, retry: 2, reject: 3, release: 4, postpone: 5 } as const;
+export const AcknowledgeType = {
+  accept: 1,
+  retry: 2,
+  reject: 3,
+  release: 4,
+  postpone: 5,
+  reserve: 6,
+} as const;
 
 /** The newest `version` of a worker. */
 export const WORK_VERSION = 2;
@@ -90,6 +97,8 @@ export const MAX_CAPACITY = 10_000;
 export const MAX_CLAIMS = 50_000;
 /** A new leader keeps running jobs so long. A worker needs up to 3 s to find it, if the old one hangs. */
 export const GRACE_MS = 5_000;
+/** The longest time for which a worker can reserve a job. */
+export const MAX_RESERVE_MS = 3_600_000;
 
 /**
  * How long a worker goes on with a job that no broker has granted it. The next job of a key must

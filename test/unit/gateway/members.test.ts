@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import { WorkStream } from '../../../src/client/queue/work-stream.ts';
 import { hashOf, memberCursor } from '../../../src/gateway/tokens.ts';
+import { METADATA_VERSION } from '../../../src/model/features.ts';
 import { hostOf } from '../../support/server-cluster.ts';
 import { gatewayWorld, keyed, numbers, valuesOf } from './gateway-world.ts';
 
@@ -68,7 +69,8 @@ describe.each(['consume', 'take'])('%s', (name) => {
     await pass(1_000);
     await cluster.killNode(3);
     expect((await drain(name, { cursor, node: 1, waitMs: 20_000 })).values.sort()).toEqual(
-      numbers(4, 2),
+      // The cursor of a worker finishes its jobs at any node.
+      name === 'take' ? numbers(2, 4) : numbers(4, 2),
     );
   });
 
@@ -101,10 +103,25 @@ describe.each(['consume', 'take'])('%s', (name) => {
     await pass(1_000);
     expect(valuesOf(await ask('read', { node: 3 }))).toEqual(['0']);
     expect(await refusal(name, { node: 3 })).toMatch(/^UNAVAILABLE/);
-    expect((await ask(name, { cursor, extend: true })).warnings.join()).toContain('is stopping');
+    const during = await ask(name, { cursor, extend: true });
     await run(stopped);
-    expect(JSON.stringify(log)).toContain('not finished its records within gateway.drain.ms');
-    expect((await ask(name, { cursor, node: 1 })).warnings.join()).toContain('a node has stopped');
+    const after = await ask(name, { cursor, node: 1 });
+    // The lease of a job outlasts its node.
+    expect([
+      during.warnings.join().includes('is stopping'),
+      JSON.stringify(log).includes('not finished its records within gateway.drain.ms'),
+      after.warnings.join().includes('a node has stopped'),
+    ]).toEqual(Array(3).fill(name === 'consume'));
+  });
+
+  test('what a caller was told it has lost during a pause comes again right after it', async () => {
+    const { ask, refusal, drain, cluster, pass } = await filled(1);
+    const { cursor } = await ask(name, { node: 3, leaseMs: 600_000 });
+    cluster.servers.node(3).machine.pause();
+    await pass(4_000);
+    expect(await refusal(name, { node: 1, cursor, extend: true })).toMatch(/come again/);
+    cluster.servers.node(3).machine.resume();
+    expect((await drain(name, { node: 1 })).values).toEqual(['0']);
   });
 
   test('a successor keeps the length of the lease', async () => {
@@ -320,4 +337,85 @@ test('a job that a revoked worker has given back does not count as finished', as
   expect(await refusal('take', { user: 'ann', node: 2, cursor, leave: true })).toMatch(
     /come again/,
   );
+});
+
+test('before the upgrade, a node that stops gives its jobs back, as leaders may be too old', async () => {
+  const { ask, run, cluster } = await filled(1);
+  const { server } = cluster.servers.node(3);
+  const { image } = server.broker;
+  using _ = vi
+    .spyOn(server.broker, 'image', 'get')
+    .mockReturnValue({ ...image, features: image.features.set(METADATA_VERSION, 6) });
+  const { cursor } = await ask('take', { node: 3 });
+  await run(server.close());
+  expect(await ask('take', { node: 1, cursor })).toMatchObject({
+    jobs: [{ attempt: 1 }],
+    warnings: { length: 1 },
+  });
+});
+
+describe('the jobs of a node that has stopped', () => {
+  async function stopped(count: number) {
+    const world = await filled(count);
+    const taken = await world.ask('take', { node: 3, limit: count, leaseMs: 60_000 });
+    await world.run(world.cluster.servers.node(3).server.close());
+    return { ...world, ...taken };
+  }
+
+  test('get their outcomes at any node, also beside calls that extend', async () => {
+    const { begin, run, refusal, drain, jobs, cursor } = await stopped(4);
+    expect(await refusal('take', { node: 1, cursor, failed: [{ jobId: 99 }] })).toMatch(
+      /job_id 99/,
+    );
+    const failed = [
+      { jobId: jobs[1].jobId, reject: true },
+      { jobId: jobs[2].jobId, delayMs: 10, postpone: true },
+    ];
+    for (const _ of numbers(3)) begin('take', { node: 1, cursor, extend: true }).catch(() => {});
+    await run(begin('take', { node: 1, cursor, failed, leave: true }));
+    expect((await drain('take', { node: 2 })).values).toEqual(['2']);
+    expect((await drain('read', { node: 2, topic: 'q.dead-letters' })).values).toEqual(['1']);
+  });
+
+  test('go to others after the lease, and then their cursor finishes nothing', async () => {
+    const { ask, refusal, pass, cursor, run, admin } = await stopped(1);
+    await pass(50_000);
+    expect((await ask('take', { node: 1, waitMs: 1 })).jobs).toEqual([]);
+    expect((await ask('take', { node: 1, waitMs: 6_000 })).jobs).toMatchObject([{ attempt: 2 }]);
+    for (const field of ['extend', 'leave'])
+      expect(await refusal('take', { node: 2, cursor, [field]: true })).toMatch(/come again/);
+    expect(await run(admin.describeQueue('q'))).toMatchObject({ running: 1 });
+  });
+
+  test('stay reserved if a cursor has no locks, as before 0.4.0, or damaged ones', async () => {
+    const { ask, refusal, cursor } = await stopped(1);
+    const withLocks = (locks) => ({
+      node: 1,
+      cursor: memberCursor.write(memberCursor.read(cursor), locks),
+    });
+    for (const locks of [[], [1, 2, 3, 4]])
+      expect(await ask('take', withLocks(locks))).toMatchObject({
+        jobs: [],
+        warnings: { length: 1 },
+      });
+    for (const locks of [[1, 2], [1, 2, 2 ** 31, 4], Array(3_004).fill(1)])
+      expect(await refusal('take', withLocks(locks))).toMatch(/^INVALID_ARGUMENT.*damaged/);
+  });
+
+  test('include redriven ones', async () => {
+    const { ask, run, admin, cluster, pass } = await filled(1);
+    const { jobs, cursor: first } = await ask('take');
+    await ask('take', {
+      cursor: first,
+      failed: [{ jobId: jobs[0].jobId, reject: true }],
+      leave: true,
+    });
+    await pass(1_000);
+    await run(admin.redrive('q'));
+    const taken = await ask('take', { node: 3 });
+    expect(valuesOf(taken)).toEqual(['0']);
+    await run(cluster.servers.node(3).server.close());
+    await ask('take', { node: 1, cursor: taken.cursor, leave: true });
+    expect(await run(admin.describeQueue('q'))).toMatchObject({ running: 0, waiting: 0 });
+  });
 });

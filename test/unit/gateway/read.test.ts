@@ -115,9 +115,10 @@ test('an event store has versions, repeats, conflicts and erased keys', async ()
     /^INVALID_ARGUMENT.*not set/,
   );
   expect(await refusal('append', { ...change, topic: 't' })).toMatch(/^INVALID_ARGUMENT.*neither/);
-  expect(await refusal('append', { ...change, expectedVersion: 2 })).toMatch(
-    /^INVALID_ARGUMENT.*another change/,
-  );
+  expect(await ask('append', { ...change, expectedVersion: 2 })).toEqual({
+    version: 2,
+    duplicate: true,
+  });
   const part = await ask('read', { ...of, limit: 2 });
   expect([valuesOf(part), part.version]).toEqual([['0', '1'], 1]);
   const rest = await ask('read', { ...of, cursor: part.cursor });

@@ -5,8 +5,11 @@ import type { RepeatRule } from '../client/api/producer.ts';
 import { describeQuantity, timeUnits } from '../config/units.ts';
 
 /** `every 5m`, or `30 2 * * * (Europe/Berlin)`. */
-export const ruleText = ({ cron, timeZone = 'UTC', everyMs }: RepeatRule): string =>
-  everyMs === undefined ? `${cron} (${timeZone})` : `every ${describeQuantity(everyMs, timeUnits)}`;
+export const ruleText = ({ cron, timeZone = 'UTC', everyMs, missed }: RepeatRule): string =>
+  (everyMs === undefined
+    ? `${cron} (${timeZone})`
+    : `every ${describeQuantity(everyMs, timeUnits)}`) +
+  (missed === 'latest' ? ', latest only' : '');
 
 /** The record that waits under this id, however long the search takes. */
 export async function findSchedule(

@@ -140,8 +140,11 @@ export function admit(
     let value: Uint8Array | null = null;
     if (refusal === null && !entry.cancel) {
       const { key, atMs, delayMs } = entry;
+      // A queue compares the ticks of one partition, so a new declaration must not move them.
+      const placed = key ?? (entry.repeat?.latestOnly ? Buffer.from(entry.id) : undefined);
       const partition =
-        entry.partition ?? (key ? partitionForKey(key, partitionCount) : spread % partitionCount);
+        entry.partition ??
+        (placed ? partitionForKey(placed, partitionCount) : spread % partitionCount);
       targets[partition] ??= targetOf(topicId, partition);
       // The clock is rounded down, so up to a millisecond of it has passed already.
       const dueMs = Math.max(atMs, delayMs === 0 ? now.earliestMs : now.latestMs + delayMs + 1);

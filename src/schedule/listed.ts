@@ -8,8 +8,7 @@ import {
   isRepeating,
   placeOf,
   readNullable,
-  repeatOf,
-  ruleIn,
+  repeatIn,
   targetIn,
 } from './stored-records.ts';
 
@@ -50,7 +49,7 @@ export function listedOf(name: Uint8Array, entry: Uint8Array): ListedSchedule {
   return {
     id: idIn(name),
     dueMs: dueOf(entry),
-    repeat: isRepeating(entry) ? repeatOf(ruleIn(entry)) : undefined,
+    repeat: isRepeating(entry) ? repeatIn(entry) : undefined,
     partition: placeOf(targetIn(entry)).partition,
     key: key && new Uint8Array(key.subarray(0, PREVIEW_BYTES)),
     keyBytes: key?.length ?? 0,

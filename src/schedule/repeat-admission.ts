@@ -58,7 +58,7 @@ export class RepeatAdmission {
       writer,
       tickMs,
       target,
-      tickBody(entry, tickMs),
+      tickBody(entry, tickMs, this.#topic.topicId),
       ruleOf(entry.repeat!),
     );
     if (bodyBytesIn(value) <= MAX_REPEATING_BYTES) return value;

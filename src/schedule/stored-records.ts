@@ -2,6 +2,7 @@ import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter, varintBytes } from '../codec/writer.ts';
 import { hasLifeCycleLevel, type MetadataImage, type TopicImage } from '../metadata/image.ts';
 import type { TopicId } from '../model/ids.ts';
+import { LATEST_HEADER } from '../records/tick-headers.ts';
 import type { Repeat, ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
 
 /**
@@ -169,6 +170,25 @@ export const bodyReaderOf = (entry: Uint8Array): ByteReader =>
 export function readNullable(reader: ByteReader): Uint8Array | undefined {
   const length = reader.varint();
   return length < 0 ? undefined : reader.view(length);
+}
+
+/** Gives views. Throws `CorruptError`. */
+export function readBody(reader: ByteReader): Body {
+  const [key, value] = [readNullable(reader), readNullable(reader)];
+  const headers = Array.from({ length: reader.varint() }, () => ({
+    key: reader.utf8(reader.varint()),
+    value: readNullable(reader),
+  }));
+  return { key, value, headers };
+}
+
+/** `latestOnly` is a header and no part of the rule, so a change of it moves no tick. */
+export function repeatIn(repeating: Uint8Array): Repeat {
+  // The search spares a list the headers of all other entries.
+  const latestOnly =
+    textOf(repeating).includes(LATEST_HEADER) &&
+    readBody(bodyReaderOf(repeating)).headers.at(-3)?.key === LATEST_HEADER;
+  return { ...repeatOf(ruleIn(repeating)), ...(latestOnly && { latestOnly }) };
 }
 
 export const hasKey = (body: string): boolean => body.charCodeAt(0) !== NO_KEY;

@@ -1,10 +1,9 @@
 import { nextCronTime } from '../codec/cron.ts';
-import { MAX_SCHEDULE_MS, MIN_EVERY_MS, REPEAT_DELAY_MS } from '../rpc/api/schedule-service.ts';
+import { ID_HEADER, LATEST_HEADER, TICK_HEADER } from '../records/tick-headers.ts';
+import { MAX_SCHEDULE_MS, MIN_EVERY_MS, repeatDelayMs } from '../rpc/api/schedule-service.ts';
 import type { Repeat, ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
 import { type Body, type Rule, ruleOf, TICK_DIGITS, tickText } from './stored-records.ts';
 
-export const ID_HEADER = 'varve-schedule-id';
-export const TICK_HEADER = 'varve-tick-ms';
 const END_MS = 10 ** TICK_DIGITS;
 /** The clocks of two leaders differ by less. */
 const SKEW_MS = 86_400_000;
@@ -49,12 +48,10 @@ export function firstTick(
   return typeof latestMs === 'number' && standing.tickMs > latestMs ? freshMs : standing.tickMs;
 }
 
-function faultOf(
-  { atMs, delayMs }: ScheduleEntry,
-  { cron, timeZone, everyMs }: Repeat,
-): string | null {
-  if (delayMs !== REPEAT_DELAY_MS)
-    return `with repeat, delay_ms must be ${REPEAT_DELAY_MS}, so that older brokers refuse the entry; it is ${delayMs}`;
+function faultOf({ atMs, delayMs }: ScheduleEntry, repeat: Repeat): string | null {
+  const { cron, timeZone, everyMs, latestOnly } = repeat;
+  if (delayMs !== repeatDelayMs(repeat))
+    return `with ${latestOnly ? 'latest_only' : 'repeat'}, delay_ms must be ${repeatDelayMs(repeat)}, so that older brokers refuse the entry; it is ${delayMs}`;
   if (atMs < 0 || atMs >= END_MS) return `at_ms is ${atMs}; give 0, or a time before the year 2286`;
   if ((cron === '') === (everyMs === 0))
     return 'a repeat needs either cron or every_ms, and not both';
@@ -65,11 +62,16 @@ function faultOf(
 }
 
 /** The record of a tick. The headers of another tick, which a copy of one has, give way. */
-export const tickBody = ({ id, key, value, headers }: ScheduleEntry, tickMs: number): Body => ({
+export const tickBody = (
+  { id, key, value, headers, repeat }: ScheduleEntry,
+  tickMs: number,
+  topicId: string,
+): Body => ({
   key,
   value,
   headers: [
-    ...headers.filter((header) => header.key !== ID_HEADER && header.key !== TICK_HEADER),
+    ...headers.filter((header) => ![LATEST_HEADER, ID_HEADER, TICK_HEADER].includes(header.key)),
+    ...(repeat?.latestOnly ? [{ key: LATEST_HEADER, value: Buffer.from(topicId) }] : []),
     { key: ID_HEADER, value: Buffer.from(id) },
     { key: TICK_HEADER, value: Buffer.from(tickText(tickMs)) },
   ],

@@ -86,7 +86,7 @@ export const scheduleTargets: readonly Target[] = [
     weight: 2,
     corpus: [
       writeEntry(new ByteWriter(), NOW_MS, target, body),
-      writeEntry(new ByteWriter(), NOW_MS, target, tickBody(entry, NOW_MS), '0 UTC 0 2 * * *'),
+      writeEntry(new ByteWriter(), NOW_MS, target, tickBody(entry, NOW_MS, ''), '0 UTC 0 2 * * *'),
       encodeOutbox({ dueMs: NOW_MS, producerId: 3, serial: 4 }, ['\x01\x02v\x00']),
     ],
     run(value) {

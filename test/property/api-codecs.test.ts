@@ -295,9 +295,17 @@ const kinds: Kind[] = [
           key: optionalBytes,
           value: optionalBytes,
           headers: some(fc.record({ key: text, value: optionalBytes })),
-          repeat: fc.option(fc.record({ cron: text, timeZone: text, everyMs: int64 }), {
-            nil: undefined,
-          }),
+          repeat: fc.option(
+            fc.record({
+              cron: text,
+              timeZone: text,
+              everyMs: int64,
+              latestOnly: fc.constantFrom(undefined, false, true),
+            }),
+            {
+              nil: undefined,
+            },
+          ),
         }),
       ),
     }),

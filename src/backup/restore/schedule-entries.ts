@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { ByteReader } from '../../codec/reader.ts';
-import { REPEAT_DELAY_MS } from '../../rpc/api/schedule-service.ts';
+import { repeatDelayMs } from '../../rpc/api/schedule-service.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import {
   bodyReaderOf,
@@ -11,9 +11,8 @@ import {
   type Outbox,
   placeOf,
   prefixIn,
-  readNullable,
-  repeatOf,
-  ruleIn,
+  readBody,
+  repeatIn,
   targetIn,
   tickIn,
 } from '../../schedule/stored-records.ts';
@@ -32,14 +31,15 @@ export function waitingEntry(
   value: Uint8Array,
   nextTickMs?: number,
 ): ScheduleEntry {
-  const body = readBody(bodyReaderOf(value));
+  const body = { cancel: false, delayMs: 0, ...readBody(bodyReaderOf(value)) };
   // An entry from before its topic was undeleted under another name may share its id with a later
   // one.
   const id = isKeyOf(topic, key) ? idIn(key) : `varve-restored-${hash('sha256', key)}`;
   const entry = { id, atMs: dueOf(value), partition: placeOf(targetIn(value)).partition, ...body };
   if (!isRepeating(value)) return entry;
   const atMs = Math.max(tickIn(value), nextTickMs ?? 0);
-  return { ...entry, atMs, delayMs: REPEAT_DELAY_MS, repeat: repeatOf(ruleIn(value)) };
+  const repeat = repeatIn(value);
+  return { ...entry, atMs, delayMs: repeatDelayMs(repeat), repeat };
 }
 
 /**
@@ -55,15 +55,6 @@ export function outboxEntries(outbox: Outbox, partition: number): ScheduleEntry[
     record.skip(2);
     record.varint();
     const id = `varve-restored-${partition}-${producerId}-${serial}-${at}`;
-    return { id, atMs: dueMs, partition, ...readBody(record) };
+    return { id, atMs: dueMs, partition, cancel: false, delayMs: 0, ...readBody(record) };
   });
-}
-
-function readBody(reader: ByteReader): Omit<ScheduleEntry, 'id' | 'atMs' | 'partition'> {
-  const [key, value] = [readNullable(reader), readNullable(reader)];
-  const headers = Array.from({ length: reader.varint() }, () => ({
-    key: reader.utf8(reader.varint()),
-    value: readNullable(reader),
-  }));
-  return { cancel: false, delayMs: 0, key, value, headers };
 }

@@ -7,6 +7,7 @@ import type { PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
+import type { Counter } from '../../telemetry/metrics.ts';
 import { type ErasureCheck, type ErasureGate, UNCHECKED } from './erasure-gate.ts';
 import { AT_A_TIME, EvictedJobs, KINDS, type Kind, kindOf } from './evicted-jobs.ts';
 import { JobRecords, type Offer } from './job-records.ts';
@@ -14,6 +15,7 @@ import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import type { RecordWalk } from './record-walk.ts';
 import type { SavedJobs } from './saved-jobs.ts';
+import { TickScan } from './tick-scan.ts';
 
 /**
  * With this many jobs that run, wait for a retry or are dying, a partition hands out no new record.
@@ -56,6 +58,8 @@ export class JobReader {
   readonly #retrier: QueueRetrier;
   readonly #gate: ErasureGate;
   readonly #evicted: EvictedJobs;
+  readonly #ticks: TickScan;
+  readonly #missed: Counter;
   /** The gaps that compaction has left before this offset are counted, or were never jobs. */
   #countedTo: number;
   /** The offsets of the erase markers that wait for a job of their key. */
@@ -89,6 +93,9 @@ export class JobReader {
     this.#owner = owner;
     this.#events = events;
     this.#retrier = new QueueRetrier('its records cannot be read', deps, owner.signal);
+    const source = { jobs, records: this.#records, isJob: this.isJob.bind(this) };
+    this.#ticks = new TickScan(partition, source, owner, deps);
+    this.#missed = deps.meters.outcomes.missed;
     this.#evicted = new EvictedJobs(
       { load: (evicted) => this.#load(evicted), endsDropped: (job) => this.#endsDropped(job) },
       owner,
@@ -243,6 +250,16 @@ export class JobReader {
 
   #takeFrom(offers: CheckedOffer[]): Offer | undefined {
     for (let next = offers.pop(); next !== undefined; next = offers.pop()) {
+      const { job, record, headerCount } = next.offer;
+      // A tick that has failed may be half done, and must be able to reach the dead letters.
+      const verdict = job.failures > 0 ? 'run' : this.#ticks.verdictOn(record, headerCount);
+      if (verdict === 'scanning') return void offers.push(next);
+      if (verdict === 'missed') {
+        this.#missed.add(1);
+        this.#jobs.finish(job);
+        this.#events.changed();
+        continue;
+      }
       if (!this.#gate.admit(next.offer, next.check)) continue;
       this.#endOrder(next.offer);
       return next.offer;
@@ -261,7 +278,7 @@ export class JobReader {
         if (cursor === undefined) return this.#endWalk(walk);
         const next = this.#passOrKeep(cursor);
         if (next === undefined) continue;
-        if (!mayTake) break;
+        if (!mayTake || next === 'scanning') break;
         const offer = this.#records.offerOf(this.#jobs.begin(cursor.offset, next.keyHash), cursor);
         if (this.#gate.admit(offer, this.#freshCheck)) return offer;
       }
@@ -284,12 +301,18 @@ export class JobReader {
    * Passes a record that is not a job, or must wait for its key. Otherwise tells which key it
    * holds.
    */
-  #passOrKeep(cursor: RecordCursor): Pick<Job, 'keyHash'> | undefined {
+  #passOrKeep(cursor: RecordCursor): Pick<Job, 'keyHash'> | 'scanning' | undefined {
     const jobs = this.#jobs;
     const { offset } = cursor;
     if (!this.isJob(cursor)) return void jobs.skipTo(offset + 1);
     if (this.#freshCheck.erased.has(offset)) {
       this.#events.erased([], 1);
+      return void jobs.skipTo(offset + 1);
+    }
+    const verdict = this.#ticks.verdictOn(cursor, cursor.headerCount);
+    if (verdict === 'scanning') return verdict;
+    if (verdict === 'missed') {
+      this.#missed.add(1);
       return void jobs.skipTo(offset + 1);
     }
     // A worker deletes what it has of a key at its marker, so later events must not overtake that.

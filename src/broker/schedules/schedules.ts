@@ -14,7 +14,7 @@ import {
 import { checkFeature, requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { REPEAT_LEVEL, SCHEDULES_LEVEL } from '../../model/features.ts';
+import { MISSED_TICKS_LEVEL, REPEAT_LEVEL, SCHEDULES_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { MEMORY_SHARES } from '../../model/memory-shares.ts';
 import { orThrow } from '../../model/refusal.ts';
@@ -235,18 +235,17 @@ export class Schedules implements TopicListener {
   async #distribute(request: ScheduleRequest, onRepeats: OnRepeats): Promise<ScheduleResponse> {
     const { entries } = request;
     // Released brokers may lead shards until then. The other entries go on when they are repeated.
-    const needs = 'repeating records need';
-    const early = checkFeature(
-      this.#deps.metadata.image,
-      REPEAT_LEVEL,
-      needs,
-      'UNSUPPORTED_VERSION',
-    );
-    if (early !== null && entries.some(repeats)) {
-      const error = toErrorMessage(early.error, early.detail);
-      const refusals = entries.flatMap((entry, index) => (repeats(entry) ? { index, error } : []));
-      return { error: undefined, refusals };
-    }
+    const early = entries.flatMap((entry, index) => {
+      if (!repeats(entry)) return [];
+      const [level, needs] = entry.repeat!.latestOnly
+        ? [MISSED_TICKS_LEVEL, 'skipping missed ticks needs']
+        : [REPEAT_LEVEL, 'repeating records need'];
+      const refusal = checkFeature(this.#deps.metadata.image, level, needs, 'UNSUPPORTED_VERSION');
+      return refusal === null
+        ? []
+        : { index, error: toErrorMessage(refusal.error, refusal.detail) };
+    });
+    if (early.length > 0) return { error: undefined, refusals: early };
     // The first call creates the topic.
     if (!topicByName(this.#deps.replicas.image, SCHEDULED_TOPIC))
       await this.#topic.coordinatorOf('');

@@ -40,15 +40,22 @@ export function addSchedule(program: Command, context: CommandContext): void {
         .argParser(duration)
         .conflicts(['cron', 'timeZone']),
     )
+    .addOption(
+      new Option(
+        '--missed <WHICH>',
+        'which ticks a queue runs if several wait (default: all)',
+      ).choices(['all', 'latest'] as const),
+    )
     .option('--key <KEY>', 'the key of each record')
     .option('--header <NAME=VALUE>', 'a header of each record; repeatable', addHeaderValue)
     .option('--partition <N>', 'the partition (default: by the key)', wholeNumber(0))
     .addHelpText('after', CREATE_HELP);
   addAdminOptions(create).action(async (topic, id, value, options) => {
-    const { cron, timeZone, every, key = null, header = {}, partition } = options;
+    const { cron, timeZone, every, missed, key = null, header = {}, partition } = options;
     if (cron === undefined && every === undefined)
       throw new CommandError(ExitCode.usage, 'give either --cron or --every');
-    const rule = cron === undefined ? { everyMs: every! } : { cron, timeZone };
+    const timing = cron === undefined ? { everyMs: every! } : { cron, timeZone };
+    const rule = { ...timing, missed };
     const headers = Object.entries(header).flatMap(([name, values]) =>
       values.map((each) => ({ key: name, value: each })),
     );

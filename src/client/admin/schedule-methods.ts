@@ -64,7 +64,8 @@ const listingOf = ({ repeat, key, value, ...rest }: ListedSchedule): ScheduleLis
   value: value ?? null,
 });
 
-function ruleOf({ cron, timeZone, everyMs }: Repeat): RepeatRule {
-  if (cron === '') return { everyMs };
-  return timeZone === '' ? { cron } : { cron, timeZone };
+function ruleOf({ cron, timeZone, everyMs, latestOnly }: Repeat): RepeatRule {
+  const missed = latestOnly ? ({ missed: 'latest' } as const) : {};
+  if (cron === '') return { everyMs, ...missed };
+  return timeZone === '' ? { cron, ...missed } : { cron, timeZone, ...missed };
 }

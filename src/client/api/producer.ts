@@ -86,7 +86,13 @@ export type ScheduledRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs'> & 
   );
 
 /** When a record repeats: by a cron expression, or at an interval. */
-export type RepeatRule =
+export type RepeatRule = {
+  /**
+   * Which ticks a queue runs if several wait, as after its workers were down. The default is `'all'`.
+   * `'latest'` runs only the newest, and needs `metadata.version` 7.
+   */
+  readonly missed?: 'all' | 'latest' | undefined;
+} & (
   | {
       /** Five fields such as `30 2 * * *`, or six of which the first is the second. */
       readonly cron: string;
@@ -99,7 +105,8 @@ export type RepeatRule =
       readonly everyMs: number;
       readonly cron?: undefined;
       readonly timeZone?: undefined;
-    };
+    }
+);
 
 /**
  * A record that arrives at each tick of its rule, with the headers `varve-schedule-id` and

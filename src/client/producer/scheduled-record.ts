@@ -4,7 +4,7 @@ import {
   MAX_ID_BYTES,
   MAX_SCHEDULE_MS,
   MIN_EVERY_MS,
-  REPEAT_DELAY_MS,
+  repeatDelayMs,
 } from '../../rpc/api/schedule-service.ts';
 import type { Repeat, ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import type { RepeatingRecord, Scheduled, ScheduledRecord } from '../api/producer.ts';
@@ -25,6 +25,7 @@ const fields = {
   cron: true,
   timeZone: true,
   everyMs: true,
+  missed: true,
 };
 /** A record or job that was read may be scheduled as it is. */
 const fieldsOfRead = { ...fields, timestampMs: true, offset: true, attempt: true };
@@ -58,7 +59,7 @@ export function entryOf<K, V>(
     atMs: wholeNumber('`at`', types.isDate(at) ? at.getTime() : at === undefined ? 0 : at, {
       min: 0,
     }),
-    delayMs: repeat === undefined ? Math.ceil(delayMs ?? 0) : REPEAT_DELAY_MS,
+    delayMs: repeat === undefined ? Math.ceil(delayMs ?? 0) : repeatDelayMs(repeat),
     partition: partition === undefined ? undefined : partitionIndex(partition, topic),
     key: copyOf(record.key),
     value: copyOf(record.value),
@@ -71,10 +72,16 @@ export function entryOf<K, V>(
 function repeatOf(
   given: { readonly [name in keyof RepeatingRecord<never, never>]?: unknown },
 ): Repeat | undefined {
-  const { id, cron, timeZone, everyMs, delayMs, at } = given;
+  const { id, cron, timeZone, everyMs, missed, delayMs, at } = given;
   if (cron === undefined && timeZone !== undefined)
     throw argumentError('`timeZone` goes only with `cron`');
-  if (cron === undefined && everyMs === undefined) return undefined;
+  if (cron === undefined && everyMs === undefined) {
+    if (missed === undefined) return undefined;
+    throw argumentError('`missed` goes only with `cron` or `everyMs`');
+  }
+  if (missed !== undefined && missed !== 'all' && missed !== 'latest')
+    throw argumentError(`\`missed\` must be 'all' or 'latest', not ${String(missed)}`);
+  const latestOnly = missed === 'latest' || undefined;
   if ([cron, everyMs, delayMs, at].filter((each) => each !== undefined).length > 1)
     throw argumentError(
       'a scheduled record takes only one of `delayMs`, `at`, `cron` and `everyMs`',
@@ -85,7 +92,12 @@ function repeatOf(
     );
   if (cron === undefined) {
     const bounds = { min: MIN_EVERY_MS, max: MAX_SCHEDULE_MS };
-    return { cron: '', timeZone: '', everyMs: wholeNumber('`everyMs`', everyMs as number, bounds) };
+    return {
+      cron: '',
+      timeZone: '',
+      everyMs: wholeNumber('`everyMs`', everyMs as number, bounds),
+      latestOnly,
+    };
   }
   if (cron === '' || timeZone === '')
     throw argumentError(`\`${cron === '' ? 'cron' : 'timeZone'}\` must not be empty`);
@@ -93,6 +105,7 @@ function repeatOf(
     cron: text('`cron`', cron as string),
     timeZone: timeZone === undefined ? '' : text('`timeZone`', timeZone as string),
     everyMs: 0,
+    latestOnly,
   };
 }
 

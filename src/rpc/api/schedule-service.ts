@@ -40,8 +40,8 @@ export const MAX_ID_BYTES = 256;
 export const MAX_SCHEDULE_MS: number = 366 * 24 * 3_600_000;
 /** A serial becomes the producer epoch of a batch, which has 16 bits. */
 export const MAX_SERIAL = 32_767;
-/** The `delayMs` of an entry that repeats. Released brokers skip `repeat`, but they refuse this. */
-export const REPEAT_DELAY_MS = -1;
+/** The `delayMs` of an entry that repeats. A broker that would skip one of its fields refuses this. */
+export const repeatDelayMs = ({ latestOnly }: Repeat): number => (latestOnly ? -2 : -1);
 export const MIN_EVERY_MS = 1_000;
 /** The limit for one request: each repeating entry may cost a broker a millisecond. */
 export const MAX_REPEATING_ENTRIES = 32;
@@ -52,22 +52,32 @@ export const repeats = ({ cancel, repeat }: ScheduleEntry): boolean =>
   repeat !== undefined && !cancel;
 
 const repeatCodec: EntryCodec<Repeat> = {
-  size: ({ cron, timeZone, everyMs }) =>
-    textFieldSize(cron) + textFieldSize(timeZone) + integerFieldSize(everyMs),
+  size: ({ cron, timeZone, everyMs, latestOnly }) =>
+    textFieldSize(cron) +
+    textFieldSize(timeZone) +
+    integerFieldSize(everyMs) +
+    (latestOnly === undefined ? 0 : 2),
 
-  write(writer, { cron, timeZone, everyMs }) {
+  write(writer, { cron, timeZone, everyMs, latestOnly }) {
     writer.textField(1, cron);
     writer.textField(2, timeZone);
     writer.integerField(3, everyMs);
+    if (latestOnly !== undefined) writer.presentIntegerField(4, Number(latestOnly));
   },
 
   read(reader) {
-    const repeat = { cron: '', timeZone: '', everyMs: 0 };
+    const repeat = {
+      cron: '',
+      timeZone: '',
+      everyMs: 0,
+      latestOnly: undefined as boolean | undefined,
+    };
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === bytesTag(1)) repeat.cron = reader.text();
       else if (tag === bytesTag(2)) repeat.timeZone = reader.text();
       else if (tag === integerTag(3)) repeat.everyMs = reader.int64();
+      else if (tag === integerTag(4)) repeat.latestOnly = reader.bool();
       else reader.skip(tag);
     }
     return repeat;

@@ -218,6 +218,17 @@ test.for(['before', 'behind', 'at'])(
   },
 );
 
+test('a restored schedule still skips missed ticks', async () => {
+  const world = await backupWorld();
+  const repeat = { everyMs: 20_000, missed: 'latest' } as const;
+  await world.cluster.addTopic('t');
+  await world.run(world.producer.schedule({ topic: 't', id: 'r', ...repeat }));
+  await world.backUp();
+  await world.cluster.removeTopic('t');
+  await world.restore({ topic: 't' });
+  expect((await world.run(world.admin.listSchedules('t'))).schedules).toMatchObject([{ repeat }]);
+});
+
 test('the plan counts a record that was on its way at that time, and is compacted away', async () => {
   const world = await backupWorld();
   const { run, admin, cluster } = world;

@@ -226,6 +226,24 @@ test('before the cluster is upgraded nothing repeats, and nothing is listed', as
   await expect(world.run(listing)).rejects.toThrow('varve cluster upgrade');
 });
 
+test('latest_only needs the upgrade, and its own delay for older brokers', async () => {
+  const world = await BrokerWorld.open();
+  await world.createTopic('t');
+  const schedule = (more: object) =>
+    world.run(world.useCases.schedule(requestOf({ ...entry, ...more })));
+  const repeat = { ...entry.repeat, latestOnly: true };
+  await schedule({ cancel: true });
+  await world.pass(100);
+  expect((await schedule({ repeat })).refusals[0].error.message).toContain('must be -2');
+  const { image } = world.broker;
+  Object.defineProperty(world.broker.services.metadata, 'image', {
+    value: { ...image, features: image.features.set(METADATA_VERSION, 6) },
+  });
+  expect((await schedule({ repeat, delayMs: -2 })).refusals[0].error.message).toContain(
+    'varve cluster upgrade',
+  );
+});
+
 test('a request with too many rules, or without the delay that stops older brokers, is refused', async () => {
   const world = await BrokerWorld.open();
   await world.createTopic('t');

@@ -30,7 +30,14 @@ test('a schedule is created, listed in pages, and cancelled', async () => {
   ]);
 });
 
+test('a list shows --missed latest', async () => {
+  await run(['topic', 'create', 'checks']);
+  await run(['schedule', 'create', 'checks', 'ping', '--every', '5m', '--missed', 'latest']);
+  expect((await run(['schedule', 'list', 'checks'])).stdout).toContain(', latest only');
+});
+
 test.each([
+  [['--every', '5m', '--missed', 'some'], 'all, latest'],
   [[], 'either --cron or --every'],
   [['--every', '5m', '--cron', '@daily'], 'cannot be used with'],
   [['--cron', '0 0 31 4 *'], 'matches no date'],

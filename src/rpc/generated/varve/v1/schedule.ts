@@ -29,6 +29,7 @@ export interface Repeat {
   readonly cron: string;
   readonly timeZone: string;
   readonly everyMs: number;
+  readonly latestOnly?: boolean | undefined;
 }
 
 export interface ScheduleHeader {

@@ -68,6 +68,13 @@ function startCaller(company: Company, member: CallingMember): Running {
       if (records.length > 0 && callers.chance(0.06))
         return company.count(`call ${call}: vanished`);
       const outcome = member.work(records);
+      if (records.length > 0 && callers.chance(0.2))
+        await caller.ask(
+          call,
+          { ...subject, cursor, extend: true },
+          'UNKNOWN_MEMBER_ID',
+          ...refusals,
+        );
       last = { cursor, failed: outcome.failed };
       ({ finished } = outcome);
       staysOn = records.length === 0 || callers.chance(0.7);

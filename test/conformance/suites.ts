@@ -37,6 +37,7 @@ import {
 import { cutNetworkSuite } from './outages/cut-networks.ts';
 import { powerCutSuite } from './outages/power-cuts.ts';
 import { pipelineSuite } from './pipeline/suite.ts';
+import { shopDeploySuite } from './postgres/deploy-suite.ts';
 import { postgresImportSuite } from './postgres/import-suite.ts';
 import { postgresSuite } from './postgres/manual-suite.ts';
 import { shopSuite } from './postgres/shop-suite.ts';
@@ -85,6 +86,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     postgres: of(postgresSuite),
     'postgres-import': of(postgresImportSuite),
     shop: of(shopSuite),
+    'shop-deploys': of(shopDeploySuite),
     'kafka-go': of(kafkaGoSuite),
     backup: of(backupSuite),
     tiers: of(tierSuite({ diskMb: 128, isEncrypted: true })),

@@ -39,12 +39,7 @@ export class ShopRun implements AsyncDisposable {
         await this.#takenOver(victim);
         return victim;
       }).then((victim) => this.#restart(victim)),
-    'stop the active instance': async () => {
-      const victim = await this.#active();
-      this.#hit(victim, 'SIGTERM');
-      await victim.program.stop();
-      await this.#restart(victim);
-    },
+    'stop the active instance': async () => this.replace([await this.#active()]),
   };
   #requests = 0;
   #brokersKilled = 0;
@@ -73,6 +68,7 @@ export class ShopRun implements AsyncDisposable {
   async post(path: string, signal: AbortSignal): Promise<void> {
     for (; ; await sleep(50, undefined, { signal })) {
       const serving = this.instances.filter(({ isOut }) => !isOut);
+      if (serving.length === 0) continue;
       const { port } = serving[this.#requests++ % serving.length]!;
       const result = await fetch(`http://127.0.0.1:${port}${path}`, {
         method: 'POST',
@@ -83,6 +79,13 @@ export class ShopRun implements AsyncDisposable {
       if (result.status === 200) return;
       ok(result.status === 503, `${path} is answered with ${result.status} ${result.text}`);
     }
+  }
+
+  /** Stops instances gracefully, and starts them with the code that the folder has now. */
+  async replace(instances: readonly Instance[]): Promise<void> {
+    await this.expectAlive();
+    for (const each of instances) this.#hit(each, 'SIGTERM');
+    await Promise.all(instances.map((each) => each.program.stop().then(() => this.#restart(each))));
   }
 
   /** Fails if an instance has ended by itself. */

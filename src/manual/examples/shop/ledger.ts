@@ -1,6 +1,6 @@
 import type { Pool } from 'pg';
 import { type Client, postgresStore } from 'varve/client';
-import { ProductEvent } from './product.ts';
+import { ProductEvent, STORE } from './product.ts';
 
 const CLEAR = `
   CREATE TABLE IF NOT EXISTS ledger (
@@ -14,7 +14,7 @@ const BALANCES =
 
 /** Double-entry accounts in PostgreSQL, which add up to zero. One process writes, and all read. */
 export function openLedger(client: Client, pool: Pool) {
-  const projection = client.databaseProjection('products', {
+  const projection = client.databaseProjection(STORE, {
     name: 'ledger',
     store: postgresStore(pool),
     key: 'string',

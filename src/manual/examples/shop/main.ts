@@ -1,6 +1,7 @@
 import type { AddressInfo } from 'node:net';
 import pg from 'pg';
 import { connect } from 'varve/client';
+import { startPayouts } from './payouts.ts';
 import { shopServer } from './server.ts';
 import { openShop } from './shop.ts';
 
@@ -12,6 +13,7 @@ const limits = { connectionTimeoutMillis: 10_000, query_timeout: 60_000 };
 const pool = connectionString ? new pg.Pool({ connectionString, ...limits }) : undefined;
 pool?.on('error', console.error);
 const shop = await openShop(client, pool);
+const payouts = pool && (await startPayouts(client, pool));
 const server = shopServer(shop);
 for (const signal of ['SIGINT', 'SIGTERM'])
   process.once(signal, () => server.close(() => client.close()));
@@ -20,5 +22,5 @@ server.listen(Number(process.env.PORT ?? 3000), '127.0.0.1', () => {
   console.log(`try: curl -X POST 'http://127.0.0.1:${port}/deliver?product=tea&count=5&id=1'`);
 });
 // If the ledger fails, the process ends with its error, and another one takes over.
-await shop.ledger?.projection.done;
+await Promise.all([shop.ledger?.projection.done, payouts?.done]);
 await pool?.end();

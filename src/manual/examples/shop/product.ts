@@ -1,5 +1,8 @@
 import * as v from 'valibot';
 
+/** The name of the event store. */
+export const STORE = 'products';
+
 const PRICE_CENTS = 250;
 
 export const Count = v.pipe(v.number(), v.safeInteger(), v.minValue(1));

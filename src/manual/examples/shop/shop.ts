@@ -1,21 +1,22 @@
 import type { Pool } from 'pg';
 import { type Client, json } from 'varve/client';
 import { openLedger } from './ledger.ts';
-import { apply, type Product, ProductEvent, sell } from './product.ts';
+import { apply, type Product, ProductEvent, STORE, sell } from './product.ts';
 
 export type Shop = Awaited<ReturnType<typeof openShop>>;
 
 /** Any number of processes may run a shop on the same store. With a database, it keeps a ledger. */
 export async function openShop(client: Client, pool?: Pool) {
   const configs = { 'deletion.protection': true };
-  await client.admin().createEventStore('products', { snapshots: true, configs });
+  await client.admin().createEventStore(STORE, { snapshots: true, configs });
   const value = json(ProductEvent, { store: 'output' });
-  const products = client.eventStore('products', { value }).entity({
+  const store = client.eventStore(STORE, { value, eventHeaders: ({ type }) => ({ type }) });
+  const products = store.entity({
     initial: { stock: 0 },
     apply,
     snapshots: { name: 'stock', every: 100, schema: 1 },
   });
-  const sales = client.projection('products', {
+  const sales = client.projection(STORE, {
     key: 'string',
     value: ProductEvent,
     initial: new Map<string, number>(),

@@ -50,6 +50,7 @@ export class FetchBuffer {
   readonly #onFinished: (reader: PartitionReader) => void;
   readonly #arrivals: ArrivalQueue;
   #arrival: PromiseWithResolvers<void> | undefined;
+  #bytes = 0;
   #isClosed = false;
 
   /** @param onFinished called when a reader has reached its end offset */
@@ -65,9 +66,7 @@ export class FetchBuffer {
 
   /** The size of the batches that wait. */
   get bytes(): number {
-    let sum = 0;
-    for (const { bytes } of this.#arrivals) sum += bytes.length;
-    return sum;
+    return this.#bytes;
   }
 
   /** The readers of those batches, in the order of their arrival. */
@@ -104,7 +103,7 @@ export class FetchBuffer {
       const isStale = first.generation !== reader.generation;
       if (isStale || first.position === bytes.length) {
         this.#arrivals.shift();
-        first.owner?.release(bytes.length - first.position);
+        this.#release(first);
         if (!isStale) first.reached?.();
         continue;
       }
@@ -127,7 +126,7 @@ export class FetchBuffer {
     reader.rewind();
     this.#arrivals.remove((arrival) => {
       if (arrival.reader !== reader) return false;
-      arrival.owner?.release(arrival.bytes.length - arrival.position);
+      this.#release(arrival);
       return true;
     });
   }
@@ -148,12 +147,19 @@ export class FetchBuffer {
   close(): void {
     this.#isClosed = true;
     this.#arrivals.remove(() => true);
+    this.#bytes = 0;
     this.wake();
   }
 
   #add(arrival: Arrival): void {
     this.#arrivals.push(arrival);
+    this.#bytes += arrival.bytes.length;
     this.wake();
+  }
+
+  #release({ owner, bytes, position }: Arrival): void {
+    this.#bytes -= bytes.length;
+    owner?.release(bytes.length - position);
   }
 
   /** Takes a batch out of an arrival; `undefined` if nothing in it is wanted. */

@@ -135,6 +135,7 @@ export const LONG: readonly string[] = [
   'pipeline',
   'queue',
   'shop',
+  'shop-deploys',
   'copy',
   'beside-kafka',
   'event-store',

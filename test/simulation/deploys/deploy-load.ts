@@ -43,7 +43,6 @@ export class DeployLoad implements ClusterLoad {
   readonly compacted = new Map();
   readonly lacking = [];
   busy = ['deploys'];
-  operations = 0;
   readonly #company: Company;
   readonly #history: OrderHistory;
   readonly #db: MemoryDatabase<number>;
@@ -65,12 +64,17 @@ export class DeployLoad implements ClusterLoad {
     return this.#history.written.size;
   }
 
+  /** An order is written, handled twice, and projected. */
+  get operations(): number {
+    return 4 * this.acknowledged;
+  }
+
   async run(): Promise<void> {
     const company = this.#company;
     let version: Version = { stores: ['orders-0'], kinds: ['charge'], projectionVersion: 1 };
     try {
       for (const instance of this.#instances) await this.#replace(instance, version);
-      for (; this.operations < MIN_DEPLOYS || !company.world.scene.isOver(); this.operations++)
+      for (let count = 0; count < MIN_DEPLOYS || !company.world.isHealed; count++)
         version = await this.#deploy(version);
       this.#isWriting = false;
       await company.eventually(() => this.#history.unhandled());

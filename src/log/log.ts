@@ -403,7 +403,7 @@ export class Log {
     from: Offset,
     maxBytes: number,
     endOffset: Offset,
-    purpose: ReadPurpose = 'sequential',
+    purpose: ReadPurpose,
   ): LogReadOutcome | Promise<LogReadOutcome> {
     const refusal = this.#refusal(Errors.CORRUPT_MESSAGE);
     if (refusal !== null) return refusal;

@@ -6,7 +6,7 @@ import type { LeaderEpochs } from '../format/leader-epochs.ts';
 import type { LogConfig } from '../log-config.ts';
 import type { LogIdentity } from '../log-identity.ts';
 import type { LogReports } from '../log-reports.ts';
-import type { LogReadOutcome } from '../read/read-types.ts';
+import type { LogReadOutcome, ReadPurpose } from '../read/read-types.ts';
 import type { TopicLogConfig } from '../topic-config.ts';
 import type { Snapshot } from './snapshot-files.ts';
 
@@ -59,7 +59,12 @@ export interface LiveLog {
   readonly tombstonesFrom: Offset;
   readonly tombstoneDrops: number;
   readonly compactedTo: Offset;
-  read(from: Offset, maxBytes: number, endOffset: Offset): LogReadOutcome | Promise<LogReadOutcome>;
+  read(
+    from: Offset,
+    maxBytes: number,
+    endOffset: Offset,
+    purpose: ReadPurpose,
+  ): LogReadOutcome | Promise<LogReadOutcome>;
 }
 
 /** The class of a derived state. */

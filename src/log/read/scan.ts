@@ -1,7 +1,7 @@
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type Offset, offset } from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
-import type { LogRead, LogReadOutcome } from './read-types.ts';
+import type { LogRead, LogReadOutcome, ReadPurpose } from './read-types.ts';
 
 export const SCAN_BYTES: number = 256 * 1024;
 
@@ -21,7 +21,12 @@ export interface ScannedBatches extends Pick<LogRead, 'batches' | 'bytes' | 'nex
 export interface ScannedLog {
   readonly logStartOffset: Offset;
   readonly logEndOffset: Offset;
-  read(from: Offset, maxBytes: number, endOffset: Offset): LogReadOutcome | Promise<LogReadOutcome>;
+  read(
+    from: Offset,
+    maxBytes: number,
+    endOffset: Offset,
+    purpose: ReadPurpose,
+  ): LogReadOutcome | Promise<LogReadOutcome>;
 }
 
 /**
@@ -53,7 +58,7 @@ export async function* scan(
 /** Scans any replica, also beyond its high watermark, and skips what retention deletes meanwhile. */
 export const scanLog = (log: ScannedLog, options: ScanOptions): AsyncGenerator<ScannedBatches> =>
   scan(async (from) => {
-    const read = await log.read(from, SCAN_BYTES, log.logEndOffset);
+    const read = await log.read(from, SCAN_BYTES, log.logEndOffset, 'sequential');
     if (read.ok || from >= log.logStartOffset) return read;
     return { ok: true, batches: [], bytes: 0, nextOffset: log.logStartOffset };
   }, options);

@@ -107,7 +107,7 @@ export class TieredLog {
       offsets,
     );
     for (const at of offsets.slice(localStartOffset)) {
-      const read = await log.read(at, 1, end);
+      const read = await log.read(at, 1, end, 'sequential');
       deepStrictEqual(read.ok && recordsIn(read.batches), [`${at}:k=${at}`]);
     }
     await this.#until(() => log.keyIndex!.current !== undefined);

@@ -283,7 +283,7 @@ test('a recovery of the quorum brings back a pointer that lacks evicted records'
   expect(bucket.names()).toEqual(objects);
   const { log } = replica();
   expect(log.localStartOffset).toBe(75);
-  expect(log.read(40, 1e6, 80)).toMatchObject({ error: Errors.KAFKA_STORAGE_ERROR });
+  expect(log.read(40, 1e6, 80, 'sequential')).toMatchObject({ error: Errors.KAFKA_STORAGE_ERROR });
   expect(await run(services().tiers.ownership.adopt(false))).toBe(true);
   await world.expectSwept();
   const deps = { env: servers.clients.env, transport: servers.transport };

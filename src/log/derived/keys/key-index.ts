@@ -185,7 +185,7 @@ export class KeyIndex {
         continue;
       }
       const from = tables.endOffset;
-      const reading = log.read(from, READ_BYTES, log.logEndOffset);
+      const reading = log.read(from, READ_BYTES, log.logEndOffset, 'sequential');
       // A stop must not wait for the bucket.
       const read = await (from < log.localStartOffset
         ? orAbort(Promise.resolve(reading), signal)

@@ -232,6 +232,7 @@ const all: readonly Suite[] = [
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),
   property('transaction-log', 60),
   property('access', 1),
+  vitest('renewals', ['test/unit/client/cluster/client-login', 'test/unit/object-store/s3-store']),
   vitest('logins', ['test/unit/login']),
   vitest('access-schedules', ['test/unit/broker/access']),
   vitest('protobuf', ['test/unit/rpc/protobuf']),

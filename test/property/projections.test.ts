@@ -46,11 +46,17 @@ test.each(SEEDS)(
     const applied = [];
     let mostAhead = 0;
     wire.fetchLatencyMs = below(10);
-    wire.onFetched = ({ topic, partition, nextOffset }) => {
-      // A partition that was at its end delays no other, so only first responses are lost.
+    const refusedIds = new Map<string, number>();
+    wire.onFetched = ({ topic, partition, correlationId, nextOffset }) => {
+      // A partition that was at its end delays no other, so only first responses are refused.
       const name = `${topic}-${partition}`;
-      if (!fetchedTo.has(name) && nextOffset === 0 && below(2) === 0)
-        return refuseWith(Errors.NOT_LEADER_OR_FOLLOWER)();
+      // The broker does not know of that, and sends on. The client drops those records.
+      if (correlationId <= refusedIds.get(name)) return {};
+      if (!fetchedTo.has(name) && below(3) === 0) {
+        refusedIds.set(name, correlationId);
+        // The records stay, as the broker has charged the credit for them.
+        return { error: refuseWith(Errors.NOT_LEADER_OR_FOLLOWER)().error };
+      }
       fetchedTo.set(name, nextOffset);
       mostAhead = Math.max(mostAhead, fetchedTo.values().reduce((a, b) => a + b) - applied.length);
       return {};

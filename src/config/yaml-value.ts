@@ -131,14 +131,22 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   RESOURCE_EXHAUSTION: TOO_DEEP,
 };
 
+/** What a text from a web page or a chat brings along. The parser's messages do not name it. */
+const PASTED = [
+  [/^```/m, 'a code fence; remove it'],
+  [/\u00a0/, 'a no-break space; use an ordinary one'],
+  [/^ *\/\//m, '//; begin a comment with #'],
+] as const;
+
 /** Parses a YAML or JSON file, with anchors and merge keys. */
 export function parseYaml(path: string, bytes: Uint8Array): Value {
   const lineCounter = new LineCounter();
   // The library's search for repeated keys, and for the anchor of an alias, takes quadratic time.
   const options = { lineCounter, prettyErrors: false, schema: 'failsafe', uniqueKeys: false };
+  const text = decode(path, bytes);
   let document: Document.Parsed;
   try {
-    document = parseDocument(decode(path, bytes), options);
+    document = parseDocument(text, options);
   } catch (error) {
     // The parser leaves nested blocks by recursion.
     if (!(error instanceof RangeError)) throw error;
@@ -146,8 +154,11 @@ export function parseYaml(path: string, bytes: Uint8Array): Value {
   }
   const lineAt = (position: number): string => `${path}:${lineCounter.linePos(position).line}`;
   const error = document.errors[0] ?? document.warnings[0];
-  if (error !== undefined)
-    throw mistake(lineAt(error.pos[0]), PROBLEMS[error.code] ?? error.message);
+  if (error !== undefined) {
+    const [pattern, advice] = PASTED.find(([each]) => each.test(text)) ?? [];
+    const hint = pattern ? `. ${lineAt(text.search(pattern))} has ${advice}` : '';
+    throw mistake(lineAt(error.pos[0]), (PROBLEMS[error.code] ?? error.message) + hint);
+  }
   const anchors = new Map<string, { readonly content: Content; readonly size: number }>();
   let count = 0;
 

@@ -27,6 +27,9 @@ test.each([
   ['quotas:\n  - { ip: 127.0.0.1, producerByteRate: 1 }', /f:2: connectionCreationRate is for/],
   ['prefixes: [""]', /f:1: a prefix/],
   ['x-a: &a [*a]', /f:1: no anchor/],
+  ['```yaml\ntopics:\n```', /f:1 has a code fence/],
+  ['topics:\n  a:\u00a0{}\n  b: {}', /f:2 has a no-break space/],
+  ['// mine\n{\n"topics": {}\n}', /comment with #/],
   ['constructor: 1', /f:1: the file has no field/],
 ])('%j is refused with its line', (text, message) => {
   expect(() => parse(text)).toThrow(message);

@@ -284,10 +284,10 @@ test('whatever clients ask to change, the node goes on, and has the same after a
 });
 
 test('whichever settings of a topic cannot be read, its records stay, and it can be mended', async () => {
-  // Any text is a value of `copy.source` and `copy.source.end`.
+  // Any text is a value of `copy.source`, `copy.source.end` and `copy.cutover`.
   const keys = Object.values(topicLogSettings)
     .map(({ key }) => key)
-    .filter((key) => !key.startsWith('copy.source'));
+    .filter((key) => !key.startsWith('copy.source') && key !== 'copy.cutover');
   const broken = fc.shuffledSubarray(keys, { minLength: 1 });
   const check = fc.asyncProperty(broken, async (unreadable) => {
     const { key: retention } = topicLogDefaultSettings.retentionMs;

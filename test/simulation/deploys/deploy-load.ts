@@ -1,6 +1,7 @@
 import type { Client } from '../../../src/client/api/client.ts';
 import { warningLogger } from '../../../src/client/warnings.ts';
 import { delay } from '../../../src/env/abortable.ts';
+import { QUEUE_STATE_TOPIC } from '../../../src/metadata/queues.ts';
 import { planCopy, StoreCopy } from '../../../src/operations/stores/copy-store.ts';
 import { MemoryDatabase } from '../../support/memory-database.ts';
 import { connected } from '../actors/scene.ts';
@@ -40,7 +41,8 @@ interface Instance {
  * roll back, their store is copied, and their database has transient errors.
  */
 export class DeployLoad implements ClusterLoad {
-  readonly compacted = new Map();
+  /** New leaders write there while the nodes stop one by one, so its replicas may end apart. */
+  readonly compacted = new Map([[`${QUEUE_STATE_TOPIC}-0`, () => []]]);
   readonly lacking = [];
   busy = ['deploys'];
   readonly #company: Company;

@@ -20,6 +20,8 @@ const names = {
   brokers: true,
   clientId: true,
   loadBalanced: true,
+  loadPassword: true,
+  loadTls: true,
   logger: true,
   requestTimeoutMs: true,
   signal: true,
@@ -45,7 +47,7 @@ export async function connectWith(options: ConnectOptions, timers: Timers): Prom
   // Half of a reader's time goes into checksums without it.
   useNativeCrc32c();
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
-  const tls = await clientTls(options.tls, timers, logger);
+  const tls = await clientTls(options, timers, logger);
   const tracing = options.tracing === false ? undefined : await loadTracing();
   const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing, uncaughtErrors };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');

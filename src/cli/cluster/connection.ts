@@ -32,8 +32,8 @@ export async function withClient(
   work: (client: Client) => Promise<void>,
 ): Promise<void> {
   const brokers = brokersOf(options, context);
-  const tls = await readTlsFiles(options, context);
-  const auth = await readCredentials(options.credentials, context);
+  const loadTls = await readTlsFiles(options, context);
+  const login = await readCredentials(options.credentials, context);
   const client = await context.connect({
     brokers,
     signal: context.signal,
@@ -43,8 +43,8 @@ export async function withClient(
         context.errors.tell(`warning: ${printable(line)}\n`);
     }),
     ...((options.loadBalanced ?? isLoadBalanced(context)) ? { loadBalanced: true } : {}),
-    ...(tls === undefined ? {} : { tls }),
-    ...(auth === undefined ? {} : { auth }),
+    ...(loadTls && { loadTls }),
+    ...login,
   });
   try {
     await work(client);

@@ -14,16 +14,16 @@ type Given = { readonly [field in 'username' | 'password' | 'token']?: unknown }
 export async function readCredentials(
   option: string | undefined,
   { variables, env }: CommandContext,
-): Promise<ConnectOptions['auth']> {
+): Promise<Pick<ConnectOptions, 'auth' | 'loadPassword'>> {
   const path = option ?? (variables['VARVE_CREDENTIALS'] || undefined);
   if (path === undefined) {
     const { VARVE_USERNAME: username, VARVE_PASSWORD: password, VARVE_TOKEN: token } = variables;
-    if (!username && !password && !token) return undefined;
+    if (!username && !password && !token) return {};
     const auth = checked(
       { username, password, token },
       'set VARVE_USERNAME and VARVE_PASSWORD, or else VARVE_TOKEN',
     );
-    return typeof auth === 'string' ? { token: () => auth } : auth;
+    return { auth: typeof auth === 'string' ? { token: () => auth } : auth };
   }
   const content = await openCredentialFile(path, env.files);
   const read = async () => {
@@ -48,8 +48,8 @@ export async function readCredentials(
     throw new Error(`${path} has changed between a password and a token; restart the command`);
   };
   return typeof auth === 'string'
-    ? { token: () => readLike(auth) }
-    : { credentials: () => readLike(auth) };
+    ? { auth: { token: () => readLike(auth) } }
+    : { loadPassword: () => readLike(auth) };
 }
 
 function checked(

@@ -163,18 +163,9 @@ export interface Client extends AsyncDisposable {
   close(options?: CloseOptions): Promise<void>;
 }
 
-/** How a client logs in, unless it has a certificate. Beyond this machine all ways need `tls`. */
+/** How a client logs in, unless it has a certificate. Beyond this machine both ways need `tls`. */
 export type ClientAuth =
   | { readonly username: string; readonly password: string }
-  | {
-      /**
-       * Returns the current user and password. The client calls it again when a broker refuses
-       * them, and once a minute while it makes calls.
-       */
-      readonly credentials: () =>
-        | { readonly username: string; readonly password: string }
-        | Promise<{ readonly username: string; readonly password: string }>;
-    }
   | {
       /**
        * Returns a token of the cluster's OpenID provider. The client calls it again before the
@@ -197,6 +188,13 @@ export interface ClientOptions {
    * A user name and password, or a function that gives tokens. It wins over a client certificate.
    */
   readonly auth?: ClientAuth | undefined;
+  /**
+   * In place of `auth`: returns the current user and password. The client calls it again when a
+   * broker refuses them, and once a minute while it makes calls.
+   */
+  readonly loadPassword?: () =>
+    | { readonly username: string; readonly password: string }
+    | Promise<{ readonly username: string; readonly password: string }>;
   /** The name of this application, for quotas and the audit log. Nothing proves it. */
   readonly clientId?: string | undefined;
   /** Where log lines go; without it `connect` turns warnings into warnings of the process. */
@@ -221,11 +219,13 @@ export interface ClientTls {
 
 /** Options of `connect`. */
 export interface ConnectOptions extends ClientOptions {
+  /** Without it or `loadTls`, the connection is not encrypted. */
+  readonly tls?: ClientTls;
   /**
-   * Without it the connection is not encrypted. A function is called before each new connection, so
-   * it can return renewed certificates. If it fails then, the previous ones stay in use.
+   * In place of `tls`: returns the current certificates. The client calls it before each new
+   * connection. If it fails then, the previous ones stay in use.
    */
-  readonly tls?: ClientTls | (() => ClientTls | Promise<ClientTls>);
+  readonly loadTls?: () => ClientTls | Promise<ClientTls>;
   /** False: no spans and no trace headers, even if the application has set up OpenTelemetry. */
   readonly tracing?: boolean;
 }

@@ -1,7 +1,7 @@
 import { MAX_CLIENT_ID } from '../../model/caller.ts';
 import type { CallHeaders, Channel, ConnectOptions, Transport } from '../../rpc/transport.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import type { ClientAuth } from '../api/client.ts';
+import type { ClientAuth, ClientOptions } from '../api/client.ts';
 import type { ClientEnv } from '../client-env.ts';
 import { argumentError } from '../errors.ts';
 import { text } from '../options.ts';
@@ -20,10 +20,7 @@ export interface LoginTransport extends Pick<Transport, 'connect'> {
 /** The secrets stay in closures, where `util.inspect` does not look. */
 export function withLogin(
   transport: Pick<Transport, 'connect'>,
-  {
-    auth,
-    clientId,
-  }: { readonly auth?: ClientAuth | undefined; readonly clientId?: string | undefined },
+  { auth, loadPassword, clientId }: Pick<ClientOptions, 'auth' | 'loadPassword' | 'clientId'>,
   { env, logger }: { readonly env: ClientEnv; readonly logger: Logger },
 ): LoginTransport {
   if (clientId !== undefined && text('clientId', clientId).length > MAX_CLIENT_ID)
@@ -32,19 +29,21 @@ export function withLogin(
     (headers: () => CallHeaders) =>
     (address: string, options: ConnectOptions): Channel =>
       transport.connect(address, { ...options, headers });
-  if (auth === undefined) return { connect: connector(() => ({ clientId })) };
-  checkAuth(auth);
-  if ('username' in auth && auth.username !== undefined) {
-    const authorization = basic(auth);
-    return { connect: connector(() => ({ clientId, authorization })) };
-  }
-  if ('credentials' in auth && auth.credentials !== undefined) {
-    const login = new PasswordLogin(async () => basic(await auth.credentials()), env, logger);
+  if (loadPassword !== undefined) {
+    if (typeof loadPassword !== 'function' || auth !== undefined)
+      throw argumentError('`loadPassword` must be a function, given in place of `auth`');
+    const login = new PasswordLogin(async () => basic(await loadPassword()), env, logger);
     const connect = connector(() => ({ clientId, authorization: login.authorization() }));
     return {
       connect: (address, options) => login.wrap(connect(address, options)),
       open: () => login.open(),
     };
+  }
+  if (auth === undefined) return { connect: connector(() => ({ clientId })) };
+  checkAuth(auth);
+  if ('username' in auth && auth.username !== undefined) {
+    const authorization = basic(auth);
+    return { connect: connector(() => ({ clientId, authorization })) };
   }
   const tokens = new TokenSource(() => (auth as { token(): string }).token(), env, logger);
   const loginId = Buffer.from(env.random.bytes(16)).toString('base64url');
@@ -63,13 +62,13 @@ const isText = (value: unknown): boolean => typeof value === 'string' && value !
 
 /** The error messages quote no value, as any value may be a secret. */
 function checkAuth(auth: ClientAuth): void {
-  const { username, password, token, credentials, ...others } = Object(auth);
-  const given = [username, password, token, credentials, ...Object.values(others)];
+  const { username, password, token, ...others } = Object(auth);
+  const given = [username, password, token, ...Object.values(others)];
   const { length } = given.filter((value) => value !== undefined);
-  if (length === 1 && typeof (token ?? credentials) === 'function') return;
+  if (length === 1 && typeof token === 'function') return;
   if (length === 2 && isText(username) && isText(password)) return;
   throw argumentError(
-    '`auth` must be `{ username, password }` with two texts that are not empty, or `{ token: () => … }` or `{ credentials: () => … }` with a function',
+    '`auth` must be `{ username, password }` with two texts that are not empty, or `{ token: () => … }` with a function',
   );
 }
 
@@ -77,7 +76,7 @@ function basic(login: object): string {
   const { username, password } = Object(login);
   if (!isText(username) || !isText(password))
     throw argumentError(
-      '`auth.credentials` must return `{ username, password }` with two texts that are not empty',
+      '`loadPassword` must return `{ username, password }` with two texts that are not empty',
     );
   if (username.includes(':'))
     throw argumentError('`auth.username` must have no colon; give the name without "User:"');

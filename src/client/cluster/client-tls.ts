@@ -10,27 +10,29 @@ import { UnknownOptions } from '../options.ts';
 /** A connection waits this long for the function, and then uses the previous certificates. */
 const READ_TIMEOUT_MS = 5_000;
 
-/** Turns the option `tls` into the transport's. A function is called again before each handshake. */
+/** The transport's certificates. `loadTls` is called again before each handshake. */
 export async function clientTls(
-  given: ConnectOptions['tls'],
+  { tls: fixed, loadTls }: ConnectOptions,
   timers: Timers,
   logger: Logger,
 ): Promise<TlsOptions | undefined> {
   const unknown = new UnknownOptions(logger);
   const pem = (tls: ClientTls): TlsOptions => {
-    if (typeof tls !== 'object' && typeof given === 'function')
-      throw argumentError('the function `tls` must return `{ ca, cert, key }`, or some of them');
+    if (typeof tls !== 'object' && loadTls !== undefined)
+      throw argumentError('`loadTls` must return `{ ca, cert, key }`, or some of them');
     unknown.check('option `tls`', tls, { ca: true, cert: true, key: true });
     const parts = Object.entries(tls).filter(([, value]) => value !== undefined);
     return Object.fromEntries(
       parts.map(([name, value]) => [name, typeof value === 'string' ? Buffer.from(value) : value]),
     );
   };
-  if (typeof given !== 'function') return given === undefined ? undefined : pem(given);
+  if (loadTls === undefined) return fixed === undefined ? undefined : pem(fixed);
+  if (typeof loadTls !== 'function' || fixed !== undefined)
+    throw argumentError('`loadTls` must be a function, given in place of `tls`');
   const certificates = new Renewable<TlsOptions>(
     {
       async read(previous) {
-        const next = pem(await given());
+        const next = pem(await loadTls());
         if (previous !== undefined) checkRenewal(next, previous);
         return next;
       },

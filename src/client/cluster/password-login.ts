@@ -9,6 +9,8 @@ import type { ClientEnv } from '../client-env.ts';
 const READ_TIMEOUT_MS = 5_000;
 /** A password never changes in the cluster and in its file at once. They may differ for this long. */
 const GRACE_MS = 3 * 60_000;
+/** Longer than any backoff between two retries. */
+const PAUSE_MS = 60_000;
 /** Refused calls are retried, and must not flood a secret manager. */
 const MIN_READ_INTERVAL_MS = 1_000;
 
@@ -68,7 +70,8 @@ export class PasswordLogin {
   #mayRenew({ errorCode }: RpcStatus): boolean {
     if (errorCode !== Errors.SASL_AUTHENTICATION_FAILED.code || !this.#hasWorked) return false;
     const nowMs = this.#env.clock.monotonicMs();
-    if (this.#refused === undefined) {
+    // After a pause, this is another change, or the client has yet to try the renewed password.
+    if (this.#refused === undefined || nowMs - this.#refused.readMs > PAUSE_MS) {
       this.#refused = { sinceMs: nowMs, readMs: Number.NEGATIVE_INFINITY };
       this.#logger.warn(
         {},

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import type { ClientTls, ConnectOptions } from '../../../../src/client/main.ts';
+import type { ConnectOptions } from '../../../../src/client/main.ts';
 import { connect, VarveError } from '../../../../src/client/main.ts';
 import { nodeEnv } from '../../../../src/env/node-env.ts';
 import { varveAtBroker } from '../at-broker.ts';
@@ -50,12 +50,12 @@ test('certificates are read from files', async () => {
   const folder = 'test/fixtures/tls';
   const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map((n) => `${folder}/${n}`);
   const given = await connectedWith(['--tls-ca', ca!, '--tls-cert', cert!, '--tls-key', key!]);
-  const tls = await (given.tls as () => Promise<ClientTls>)();
+  const tls = await given.loadTls!();
   const text = (bytes: string | Uint8Array | undefined) => Buffer.from(bytes!).toString();
   expect(text(tls?.ca)).toBe(readFileSync(ca!, 'utf8'));
   expect(text(tls?.cert)).toBe(readFileSync(cert!, 'utf8'));
   expect(text(tls?.key)).toBe(readFileSync(key!, 'utf8'));
-  expect((await connectedWith([])).tls).toBeUndefined();
+  expect((await connectedWith([])).loadTls).toBeUndefined();
 });
 
 test('a certificate without its key is wrong usage', async () => {

@@ -183,7 +183,7 @@ test.for(['cluster', 'file'])(
   async (first) => {
     const { connect, admin, run, pass } = await open();
     const file = { ...passwordOf('root') };
-    const client = await connect({ auth: { credentials: () => file } });
+    const client = await connect({ loadPassword: () => file });
     const seen = { jobs: 0, records: 0, failures: [] };
     const failed = (error) => seen.failures.push(error);
     client
@@ -215,7 +215,7 @@ test.for(['cluster', 'file'])(
 
 test('a reloaded password that stays wrong fails in the end, and at once at the start', async () => {
   const { connect, admin, run, pass, log } = await open();
-  const options = { auth: { credentials: () => passwordOf('root') }, logger: recordingLogger(log) };
+  const options = { loadPassword: () => passwordOf('root'), logger: recordingLogger(log) };
   const codes = [];
   const client = await connect(options);
   client
@@ -228,4 +228,21 @@ test('a reloaded password that stays wrong fails in the end, and at once at the 
   expect(codes).toEqual(['SASL_AUTHENTICATION_FAILED']);
   expect(log.filter(({ message }) => message.includes('refuses the password'))).toHaveLength(1);
   await expect(connect(options)).rejects.toMatchObject({ code: 'SASL_AUTHENTICATION_FAILED' });
+});
+
+test('a client that was idle since a refusal tries the renewed password', async () => {
+  const { connect, admin, run, pass } = await open();
+  const file = { ...passwordOf('root') };
+  const own = (await connect({ loadPassword: () => file })).admin();
+  await run(admin.setPassword('root', 'next'));
+  await expect(run(own.listTopics({ timeoutMs: 1_000 }))).rejects.toThrow();
+  file.password = 'next';
+  await pass(200_000);
+  expect(await run(own.listTopics())).not.toEqual([]);
+});
+
+test('a client takes either `auth` or `loadPassword`', async () => {
+  const { connect } = await open();
+  const auth = passwordOf('root');
+  await expect(connect({ auth, loadPassword: () => auth })).rejects.toThrow('in place of `auth`');
 });

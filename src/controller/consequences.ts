@@ -19,7 +19,7 @@ export function planConsequences(
   if (plan.records.length === 0) return;
   renewSnapshotTables(plan, before, context);
   markDeadLetterTopics(plan, before);
-  noteNewCopies(plan);
+  noteNewCopies(plan, before);
   recognizeKindsAtUpgrade(plan, before);
   adoptQueueTopics(plan);
   limitAgeOfQueueStates(plan);

@@ -19,7 +19,10 @@ export function continuationOf(
   image: MetadataImage,
   topic: TopicImage | undefined,
 ): Continuation | undefined {
-  return lineageOf(image, topic).reduceRight<Continuation | undefined>(
+  const isRead = ({ name, topicId }: TopicImage): boolean =>
+    [...offsetsOf(state, groupId).values()].some((one) => one.topicId === topicId) ||
+    readsTopic(state, groupId)(name);
+  return lineageOf(image, topic, isRead).reduceRight<Continuation | undefined>(
     (inSource, link) => follow(state, groupId, link, inSource),
     undefined,
   );

@@ -9,9 +9,12 @@ export async function copyWorld(spec = {}, options = {}) {
     run(admin.createQueue('q', { topics: [topic], ...spec, ...more }));
   await run(admin.createEventStore('a', { partitionCount: 2 }));
   await declare('a');
+  const copyWarnings: string[] = [];
+  const warn = (text: string) => void copyWarnings.push(text);
   return {
     ...world,
     declare,
+    copyWarnings,
     /** The first letter of each event is its key. */
     async append(store: string, ...events: string[]) {
       for (const event of events)
@@ -22,7 +25,7 @@ export async function copyWorld(spec = {}, options = {}) {
         );
     },
     async copy(from: string, name: string, keepsOpen = false) {
-      const deps = { client, signal: new AbortController().signal, warn() {} };
+      const deps = { client, signal: new AbortController().signal, warn };
       const plan = await run(planCopy(deps, from, { name, partitionCount: 3 }));
       await run(new StoreCopy(deps, plan).run({ keepsOpen }));
     },

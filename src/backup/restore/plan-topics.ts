@@ -1,4 +1,5 @@
 import { topicByName } from '../../metadata/image.ts';
+import { COPY_CUTOVER } from '../../model/cutover.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
@@ -37,8 +38,9 @@ export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): Topic
   const configs = planConfigs(facts, topic, warn);
   const begun = topicByName(facts.cluster.image, name)?.configs;
   const changedConfigs = [...new Set([...(begun?.keys() ?? []), ...Object.keys(configs)])].filter(
-    // The controller sets that one for the queues.
-    (key) => key !== DEAD_LETTERS_SETTING && begun?.get(key) !== configs[key],
+    // The controller sets the first for the queues, and fits the second to the restored offsets.
+    (key) =>
+      key !== DEAD_LETTERS_SETTING && key !== COPY_CUTOVER && begun?.get(key) !== configs[key],
   );
   if (begun !== undefined && changedConfigs.length > 0)
     warn(

@@ -1,8 +1,13 @@
 import { type Continuation, continuationOf, unfinishedText } from '../../group/copied-offsets.ts';
-import { offsetsOf } from '../../group/group-state.ts';
+import { groupIds, offsetsOf } from '../../group/group-state.ts';
 import { claimKey, findOffset, isPending } from '../../group/offset-keys.ts';
 import { commitOffsets, subscriptionsOf } from '../../group/offset-rules.ts';
-import { topicByName } from '../../metadata/image.ts';
+import {
+  liveTopic,
+  type MetadataImage,
+  type TopicImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import { linkOf } from '../../metadata/store-copies.ts';
 import { COPY_SOURCE } from '../../model/cutover.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
@@ -53,16 +58,46 @@ export class CopyOffsets {
     return Errors.POLICY_VIOLATION;
   }
 
-  /** Stores what follows from a group's offsets in purged stores, before those are deleted. */
-  outlivePurge(groupId: string): void {
-    const { topics } = this.#deps.image();
-    const ids = Array.from(offsetsOf(this.#runtime.latest, groupId).values(), (one) => one.topicId);
-    const purged = new Set<unknown>(ids.filter((id) => id !== null && !topics.has(id)));
-    for (const { name, configs, deletion } of purged.size > 0 ? topics.values() : [])
-      if (!deletion && purged.has(configs.get(COPY_SOURCE))) this.begin(groupId, name);
+  /**
+   * Stores the offsets in copies whose source was just deleted. Neither clients nor backups see
+   * offsets in a deleted store, and only the image from before has the whole lineage.
+   */
+  async followDeletion(
+    before: MetadataImage,
+    copies: readonly TopicImage[],
+    nextTurn: () => Promise<void>,
+  ): Promise<void> {
+    for (const groupId of groupIds(this.#runtime.committed)) {
+      await nextTurn();
+      for (const copy of copies) {
+        const found = continuationOf(this.#runtime.committed, groupId, before, copy);
+        const name = liveTopic(this.#deps.image(), copy.topicId)?.name;
+        if (name && found?.kind === 'finished') this.#store(groupId, name, found.offsets);
+      }
+    }
   }
 
-  /** Nobody waits for this write: if it is lost, the next coordinator derives the same offsets. */
+  /** Makes up for a deletion that is not followed yet. True if the group continues in a copy. */
+  catchUp(groupId: string): boolean {
+    const image = this.#deps.image();
+    const ids = Array.from(
+      offsetsOf(this.#runtime.committed, groupId).values(),
+      (one) => one.topicId,
+    );
+    const deleted = new Set<unknown>(ids.filter((id) => id !== null && !liveTopic(image, id)));
+    if (deleted.size === 0) return false;
+    return [...image.topics.values()]
+      .filter(({ configs, deletion }) => !deletion && deleted.has(configs.get(COPY_SOURCE)))
+      .map(({ name }) => this.begin(groupId, name)?.kind)
+      .includes('finished');
+  }
+
+  /** A client with `from: 'latest'` would take a group without visible offsets for a new one. */
+  async reveal(groupId: string): Promise<void> {
+    if (this.catchUp(groupId)) await this.#runtime.whenLatest();
+  }
+
+  /** If this write is lost, the next coordinator derives the same offsets. */
   #store(groupId: string, topic: string, offsets: readonly number[]): void {
     const { latest } = this.#runtime;
     const image = this.#deps.image();

@@ -27,6 +27,7 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { orphanedCopies } from '../../metadata/store-copies.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { COMPACTION_LEVEL } from '../../model/features.ts';
@@ -74,8 +75,8 @@ export class GroupCoordinator implements TopicListener {
   readonly #host: ShardHost<GroupState, GroupRecord, GroupShard>;
   /** For heartbeats, of which a large group sends hundreds at once. */
   readonly #slices: TimeSlices;
-  /** The topics as the groups last saw them. */
-  #topics: MetadataImage['topics'] | undefined;
+  /** The metadata as the groups last saw them. */
+  #image: MetadataImage | undefined;
   /** The ACLs that were enforced then. They decide what a regular expression stands for. */
   #acls: MetadataImage['access']['acls'] | undefined;
   #sweep: Timer | undefined;
@@ -98,11 +99,19 @@ export class GroupCoordinator implements TopicListener {
   /** Takes over the groups that this broker is to coordinate now. */
   follow(): void {
     this.#host.follow();
-    const { topics, access } = this.#deps.image();
-    const acls = this.#deps.access.mode === 'enforce' ? access.acls : undefined;
-    if (topics === this.#topics && acls === this.#acls) return;
-    [this.#topics, this.#acls] = [topics, acls];
-    for (const shard of this.#host.loaded) shard.modern.topicsChanged();
+    const [before, image] = [this.#image, this.#deps.image()];
+    const acls = this.#deps.access.mode === 'enforce' ? image.access.acls : undefined;
+    this.#image = image;
+    if (image.topics === before?.topics && acls === this.#acls) return;
+    this.#acls = acls;
+    const { loaded, nextTurn } = this.#host;
+    for (const shard of loaded) shard.modern.topicsChanged();
+    const copies = before ? orphanedCopies(before, image) : [];
+    for (const { offsets } of copies.length > 0 ? loaded : [])
+      this.#deps.background(
+        'store the offsets of groups in the copy of a deleted store',
+        offsets.copies.followDeletion(before!, copies, nextTurn),
+      );
   }
 
   /**
@@ -227,7 +236,9 @@ export class GroupCoordinator implements TopicListener {
   }
 
   async offsets(groupId: string, asker?: OffsetsAsker): Promise<readonly PartitionOffset[]> {
-    return (await this.shardOf(groupId)).offsets.list(groupId, asker);
+    const { offsets } = await this.shardOf(groupId);
+    if (offsets.list(groupId, asker).length === 0) await offsets.copies.reveal(groupId);
+    return offsets.list(groupId, asker);
   }
 
   /** One outcome for each partition. */

@@ -276,7 +276,7 @@ export class GroupOffsets {
       // A member is about to join it.
       if (this.#classic.active(groupId)?.isEmpty) continue;
       this.#followRenames(groupId);
-      this.copies.outlivePurge(groupId);
+      this.copies.catchUp(groupId);
       const { clock, image } = this.#deps;
       const [retention, nowMs] = [retentionOf(groupId), clock.wallMs()];
       // The line comes first, as a deletion may count although its write fails.

@@ -77,7 +77,9 @@ export class CopyGate {
     const { image } = this.#deps.replicas;
     const { queueId, topics } = this.#owner.queue;
     const busyKeys = new Set<number>();
-    for (const { source, cutover } of lineageOf(image, image.topics.get(this.#partition.topicId))) {
+    const copy = image.topics.get(this.#partition.topicId);
+    const lineage = lineageOf(image, copy, ({ name }) => topics.includes(name));
+    for (const { source, cutover } of lineage) {
       if (!source || !cutover || !topics.includes(source.name)) continue;
       const request = { queueId, topicId: source.topicId, ends: cutover.sourceEnds };
       const coordinator = await this.#deps.coordinatorOf(queueId);

@@ -10,32 +10,48 @@ import type { ChangePlan } from '../change-plan.ts';
 type Reader = Pick<QueueImage, 'topics' | 'copies'>;
 
 function readsSourceOf(image: MetadataImage, queue: Reader, copy: TopicImage | undefined): boolean {
-  const source = linkOf(image, copy)?.source?.name;
-  return source !== undefined && [...queue.topics, ...(queue.copies ?? [])].includes(source);
+  const names = [...queue.topics, ...(queue.copies ?? [])];
+  const source = linkOf(image, copy, ({ name }) => names.includes(name))?.source;
+  return source !== undefined && names.includes(source.name);
 }
 
 /**
  * Notes a copy that begins in the queues of its source. They may read the empty copy already, or add
- * it only when the source is long gone.
+ * it only when the source is long gone. The note follows a copy that is undeleted under a new name.
  */
-export function noteNewCopies(plan: ChangePlan): void {
+export function noteNewCopies(plan: ChangePlan, before: MetadataImage): void {
   if (!hasDeploysLevel(plan.image)) return;
+  // An upgrade finds the copies that run.
+  const begun = hasDeploysLevel(before) ? [] : [...plan.image.topics.keys()];
   for (const record of [...plan.records]) {
-    if (record.type !== 'topic-config' || record.key !== COPY_INCOMPLETE) continue;
+    if (record.type === 'topic-config' && record.key === COPY_INCOMPLETE)
+      begun.push(record.topicId);
+    if (record.type !== 'rename-topic' || record.deletion) continue;
+    const { deletion, configs } = before.topics.get(record.topicId) ?? {};
+    if (deletion && configs?.has(COPY_SOURCE))
+      note(plan, record.name, ({ copies = [] }) => copies.includes(deletion.name));
+  }
+  for (const topicId of begun) {
     const { image } = plan;
-    const copy = image.topics.get(record.topicId);
-    if (record.value !== 'true' || copy === undefined || copy.restore?.isRunning) continue;
+    const copy = image.topics.get(topicId);
+    if (copy?.configs.get(COPY_INCOMPLETE) !== 'true' || copy.restore?.isRunning) continue;
     // It is left from an earlier run, or a released command has inherited it from the source.
     if (copy.configs.has(COPY_CUTOVER))
-      plan.addWithoutLimit([{ ...record, key: COPY_CUTOVER, value: null }]);
-    for (const queue of image.queues.values()) {
-      const { copies = [] } = queue;
-      const isReader = readsSourceOf(image, queue, copy);
-      if (isReader === copies.includes(copy.name)) continue;
-      const others = copies.filter((name) => name !== copy.name && topicByName(image, name));
-      const changed = withCopies(queue, isReader ? [...others, copy.name] : others);
-      plan.addWithoutLimit([{ type: 'queue', ...changed }]);
-    }
+      plan.addWithoutLimit([{ type: 'topic-config', topicId, key: COPY_CUTOVER, value: null }]);
+    note(plan, copy.name, (queue) => readsSourceOf(image, queue, copy));
+  }
+}
+
+function note(plan: ChangePlan, copy: string, isReader: (queue: Reader) => boolean): void {
+  const { topics, queues } = plan.image;
+  // A deleted copy may come back.
+  const names = new Set(Array.from(topics.values(), (topic) => (topic.deletion ?? topic).name));
+  for (const queue of queues.values()) {
+    const { copies = [] } = queue;
+    if (isReader(queue) === copies.includes(copy)) continue;
+    const others = copies.filter((name) => name !== copy && names.has(name));
+    const changed = withCopies(queue, isReader(queue) ? [...others, copy] : others);
+    plan.addWithoutLimit([{ type: 'queue', ...changed }]);
   }
 }
 

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { CopyOffsets } from '../../../../src/broker/groups/copy-offsets.ts';
 import { copyWorld } from '../../../support/copy-world.ts';
 
 /** The group `g` has read `x1` in the store `a`. */
@@ -32,6 +33,9 @@ test.each([false, true])(
     const { append, copy, read, purge, pass } = await world();
     await copy('a', 'b');
     await append('b', 'x2');
+    // As if the group had no coordinator at the moment of the purge.
+    const missed = vi.spyOn(CopyOffsets.prototype, 'followDeletion').mockResolvedValue();
+    onTestFinished(() => missed.mockRestore());
     if (purges) await purge('a');
     await pass(3_000);
     expect(await read(['b'])).toEqual(['x2']);

@@ -1,0 +1,184 @@
+import { describe, expect, test } from 'vitest';
+import { Archive } from '../../../src/backup/archive.ts';
+import { Cluster } from '../../../src/backup/cluster.ts';
+import { createBackup } from '../../../src/backup/create.ts';
+import { restoreBackup } from '../../../src/backup/restore.ts';
+import { Transfer } from '../../../src/backup/transfer.ts';
+import { copyWorld } from '../../support/copy-world.ts';
+import { atLevel, upgrade } from '../../support/older-level.ts';
+import { backupWorld, MemoryStore } from '../backup/backup-world.ts';
+
+type Kind = 'queue' | 'group' | 'pipeline';
+
+/** Starts a service on these topics, and returns the events that it handles. */
+async function serve({ client, run, pass }, kind: Kind, topics: string[], more = {}) {
+  const seen: string[] = [];
+  const handle = ({ value }) => void (value && seen.push(value));
+  const options = { group: 'g', topics, value: 'json', ...more };
+  if (kind === 'queue') await run(client.admin().createQueue('q', { topics, ...more }));
+  const reader = {
+    queue: () => client.queue('q', { value: 'json' }),
+    group: () => client.consumer(options),
+    pipeline: () => client.pipeline(options, handle),
+  }[kind]();
+  const ended = Promise.resolve(kind === 'pipeline' ? reader : reader.run({}, handle));
+  ended.catch(() => {});
+  await pass(3_000);
+  await run(Promise.all([kind === 'pipeline' ? reader.stop() : reader.close(), ended]));
+  return seen;
+}
+
+/** The service has handled `x1` in the store `a`. */
+async function world(kind: Kind) {
+  const all = await copyWorld({}, { settings: { 'offsets.topic.num.partitions': '1' } });
+  const { env, run } = all;
+  const store = new MemoryStore();
+  const deps = async () => ({
+    archive: new Archive(store),
+    warn() {},
+    transfer: new Transfer(env, undefined),
+    cluster: new Cluster(await all.newClient(), env, undefined, () => {}),
+  });
+  const read = (topics: string[], more = {}) => serve(all, kind, topics, more);
+  await all.append('a', 'x1');
+  expect(await read(['a'])).toEqual(['x1']);
+  return {
+    ...all,
+    store,
+    read,
+    remove: (name: string) => run(all.admin.deleteTopic(name)),
+    backUp: async () => run(createBackup(await deps())),
+    restore: async (options) => run(restoreBackup(await deps(), options)),
+  };
+}
+
+describe.each(['queue', 'group', 'pipeline'] as const)('a %s', (kind) => {
+  test('finishes a source that ends with an erasure, and continues in the copy', async () => {
+    const { append, copy, read, run, client } = await world(kind);
+    await append('a', 'x2', 'y1', 'z1', 'w1');
+    for (const key of 'yzw') await run(client.eventStore('a').erase(key));
+    await copy('a', 'b');
+    await append('b', 'x3');
+    expect((await read(['a', 'b'])).filter(([key]) => key === 'x')).toEqual(['x2', 'x3']);
+    await append('b', 'x4');
+    expect(await read(['b'])).toEqual(['x4']);
+  });
+});
+
+describe.each(['queue', 'group'] as const)('a %s', (kind) => {
+  test.each(['a', 'b'])('handles each event once after a restore of %s', async (topic) => {
+    const { append, copy, read, backUp, restore, purge } = await world(kind);
+    await append('a', 'x2');
+    await copy('a', 'b');
+    await append('b', 'x3');
+    await backUp();
+    await purge(topic);
+    await restore({ topic });
+    expect(await read(['a', 'b'])).toEqual(['x2', 'x3']);
+  });
+
+  test.each([false, true])('continues in a restored cluster (source deleted: %s)', async (is) => {
+    const { append, copy, backUp, store, remove, pass } = await world(kind);
+    await copy('a', 'b');
+    await append('b', 'x2');
+    if (is) await remove('a');
+    await pass(100);
+    await backUp();
+    const other = await backupWorld({}, store);
+    await other.restore();
+    expect(await serve(other, kind, ['b'])).toEqual(['x2']);
+  });
+
+  test('repeats nothing when the copy is undeleted under the name of its source', async () => {
+    const { append, copy, read, remove, run, admin } = await world(kind);
+    await copy('a', 'b');
+    await append('b', 'x2');
+    await remove('a');
+    await remove('b');
+    await run(admin.undeleteTopic('b', { newName: 'a' }));
+    expect(await read(['a'])).toEqual(['x2']);
+  });
+
+  test('continues in a copy that began at level 6 and ended at 7', async () => {
+    const all = await atLevel(6, () => world(kind));
+    await all.copy('a', 'b', true);
+    await upgrade(all);
+    await all.copy('a', 'b');
+    await all.append('b', 'x2');
+    await all.remove('a');
+    expect(await all.read(['b'])).toEqual(['x2']);
+  });
+
+  test('gets all events of a copy at level 6, of which the command warns', async () => {
+    const { append, copy, read, copyWarnings } = await atLevel(6, () => world(kind));
+    await copy('a', 'b');
+    await append('b', 'x2');
+    expect(copyWarnings.join()).toContain('get all events of b again');
+    expect(await read(['b'])).toEqual(['x1', 'x2']);
+  });
+});
+
+test("a group with `from: 'latest'` misses nothing when the source is deleted", async () => {
+  const { append, copy, read, remove } = await world('group');
+  await copy('a', 'b');
+  await append('b', 'x2');
+  await remove('a');
+  expect(await read(['b'], { from: 'latest' })).toEqual(['x2']);
+});
+
+test('an older backup of the source under another name finishes no group', async () => {
+  const { append, copy, read, remove, backUp, restore } = await world('group');
+  await backUp();
+  await append('a', 'x2');
+  await copy('a', 'b');
+  await restore({ topic: 'a', as: 'audit' });
+  await remove('a');
+  await expect(read(['b'])).rejects.toThrow('has not finished');
+});
+
+test('a queue continues if its filter leaves out the last events of the source', async () => {
+  const { append, copy, read } = await world('queue');
+  await append('a', 'y1', 'z1');
+  await copy('a', 'b');
+  await append('b', 'x2');
+  expect(await read(['b'], { filter: { key: 'x' } })).toEqual(['x2']);
+});
+
+test('a group repeats nothing when a restored source is purged', async () => {
+  const { append, copy, backUp, store } = await world('group');
+  await copy('a', 'b');
+  await append('b', 'x2');
+  await backUp();
+  const other = await backupWorld({}, store);
+  await other.restore();
+  await other.run(other.admin.deleteTopic('a', { purge: true }));
+  expect(await serve(other, 'group', ['b'])).toEqual(['x2']);
+});
+
+test('a group repeats nothing when a copy that it has left out is purged', async () => {
+  const { append, copy, read, purge } = await world('group');
+  await copy('a', 'b');
+  await copy('b', 'c');
+  await append('c', 'x2');
+  await purge('b');
+  expect(await read(['c'])).toEqual(['x2']);
+});
+
+test('a queue misses nothing after a resumed restore of the copy to an earlier time', async () => {
+  const { append, copy, read, purge, backUp, restore, store, env, pass, admin } =
+    await world('queue');
+  const earlier = { topic: 'b', untilMs: env.clock.wallMs() };
+  await pass(1_000);
+  await append('a', 'x2');
+  await copy('a', 'b');
+  await backUp();
+  await purge('b');
+  store.before = async () => {
+    if ((await admin.listTopics()).some(({ name }) => name === 'b')) throw new Error('outage');
+  };
+  await expect(restore(earlier)).rejects.toThrow('outage');
+  store.heal();
+  await restore(earlier);
+  await append('b', 'x3');
+  expect(await read(['b'])).toEqual(['x2', 'x3']);
+});

@@ -5,8 +5,9 @@ import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
 import { partitionForKey } from '../../src/codec/murmur2.ts';
+import { COPY_INCOMPLETE } from '../../src/model/cutover.ts';
 import { copiedBatch } from '../../src/operations/stores/copied-batch.ts';
-import { createTarget, INCOMPLETE } from '../../src/operations/stores/filling.ts';
+import { createTarget } from '../../src/operations/stores/filling.ts';
 import { EVENTS_OF_A_KEY } from '../event-scenarios.ts';
 import { timedPart } from '../load/clock.ts';
 import { keyName } from '../load/keys.ts';
@@ -112,7 +113,7 @@ async function fill(client: Client, name: string, count: number): Promise<void> 
     };
     await Promise.all(batches.map(write));
   }
-  await store.alter({ unset: [INCOMPLETE] });
+  await store.alter({ unset: [COPY_INCOMPLETE] });
   await store.ends();
 }
 

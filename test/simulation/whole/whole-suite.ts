@@ -1,5 +1,3 @@
-import { DEPLOY_COUNTS } from '../deploys/deploy-load.ts';
-import { deploySuite } from '../deploys/deploy-suite.ts';
 import type { ClusterPlan } from '../cluster/cluster-plan.ts';
 import { clusterSuite } from '../cluster/cluster-suite.ts';
 import { ClusterTotals } from '../cluster/cluster-totals.ts';
@@ -7,6 +5,8 @@ import { HEALTH_COUNTS } from '../cluster/health-checks.ts';
 import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
 import { COPY_COUNTS } from '../copies/copy-load.ts';
 import { copySuite } from '../copies/copy-suite.ts';
+import { DEPLOY_COUNTS } from '../deploys/deploy-load.ts';
+import { deploySuite } from '../deploys/deploy-suite.ts';
 import { RESTORE_COUNTS, restoreSuite } from '../restores/restore-suite.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { CALLER_COUNTS } from './caller.ts';

@@ -32,6 +32,7 @@ import {
   weakeningOf,
 } from './impact.ts';
 import { impactOfDeletingDeadLetters } from './queue-impact.ts';
+import { unfinishedReaderImpacts } from './reader-impact.ts';
 import { impactsOfTiering, impactsOfUntiering } from './tier-impact.ts';
 
 // Asks the cluster for the facts that `impact.ts` needs. A failure becomes a warning: it must not
@@ -219,8 +220,25 @@ export const deletionImpacts = (
     const affected = queues.filter(({ deadLetters }) =>
       described.some(({ name }) => name === deadLetters),
     );
-    return [...ofRecords, ...affected.map(impactOfDeletingDeadLetters)];
+    const closed = await closedStoresOf(asking, topics);
+    const ofReaders = await orWarning(() =>
+      unfinishedReaderImpacts(asking.admin, closed, queues, limitsOf(asking)),
+    );
+    return [...ofRecords, ...ofReaders, ...affected.map(impactOfDeletingDeadLetters)];
   });
+
+async function closedStoresOf(
+  asking: Asking,
+  topics: readonly TopicDescription[],
+): Promise<string[]> {
+  const { key } = topicLogSettings.allowedWrites;
+  const stores = topics.filter(({ keyIndex }) => keyIndex === 'events').map(({ name }) => name);
+  return (await settingsOf(asking, stores, [key]))
+    .filter(({ entries }) =>
+      entries.some(({ name, value }) => name === key && ['none', 'erasures'].includes(value)),
+    )
+    .map(({ name }) => name);
+}
 
 /** The names of those that are known to refuse their deletion. */
 export async function protectedOf(

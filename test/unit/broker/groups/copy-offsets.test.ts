@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { CopyOffsets } from '../../../../src/broker/groups/copy-offsets.ts';
+import { deletionImpacts } from '../../../../src/operations/assess-impact.ts';
 import { copyWorld } from '../../../support/copy-world.ts';
 
 /** The group `g` has read `x1` in the store `a`. */
@@ -77,4 +78,16 @@ test('a new group, and one that asks for the earliest event, get the copied even
   expect(warnings().join()).not.toContain('repeats its events');
   expect(await read(['b'], { from: 'earliest' })).toEqual(['x1']);
   expect(warnings().join()).toContain('repeats its events');
+});
+
+test('deleting a copied store warns of the queues and groups that have not finished it', async () => {
+  const { append, copy, read, work, run, admin } = await world();
+  const warnings = async () =>
+    (await run(deletionImpacts({ admin, nowMs: 0 }, ['a'], true))).map(({ text }) => text).join();
+  await append('a', 'x2');
+  await copy('a', 'b');
+  expect(await warnings()).toMatch(/queue q has unfinished jobs in a.*group g has not finished a/);
+  work();
+  await read(['a']);
+  expect(await warnings()).not.toContain('finished');
 });

@@ -98,6 +98,7 @@ export class Broker {
    * Asks the controller to take the broker out of service before it stops; `maxWaitMs` at most.
    */
   async leave(maxWaitMs: number): Promise<void> {
+    await this.services.queues.drain();
     await this.#lifecycle?.leave(maxWaitMs);
   }
 

@@ -49,6 +49,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #hasOtherLeaders = false;
   #isScanning = false;
   #isAwake = false;
+  #isDraining = false;
   #isEnded = false;
   #dueTimer: { readonly dueMs: number; readonly timer: Timer } | undefined;
   #checkTimer: Timer | undefined;
@@ -84,6 +85,12 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     if (queue === before) return;
     this.#rings = undefined;
     this.wake();
+  }
+
+  /** Hands out no more jobs, and returns the saves of what has happened to the others. */
+  drain(): Promise<void>[] {
+    this.#isDraining = true;
+    return [...this.#partitions.values()].flatMap((each) => (each.isSaved ? [] : each.save()));
   }
 
   end(error: ApiError): void {
@@ -219,7 +226,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
 
   get #openRings(): readonly PartitionRing[] {
     const { isPaused, priorities } = controlsOf(this.queue);
-    if (isPaused) return [];
+    if (isPaused || this.#isDraining) return [];
     if (this.#rings !== undefined) return this.#rings;
     const byPriority = Map.groupBy(
       this.#partitions.values(),

@@ -98,6 +98,10 @@ export class QueuePartition {
     return this.#running;
   }
 
+  get isSaved(): boolean {
+    return this.#unsaved.length === 0 && this.#lockTimer === undefined;
+  }
+
   get lockMs(): number {
     return this.#owner.queue.lockMs;
   }

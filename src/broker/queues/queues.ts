@@ -45,6 +45,7 @@ import type { QueuePartition } from './queue-partition.ts';
 import type { Worker, WorkerHost, WorkerIdentity } from './worker.ts';
 import { WorkerSession, type WorkerSink } from './worker-session.ts';
 
+const DRAIN_MS = 1_000;
 const CATCH_UP_MS = 2_000;
 const BETWEEN_MEASUREMENTS_MS = 5_000;
 
@@ -155,6 +156,15 @@ export class Queues implements TopicListener {
   /** The queues no longer read a deleted store, so no erase marker will recall its redriven jobs. */
   onDeleted(topic: TopicImage): void {
     if (isEventStore(topic)) for (const each of this.#dispatchers.values()) each.recheckCopies();
+  }
+
+  /** Comes before a planned stop. A job whose lock is not stored would run again at the next leader. */
+  async drain(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    const timer = this.#deps.timers.after(DRAIN_MS, () => resolve(undefined));
+    const saves = [...this.#dispatchers.values()].flatMap((dispatcher) => dispatcher.drain());
+    await Promise.race([Promise.allSettled(saves), promise]);
+    timer.cancel();
   }
 
   stop(): void {

@@ -375,3 +375,19 @@ test('one save is under way at a time, also when a dropped job was dying', async
   await pass(500);
   expect([most, await counts()]).toEqual([1, IDLE]);
 });
+
+test('a graceful stop of each leader repeats no job, however short jobs are', async () => {
+  const { work, send, pass, sleep, cluster } = await queueWorld({}, { nodes: 3, partitions: 3 });
+  const { seen } = work(() => sleep(2), { concurrency: 3 });
+  for (const id of [1, 2, 3]) {
+    await send(
+      upTo(600).map((n) => `${id}.${n}`),
+      { partition: id - 1 },
+    );
+    const leader = (await cluster.servers.leaders(id, 't'))[id - 1];
+    await cluster.servers.stop(leader);
+    await cluster.startNode(leader);
+    await pass(10_000);
+  }
+  expect([seen.length, new Set(seen).size]).toEqual([1_800, 1_800]);
+});

@@ -94,7 +94,8 @@ function pruneTopics(
     ),
   );
   const whyKept = ({ name, type, configs, isFilling }: ExistingTopic): string | undefined => {
-    if (users.has(name)) return `queue ${users.get(name)} uses it`;
+    const user = users.get(name) ?? state.hiddenReaders.get(name);
+    if (user !== undefined) return `queue ${user} uses it`;
     if (configs === undefined) return 'you may not read its settings';
     if (configs.get('deletion.protection') === 'true') return 'it has deletion.protection';
     if (isFilling) return 'it is being restored or copied';

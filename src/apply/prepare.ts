@@ -1,6 +1,8 @@
+import { describesAll } from '../client/admin/describes-all.ts';
 import { VarveError } from '../client/errors.ts';
 import { endOfHoldText } from '../client/warnings.ts';
 import { aclText, EVERY_USER } from '../model/acl.ts';
+import { nameList } from '../model/name-list.ts';
 import { counted } from '../model/quantities.ts';
 import {
   type Asking,
@@ -36,7 +38,8 @@ export async function prepare(
   const warnings: string[] = [];
   for (const step of plan.steps)
     warnings.push(...(await withLine(step, assess(asking, step, state))));
-  warnings.push(...(await lostHistories(asking, plan)), ...(await endedHolds(asking, plan)));
+  for (const check of [lostHistories, unknownReaders, endedHolds])
+    warnings.push(...(await check(asking, plan)));
   return { ...plan, warnings };
 }
 
@@ -133,6 +136,16 @@ async function lostHistories(asking: Asking, { steps }: Plan): Promise<string[]>
       ({ name }) =>
         `${name} was deleted, and would start again without its records. "varve topic undelete ${name}" brings them back`,
     );
+}
+
+/** A queue that holds no retention is invisible to a caller who may not describe it. */
+async function unknownReaders(asking: Asking, { steps }: Plan): Promise<string[]> {
+  const deleted = steps.flatMap(({ action, name }) => (action === 'delete-topic' ? name : []));
+  if (deleted.length === 0 || (await describesAll(asking.admin, 'group', callOf(asking))))
+    return [];
+  return [
+    `queues that you cannot see may read ${nameList(deleted)}; checking that needs Describe on all groups`,
+  ];
 }
 
 async function endedHolds(asking: Asking, { steps }: Plan): Promise<string[]> {

@@ -28,9 +28,13 @@ export async function readCluster(
       if (settings[index]!.error?.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
         topics.set(topic.name, topicOf(topic, settings[index]!, deadLetters.has(topic.name)));
   }
+  const byName = new Map(queues.map((queue) => [queue.name, queue]));
+  const holds = (await ifSupported(admin.listRetentionHolds(call))) ?? [];
+  const hidden = holds.filter(({ queue }) => !byName.has(queue));
   return {
     topics,
-    queues: new Map(queues.map((queue) => [queue.name, queue])),
+    queues: byName,
+    hiddenReaders: new Map(hidden.map(({ topic, queue }) => [topic, queue])),
     acls: (wants.acls && (await ifSupported(admin.listAcls({}, call)))) || [],
     quotas: (wants.quotas && (await ifSupported(admin.listQuotas(call)))) || [],
     caller: (await ifSupported(admin.describeCaller(call)))?.principal ?? '',

@@ -69,6 +69,8 @@ export interface ExistingTopic {
 export interface ClusterState {
   readonly topics: ReadonlyMap<string, ExistingTopic>;
   readonly queues: ReadonlyMap<string, QueueSettings>;
+  /** By topic, a queue that holds its retention, and that the caller may not describe. */
+  readonly hiddenReaders: ReadonlyMap<string, string>;
   readonly acls: readonly Acl[];
   readonly quotas: readonly Quota[];
   /** A principal. */

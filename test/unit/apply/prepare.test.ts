@@ -88,3 +88,16 @@ test('the caller keeps its rights, and a file without ACLs needs none on the clu
   expect((await failure(denying('team'))).message).toContain('f:4: this denies');
   expect((await run(denying('*'))).warnings.join()).toMatch(/also applies to you.*retention/);
 });
+
+test('prune spares a topic that a hidden queue holds, and warns that others may be read', async () => {
+  const { run, user, admin: root } = await securedWorld();
+  const admin = (await user('team', { operation: 'All', topic: 'a.*', group: 'a.*' })).admin();
+  await run(apply(root, 'topics: { a.held: , a.read: { configs: { retention.ms: -1 } }, c.t: }'));
+  await run(root.createQueue('b.q', { topics: ['a.held', 'a.read'] }));
+  expect(await run(apply(admin, 'prefixes: a.', true, 0))).toEqual({
+    steps: ['delete topic a.read'],
+    notes: ['topic a.held stays: queue b.q uses it'],
+    warnings: [expect.stringContaining('may read a.read')],
+  });
+  expect((await run(apply(root, 'prefixes: c.', true))).warnings).toEqual([]);
+});

@@ -77,6 +77,7 @@ export async function settleLocks(
   const timer = env.timers.after(TIMEOUT_MS, () =>
     failure.reject(new ApiError(Errors.REQUEST_TIMED_OUT, 'a leader of the jobs is out of reach')),
   );
+  const release = client.retain();
   try {
     const queue = await Promise.race([described.promise, failure.promise]);
     const topics = new Map(queue.topics.map((topic) => [hashOf(topic), topic]));
@@ -95,6 +96,7 @@ export async function settleLocks(
     timer.cancel();
     leaders.stop(ENDED);
     for (const stream of leaders.streams) stream.abandon(ENDED);
+    release();
   }
 }
 

@@ -20,6 +20,8 @@ import { invalid } from './statuses.ts';
  * from there to the coordinator of a rate or a concurrency.
  */
 const MIN_WAIT_MS = 500;
+/** How long a call for new jobs waits for the outcomes of those whose worker is gone. */
+const SETTLE_WAIT_MS = 2_000;
 
 export function queueOf(call: Call, request: TakeRequest, suspects: CallerSuspects): Subject {
   const { queue } = request;
@@ -57,13 +59,16 @@ async function settle(
   const others = extend
     ? { ...ACCEPTED, type: AcknowledgeType.reserve, delayMs: leaseMs }
     : ACCEPTED;
-  try {
-    return await settleLocks(call, queue, locks, (jobId) => failures.get(jobId) ?? others);
-  } catch (error) {
-    if (extend || leave) throw explained(error, queue);
-    // One partition without a leader must not keep the caller from the others.
-    return false;
-  }
+  const settled = settleLocks(call, queue, locks, (jobId) => failures.get(jobId) ?? others);
+  if (extend || leave)
+    return await settled.catch((error) => Promise.reject(explained(error, queue)));
+  // One partition without a leader must not keep the caller from the others, nor outlast the
+  // deadline of each retry. The claims go on in the background.
+  const late = Promise.withResolvers<boolean>();
+  const timer = call.node.env.timers.after(SETTLE_WAIT_MS, () => late.resolve(false));
+  return await Promise.race([settled.catch(() => false), late.promise]).finally(() =>
+    timer.cancel(),
+  );
 }
 
 /** By job id. The first entry for a job counts. */

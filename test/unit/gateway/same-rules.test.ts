@@ -84,6 +84,24 @@ describe.each([
       expect([seen, busy.complaints(), await queue()]).toMatchObject([['long'], [], IDLE]);
     });
 
+    test('a job whose partition has lost its leader keeps no worker from the others', async () => {
+      const { start, send, pass, seen, noting, sleep, cluster, run, admin } = await setUp(2);
+      const partitions = [3, 1].map((node, partition) => ({
+        topic: 't',
+        partition,
+        replicaIds: [node],
+      }));
+      await run(admin.reassignPartitions({ partitions }));
+      await pass(3_000);
+      await send(['a']);
+      (await start({ node: 3 })).work(noting((value) => value === 'a' && sleep(6_000)));
+      await pass(2_000);
+      await send(['offline', 'b']);
+      await cluster.killNode(3);
+      await pass(20_000);
+      expect(seen).toEqual(['a', 'b']);
+    });
+
     test('a job that ends while a node is paused is finished', async () => {
       const { start, send, pass, seen, noting, sleep, cluster, queue } = await setUp();
       (await start({ node: 3 })).work(noting(() => sleep(6_000)));

@@ -196,6 +196,7 @@ const distinct = (names: readonly string[]): string[] => [...new Set(names)];
 
 const sourceNames: { readonly [source in ConfigSource]: messages.ConfigSource } = {
   topic: 'CONFIG_SOURCE_TOPIC',
+  kind: 'CONFIG_SOURCE_DEFAULT',
   node: 'CONFIG_SOURCE_NODE',
   cluster: 'CONFIG_SOURCE_CLUSTER',
   broker: 'CONFIG_SOURCE_BROKER',

@@ -24,6 +24,8 @@ export const GROUP = 32;
 /** Kafka's numbers for the source of a setting's value (`DescribeConfigsResponse.ConfigSource`). */
 const sources: { readonly [source in GroupConfigSource]: number } = {
   topic: 1,
+  // MirrorMaker resets a built-in default at its target, and Terraform sees drift in a topic's own.
+  kind: 3,
   node: 2,
   cluster: 3,
   broker: 4,

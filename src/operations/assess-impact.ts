@@ -102,6 +102,10 @@ const watchedImpacts = (asking: Asking, topic: string, wanted: Wanted): Promise<
     return await weigh(asking, [{ name: topic, ...changed(entries, wanted, 'topic') }]);
   });
 
+/** A default that has a fallback is not the built-in one, but that of the topic's kind. */
+const followsCluster = ({ source, fallback }: ConfigEntry): boolean =>
+  source === 'default' ? fallback === undefined : source !== 'topic';
+
 /** The settings of one broker neither delete nor weaken anything. */
 export const brokerSettingImpacts = (
   asking: Asking,
@@ -125,7 +129,7 @@ export const brokerSettingImpacts = (
       .filter(({ error }) => error === undefined)
       .map(({ name, entries }) => {
         const inherited = entries.filter(
-          (each) => each.source !== 'topic' && defaults.after.has(each.name),
+          (each) => followsCluster(each) && defaults.after.has(each.name),
         );
         const set = Object.fromEntries(
           inherited.map((each) => [each.name, defaults.after.get(each.name)!]),

@@ -2,7 +2,8 @@ import { imageRecords, type MetadataImage } from '../../metadata/image.ts';
 import { encodeMetadataRecord, levelOf } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { firstVersionOf, thirdVersionOf } from '../../metadata/queue-record-codec.ts';
-import { BACKUP_LEVEL, DEPLOYS_LEVEL } from '../../model/features.ts';
+import { BACKUP_LEVEL, DEPLOYS_LEVEL, TOPIC_KINDS_LEVEL } from '../../model/features.ts';
+import { kindDefaults } from '../../model/topic-kinds.ts';
 
 /** The records of a snapshot that a command can read. Its backups must not stop at an upgrade. */
 export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array[] {
@@ -14,10 +15,20 @@ export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array
   return records.flatMap((record) => atLevel(record, level)).map(encodeMetadataRecord);
 }
 
-function atLevel(record: MetadataRecord, level: number): MetadataRecord | [] {
+function atLevel(record: MetadataRecord, level: number): MetadataRecord | MetadataRecord[] {
   if (record.type === 'feature-level') return { ...record, level: Math.min(record.level, level) };
   if (record.type === 'queue' && level < DEPLOYS_LEVEL)
     return level > BACKUP_LEVEL ? thirdVersionOf(record) : firstVersionOf(record);
+  if (record.type === 'topic-kind' && level < TOPIC_KINDS_LEVEL) {
+    // The topic's own settings follow, and override these.
+    const { topicId, kind } = record;
+    return [...kindDefaults(kind)].map(([key, value]) => ({
+      type: 'topic-config',
+      topicId,
+      key,
+      value,
+    }));
+  }
   const older = level > BACKUP_LEVEL ? record : atBackupLevel(record);
   return levelOf(older) > level ? [] : older;
 }

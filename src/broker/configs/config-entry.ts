@@ -1,10 +1,10 @@
 import type { Setting } from '../../config/setting.ts';
 
 /**
- * Where a value comes from, the strongest first: the topic, a dynamic setting for this node or for
- * the cluster, the settings that this broker was started with, or the program.
+ * Where a value comes from, the strongest first: the topic, its kind, a dynamic setting for this
+ * node or for the cluster, the settings that this broker was started with, or the program.
  */
-export type ConfigSource = 'topic' | 'node' | 'cluster' | 'broker' | 'default';
+export type ConfigSource = 'topic' | 'kind' | 'node' | 'cluster' | 'broker' | 'default';
 
 /** Types of settings by Kafka's names, and its codes for them (`ConfigDef.Type`). */
 export const configTypes: { readonly [name in ConfigType]: number } = {

@@ -27,7 +27,7 @@ export function describeConfigs(
 ): ConfigEntry[] {
   const isWanted = ({ key }: Setting<unknown>): boolean => keys.length === 0 || keys.includes(key);
   const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
-  const layers = { topic: ownConfigsOf(topic), default: kindDefaultsOf(image, topic) };
+  const layers = { topic: ownConfigsOf(topic), kind: kindDefaultsOf(image, topic) };
   const withoutDefault = [...settingsWithoutDefault, ...Object.values(inertTopicSettings)]
     .filter(isWanted)
     .map((setting) => describe(setting, layers, []));
@@ -62,11 +62,11 @@ function defaultsOf<Name extends keyof TopicDefaults>(
 
 function describe(
   setting: Setting<unknown>,
-  layers: Record<'topic' | 'default', ReadonlyMap<string, string>>,
+  layers: Record<'topic' | 'kind', ReadonlyMap<string, string>>,
   defaults: readonly ConfigSynonym[],
 ): ConfigEntry {
   const { key } = setting;
-  const own = (['topic', 'default'] as const).flatMap((source): ConfigSynonym | [] => {
+  const own = (['topic', 'kind'] as const).flatMap((source): ConfigSynonym | [] => {
     const value = layers[source].get(key);
     return value === undefined ? [] : { name: key, value, source };
   });

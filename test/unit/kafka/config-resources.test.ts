@@ -76,3 +76,18 @@ test.each(['deletion.protection', 'errors.deadletterqueue.group.enable'])(
     expect(await after(key, 'false')).toEqual({ [key]: 'false' });
   },
 );
+
+test('the default of a kind has the source that MirrorMaker copies and Terraform ignores', async () => {
+  const world = await open();
+  const configs = [{ name: 'key.index', value: 'events' }];
+  await world.ask('CreateTopics', 5, {
+    topics: [{ name: 's', numPartitions: 1, replicationFactor: 1, assignments: [], configs }],
+    timeoutMs: 5_000,
+    validateOnly: false,
+  });
+  const { results } = await world.ask('DescribeConfigs', 1, {
+    resources: [{ resourceType: 2, resourceName: 's', configurationKeys: ['retention.ms'] }],
+    includeSynonyms: false,
+  });
+  expect(results[0].configs).toMatchObject([{ value: '-1', configSource: 3 }]);
+});

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { dumpMetadata } from '../../../../src/broker/backup/dump-metadata.ts';
 import {
   emptyImage,
   imageRecords,
@@ -11,7 +12,7 @@ import {
   levelOf,
 } from '../../../../src/metadata/metadata-record-codec.ts';
 import { nodeCaller } from '../../../../src/model/caller.ts';
-import { deletionImpacts } from '../../../../src/operations/assess-impact.ts';
+import { brokerSettingImpacts, deletionImpacts } from '../../../../src/operations/assess-impact.ts';
 import { atLevel, upgrade } from '../../../support/older-level.ts';
 import { queueWorld } from '../../../support/queue-world.ts';
 import { backupWorld } from '../../backup/backup-world.ts';
@@ -134,4 +135,29 @@ test('deleting the dead-letter topic of a queue warns, and its successor keeps r
   expect((await settings(world, LETTERS, 'default'))['retention.ms']).toBe('-1');
   await run(admin.deleteQueue('q'));
   expect(await impacts()).toEqual([]);
+});
+
+test('a released backup command gets the defaults of each kind as settings', async () => {
+  const world = await queueWorld();
+  const configs = { 'max.compaction.lag.ms': 700_000 };
+  await world.run(world.admin.createEventStore('s', { snapshots: true, configs }));
+  const { image } = servicesOf(world).metadata;
+  for (const level of [5, 6]) {
+    const records = dumpMetadata(image, level).map(decodeMetadataRecord);
+    expect(Math.max(...records.map(levelOf))).toBeLessThanOrEqual(level);
+    const dumped = replayAll(emptyImage, records, image.position);
+    for (const name of [LETTERS, '__redrive.q', 's', 's.snapshots'])
+      expect(topicByName(dumped, name).configs).toEqual(topicByName(image, name).configs);
+  }
+});
+
+test('a shorter default retention warns only of the topics that follow it', async () => {
+  const { run, admin } = await queueWorld();
+  await run(admin.createEventStore('ledger'));
+  await run(admin.createTopic({ name: 'clicks' }));
+  const impacts = await run(
+    brokerSettingImpacts({ admin, nowMs: 0 }, { set: { 'log.retention.ms': '1000' } }),
+  );
+  expect(JSON.stringify(impacts)).toContain('clicks');
+  expect(JSON.stringify(impacts)).not.toMatch(/ledger|dead-letters/);
 });

@@ -1,6 +1,8 @@
+import { beginsAppend } from '../../records/append-id.ts';
 import type { ConsumedBatch, ConsumerRecord } from '../api/records.ts';
 import { type BatchSource, RecordPuller } from './consumer-pullers.ts';
 import type { FetchedBatch } from './fetch-buffer.ts';
+import type { PartitionReader } from './partition-reader.ts';
 import type { Failure, Puller } from './pull-iterator.ts';
 import { type Decoded, type RecordDecoder, Unreadable } from './record-decoder.ts';
 
@@ -12,12 +14,21 @@ export type BeforeAppend = (recordCount: number) => Promise<void> | undefined;
 
 type Pulled<K, V> = AtomicWrite<K, V> | undefined | Promise<AtomicWrite<K, V> | undefined>;
 
+/** A decoded append that is not handed out yet. */
+interface Append<K, V> {
+  readonly reader: PartitionReader;
+  readonly generation: number;
+  readonly items: readonly Decoded<K, V>[];
+  readonly nextOffset: number;
+}
+
 /**
  * Hands out each append as one item, and other records one by one. The position never stands within
  * an append.
  *
  * An append is one batch. It ends where the batch has no more records, as compaction may have
- * removed the one at its last offset.
+ * removed the one at its last offset. Only a copy or import of a store packs several appends into a
+ * batch, and there each begins with its id.
  */
 export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
   readonly #source: BatchSource;
@@ -25,7 +36,9 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
   readonly #before: BeforeAppend | undefined;
   readonly #records: RecordPuller<K, V>;
   /** The batch that was kept from `#records`. */
-  #append: FetchedBatch | undefined;
+  #batch: FetchedBatch | undefined;
+  /** Its appends, the next one last. */
+  #appends: Append<K, V>[] = [];
 
   constructor(
     source: BatchSource,
@@ -40,64 +53,87 @@ export class AppendPuller<K, V> implements Puller<AtomicWrite<K, V>> {
       const taken = source.take();
       if (taken === undefined || taken.batch.recordCount === 1 || !hasAppends(taken.reader.topic))
         return taken;
-      this.#append = taken;
+      this.#batch = taken;
       return undefined;
     };
     this.#records = new RecordPuller({ ...source, take }, decoder);
   }
 
   pull(): Pulled<K, V> {
+    if (this.#appends.length > 0) return this.#next();
     const record = this.#records.pull();
-    const append = this.#append;
-    if (append === undefined) return record;
-    this.#append = undefined;
-    const { generation } = append.reader;
-    const ready = this.#before?.(append.batch.recordCount);
-    if (ready === undefined) return this.#decode(append, generation);
-    return ready.then(() => this.#decode(append, generation));
+    if (this.#batch === undefined) return record;
+    const { reader, batch } = this.#batch;
+    const { generation } = reader;
+    this.#batch = undefined;
+    const begin = (items: Decoded<K, V>[]): Pulled<K, V> => {
+      const whole = { reader, generation, items, nextOffset: batch.nextOffset };
+      // Only copied events keep their own timestamps.
+      this.#appends = batch.timestampType === 'append' ? [whole] : splitAtIds(whole);
+      return this.#next();
+    };
+    const decoded = this.#decoder.decodeRest(this.#decoder.cursorOf(batch, reader), reader);
+    return decoded instanceof Promise ? decoded.then(begin) : begin(decoded);
   }
 
   wait(): Promise<boolean> {
-    return this.#records.wait();
+    return this.#appends.length > 0 ? Promise.resolve(true) : this.#records.wait();
   }
 
   end(failure?: Failure): void {
     this.#records.end(failure);
   }
 
-  #decode(append: FetchedBatch, generation: number): Pulled<K, V> {
-    const { reader, batch } = append;
-    if (reader.generation !== generation) return undefined;
-    const decoded = this.#decoder.decodeRest(this.#decoder.cursorOf(batch, reader), reader);
-    return decoded instanceof Promise || decoded.some((one) => one instanceof Unreadable)
-      ? this.#handOutReadable(append, generation, decoded)
-      : this.#handOut(append, decoded as ConsumerRecord<K, V>[]);
+  #next(): Pulled<K, V> {
+    const append = this.#appends.pop()!;
+    const { items } = append;
+    const ready = this.#before?.(items.length);
+    return ready !== undefined || items.some((one) => one instanceof Unreadable)
+      ? this.#handOutReadable(append, ready)
+      : this.#handOut(append, items as ConsumerRecord<K, V>[]);
   }
 
   async #handOutReadable(
-    append: FetchedBatch,
-    generation: number,
-    decoding: Decoded<K, V>[] | Promise<Decoded<K, V>[]>,
+    append: Append<K, V>,
+    ready: Promise<void> | undefined,
   ): Promise<AtomicWrite<K, V> | undefined> {
+    await ready;
     const { onUnreadable } = this.#decoder;
     const records: ConsumerRecord<K, V>[] = [];
-    for (const one of await decoding) {
-      if (append.reader.generation !== generation) break;
+    for (const one of append.items) {
+      if (append.reader.generation !== append.generation) break;
       if (!(one instanceof Unreadable)) records.push(one);
       else if (onUnreadable === 'fail') throw one.error;
       else if (onUnreadable !== 'skip') await onUnreadable(one.record, one.error);
     }
-    return append.reader.generation === generation ? this.#handOut(append, records) : undefined;
+    return this.#handOut(append, records);
   }
 
   #handOut(
-    { reader, batch }: FetchedBatch,
+    append: Append<K, V>,
     records: readonly ConsumerRecord<K, V>[],
   ): ConsumedBatch<K, V> | undefined {
+    const { reader } = append;
+    if (reader.generation !== append.generation) return undefined;
     for (const { offset } of records) reader.handOut(offset);
-    const nextOffset = Math.min(batch.nextOffset, reader.endOffset);
+    const nextOffset = Math.min(append.nextOffset, reader.endOffset);
     this.#source.advance(reader, nextOffset);
     const { topic, partition } = reader;
     return records.length === 0 ? undefined : { topic, partition, records, nextOffset };
   }
+}
+
+/** Returns the last append first. */
+function splitAtIds<K, V>(whole: Append<K, V>): Append<K, V>[] {
+  const appends: Append<K, V>[] = [];
+  const items = [...whole.items];
+  let { nextOffset } = whole;
+  for (let at = items.length - 1; at > 0; at--) {
+    const item = items[at]!;
+    const record = item instanceof Unreadable ? item.record : item;
+    if (!beginsAppend(record)) continue;
+    appends.push({ ...whole, items: items.splice(at), nextOffset });
+    nextOffset = record.offset;
+  }
+  return [...appends, { ...whole, items, nextOffset }];
 }

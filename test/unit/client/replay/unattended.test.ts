@@ -2,6 +2,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { expect, test } from 'vitest';
 import { isTransientDatabaseError } from '../../../../src/client/replay/transient-errors.ts';
 import { delay } from '../../../../src/env/abortable.ts';
+import { copyWorld } from '../../../support/copy-world.ts';
 import { MemoryDatabase } from '../../../support/memory-database.ts';
 import { TemporaryFolder } from '../../../support/processes.ts';
 import { keysWorld } from '../keys/keys-world.ts';
@@ -192,4 +193,28 @@ test('instances of one name on two stores take over from each other, and rebuild
     active = next;
   }
   expect(clears).toEqual(['e', 'copy', 'e']);
+});
+
+test('in the copy of a store, a refused append does not take its neighbours along', async () => {
+  const { client, append, copy, run } = await copyWorld();
+  await append('a', 'x1', 'x2');
+  await run(
+    client.eventStore('a', { value: 'json' }).append('x', ['x3', 'bad'], { expected: 'any' }),
+  );
+  await append('a', 'x4');
+  await copy('a', 'b');
+  const db = new MemoryDatabase();
+  const projection = client.databaseProjection('b', {
+    name: 'books',
+    store: db.store,
+    value: 'json',
+    clear() {},
+    write(records, tx) {
+      tx.rows.push(...records.map(({ value }) => value));
+      if (tx.rows.includes('bad')) throw new Error('refused');
+    },
+    onRefused() {},
+  });
+  await run(projection.caughtUp);
+  expect(db.rows).toEqual(['x1', 'x2', 'x4']);
 });

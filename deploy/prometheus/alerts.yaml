@@ -152,7 +152,8 @@ groups:
           summary: "{{ $labels.instance }} keeps refusing connections or calls."
 
       - alert: VarveGroupFallingBehind
-        expr: sum by (varve_cluster, group, topic) (varve_group_lag > 1000 and delta(varve_group_lag[10m]) >= 0)
+        # A projection that stands still serves stale rows, however few events it lacks.
+        expr: sum by (varve_cluster, group, topic) ((varve_group_lag > 1000 and delta(varve_group_lag[10m]) >= 0) or (varve_group_lag{group=~".+[.]projection"} > 0 and resets(varve_group_lag[10m]) == 0))
         for: 15m
         labels: { severity: warning }
         annotations:

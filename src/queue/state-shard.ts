@@ -107,17 +107,18 @@ export function saveState(
 
 export function findBusyKeys(
   states: QueueStates,
-  { queueId, topicId, ends }: FindBusyKeysRequest,
+  { queueId, topicId, ends, ordersKeys }: FindBusyKeysRequest,
 ): FindBusyKeysResponse {
-  const unknown = { isKnown: false, keyHashes: [] };
+  const unknown = { isKnown: false, isFinished: false, keyHashes: [] };
   const stored = ends.map((_, partition) => states.get(placeOf({ queueId, topicId, partition })));
   if (stored.some((each, at) => (each?.head?.nextOffset ?? 0) < ends[at]!)) return unknown;
   const keyHashes: number[] = [];
-  for (const [index, jobs] of stored.flatMap((each) => [...(each?.chunks ?? [])])) {
+  const chunks = stored.flatMap((each) => [...(each?.chunks ?? [])]);
+  for (const [index, jobs] of ordersKeys ? chunks : []) {
     keyHashes.push(...decodeJobs({ index, jobs }).flatMap(({ keyHash }) => keyHash ?? []));
     if (keyHashes.length > MAX_LISTED_KEYS) return unknown;
   }
-  return { isKnown: true, keyHashes };
+  return { isKnown: true, isFinished: chunks.length === 0, keyHashes };
 }
 
 /** Deletes the states of queues and topics that are gone, with at most `limit` records. */

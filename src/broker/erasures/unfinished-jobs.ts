@@ -3,6 +3,7 @@ import type { Clock, Timers } from '../../env/ports.ts';
 import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
 import { type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
+import { lineageOf } from '../../metadata/store-copies.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { ERASED_JOBS_LEVEL } from '../../model/features.ts';
 import { newJob } from '../../queue/job-chunks.ts';
@@ -52,6 +53,8 @@ export class JobSearch {
   /** By the offset of the event, so that a job counts once if it moves during the search. */
   readonly #found = new Map<number, string>();
   #isComplete = false;
+  /** The key may have jobs in a store that this one was copied from, which no erasure here drops. */
+  #hasSourceJobs = false;
 
   constructor(deps: JobSearchDeps, queue: QueueImage, signal: AbortSignal) {
     this.#deps = deps;
@@ -79,7 +82,7 @@ export class JobSearch {
         const positions = await this.#searchCopies(deadLetters, events);
         await this.#searchCopies(redriveTopicOf(name), events);
         await this.#searchCopies(deadLetters, events, positions);
-        this.#isComplete = !signal.aborted;
+        this.#isComplete = !signal.aborted && !this.#hasSourceJobs;
         return;
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
@@ -91,6 +94,7 @@ export class JobSearch {
   async #searchStore({ store, partition: index, page }: KeyEvents): Promise<void> {
     const { queues, timers } = this.#deps;
     const place = { queue: this.#queue.name, topic: store.name, partition: index };
+    this.#hasSourceJobs ||= !queues.partitionAt(place).isSourceFinished;
     for (let from = queues.partitionAt(place).jobs.startOffset; !this.#signal.aborted; ) {
       const offsets = await page(from);
       if (offsets.length === 0) return;
@@ -141,6 +145,7 @@ export class JobSearch {
     const topic = topicByName(replicas.image, name);
     if (topic === undefined) return positions;
     const stores = [store.name, ...(store.formerNames ?? [])];
+    const sources = lineageOf(replicas.image, store).map(({ source }) => source?.name);
     const request = { queue: this.#queue.name, topic: name, topicId: topic.topicId, key };
     for (const partition of topic.partitions.keys())
       for (let hasMore = true; hasMore && !this.#signal.aborted; ) {
@@ -151,6 +156,7 @@ export class JobSearch {
         for (const job of page.jobs)
           if (stores.includes(job.topic) && job.offset > erasedTo)
             this.#found.set(job.offset, job.state);
+        this.#hasSourceJobs ||= page.jobs.some((job) => sources.includes(job.topic));
         positions[partition] = page.next;
         hasMore = page.hasMore;
         if (hasMore) await nextTurn(this.#deps.timers);

@@ -2,8 +2,8 @@ import { delay } from '../../env/abortable.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { lineageOf, linkOf } from '../../metadata/store-copies.ts';
-import type { Job } from '../../queue/job-chunks.ts';
 import type { Partition } from '../../replication/partition.ts';
+import type { Offer } from './job-records.ts';
 import type { CopiedEnd, PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 
@@ -25,6 +25,7 @@ export function copiedEndOf(image: MetadataImage, queue: QueueImage, led: Partit
  */
 export class CopyGate {
   isOpen: boolean;
+  isSourceFinished: boolean;
   readonly #partition: Partition;
   readonly #owner: PartitionOwner;
   readonly #deps: QueueDeps;
@@ -42,6 +43,7 @@ export class CopyGate {
       owner.signal,
     );
     this.isOpen = owner.copiedEnd === undefined;
+    this.isSourceFinished = this.isOpen;
     if (owner.copiedEnd === 'copying') this.#waitsFor = 'the end of "varve events copy"';
     else if (!this.isOpen) owner.run(this.#watch());
   }
@@ -52,8 +54,10 @@ export class CopyGate {
   }
 
   /** How long to postpone a job; 0 if it may begin. */
-  waitMsOf({ keyHash, waitMs }: Job): number {
-    if (keyHash === undefined || !this.#busyKeys.has(keyHash)) return 0;
+  waitMsOf({ job: { keyHash, waitMs }, isMarker }: Offer): number {
+    if (this.isSourceFinished) return 0;
+    // No event may follow its erase marker, and the keys of unordered jobs are not stored.
+    if (!isMarker && (keyHash === undefined || !this.#busyKeys.has(keyHash))) return 0;
     return Math.min(2 * waitMs + FIRST_CHECK_MS, MAX_JOB_WAIT_MS);
   }
 
@@ -67,7 +71,7 @@ export class CopyGate {
         await this.#retrier.failed(error);
         continue;
       }
-      if (this.isOpen && this.#busyKeys.size === 0) return;
+      if (this.isSourceFinished) return;
       await delay(ms, this.#deps.timers, signal).catch(() => {});
     }
   }
@@ -75,22 +79,25 @@ export class CopyGate {
   /** Only the stored state counts, as a new leader of the source would repeat all other jobs. */
   async #check(): Promise<void> {
     const { image } = this.#deps.replicas;
-    const { queueId, topics } = this.#owner.queue;
+    const { queueId, topics, ordersKeys } = this.#owner.queue;
+    let areFinished = true;
     const busyKeys = new Set<number>();
     const copy = image.topics.get(this.#partition.topicId);
     const lineage = lineageOf(image, copy, ({ name }) => topics.includes(name));
     for (const { source, cutover } of lineage) {
       if (!source || !cutover || !topics.includes(source.name)) continue;
-      const request = { queueId, topicId: source.topicId, ends: cutover.sourceEnds };
+      const request = { queueId, topicId: source.topicId, ends: cutover.sourceEnds, ordersKeys };
       const coordinator = await this.#deps.coordinatorOf(queueId);
-      const { isKnown, keyHashes } = await coordinator.findBusyKeys(request);
+      const { isKnown, isFinished, keyHashes } = await coordinator.findBusyKeys(request);
       if (!isKnown) {
         this.#waitsFor = `the jobs in ${source.name}, which it was copied from`;
         return;
       }
+      areFinished &&= isFinished;
       for (const hash of keyHashes) busyKeys.add(hash);
     }
     [this.isOpen, this.#busyKeys, this.#waitsFor] = [true, busyKeys, ''];
+    this.isSourceFinished = areFinished;
     this.#owner.wake();
   }
 }

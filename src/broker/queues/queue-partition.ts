@@ -98,6 +98,11 @@ export class QueuePartition {
     return this.#running;
   }
 
+  /** False while the queue has jobs left in a store that this one was copied from. */
+  get isSourceFinished(): boolean {
+    return this.#copyGate.isSourceFinished;
+  }
+
   get isSaved(): boolean {
     return this.#unsaved.length === 0 && this.#lockTimer === undefined;
   }
@@ -173,7 +178,7 @@ export class QueuePartition {
       const offer = this.reader.take(maySuspect);
       if (offer === undefined) break;
       if (this.jobs.drops.has(offer.job.offset)) this.drop(offer.job);
-      else if (this.#copyGate.waitMsOf(offer.job) > 0) this.#awaitSource(offer.job);
+      else if (this.#copyGate.waitMsOf(offer) > 0) this.#awaitSource(offer);
       else if (offer.headerCount > MAX_HEADERS) return this.#refuse(offer);
       else {
         this.#count(offer.job, 1);
@@ -318,9 +323,10 @@ export class QueuePartition {
     this.#lastNowMs = nowMs;
   }
 
-  #awaitSource(job: Job): void {
+  #awaitSource(offer: Offer): void {
+    const { job } = offer;
     this.gate.returned(job);
-    this.jobs.postpone(job, this.#nowMs(), this.#copyGate.waitMsOf(job));
+    this.jobs.postpone(job, this.#nowMs(), this.#copyGate.waitMsOf(offer));
     this.#changed();
   }
 

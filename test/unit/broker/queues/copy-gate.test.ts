@@ -98,3 +98,24 @@ test('a queue repeats nothing when the source is opened, grows and is copied aga
   await pass(3_000);
   expect(seen).toEqual(['x1#1', 'x2#1', 'x3#1']);
 });
+
+test('an erasure in the copy knows of jobs in the source, and its marker follows them', async () => {
+  const { append, copy, declare, work, pass, client, run } = await copyWorld();
+  const { seen } = work((job) => {
+    if (job.value === 'y1') return job.reject();
+    return seen.length === 1 && job.postpone({ delayMs: 20_000 });
+  });
+  const erase = (key, ifFinished) => run(client.eventStore('b').erase(key, { ifFinished }));
+  await append('a', 'x1');
+  await pass(1_000);
+  await append('a', 'y1', 'z1');
+  await copy('a', 'b');
+  await declare('b');
+  await pass(1_000);
+  await expect(erase('x', true)).rejects.toThrow('nothing was erased');
+  await erase('x', false);
+  await pass(30_000);
+  expect(seen.slice(3)).toEqual(['x1#1', 'null#1']);
+  await expect(erase('y', true)).rejects.toThrow('nothing was erased');
+  expect((await erase('z', true)).unfinishedJobs).toEqual([]);
+});

@@ -112,11 +112,13 @@ export interface FindBusyKeysRequest {
   readonly queueId: number;
   readonly topicId: string;
   readonly ends: readonly number[];
+  readonly ordersKeys: boolean;
 }
 
 export interface FindBusyKeysResponse {
   readonly isKnown: boolean;
   readonly keyHashes: readonly number[];
+  readonly isFinished: boolean;
 }
 
 export interface ReachMetadataRequest {

@@ -1,6 +1,8 @@
-import type { QueueSettings } from '../client/api/admin-queues.ts';
+import { filterOf, jobFilterOf } from '../client/admin/queue-spec.ts';
+import type { JobFilter, QueueSettings } from '../client/api/admin-queues.ts';
 import { mistake } from '../config/yaml-value.ts';
-import { deadLettersOf } from '../controller/queues/queue-settings.ts';
+import { deadLettersOf, faultOf } from '../controller/queues/queue-settings.ts';
+import { covers, unionOf } from '../model/queue-filter.ts';
 import {
   type ClusterState,
   type DeclaredQueue,
@@ -12,8 +14,8 @@ import { differences, type Step } from './steps.ts';
 export interface PlannedQueue extends DeclaredQueue {
   readonly before: QueueSettings | undefined;
   readonly after: QueueSettings;
-  /** The topics that it goes on reading, although the file does not list them. */
-  readonly keptTopics: readonly string[];
+  /** What it keeps, although the file does not have it. */
+  readonly notes: readonly string[];
 }
 
 /** A queue remembers the name of a deleted topic, but no call can declare that. */
@@ -37,17 +39,42 @@ export function planQueue(
   const { name, spec: given } = queue;
   const known = state.queues.get(name);
   if (known === undefined)
-    return { ...queue, before: undefined, after: resolveQueue(name, given), keptTopics: [] };
+    return { ...queue, before: undefined, after: resolveQueue(name, given), notes: [] };
   const before = withinTopics(known, (topic) => state.topics.has(topic));
   const kept = withinTopics(before, (topic) => !mayRemove && !given.topics.includes(topic));
+  const filter = mayRemove ? undefined : widerFilter(queue, before);
   const spec = {
     ...given,
+    ...(filter && { filter }),
     topics: [...given.topics, ...kept.topics],
     priorities: { ...given.priorities, ...kept.priorities },
     deadLetters: given.deadLetters ?? before.deadLetters,
   };
   const after = { ...resolveQueue(name, spec), paused: before.paused };
-  return { ...queue, spec, before, after, keptTopics: kept.topics };
+  const notes = kept.topics.map(
+    (topic) =>
+      `queue ${name} goes on reading ${topic}: only --prune removes a topic, from a queue within the prefixes`,
+  );
+  if (filter) notes.push(`queue ${name} keeps a wider filter: ${NARROWING_RULE}`);
+  return { ...queue, spec, before, after, notes };
+}
+
+const NARROWING_RULE = 'only --prune narrows a filter, of a queue within the prefixes';
+
+/** The declared filter plus the jobs that it would drop, as in a rollback. Undefined if it drops none. */
+function widerFilter(
+  { at, name, spec }: DeclaredQueue,
+  before: QueueSettings,
+): JobFilter | undefined {
+  const current = filterOf(before.filter);
+  const declared = filterOf(spec.filter ?? {});
+  if (covers(declared, current)) return undefined;
+  const union = unionOf(current, declared);
+  if (union && !faultOf(union)) return jobFilterOf(union);
+  throw mistake(
+    at,
+    `queue ${name} cannot combine this filter with its current one, ${JSON.stringify(before.filter)}; ${NARROWING_RULE}`,
+  );
 }
 
 /**

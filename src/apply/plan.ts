@@ -1,18 +1,18 @@
 import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { mistake } from '../config/yaml-value.ts';
 import { deadLettersOf } from '../controller/queues/queue-settings.ts';
-import { aclText, EVERY_USER } from '../model/acl.ts';
 import { snapshotTableOf } from '../model/snapshot-table.ts';
+import { planAcls } from './plan-acls.ts';
 import { planQueue, queueSteps } from './plan-queues.ts';
 import { NEW_DEAD_LETTERS, planTopic, withSnapshotTables } from './plan-topics.ts';
 import {
-  aclKey,
   type ClusterState,
   type Declarations,
   type DeclaredTopic,
   type ExistingTopic,
   quotaName,
   RATES,
+  runningCopyOf,
   type Scope,
   scopeOf,
 } from './resources.ts';
@@ -55,6 +55,7 @@ export function planChanges(file: Declarations, state: ClusterState, prune: bool
   const acls = planAcls(file, state, pruned);
   return {
     steps: [
+      ...acls.first,
       // The controller gives a store that is created again a snapshot table, unless it has one.
       ...[...topic, ...table, ...store].flatMap((each) =>
         planTopic(each, state.topics.get(each.name)),
@@ -67,18 +68,9 @@ export function planChanges(file: Declarations, state: ClusterState, prune: bool
       ...topics.steps,
       // Last, as these may limit the caller.
       ...planQuotas(file, state, pruned),
-      ...acls.steps,
+      ...acls.last,
     ],
-    notes: [
-      ...queues.flatMap(({ name, keptTopics }) =>
-        keptTopics.map(
-          (kept) =>
-            `queue ${name} goes on reading ${kept}: only --prune removes a topic, from a queue within the prefixes`,
-        ),
-      ),
-      ...topics.notes,
-      ...acls.notes,
-    ],
+    notes: [...queues.flatMap(({ notes }) => notes), ...topics.notes, ...acls.notes],
   };
 }
 
@@ -98,7 +90,7 @@ function pruneTopics(
     if (user !== undefined) return `queue ${user} uses it`;
     if (configs === undefined) return 'you may not read its settings';
     if (configs.get('deletion.protection') === 'true') return 'it has deletion.protection';
-    if (isFilling) return 'it is being restored or copied';
+    if (isFilling || runningCopyOf(state, name)) return 'it is being restored or copied';
     const table = snapshotTableOf(name);
     if (type === 'store' && (declared.has(table) || users.has(table)))
       return `${table} is in use, and would go with it`;
@@ -137,35 +129,4 @@ function planQuotas({ quotas }: Declarations, state: ClusterState, pruned: Scope
       steps.push({ action: 'delete-quota', name, quota: { user, clientId, ip }, before });
   }
   return steps;
-}
-
-function planAcls({ acls }: Declarations, state: ClusterState, pruned: Scope): Plan {
-  if (acls === undefined) return { steps: [], notes: [] };
-  const wanted = new Map(acls.map((each) => [aclKey(each.acl), each]));
-  const existing = new Set(state.acls.map(aclKey));
-  const steps: Extract<Step, { acl: unknown }>[] = [];
-  const notes: string[] = [];
-  for (const [key, { at, acl }] of wanted) {
-    if (existing.has(key)) continue;
-    if (acl.permission === 'deny' && acl.principal === state.caller)
-      throw mistake(
-        at,
-        `this denies a right to ${state.caller}, who applies the file; apply it as another user`,
-      );
-    steps.push({ action: 'create-acl', at, name: acl.name, acl });
-  }
-  for (const acl of state.acls) {
-    if (!pruned.acl(acl) || wanted.has(aclKey(acl))) continue;
-    if (acl.permission === 'allow' && [state.caller, EVERY_USER].includes(acl.principal))
-      notes.push(`an ACL stays, as it is one of your own rights: ${aclText(acl)}`);
-    else steps.push({ action: 'delete-acl', name: acl.name, acl });
-  }
-  // An interrupted run must not leave a grant without the denial that limits it.
-  const order = ['create-acl deny', 'create-acl allow', 'delete-acl allow', 'delete-acl deny'];
-  return {
-    steps: order.flatMap((phase) =>
-      steps.filter(({ action, acl }) => `${action} ${acl.permission}` === phase),
-    ),
-    notes,
-  };
 }

@@ -12,16 +12,23 @@ import {
   topicSettingImpacts,
 } from '../operations/assess-impact.ts';
 import type { Impact } from '../operations/impact.ts';
-import { impactsOfAlteringQueue, impactsOfLiftingLimits } from '../operations/queue-impact.ts';
+import {
+  impactsOfAddingPartitions,
+  impactsOfAlteringQueue,
+  impactsOfLiftingLimits,
+} from '../operations/queue-impact.ts';
+import { ignoringDone } from './concurrent-runs.ts';
 import { type Plan, planChanges } from './plan.ts';
 import { ifSupported, readCluster } from './read-cluster.ts';
-import type { ClusterState, Declarations } from './resources.ts';
+import { type ClusterState, type Declarations, runningCopyOf } from './resources.ts';
 import { overrides, send, succeeded, withLine } from './run-step.ts';
-import { type QueueChange, removedTopics, type Step } from './steps.ts';
+import { addedTopics, type QueueChange, removedTopics, type Step } from './steps.ts';
 
 export interface PreparedPlan extends Plan {
   /** What the steps would delete or weaken. */
   readonly warnings: readonly string[];
+  /** Makes one change. If it fails, the next run plans it again. */
+  run(step: Step): Promise<unknown>;
 }
 
 /** Plans, lets the cluster validate the steps, and assesses their impact. It changes nothing. */
@@ -30,23 +37,30 @@ export async function prepare(
   file: Declarations,
   prune: boolean,
 ): Promise<PreparedPlan> {
-  const state = await readCluster(asking, {
-    acls: file.acls !== undefined,
-    quotas: file.quotas !== undefined,
-  });
+  const wants = { acls: file.acls !== undefined, quotas: file.quotas !== undefined };
+  const unlessDone = ignoringDone(async () =>
+    planChanges(file, await readCluster(asking, wants), prune),
+  );
+  const attempt = <T>(step: Step, work: Promise<T>) => unlessDone(step, withLine(step, work));
+  const state = await readCluster(asking, wants);
   const plan = planChanges(file, state, prune);
   const warnings: string[] = [];
   for (const step of plan.steps)
-    warnings.push(...(await withLine(step, assess(asking, step, state))));
+    warnings.push(...((await attempt(step, assess(asking, step, state))) ?? []));
   for (const check of [lostHistories, unknownReaders, endedHolds])
     warnings.push(...(await check(asking, plan)));
-  return { ...plan, warnings };
+  return {
+    ...plan,
+    warnings,
+    run: (step) => attempt(step, send(asking.admin, step, callOf(asking))),
+  };
 }
 
 const callOf = ({ signal }: Asking) => ({ ...(signal && { signal }) });
 const textsOf = (impacts: readonly Impact[]): string[] => impacts.map(({ text }) => text);
 
-async function assess(asking: Asking, step: Step, { topics }: ClusterState): Promise<string[]> {
+async function assess(asking: Asking, step: Step, state: ClusterState): Promise<string[]> {
+  const { topics, queues } = state;
   const { admin } = asking;
   const { name } = step;
   const validating = { ...callOf(asking), validateOnly: true };
@@ -65,7 +79,7 @@ async function assess(asking: Asking, step: Step, { topics }: ClusterState): Pro
     case 'add-partitions':
       if (!topics.has(name)) return await validateAsNew({ partitionCount: step.to });
       await validate();
-      return [];
+      return textsOf(impactsOfAddingPartitions(name, [...queues.values()]));
     case 'change-replicas': {
       if (!topics.has(name)) return await validateAsNew({ replicationFactor: step.to });
       const moves = await admin.reassignPartitions(
@@ -84,9 +98,15 @@ async function assess(asking: Asking, step: Step, { topics }: ClusterState): Pro
         await validate();
       return [];
     case 'change-queue':
-      return await assessQueue(asking, step);
+      return [
+        ...(await assessQueue(asking, step, state)),
+        ...(await addedCopies(asking, step, state)),
+      ];
     case 'delete-queue':
-      return textsOf(await queueDeletionImpacts(asking, name));
+      return [
+        ...textsOf(await queueDeletionImpacts(asking, name)),
+        `deleting queue ${name} ends its workers, and a queue that replaces it may run the finished jobs again`,
+      ];
     case 'create-acl':
       return step.acl.permission === 'deny' && step.acl.principal === EVERY_USER
         ? [`this denial also applies to you, unless you are a super user: ${aclText(step.acl)}`]
@@ -99,10 +119,20 @@ async function assess(asking: Asking, step: Step, { topics }: ClusterState): Pro
   }
 }
 
-async function assessQueue(asking: Asking, step: QueueChange): Promise<string[]> {
+async function assessQueue(
+  asking: Asking,
+  step: QueueChange,
+  state: ClusterState,
+): Promise<string[]> {
   const { name, before, after } = step;
   const { altered, partitions } = await asking.admin.describeQueue(name, callOf(asking));
   for (const topic of removedTopics(step)) {
+    const copy = runningCopyOf(state, topic);
+    if (copy !== undefined)
+      throw new VarveError(
+        'POLICY_VIOLATION',
+        `${topic} is being copied to ${copy}; finish the copy first, or leave out --prune`,
+      );
     const count = partitions
       .filter((each) => each.topic === topic)
       .reduce((sum, each) => sum + each.waiting + each.running + each.retrying + each.dying, 0);
@@ -117,10 +147,37 @@ async function assessQueue(asking: Asking, step: QueueChange): Promise<string[]>
       ...impactsOfAlteringQueue(before, after),
       ...impactsOfLiftingLimits(before, after),
     ]),
+    ...removedTopics(step)
+      .map((topic) => state.topics.get(topic)!)
+      .filter(({ isClosed }) => !isClosed)
+      .map(
+        ({ name: topic, type }) =>
+          `${topic} can still be written, and its new records will not become jobs${type === 'store' ? '. To move a store, run "varve events copy" before --prune' : ''}`,
+      ),
     ...Object.keys(overrides(step, altered)).map(
       (key) => `this overrides the ${key} that an operator has set with "varve queue alter"`,
     ),
   ].map((text) => `queue ${name}: ${text}`);
+}
+
+/** Only the controller knows where a queue would begin in the copy of a store. */
+async function addedCopies(
+  asking: Asking,
+  step: QueueChange,
+  { topics }: ClusterState,
+): Promise<string[]> {
+  const stores = addedTopics(step).filter((topic) => topics.get(topic)?.type === 'store');
+  if (stores.length === 0) return [];
+  // With the current settings, every warning is about these stores.
+  const { name, ...current } = step.before;
+  const { from } = step.spec;
+  const warnings: string[] = [];
+  await asking.admin.createQueue(
+    name,
+    { ...current, topics: [...current.topics, ...stores], ...(from && { from }), force: true },
+    { ...callOf(asking), validateOnly: true, onWarning: (text) => warnings.push(text) },
+  );
+  return warnings;
 }
 
 /** A deploy must not hide that somebody has deleted a store or a table by mistake. */

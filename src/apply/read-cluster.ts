@@ -50,7 +50,7 @@ export const ifSupported = <T>(call: Promise<T>): Promise<T | undefined> =>
   });
 
 function topicOf(
-  { name, keyIndex, partitions, restore }: TopicDescription,
+  { topicId, name, keyIndex, partitions, restore }: TopicDescription,
   { error, entries }: Outcome<TopicConfigs>,
   isOfQueue: boolean,
 ): ExistingTopic {
@@ -71,6 +71,7 @@ function topicOf(
   }
   const factors = partitions.map((each) => each.replicaIds.length - each.removingIds.length);
   return {
+    topicId,
     name,
     type: kind === 'events' ? 'store' : (kind ?? 'topic'),
     partitionCount: partitions.length,
@@ -79,6 +80,7 @@ function topicOf(
     implied,
     hasDeadLetters,
     isFilling: restore?.isRunning === true || values.get('copy.incomplete') === 'true',
+    copySource: values.get('copy.source') || undefined,
     isClosed: isCopyState('allowed.writes', values.get('allowed.writes') ?? ''),
   };
 }

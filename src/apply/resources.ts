@@ -49,6 +49,7 @@ export interface Declarations extends Located {
 }
 
 export interface ExistingTopic {
+  readonly topicId: string;
   readonly name: string;
   readonly type: TopicType;
   readonly partitionCount: number;
@@ -61,6 +62,8 @@ export interface ExistingTopic {
   readonly hasDeadLetters: boolean;
   /** A restore, copy or import is still writing it. */
   readonly isFilling: boolean;
+  /** The id of the store from which it is copied. */
+  readonly copySource: string | undefined;
   /** The store was closed for its copy. */
   readonly isClosed: boolean;
 }
@@ -87,6 +90,14 @@ export const configRules: TopicConfigRules = new TopicConfigRules({
 /** Whether a setting records the progress of a store's copy, which no file may undo. */
 export const isCopyState = (key: string, value: string): boolean =>
   key.startsWith('copy.') || (key === 'allowed.writes' && ['none', 'erasures'].includes(value));
+
+/** The name of an unfinished copy of a store. */
+export function runningCopyOf({ topics }: ClusterState, name: string): string | undefined {
+  const store = topics.get(name);
+  if (store?.type !== 'store') return undefined;
+  return [...topics.values()].find((each) => each.isFilling && each.copySource === store.topicId)
+    ?.name;
+}
 
 export function withKeyIndex(type: TopicType, configs: Configs): Configs {
   const keyIndex = KEY_INDEXES[type];

@@ -5,11 +5,14 @@ import { errorText } from '../client/error-text.ts';
 import { VarveError } from '../client/errors.ts';
 import { grantOf } from '../model/grants.ts';
 import { RATES, withKeyIndex } from './resources.ts';
-import { differences, type QueueChange, removedTopics, type Step, stepText } from './steps.ts';
-
-/** Makes one change. If it fails, the next run plans it again. */
-export const runStep = (admin: Admin, step: Step, call: CallOptions = {}): Promise<unknown> =>
-  withLine(step, send(admin, step, call));
+import {
+  addedTopics,
+  differences,
+  type QueueChange,
+  removedTopics,
+  type Step,
+  stepText,
+} from './steps.ts';
 
 /** Adds the step and its line to a failure. */
 export const withLine = <T>(step: Step, work: Promise<T>): Promise<T> =>
@@ -97,14 +100,16 @@ export function overrides(
 }
 
 async function changeQueue(admin: Admin, step: QueueChange, call: CallOptions): Promise<void> {
-  const { name, spec, before } = step;
+  const { name, spec } = step;
   const removeTopics = removedTopics(step);
-  // Topics leave first, so that no new filter applies to them. But a queue always needs one.
-  const replacesAll = removeTopics.length === before.topics.length;
+  // Topics leave first, so that no new filter applies to them. But they wait for their successors:
+  // a queue always needs a topic, and skips the events of a copy only if it has read the source.
+  const addsTopics = addedTopics(step).length > 0;
   const remove = () => removeTopics.length > 0 && admin.alterQueue(name, { removeTopics }, call);
-  if (!replacesAll) await remove();
+  if (!addsTopics) await remove();
   const changes = overrides(step, (await admin.describeQueue(name, call)).altered);
   if (Object.keys(changes).length > 0) await admin.alterQueue(name, changes, call);
-  await admin.createQueue(name, { ...spec, force: true }, call);
-  if (replacesAll) await remove();
+  // The plan has decided the filter, and has given the warnings.
+  await admin.createQueue(name, { ...spec, force: true }, { ...call, onWarning: () => {} });
+  if (addsTopics) await remove();
 }

@@ -43,6 +43,9 @@ export const differences = (before: QueueSettings, after: QueueSettings): (keyof
     (key) => !isDeepStrictEqual(before[key], after[key]),
   );
 
+export const addedTopics = ({ before, after }: QueueChange): string[] =>
+  after.topics.filter((topic) => !before.topics.includes(topic));
+
 export const removedTopics = ({ before, after }: QueueChange): string[] =>
   before.topics.filter((topic) => !after.topics.includes(topic));
 

@@ -77,6 +77,7 @@ export type {
   UnfinishedJob,
 } from './api/admin-jobs.ts';
 export type {
+  CreateQueueOptions,
   DeadLetter,
   DeadLetterChoice,
   DeadLetterListOptions,

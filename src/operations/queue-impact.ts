@@ -30,6 +30,30 @@ export const impactsOfLiftingLimits = (before: QueueSettings, after: QueueSettin
     .filter((limit) => before[limit] !== null && after[limit] === null)
     .map((limit) => ({ text: `its ${limit} will no longer be limited`, deletes: false }));
 
+export const impactsOfAddingPartitions = (
+  topic: string,
+  queues: readonly QueueSettings[],
+): Impact[] =>
+  queues
+    .filter(({ order, topics }) => order === 'key' && topics.includes(topic))
+    .map(({ name }) => ({
+      text: `keys of ${topic} move to other partitions, so queue ${name} may run their new jobs before their older ones. To keep the order, stop the producers and let the queue finish first`,
+      deletes: false,
+    }));
+
+/** For a copy that begins in an existing store. A new queue may well want all its events. */
+export const impactsOfFilling = (
+  from: string,
+  to: string,
+  queues: readonly QueueSettings[],
+): Impact[] =>
+  queues
+    .filter(({ topics }) => topics.includes(to) && !topics.includes(from))
+    .map(({ name }) => ({
+      text: `queue ${name} reads ${to} but not ${from}, so every copied event becomes a job, even if it has run before. To prevent that, run this before the copy: varve queue alter ${name} --add-topic ${from}`,
+      deletes: false,
+    }));
+
 export function impactsOfDiscard(queue: string, count: number): Impact[] {
   if (count === 0) return [];
   const text = `this discards ${counted(count, 'dead letter')} of queue ${queue} for good. A letter may be the only copy of its job`;

@@ -2,7 +2,6 @@ import { createReadStream } from 'node:fs';
 import { prepare } from '../apply/prepare.ts';
 import { readDeclarations } from '../apply/read-file.ts';
 import type { DeclaredTopic } from '../apply/resources.ts';
-import { runStep } from '../apply/run-step.ts';
 import type { Admin } from '../client/api/admin.ts';
 import { argumentError } from '../client/errors.ts';
 import { nodeEnv } from '../env/node-env.ts';
@@ -23,12 +22,12 @@ export async function applyFile(
     throw argumentError('`apply` must be the path or URL of a YAML file');
   const file = await readDeclarations(`${path}`, createReadStream(path));
   const topics = file.topics.map((topic) => scaledDown(topic, capacity));
-  const { steps } = await prepare(
+  const { steps, run } = await prepare(
     { admin, nowMs: nodeEnv().clock.wallMs() },
     { ...file, topics },
     false,
   );
-  for (const step of steps) await runStep(admin, step);
+  for (const step of steps) await run(step);
 }
 
 function scaledDown(topic: DeclaredTopic, { nodes, hasBucket }: Capacity): DeclaredTopic {

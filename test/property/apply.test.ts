@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { printFile } from '../../src/apply/print-file.ts';
 import { readCluster } from '../../src/apply/read-cluster.ts';
+import { filterOf, jobFilterOf } from '../../src/client/admin/queue-spec.ts';
 import { aclsOf } from '../../src/model/grants.ts';
+import { covers, unionOf } from '../../src/model/queue-filter.ts';
 import { clientWorld } from '../support/client-world.ts';
 import { effort } from '../support/effort.ts';
 import { atLevel } from '../support/older-level.ts';
@@ -142,9 +144,18 @@ async function deploy(admin, { file, prune, stopAfter, isAltered }) {
       priorities: { [topics[0]]: 9 },
     });
   const before = await inventory(admin);
+  const expected = structuredClone(file);
+  for (const { name, filter } of await admin.listQueues()) {
+    const queue = expected.queues[name];
+    if (!queue?.filter || covers(filterOf(queue.filter), filterOf(filter))) continue;
+    if (prune && file.prefixes.some((prefix) => name.startsWith(prefix))) continue;
+    const union = unionOf(filterOf(filter), filterOf(queue.filter));
+    if (!union) return await expect(apply(admin, text, prune)).rejects.toThrow('cannot combine');
+    queue.filter = jobFilterOf(union);
+  }
   await apply(admin, text, prune, stopAfter);
   await apply(admin, text, prune);
-  await expectMatch(admin, file);
+  await expectMatch(admin, expected);
   expect((await apply(admin, text, prune)).steps).toEqual([]);
   const after = await inventory(admin);
   for (const gone of before.filter((each) => !after.includes(each))) {

@@ -10,6 +10,7 @@ import type {
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Position } from '../api/admin-groups.ts';
 import type {
+  CreateQueueOptions,
   QueueChanges,
   QueueDescription,
   QueueReset,
@@ -71,12 +72,10 @@ export class QueueAdmin {
     this.#client = client;
   }
 
-  async create(
-    name: string,
-    spec: QueueSpec,
-    options: CallOptions & ValidateOption,
-  ): Promise<QueueSettings> {
-    const { validateOnly = false, ...call } = options;
+  async create(name: string, spec: QueueSpec, options: CreateQueueOptions): Promise<QueueSettings> {
+    const log = (warning: string) => this.#logger.warn({ queue: name }, warning);
+    const { validateOnly = false, onWarning = log, ...call } = options;
+    if (typeof onWarning !== 'function') throw argumentError('`onWarning` must be a function');
     const settings = requestOf(name, spec);
     if (hasControls(settings))
       await requireQueueControls(
@@ -90,7 +89,7 @@ export class QueueAdmin {
       { ...settings, starts, validateOnly },
       this.#limits(options),
     );
-    for (const warning of warnings) this.#logger.warn({ queue: name }, warning);
+    for (const warning of warnings) onWarning(warning);
     return settingsOf(queue!);
   }
 

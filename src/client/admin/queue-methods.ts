@@ -6,7 +6,7 @@ import { discardDeadLetters, listDeadLetters, redrive } from './queue-dead-lette
 export function queueMethods(calls: AdminCalls, queues: QueueAdmin): QueueMethods {
   return {
     async createQueue(name, spec, options = {}) {
-      calls.check('createQueue', options, 'validateOnly');
+      calls.check('createQueue', options, 'validateOnly', 'onWarning');
       return await queues.create(name, spec, options);
     },
 

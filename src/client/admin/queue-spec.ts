@@ -148,6 +148,15 @@ export function filterOf(filter: JobFilter): QueueFilter {
   };
 }
 
+export function jobFilterOf(filter: QueueFilter | undefined): QueueSettings['filter'] {
+  const { keys = [], headers = [] } = filter ?? {};
+  const byName = Object.fromEntries(headers.map(({ name, values }) => [name, values]));
+  return {
+    ...(keys.length > 0 && { key: keys }),
+    ...(headers.length > 0 && { headers: byName }),
+  };
+}
+
 function textsOf(what: string, given: string | readonly string[], hint = ''): string[] {
   const texts = [given].flat();
   if (texts.length > 0 && texts.every((each) => typeof each === 'string' && each.isWellFormed()))
@@ -164,16 +173,11 @@ type QueueStatus =
   | 'hasSettledLetters';
 
 export function settingsOf(queue: Omit<Queue, QueueStatus>): QueueSettings {
-  const { keys = [], headers = [] } = queue.filter ?? {};
-  const byName = Object.fromEntries(headers.map(({ name, values }) => [name, values]));
   return {
     name: queue.name,
     topics: queue.topics,
     order: queue.ordersKeys ? 'key' : 'none',
-    filter: {
-      ...(keys.length > 0 && { key: keys }),
-      ...(headers.length > 0 && { headers: byName }),
-    },
+    filter: jobFilterOf(queue.filter),
     attempts: queue.attempts,
     backoff: { firstMs: queue.firstBackoffMs, maxMs: queue.maxBackoffMs },
     deadLetters: queue.deadLetters,

@@ -54,6 +54,12 @@ export interface QueueSpec {
   readonly paused?: boolean;
 }
 
+/** Options of `Admin.createQueue`. */
+export interface CreateQueueOptions extends CallOptions, ValidateOption {
+  /** Receives each warning instead of the log. With `validateOnly`, that previews them. */
+  readonly onWarning?: (warning: string) => void;
+}
+
 /** A limit on how many jobs begin. */
 export interface QueueRate {
   /** The most jobs. */
@@ -258,11 +264,7 @@ export interface QueueMethods {
    * `alterQueue` has set. An earlier filter does not narrow a newer one. The call warns where the
    * queue then differs from what it names, and if it drops waiting jobs or removes a limit.
    */
-  createQueue(
-    name: string,
-    spec: QueueSpec,
-    options?: CallOptions & ValidateOption,
-  ): Promise<QueueSettings>;
+  createQueue(name: string, spec: QueueSpec, options?: CreateQueueOptions): Promise<QueueSettings>;
 
   /**
    * Changes only the settings that it names, all or none. They then hold against `createQueue`

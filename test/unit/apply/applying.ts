@@ -1,12 +1,15 @@
 import { prepare } from '../../../src/apply/prepare.ts';
 import { parseDeclarations } from '../../../src/apply/read-file.ts';
-import { runStep } from '../../../src/apply/run-step.ts';
 import { stepText } from '../../../src/apply/steps.ts';
 import type { Admin } from '../../../src/client/main.ts';
 
 /** Applies a file, or only its first steps, and returns the plan. */
 export async function apply(admin: Admin, text: string, prune = false, stopAfter?: number) {
-  const plan = await prepare({ admin, nowMs: 0 }, parseDeclarations('f', Buffer.from(text)), prune);
-  for (const step of plan.steps.slice(0, stopAfter)) await runStep(admin, step);
+  const { run, ...plan } = await prepare(
+    { admin, nowMs: 0 },
+    parseDeclarations('f', Buffer.from(text)),
+    prune,
+  );
+  for (const step of plan.steps.slice(0, stopAfter)) await run(step);
   return { ...plan, steps: plan.steps.map(stepText) };
 }

@@ -28,7 +28,9 @@ test('a queue gets the settings of the file after a warning, and stays paused', 
   );
   expect(wider.warnings).toEqual([]);
   await run(admin.alterQueue('q', { attempts: 9, paused: true }));
-  const { warnings } = await run(apply(admin, 'queues: { q: { topics: t, filter: { key: a } } }'));
+  const { warnings } = await run(
+    apply(admin, 'prefixes: q\nqueues: { q: { topics: t, filter: { key: a } } }', true),
+  );
   expect(warnings.join()).toMatch(/new filter.*concurrency.*overrides the attempts/);
   expect(await run(admin.listQueues())).toMatchObject([
     { attempts: 5, paused: true, concurrency: null, filter: { key: ['a'] } },

@@ -39,7 +39,8 @@ const copyCommand = (noun: Command) =>
       .option('--replication-factor <N>', 'copies (default: as OLD)', wholeNumber(1, 32_767))
       .option('--config <KEY=VALUE>', 'a setting other than in OLD; may be repeated', addKeyValue)
       .option('--keep-open', 'only catch up; a later run closes OLD and opens NEW')
-      .option('--dry-run', 'only print the plan and its warnings'),
+      .option('--dry-run', 'only print the plan and its warnings')
+      .option('--yes', 'do not wait after a warning'),
   );
 
 const exportCommand = (noun: Command) =>

@@ -2,7 +2,6 @@ import { prepare } from '../../../apply/prepare.ts';
 import { printFile } from '../../../apply/print-file.ts';
 import { ifSupported, readCluster } from '../../../apply/read-cluster.ts';
 import { isPrefix, PREFIX_RULE, readDeclarations } from '../../../apply/read-file.ts';
-import { runStep } from '../../../apply/run-step.ts';
 import { stepText } from '../../../apply/steps.ts';
 import type { Operation } from '../../../model/acl.ts';
 import { printable } from '../../../model/printable.ts';
@@ -26,7 +25,7 @@ export async function applyFile(
   signal.throwIfAborted();
   await withClient(context, options, async (client) => {
     const admin = client.admin();
-    const { steps, notes, warnings } = await prepare(
+    const { steps, notes, warnings, run } = await prepare(
       askingOf(admin, context),
       file,
       options.prune ?? false,
@@ -47,7 +46,7 @@ export async function applyFile(
           ExitCode.refused,
           'nothing was changed; add --yes to accept the warnings',
         );
-      for (; applied < steps.length; applied++) await runStep(admin, steps[applied]!, { signal });
+      for (; applied < steps.length; applied++) await run(steps[applied]!);
     } finally {
       const changes = steps.map((step) => ({
         action: step.action,

@@ -1,6 +1,7 @@
 import { BRIEFLY, orNothing } from '../../../client/admin/briefly.ts';
 import { errorText } from '../../../client/error-text.ts';
 import { printable } from '../../../model/printable.ts';
+import { impactsOfFilling } from '../../../operations/queue-impact.ts';
 import { type Append, appendsOf, isMarker } from '../../../operations/stores/appends.ts';
 import {
   type CopyPlan,
@@ -24,6 +25,7 @@ import { openInput, readChunks } from '../../input/input.ts';
 import { LineError } from '../../input/keyed-line.ts';
 import { isBlank, LineReader } from '../../input/line-reader.ts';
 import { formatCount, formatRate, Progress } from '../../output/progress.ts';
+import { warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 interface TargetOptions extends AdminOptions {
   readonly partitions?: number;
@@ -34,6 +36,7 @@ interface TargetOptions extends AdminOptions {
 interface CopyOptions extends TargetOptions {
   readonly keepOpen?: boolean;
   readonly dryRun?: boolean;
+  readonly yes?: boolean;
 }
 
 interface ExportOptions extends ConnectionOptions {
@@ -91,9 +94,10 @@ export function copyEvents(
   return withStores(context, options, async (deps) => {
     const plan = await planCopy(deps, from, targetOf(to, options));
     const { partitionCount } = plan.target;
+    const warned = await warnOfImpact(await queueImpacts(deps, plan), options, context);
     const print = (text: string, json: object): Promise<void> =>
       options.json
-        ? output.writeJson({ from, to, partitionCount, ...json })
+        ? output.writeJson({ from, to, partitionCount, ...json, ...warned })
         : output.write(`${text}\n`);
     if (plan.isDone) return await print(`${from} is copied to ${to} already`, { isDone: true });
     const intent = `copy ${from} (partitions: ${plan.old.topic.partitionCount}) to ${to} (partitions: ${partitionCount})`;
@@ -125,6 +129,12 @@ export function copyEvents(
       firstVersion,
     });
   });
+}
+
+async function queueImpacts({ client }: StoreDeps, { old, existing }: CopyPlan) {
+  if (existing === undefined || existing.topic.configs['copy.source']) return [];
+  const queues = (await orNothing(client.admin().listQueues(BRIEFLY))) ?? [];
+  return impactsOfFilling(old.topic.name, existing.topic.name, queues);
 }
 
 /** The operator must still act on these once the old store is closed. */

@@ -1,5 +1,7 @@
 import type { Command } from 'commander';
+import { BRIEFLY, orNothing } from '../../../client/admin/briefly.ts';
 import { moveImpacts, topicSettingImpacts } from '../../../operations/assess-impact.ts';
+import { impactsOfAddingPartitions } from '../../../operations/queue-impact.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { addItem, addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import { withAdmin } from '../../cluster/with-admin.ts';
@@ -36,7 +38,9 @@ export function addAlter(noun: Command, context: CommandContext): void {
       const planned = await changeReplicas(true);
       await changeSettings(true);
       const asking = askingOf(admin, context);
+      const queues = partitions && (await orNothing(admin.listQueues({ ...BRIEFLY, signal })));
       const impacts = [
+        ...impactsOfAddingPartitions(name, queues || []),
         ...(await topicSettingImpacts(asking, name, { set: config, unset })),
         ...(await moveImpacts(asking, planned)),
       ];

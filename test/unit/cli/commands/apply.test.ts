@@ -67,3 +67,23 @@ test.each([
   await client.producer().send({ topic: 'a', value: 'x' });
   expect((await client.admin().describeTopic('a')).partitions[0].replicaIds).toHaveLength(nodes);
 });
+
+test('renaming a store before its copy warns at each step, with the way out', async () => {
+  const file = (store: string) =>
+    `prefixes: pay\nstores: { ${store}: }\nqueues: { pay: { topics: ${store} } }`;
+  await apply(file('o'));
+  expect((await apply(file('o2'), '--prune', '--yes')).stderr).toMatch(
+    /^warning: queue pay: o can still be written.*\n$/,
+  );
+  const copy = async () => (await run(['events', 'copy', 'o', 'o2', '--dry-run'])).stderr;
+  const wayOut = 'queue alter pay --add-topic o';
+  expect(await copy()).toContain(wayOut);
+  await run(wayOut.split(' '));
+  expect(await copy()).not.toContain(wayOut);
+});
+
+test('topic alter warns of more partitions under an ordered queue, as apply does', async () => {
+  await apply('topics: { k: }\nqueues: { k: { topics: k, order: key } }');
+  const { stderr } = await run(['topic', 'alter', 'k', '--partitions', '9', '--dry-run']);
+  expect(stderr).toContain('queue k may run');
+});

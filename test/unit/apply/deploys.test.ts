@@ -1,0 +1,94 @@
+import { expect, test } from 'vitest';
+import { copyWorld } from '../../support/copy-world.ts';
+import { queueWorld } from '../../support/queue-world.ts';
+import { apply } from './applying.ts';
+
+test('rights are given before a queue needs them, and taken afterwards', async () => {
+  const { run, admin } = await queueWorld();
+  const file = (topics: string, ...acls: string[]) =>
+    `prefixes: t\ntopics: { t: , t2: }\nqueues: { q: { topics: [${topics}] } }\nacls: [${acls.map((acl) => `{ operation: Read, ${acl} }`)}]`;
+  await run(apply(admin, file('t', 'user: old, topic: t', 'user: v, topic: t2, deny: true')));
+  const next = file(
+    't, t2',
+    'user: w, topic: t*',
+    'user: w, topic: tx, deny: true',
+    "user: '*', topic: other, deny: true",
+  );
+  expect((await run(apply(admin, next, true))).steps).toEqual(
+    [
+      'create ACL: deny User:w',
+      'create ACL: allow User:w',
+      'delete ACL: deny User:v',
+      'change queue q',
+      'create ACL: deny User:*',
+      'delete ACL: allow User:old',
+    ].map((text) => expect.stringContaining(text)),
+  );
+});
+
+test('a queue leaves an open store after a warning, never during its copy, and then freely', async () => {
+  const { run, admin, copy, failure } = await copyWorld();
+  const file = 'prefixes: q\nstores: { b: }\nqueues: { q: { topics: [t, b] } }';
+  expect((await run(apply(admin, file, true, 0))).warnings.join()).toContain(
+    'a can still be written',
+  );
+  await copy('a', 'b', true);
+  expect((await failure(apply(admin, file, true, 0))).message).toContain('finish the copy');
+  expect((await run(apply(admin, 'prefixes: [a, q]', true, 0))).steps).toEqual(['delete queue q']);
+  await copy('a', 'b');
+  expect((await run(apply(admin, file, true))).warnings).toEqual([]);
+});
+
+test.each(['earliest', 'latest'])('the plan warns of from: %s in a copy', async (from) => {
+  const { run, admin, copy } = await copyWorld();
+  await copy('a', 'b');
+  const file = `topics: { n: }\nqueues: { q: { topics: [b, n], from: ${from} } }`;
+  expect((await run(apply(admin, file, false, 0))).warnings).toEqual([
+    expect.stringContaining('may repeat or miss events'),
+  ]);
+  expect((await run(admin.describeQueue('q'))).topics).not.toContain('b');
+});
+
+test('deleting a drained queue is a warning', async () => {
+  const { run, admin } = await queueWorld();
+  expect((await run(apply(admin, 'prefixes: q', true))).warnings.join()).toContain(
+    'finished jobs again',
+  );
+});
+
+test('only prune narrows a filter', async () => {
+  const { run, admin, failure } = await queueWorld({ filter: { key: 'a' } });
+  const to = (filter: string, prune = false) =>
+    apply(admin, `prefixes: q\nqueues: { q: { topics: t, filter: { ${filter} } } }`, prune);
+  const keys = async () => (await run(admin.describeQueue('q'))).filter.key;
+  await run(to('key: b'));
+  for (const key of 'ab')
+    expect(await run(to(`key: ${key}`))).toEqual({
+      steps: [],
+      warnings: [],
+      notes: [expect.stringContaining('wider filter')],
+    });
+  expect(await keys()).toEqual(['a', 'b']);
+  expect((await failure(to('headers: { x: y }'))).message).toMatch(/^f:2: .*--prune/);
+  expect((await run(to('key: a', true))).warnings.join()).toContain('for good');
+  expect(await keys()).toEqual(['a']);
+});
+
+test('more partitions under an ordered queue are a warning', async () => {
+  const { run, admin } = await queueWorld({ order: 'key' });
+  const { warnings } = await run(apply(admin, 'topics: { t: { partitionCount: 9 } }'));
+  expect(warnings.join()).toContain('queue q may run');
+});
+
+test('concurrent runs succeed, unless their files disagree', async () => {
+  const { run, admin, failure } = await queueWorld({}, { nodes: 3 });
+  const both = (...files: string[]) => Promise.all(files.map((file) => apply(admin, file, true)));
+  for (const topics of ['x1: , x2: , x3: ', 'x1: { partitionCount: 9 }']) {
+    const file = `prefixes: [q, x]\ntopics: { ${topics} }`;
+    await run(both(file, file));
+  }
+  const files = [1, 2].map(
+    (n) => `prefixes: y\ntopics: { y: { configs: { retention.ms: ${n}d } } }`,
+  );
+  expect((await failure(both(...files))).code).toBe('TOPIC_ALREADY_EXISTS');
+});

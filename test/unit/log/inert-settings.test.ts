@@ -37,6 +37,7 @@ test('a topic takes all settings of Kafka, and has the same defaults but one', a
     'allowed.writes': 'all',
     'copy.source': '',
     'copy.source.end': '',
+    'copy.cutover': '',
     'copy.incomplete': 'false',
   };
   expect((await described(KAFKA)).values).toEqual(all);

@@ -107,11 +107,12 @@ export function saveState(
 
 export function findBusyKeys(
   states: QueueStates,
-  { queueId, topicId, ends, ordersKeys }: FindBusyKeysRequest,
+  { queueId, topicId, ends, ordersKeys, startEpochs }: FindBusyKeysRequest,
 ): FindBusyKeysResponse {
   const unknown = { isKnown: false, isFinished: false, keyHashes: [] };
   const stored = ends.map((_, partition) => states.get(placeOf({ queueId, topicId, partition })));
   if (stored.some((each, at) => (each?.head?.nextOffset ?? 0) < ends[at]!)) return unknown;
+  if (stored.some((each, at) => (each?.head?.startEpoch ?? 0) < startEpochs[at]!)) return unknown;
   const keyHashes: number[] = [];
   const chunks = stored.flatMap((each) => [...(each?.chunks ?? [])]);
   for (const [index, jobs] of ordersKeys ? chunks : []) {

@@ -1,5 +1,5 @@
 import { topicByName } from '../../metadata/image.ts';
-import { COPY_CUTOVER } from '../../model/cutover.ts';
+import { COPY_CUTOVER, COPY_SOURCE, parseCutover } from '../../model/cutover.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
@@ -51,7 +51,8 @@ export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): Topic
     warnOfDeleted(facts, topic, warn);
     warnOfDeadLetters(facts, topic, warn);
   }
-  if (!keepsName(facts.options)) warnOfUsedName(facts, name, warn);
+  if (keepsName(facts.options)) warnOfCopies(facts, topic, warn);
+  else warnOfUsedName(facts, name, warn);
   return {
     name,
     partitions: limits.map(({ end }, at) => ({ start: Math.min(histories[at]!.start, end), end })),
@@ -175,6 +176,23 @@ function warnOfDeleted(
     warn(
       `${name} gets ${counted(limits.length, 'partition')}, and had ${most} at its deletion; "varve topic alter ${name} --partitions ${most}" adds the others`,
     );
+}
+
+/** Readers go from the end of a restored event store to the cutover of its copy. */
+function warnOfCopies(
+  { cluster }: Facts,
+  { backup, name, limits }: SelectedTopic,
+  warn: Warn,
+): void {
+  const ids = new Set<unknown>([backup, ...backup.origins].map(({ topicId }) => topicId));
+  for (const { name: copy, configs, deletion } of cluster.image.topics.values()) {
+    if (deletion || !ids.has(configs.get(COPY_SOURCE))) continue;
+    const { sourceEnds = [] } = parseCutover(configs.get(COPY_CUTOVER)) ?? {};
+    if (sourceEnds.some((end, at) => end > (limits[at]?.end ?? 0)))
+      warn(
+        `${name} will lack events that were copied to ${copy}, and its queues and groups skip them there; restore a backup from after the copy, or reset unfinished readers to an earlier time in ${copy}`,
+      );
+  }
 }
 
 /** Applications that used the earlier topic go on with the restored one. */

@@ -8,7 +8,7 @@ import {
   type TopicImage,
   topicByName,
 } from '../../metadata/image.ts';
-import { linkOf } from '../../metadata/store-copies.ts';
+import { type CopyLink, linkOf } from '../../metadata/store-copies.ts';
 import { COPY_SOURCE } from '../../model/cutover.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
@@ -41,15 +41,16 @@ export class CopyOffsets {
 
   /**
    * Like `begin`, for Kafka's OffsetFetch. Tools send that too, so it needs a member that subscribes
-   * to the copy. One that subscribes to both stores gets all events of both: a Kafka client reads
-   * nothing while one offset is missing, so it could never finish the source.
+   * to the copy.
    */
   beginForKafka(groupId: string, topic: string): KafkaStarts | undefined {
     const image = this.#deps.image();
     const link = linkOf(image, topicByName(image, topic));
     if (link === undefined) return undefined;
     const readers = subscriptionsOf(this.#runtime.latest, groupId).filter((reads) => reads(topic));
-    if (readers.every((reads) => link.source && reads(link.source.name))) return undefined;
+    if (readers.length === 0) return undefined;
+    if (readers.every((reads) => link.source && reads(link.source.name)))
+      return this.#beginBesideSource(groupId, topic, link);
     const found = this.begin(groupId, topic);
     if (found?.kind === 'waiting') return Errors.UNSTABLE_OFFSET_COMMIT;
     if (found?.kind !== 'unfinished') return found?.offsets;
@@ -95,6 +96,23 @@ export class CopyOffsets {
   /** A client with `from: 'latest'` would take a group without visible offsets for a new one. */
   async reveal(groupId: string): Promise<void> {
     if (this.catchUp(groupId)) await this.#runtime.whenLatest();
+  }
+
+  /** A Kafka client reads nothing while one offset is missing, so it cannot wait for the source. */
+  #beginBesideSource(
+    groupId: string,
+    topic: string,
+    { source, cutover }: CopyLink,
+  ): KafkaStarts | undefined {
+    const offsets = [...offsetsOf(this.#runtime.committed, groupId).values()];
+    if (!offsets.some(({ topicId }) => topicId === source?.topicId)) return undefined;
+    if (cutover) this.#store(groupId, topic, cutover.ends);
+    else
+      this.#deps.logger.warn(
+        { groupId, topic },
+        'this Kafka group reads a store and its unfinished copy, so it gets the copied events twice; subscribe to a copy only when it is done',
+      );
+    return cutover?.ends;
   }
 
   /** If this write is lost, the next coordinator derives the same offsets. */

@@ -1,6 +1,6 @@
 import { delay } from '../../env/abortable.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
-import type { QueueImage } from '../../metadata/queues.ts';
+import { type QueueImage, startIn } from '../../metadata/queues.ts';
 import { lineageOf, linkOf } from '../../metadata/store-copies.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Offer } from './job-records.ts';
@@ -86,7 +86,9 @@ export class CopyGate {
     const lineage = lineageOf(image, copy, ({ name }) => topics.includes(name));
     for (const { source, cutover } of lineage) {
       if (!source || !cutover || !topics.includes(source.name)) continue;
-      const request = { queueId, topicId: source.topicId, ends: cutover.sourceEnds, ordersKeys };
+      const [{ topicId }, ends] = [source, cutover.sourceEnds];
+      const startEpochs = ends.map((_, at) => startIn(this.#owner.queue, topicId, at)?.epoch ?? 0);
+      const request = { queueId, topicId, ends, ordersKeys, startEpochs };
       const coordinator = await this.#deps.coordinatorOf(queueId);
       const { isKnown, isFinished, keyHashes } = await coordinator.findBusyKeys(request);
       if (!isKnown) {

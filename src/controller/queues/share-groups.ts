@@ -42,16 +42,12 @@ export function changeShareGroup(
     deadLetters: shareSetting(image, name, 'deadLetters') || deadLettersOf(name),
   };
   // The stored state outlasts the removal, and must not count when the topic comes back.
-  const anew = settings.topics
-    .filter((topic) => removedTopics.includes(topic))
-    .flatMap((topic) =>
-      (topicByName(image, topic)?.partitions ?? []).map((_, partition) => ({
-        topic,
-        partition,
-        offset: 0,
-      })),
-    );
-  if (anew.length > 0) resetQueue(plan, { name, starts: anew, validateOnly: false });
+  // One reset for each, as a joint one would make a copy continue after its source.
+  for (const topic of settings.topics.filter((each) => removedTopics.includes(each))) {
+    const partitions = topicByName(image, topic)?.partitions ?? [];
+    const anew = partitions.map((_, partition) => ({ topic, partition, offset: 0 }));
+    if (anew.length > 0) resetQueue(plan, { name, starts: anew, validateOnly: false });
+  }
   const kept = settings.topics.filter((topic) => !removedTopics.includes(topic));
   putQueue(
     plan,

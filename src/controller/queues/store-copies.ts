@@ -2,7 +2,7 @@ import { type MetadataImage, type TopicImage, topicByName } from '../../metadata
 import { type QueueImage, withCopies } from '../../metadata/queues.ts';
 import { hasDeploysLevel, linkOf } from '../../metadata/store-copies.ts';
 import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE } from '../../model/cutover.ts';
-import type { TopicId } from '../../model/ids.ts';
+import type { TopicId, TopicPartition } from '../../model/ids.ts';
 import type { ChangePlan } from '../change-plan.ts';
 
 // A queue that reads an event store must not get its events again from a copy of that store.
@@ -73,6 +73,22 @@ export function copiesAfter(
     else if (readsSourceOf(image, reader, topicByName(image, name))) copies.add(name);
   }
   return [...copies];
+}
+
+/** A reset goes back among the copied events, unless it takes them from the whole source. */
+export function copiesAfterReset(
+  image: MetadataImage,
+  { copies = [] }: Reader,
+  starts: readonly TopicPartition[],
+): string[] {
+  const reset = Map.groupBy(starts, ({ topic }) => topic);
+  const topics = [...reset.keys()].filter(
+    (name) => reset.get(name)!.length >= topicByName(image, name)!.partitions.length,
+  );
+  return [
+    ...copies.filter((name) => !reset.has(name)),
+    ...topics.filter((name) => readsSourceOf(image, { topics }, topicByName(image, name))),
+  ];
 }
 
 /** Warns where a queue that gets a copy as a new topic repeats events or leaves some out. */

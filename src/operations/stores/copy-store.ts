@@ -1,5 +1,12 @@
+import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { VarveError } from '../../client/errors.ts';
-import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE, formatCutover } from '../../model/cutover.ts';
+import {
+  COPY_CUTOVER,
+  COPY_INCOMPLETE,
+  COPY_SOURCE,
+  formatCutover,
+  parseCutover,
+} from '../../model/cutover.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { appendsOf } from './appends.ts';
@@ -82,6 +89,7 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
   const { [COPY_SOURCE]: source, [COPY_INCOMPLETE]: isIncomplete } = existing?.topic.configs ?? {};
   const hasFinished = Boolean(source) && isIncomplete !== 'true';
   const hasGrown = hasFinished && existing!.topic.configs[SOURCE_END] !== sumOf(await endsOf(old));
+  if (hasGrown) await checkGroups(deps, from, existing!.topic);
   return {
     old,
     target,
@@ -90,6 +98,27 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
     hasGrown,
     isDone: hasFinished && !hasGrown && isClosed(old),
   };
+}
+
+/** A group that went back to the old store would get its added events from the copy again. */
+async function checkGroups({ client }: StoreDeps, from: string, copy: StoreTopic): Promise<void> {
+  const ends = parseCutover(copy.configs[COPY_CUTOVER])?.sourceEnds;
+  if (ends === undefined) return;
+  const admin = client.admin();
+  // The operator may lack the right to see groups.
+  for (const { groupId } of (await orNothing(admin.listGroups(BRIEFLY)))?.groups ?? []) {
+    // A projection rebuilds from the copy.
+    if (groupId.endsWith('.projection')) continue;
+    const { partitions = [] } = (await orNothing(admin.describeGroup(groupId, BRIEFLY))) ?? {};
+    const readsAdded = partitions.some(
+      ({ topic, partition, offset, memberId }) =>
+        topic === from && (memberId !== '' || offset > ends[partition]!),
+    );
+    if (readsAdded && partitions.some(({ topic, offset }) => topic === copy.name && offset >= 0))
+      throw refused(
+        `group ${groupId} has offsets in ${copy.name}, so it would get the new events of ${from} twice; stop its members that read ${copy.name} until the copy is done, and run: varve group delete-offsets ${groupId} --topic ${copy.name}`,
+      );
+  }
 }
 
 /** Copies an event store while applications write to it. Then the new store takes its place. */

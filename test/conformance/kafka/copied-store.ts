@@ -26,8 +26,8 @@ async function prepare() {
   const runKcat = (args: readonly string[], input = '') =>
     execute(env['KCAT']!, ['-b', kafkaAddress, '-t', 'new', ...args], { env, input });
   const member = ['-b', kafkaAddress, '-e', '-q', '-X', 'auto.offset.reset=earliest', '-G'];
-  const readAsGroup = (group: string, topic: string) =>
-    execute(env['KCAT']!, [...member, group, topic], { env });
+  const readAsGroup = (group: string, ...topics: string[]) =>
+    execute(env['KCAT']!, [...member, group, ...topics], { env });
   const owned = stack.move();
   return {
     cluster,
@@ -67,6 +67,7 @@ export const copiedStoreSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       await append('b', '3');
       deepStrictEqual(await readAsGroup('finished', 'b'), '3\n');
       await rejects(readAsGroup('behind', 'b'), /Policy violation/);
+      deepStrictEqual((await readAsGroup('behind', 'a', 'b')).split('\n').sort(), ['', '2', '3']);
     },
     'a Kafka producer is refused with allowed.writes=appends': async ({ runKcat }) => {
       const produce = ['-P', '-k', 'k', '-X', 'partitioner=murmur2_random'];

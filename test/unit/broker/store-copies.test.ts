@@ -4,8 +4,10 @@ import { Cluster } from '../../../src/backup/cluster.ts';
 import { createBackup } from '../../../src/backup/create.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
+import { planCopy, StoreCopy } from '../../../src/operations/stores/copy-store.ts';
 import { copyWorld } from '../../support/copy-world.ts';
 import { atLevel, upgrade } from '../../support/older-level.ts';
+import { padded, TIERED, tierWorld } from '../../support/tier-world.ts';
 import { backupWorld, MemoryStore } from '../backup/backup-world.ts';
 
 type Kind = 'queue' | 'group' | 'pipeline';
@@ -33,9 +35,10 @@ async function world(kind: Kind) {
   const all = await copyWorld({}, { settings: { 'offsets.topic.num.partitions': '1' } });
   const { env, run } = all;
   const store = new MemoryStore();
+  const restoreWarnings: string[] = [];
   const deps = async () => ({
     archive: new Archive(store),
-    warn() {},
+    warn: (text: string) => void restoreWarnings.push(text),
     transfer: new Transfer(env, undefined),
     cluster: new Cluster(await all.newClient(), env, undefined, () => {}),
   });
@@ -45,6 +48,7 @@ async function world(kind: Kind) {
   return {
     ...all,
     store,
+    restoreWarnings,
     read,
     remove: (name: string) => run(all.admin.deleteTopic(name)),
     backUp: async () => run(createBackup(await deps())),
@@ -97,6 +101,23 @@ describe.each(['queue', 'group'] as const)('a %s', (kind) => {
     await remove('b');
     await run(admin.undeleteTopic('b', { newName: 'a' }));
     expect(await read(['a'])).toEqual(['x2']);
+  });
+
+  test('finishes a tiered source, and continues in its tiered copy', async () => {
+    const all = await tierWorld();
+    const { client, admin, run, pass, objectsWith } = all;
+    const append = (store: string, event: string) =>
+      run(client.eventStore(store, { value: 'json' }).append('x', [event], { expected: 'any' }));
+    await run(admin.createEventStore('a', { configs: TIERED }));
+    const events = Array.from({ length: 40 }, (_, at) => padded(`event ${at}`));
+    for (const event of events) await append('a', event);
+    await pass(3_000);
+    expect(objectsWith('event 0')).not.toEqual([]);
+    const deps = { client, signal: new AbortController().signal, warn() {} };
+    await run(new StoreCopy(deps, await run(planCopy(deps, 'a', { name: 'b' }))).run());
+    await append('b', 'last');
+    await pass(3_000);
+    expect(await serve(all, kind, ['a', 'b'])).toEqual([...events, 'last']);
   });
 
   test('continues in a copy that began at level 6 and ended at 7', async () => {
@@ -181,4 +202,28 @@ test('a queue misses nothing after a resumed restore of the copy to an earlier t
   await restore(earlier);
   await append('b', 'x3');
   expect(await read(['b'])).toEqual(['x2', 'x3']);
+});
+
+test('a group repeats nothing when the source is opened, grows and is copied again', async () => {
+  const { append, copy, read, run, admin } = await world('group');
+  await copy('a', 'b');
+  await read(['b']);
+  await run(admin.alterConfigs([{ name: 'a', unset: ['allowed.writes'] }]));
+  await append('a', 'x2');
+  expect(await read(['a'])).toEqual(['x2']);
+  await expect(copy('a', 'b')).rejects.toThrow('varve group delete-offsets g --topic b');
+  await run(admin.deleteGroupOffsets('g', ['b']));
+  await copy('a', 'b');
+  await append('b', 'x3');
+  expect(await read(['b'])).toEqual(['x3']);
+});
+
+test.each([false, true])('a restored source warns if it lacks copied events: %s', async (lacks) => {
+  const { append, copy, backUp, restore, purge, restoreWarnings } = await world('queue');
+  await backUp();
+  if (lacks) await append('a', 'x2');
+  await copy('a', 'b');
+  await purge('a');
+  await restore({ topic: 'a' });
+  expect(restoreWarnings.join().includes('a will lack events that were copied to b')).toBe(lacks);
 });

@@ -143,7 +143,11 @@ async function warnOfLeftovers(deps: StoreDeps, from: string, to: string): Promi
   deps.warn(`an erasure in ${to} does not reach ${from}; purge ${from} when you no longer need it`);
   // The operator may lack the right to see queues.
   for (const { name, topics } of (await orNothing(admin.listQueues(BRIEFLY))) ?? []) {
-    const queue = topics.includes(from) && (await orNothing(admin.describeQueue(name, BRIEFLY)));
+    if (!topics.includes(from)) continue;
+    deps.warn(
+      `the workers of queue ${name} need the right to read ${from} until you run: varve queue alter ${name} --remove-topic ${from}`,
+    );
+    const queue = await orNothing(admin.describeQueue(name, BRIEFLY));
     if (queue && queue.waiting + queue.running + queue.retrying > 0)
       deps.warn(
         `queue ${name} may have unfinished jobs in ${from}; let its workers finish them before you purge ${from}, and let them write to ${to}`,
@@ -153,7 +157,8 @@ async function warnOfLeftovers(deps: StoreDeps, from: string, to: string): Promi
 
 function* warningsOf({ old, target, existing, hasGrown }: CopyPlan): Generator<string> {
   const { name: from, partitionCount } = old.topic;
-  if (hasGrown) yield `${from} has got records since it was copied, which ${target.name} lacks`;
+  if (hasGrown)
+    yield `${from} has got records since it was copied, which ${target.name} lacks; a group with offsets in both stores gets them from both`;
   if (partitionCount % target.partitionCount !== 0)
     yield `an append across keys is split if its keys part in ${target.name}, and appendMany refuses such keys there`;
   yield `snapshots and rights stay with ${from}, and projections rebuild; from metadata.version 7 on, queues and groups that read ${from} continue after the copied events, unless they have a \`from\``;

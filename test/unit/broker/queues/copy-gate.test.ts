@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { SavedJobs } from '../../../../src/broker/queues/saved-jobs.ts';
 import { copyWorld } from '../../../support/copy-world.ts';
-import { IDLE } from '../../../support/queue-world.ts';
+import { IDLE, upTo } from '../../../support/queue-world.ts';
 
 test('a queue finishes the source, and continues after the copied events', async () => {
   const { append, copy, declare, work, pass, counts } = await copyWorld({ concurrency: 1 });
@@ -118,4 +119,54 @@ test('an erasure in the copy knows of jobs in the source, and its marker follows
   expect(seen.slice(3)).toEqual(['x1#1', 'null#1']);
   await expect(erase('y', true)).rejects.toThrow('nothing was erased');
   expect((await erase('z', true)).unfinishedJobs).toEqual([]);
+});
+
+test('a reset of both stores runs each event once, and in order', async () => {
+  const { append, copy, declare, work, pass, admin, run, sleep } = await copyWorld({
+    order: 'key',
+  });
+  const { seen } = work(() => sleep(100), { concurrency: 4 });
+  await append('a', 'x1', 'x2');
+  await copy('a', 'b');
+  await declare('b');
+  await append('b', 'x3');
+  await pass(5_000);
+  // The leaders of the source hear of the reset later than those of the copy.
+  const { load } = SavedJobs;
+  const late = vi.spyOn(SavedJobs, 'load').mockImplementation(async (...args) => {
+    if (args[1].topicPartition.topic === 'a') await sleep(500);
+    return await load(...args);
+  });
+  onTestFinished(() => late.mockRestore());
+  await run(admin.resetQueue('q', { to: 'earliest' }));
+  await pass(5_000);
+  expect(seen.slice(3)).toEqual(['x1#1', 'x2#1', 'x3#1']);
+});
+
+test('a queue that skips its backlog during a copy runs later events once', async () => {
+  const { append, copy, declare, work, pass, admin, run } = await copyWorld();
+  await append('a', 'x1');
+  await copy('a', 'b', true);
+  await declare('b');
+  await run(admin.resetQueue('q', { to: 'latest' }));
+  await append('a', 'x2');
+  await copy('a', 'b');
+  const { seen } = work();
+  await pass(3_000);
+  expect(seen).toEqual(['x2#1']);
+});
+
+test('under a rate, a lower priority holds up neither a copy nor its source', async () => {
+  const { append, copy, declare, work, pass, send } = await copyWorld({
+    rate: { jobs: 2, perMs: 1_000 },
+  });
+  await declare('a', { topics: ['a', 't'], priorities: { a: 2, t: 1 } });
+  await send(upTo(100));
+  await append('a', 'x1');
+  await copy('a', 'b');
+  await append('b', 'x2');
+  await declare('b', { topics: ['b', 't'], priorities: { b: 2, t: 1 } });
+  const { seen } = work();
+  await pass(8_000);
+  expect(seen.filter(([key]) => key === 'x')).toEqual(['x1#1', 'x2#1']);
 });

@@ -113,6 +113,7 @@ export interface FindBusyKeysRequest {
   readonly topicId: string;
   readonly ends: readonly number[];
   readonly ordersKeys: boolean;
+  readonly startEpochs: readonly number[];
 }
 
 export interface FindBusyKeysResponse {

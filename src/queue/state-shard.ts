@@ -109,17 +109,20 @@ export function findBusyKeys(
   states: QueueStates,
   { queueId, topicId, ends, ordersKeys, startEpochs }: FindBusyKeysRequest,
 ): FindBusyKeysResponse {
-  const unknown = { isKnown: false, isFinished: false, keyHashes: [] };
+  const unknown = { isKnown: false, isComplete: false, keyHashes: [] };
   const stored = ends.map((_, partition) => states.get(placeOf({ queueId, topicId, partition })));
   if (stored.some((each, at) => (each?.head?.nextOffset ?? 0) < ends[at]!)) return unknown;
   if (stored.some((each, at) => (each?.head?.startEpoch ?? 0) < startEpochs[at]!)) return unknown;
   const keyHashes: number[] = [];
   const chunks = stored.flatMap((each) => [...(each?.chunks ?? [])]);
+  let isComplete = ordersKeys || chunks.length === 0;
   for (const [index, jobs] of ordersKeys ? chunks : []) {
-    keyHashes.push(...decodeJobs({ index, jobs }).flatMap(({ keyHash }) => keyHash ?? []));
+    for (const { keyHash } of decodeJobs({ index, jobs }))
+      if (keyHash === undefined) isComplete = false;
+      else keyHashes.push(keyHash);
     if (keyHashes.length > MAX_LISTED_KEYS) return unknown;
   }
-  return { isKnown: true, isFinished: chunks.length === 0, keyHashes };
+  return { isKnown: true, isComplete, keyHashes };
 }
 
 /** Deletes the states of queues and topics that are gone, with at most `limit` records. */

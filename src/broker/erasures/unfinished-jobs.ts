@@ -6,6 +6,7 @@ import { checkFeature } from '../../metadata/require-feature.ts';
 import { lineageOf } from '../../metadata/store-copies.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { ERASED_JOBS_LEVEL } from '../../model/features.ts';
+import { keyHashOf } from '../../queue/busy-key.ts';
 import { newJob } from '../../queue/job-chunks.ts';
 import { matcherOf } from '../../queue/job-filter.ts';
 import type {
@@ -91,10 +92,10 @@ export class JobSearch {
     }
   }
 
-  async #searchStore({ store, partition: index, page }: KeyEvents): Promise<void> {
+  async #searchStore({ store, partition: index, key, page }: KeyEvents): Promise<void> {
     const { queues, timers } = this.#deps;
     const place = { queue: this.#queue.name, topic: store.name, partition: index };
-    this.#hasSourceJobs ||= !queues.partitionAt(place).isSourceFinished;
+    this.#hasSourceJobs ||= queues.partitionAt(place).mayHaveSourceJobs(keyHashOf(key));
     for (let from = queues.partitionAt(place).jobs.startOffset; !this.#signal.aborted; ) {
       const offsets = await page(from);
       if (offsets.length === 0) return;

@@ -25,7 +25,8 @@ export function copiedEndOf(image: MetadataImage, queue: QueueImage, led: Partit
  */
 export class CopyGate {
   isOpen: boolean;
-  isSourceFinished: boolean;
+  /** Whether `#busyKeys` has the key of every job that is left in the sources. */
+  #isComplete: boolean;
   readonly #partition: Partition;
   readonly #owner: PartitionOwner;
   readonly #deps: QueueDeps;
@@ -43,7 +44,7 @@ export class CopyGate {
       owner.signal,
     );
     this.isOpen = owner.copiedEnd === undefined;
-    this.isSourceFinished = this.isOpen;
+    this.#isComplete = this.isOpen;
     if (owner.copiedEnd === 'copying') this.#waitsFor = 'the end of "varve events copy"';
     else if (!this.isOpen) owner.run(this.#watch());
   }
@@ -53,11 +54,15 @@ export class CopyGate {
     return this.#retrier.obstacle || (this.#waitsFor && `it waits for ${this.#waitsFor}`);
   }
 
+  mayHaveSourceJobs(keyHash: number): boolean {
+    return !this.#isComplete || this.#busyKeys.has(keyHash);
+  }
+
   /** How long to postpone a job; 0 if it may begin. */
   waitMsOf({ job: { keyHash, waitMs }, isMarker }: Offer): number {
-    if (this.isSourceFinished) return 0;
+    if (keyHash === undefined || !this.mayHaveSourceJobs(keyHash)) return 0;
     // No event may follow its erase marker, and the keys of unordered jobs are not stored.
-    if (!isMarker && (keyHash === undefined || !this.#busyKeys.has(keyHash))) return 0;
+    if (!isMarker && !this.#busyKeys.has(keyHash)) return 0;
     return Math.min(2 * waitMs + FIRST_CHECK_MS, MAX_JOB_WAIT_MS);
   }
 
@@ -71,7 +76,7 @@ export class CopyGate {
         await this.#retrier.failed(error);
         continue;
       }
-      if (this.isSourceFinished) return;
+      if (this.#isComplete && this.#busyKeys.size === 0) return;
       await delay(ms, this.#deps.timers, signal).catch(() => {});
     }
   }
@@ -80,7 +85,7 @@ export class CopyGate {
   async #check(): Promise<void> {
     const { image } = this.#deps.replicas;
     const { queueId, topics, ordersKeys } = this.#owner.queue;
-    let areFinished = true;
+    let areComplete = true;
     const busyKeys = new Set<number>();
     const copy = image.topics.get(this.#partition.topicId);
     const lineage = lineageOf(image, copy, ({ name }) => topics.includes(name));
@@ -90,16 +95,16 @@ export class CopyGate {
       const startEpochs = ends.map((_, at) => startIn(this.#owner.queue, topicId, at)?.epoch ?? 0);
       const request = { queueId, topicId, ends, ordersKeys, startEpochs };
       const coordinator = await this.#deps.coordinatorOf(queueId);
-      const { isKnown, isFinished, keyHashes } = await coordinator.findBusyKeys(request);
+      const { isKnown, isComplete, keyHashes } = await coordinator.findBusyKeys(request);
       if (!isKnown) {
         this.#waitsFor = `the jobs in ${source.name}, which it was copied from`;
         return;
       }
-      areFinished &&= isFinished;
+      areComplete &&= isComplete;
       for (const hash of keyHashes) busyKeys.add(hash);
     }
     [this.isOpen, this.#busyKeys, this.#waitsFor] = [true, busyKeys, ''];
-    this.isSourceFinished = areFinished;
+    this.#isComplete = areComplete;
     this.#owner.wake();
   }
 }

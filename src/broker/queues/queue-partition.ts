@@ -98,9 +98,9 @@ export class QueuePartition {
     return this.#running;
   }
 
-  /** False while the queue has jobs left in a store that this one was copied from. */
-  get isSourceFinished(): boolean {
-    return this.#copyGate.isSourceFinished;
+  /** Whether the key may have jobs left in a store that this one was copied from. */
+  mayHaveSourceJobs(keyHash: number): boolean {
+    return this.#copyGate.mayHaveSourceJobs(keyHash);
   }
 
   get isSaved(): boolean {

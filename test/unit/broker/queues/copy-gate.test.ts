@@ -170,3 +170,23 @@ test('under a rate, a lower priority holds up neither a copy nor its source', as
   await pass(8_000);
   expect(seen.filter(([key]) => key === 'x')).toEqual(['x1#1', 'x2#1']);
 });
+
+test.each([
+  ['key', ['null#1', 'y2#1']],
+  ['none', []],
+])('an erasure waits only for source jobs that may have its key: order %s', async (order, next) => {
+  const { append, copy, declare, work, pass, client, run } = await copyWorld({ order });
+  const { seen } = work((job) => job.value === 'x1' && job.postpone({ delayMs: 600_000 }));
+  const erase = (key) => run(client.eventStore('b').erase(key));
+  await append('a', 'x1', 'y1');
+  await pass(1_000);
+  await copy('a', 'b');
+  await declare('b', { order: 'key' });
+  await pass(1_000);
+  expect((await erase('x')).unfinishedJobs).toHaveLength(1);
+  const { unfinishedJobs } = await erase('y');
+  await append('b', 'y2');
+  await pass(5_000);
+  expect(seen.slice(2)).toEqual(next);
+  expect(unfinishedJobs).toHaveLength(order === 'key' ? 0 : 1);
+});

@@ -119,7 +119,7 @@ export interface FindBusyKeysRequest {
 export interface FindBusyKeysResponse {
   readonly isKnown: boolean;
   readonly keyHashes: readonly number[];
-  readonly isFinished: boolean;
+  readonly isComplete: boolean;
 }
 
 export interface ReachMetadataRequest {

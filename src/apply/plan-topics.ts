@@ -66,7 +66,7 @@ export function planTopic(topic: DeclaredTopic, existing: Compared | undefined):
   if (partitionCount < count || (partitionCount > count && type !== 'topic'))
     throw mistake(
       at,
-      `${name} has partitionCount ${count}, which ${type === 'topic' ? 'can only grow' : `is fixed for a ${type}`}`,
+      `${name} has partitionCount ${count}, which ${type === 'topic' ? 'can only grow' : `is fixed for a ${type}`}; leave partitionCount out to keep it`,
     );
   const before = new Map([...existing.implied, ...configs]);
   const set = [...topic.configs].filter(

@@ -18,6 +18,7 @@ import {
   impactsOfLiftingLimits,
 } from '../operations/queue-impact.ts';
 import { ignoringDone } from './concurrent-runs.ts';
+import { lockedOutWorkers } from './locked-out-workers.ts';
 import { type Plan, planChanges } from './plan.ts';
 import { ifSupported, readCluster } from './read-cluster.ts';
 import { type ClusterState, type Declarations, runningCopyOf } from './resources.ts';
@@ -44,7 +45,7 @@ export async function prepare(
   const attempt = <T>(step: Step, work: Promise<T>) => unlessDone(step, withLine(step, work));
   const state = await readCluster(asking, wants);
   const plan = planChanges(file, state, prune);
-  const warnings: string[] = [];
+  const warnings = lockedOutWorkers(plan.steps, state);
   for (const step of plan.steps)
     warnings.push(...((await attempt(step, assess(asking, step, state))) ?? []));
   for (const check of [lostHistories, unknownReaders, endedHolds])

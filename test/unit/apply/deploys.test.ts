@@ -92,3 +92,16 @@ test('concurrent runs succeed, unless their files disagree', async () => {
   );
   expect((await failure(both(...files))).code).toBe('TOPIC_ALREADY_EXISTS');
 });
+
+test('a new topic that the workers of a queue may not read is a warning', async () => {
+  const { run, admin } = await queueWorld();
+  await run(apply(admin, 'acls: [{ user: w, consumer: t, group: q }, { user: v, group: q }]'));
+  const warningsOf = async (acls: string) => {
+    const file = `topics: { t2: }\nqueues: { q: { topics: [t, t2] } }\nacls: [${acls}]`;
+    return (await run(apply(admin, file, false, 0))).warnings;
+  };
+  const grant = '{ user: w, consumer: t* }';
+  expect(await warningsOf(grant)).toEqual([]);
+  for (const acls of ['', `${grant}, { user: w, topic: t2, operation: Read, deny: true }`])
+    expect(await warningsOf(acls)).toEqual([expect.stringContaining('User:w may not read t2')]);
+});

@@ -265,6 +265,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot upload, evict, erase or remove records of a tiered topic."
 
+      - alert: VarveObjectsExpiring
+        expr: min by (varve_cluster) (varve_tier_expiry_timestamp_seconds > 0)
+        labels: { severity: critical }
+        annotations:
+          summary: "A lifecycle rule of the bucket deletes retained records on {{ $value | humanizeTimestamp }}."
+
       - alert: VarveObjectsDamaged
         expr: increase(varve_tier_damaged_reads_total[15m]) > 0
         labels: { severity: critical }

@@ -107,15 +107,15 @@ export class Cluster {
       } catch (error) {
         const { waitedMs } = retry;
         if (!isPassing(error) || waitedMs >= MAX_WAIT_MS) throw error;
-        if (waitedMs >= SILENCE_MS) this.#tell((error as Error).message);
+        if (waitedMs >= SILENCE_MS)
+          this.warnOnce(`${(error as Error).message}; the command tries again for up to a minute`);
       }
     }
   }
 
-  #tell(lastError: string): void {
-    if (!this.#told.has(lastError))
-      this.#warn(`${lastError}; the command tries again for up to a minute`);
-    this.#told.add(lastError);
+  warnOnce(text: string): void {
+    if (!this.#told.has(text)) this.#warn(text);
+    this.#told.add(text);
   }
 
   async #dump(): Promise<Snapshot> {

@@ -1,7 +1,8 @@
 import { topicsByName } from '../metadata/image.ts';
 import { nameList } from '../model/name-list.ts';
+import { expiryText } from '../object-store/store.ts';
 import { backupMethods } from '../rpc/api/services.ts';
-import { type Archive, idOf, timeOf } from './archive.ts';
+import { type Archive, idOf, manifestName, timeOf } from './archive.ts';
 import { type BackupDeps, Copies, type Job, passOver, type Series } from './copies.ts';
 import { copyCluster } from './copy-cluster.ts';
 import type { Cut } from './cut.ts';
@@ -15,7 +16,7 @@ import {
   type LeaseDeps,
 } from './lease.ts';
 import { topicsWithGaps } from './losses.ts';
-import { filesOf, type Manifest } from './manifest.ts';
+import { chunksOf, filesOf, type Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
 
 const MAX_ATTEMPTS = 10;
@@ -60,9 +61,30 @@ async function backUp(deps: BackupDeps, how: Omit<Job, 'clusterId'>): Promise<Ma
     await cluster.callAny(backupMethods.noteBackup, { timeMs }).catch((error: Error) => {
       warn(`the backup is complete, but the cluster has not heard of it: ${error.message}`);
     });
+    await warnOfExpiry(deps, manifest).catch((error: Error) => {
+      if (!cluster.signal?.aborted)
+        warn(`the backup is complete, but may be subject to a lifecycle rule: ${error.message}`);
+    });
     return manifest;
   }
   throw new BackupError(`other backups in ${archive.store.location} keep overtaking this one`);
+}
+
+/** Later backups reuse old files, so no expiry is late enough. */
+async function warnOfExpiry(
+  { archive: { store }, warn }: BackupDeps,
+  { id, topics }: Manifest,
+): Promise<void> {
+  const withRecords = topics.filter(({ partitions }) =>
+    partitions.some((each) => chunksOf(each).length > 0),
+  );
+  const [file] = filesOf(withRecords.slice(0, 1)).values();
+  const expiry =
+    (file && (await store.expiryOf?.(file.name))) ?? (await store.expiryOf?.(manifestName(id)));
+  if (expiry !== undefined)
+    warn(
+      `in ${store.location}, ${expiryText(expiry)} or earlier, and even the newest backup needs old objects; remove the rule, and use "varve backup prune"`,
+    );
 }
 
 /**

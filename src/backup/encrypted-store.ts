@@ -2,6 +2,7 @@ import type { Timers } from '../env/ports.ts';
 import { AgeKey, type KeyFile } from '../object-store/age-key.ts';
 import { AgeStore, undecryptable } from '../object-store/age-store.ts';
 import {
+  type Expiry,
   type GetOptions,
   type Store,
   type StoredObject,
@@ -63,6 +64,10 @@ export class EncryptedStore implements Store {
 
   remove(name: string, signal?: AbortSignal): Promise<void> {
     return this.#storeOf(name).remove(name, signal);
+  }
+
+  async expiryOf(name: string, signal?: AbortSignal): Promise<Expiry | undefined> {
+    return await this.#storeOf(name).expiryOf?.(name, signal);
   }
 
   #storeOf(name: string): Store {

@@ -11,6 +11,7 @@ import {
   type ByteRange,
   DamageError,
   ENCRYPTED,
+  type Expiry,
   type GetOptions,
   type Store,
   type StoredObject,
@@ -58,6 +59,10 @@ export class AgeStore implements Store {
   remove(name: string, signal?: AbortSignal): Promise<void> {
     this.#headers.delete(name);
     return this.#store.remove(storedName(name), signal);
+  }
+
+  async expiryOf(name: string, signal?: AbortSignal): Promise<Expiry | undefined> {
+    return await this.#store.expiryOf?.(storedName(name), signal);
   }
 
   /** How this store lists an object of the other one. Undefined if that is not encrypted. */

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { createRequire } from 'node:module';
+import { unescape as percentDecoded } from 'node:querystring';
 import { isDeepStrictEqual } from 'node:util';
 import { delay, nextTurn, orAbort } from '../env/abortable.ts';
 import { backoffMs } from '../env/backoff.ts';
@@ -8,6 +9,7 @@ import type { Http, HttpResponse } from '../env/http-request.ts';
 import type { Random, Timers } from '../env/ports.ts';
 import { type CredentialSource, type Credentials, credentialSource } from './s3-credentials.ts';
 import {
+  type Expiry,
   type GetOptions,
   RefusedError,
   type Store,
@@ -170,6 +172,20 @@ export class S3Store implements Store {
     if (!isMissing(response)) this.#check(response, 'remove', name);
   }
 
+  async expiryOf(name: string, signal?: AbortSignal): Promise<Expiry | undefined> {
+    const header = `${(await this.#head(name, signal))['x-amz-expiration']}`;
+    // A directory bucket sends `NotImplemented`. Amazon encodes the rule's id, and MinIO does not.
+    const atMs = Date.parse(/expiry-date="([^"]+)"/.exec(header)?.[1] ?? '');
+    const rule = percentDecoded(/rule-id="([^"]{0,255})/.exec(header)?.[1] ?? '');
+    return Number.isNaN(atMs) ? undefined : { atMs, rule };
+  }
+
+  async #head(name: string, signal?: AbortSignal): Promise<HttpResponse['headers']> {
+    const response = await this.#send({ method: 'HEAD', path: this.#pathOf(name), signal });
+    if (response.status !== 404) this.#check(response, 'read', name);
+    return response.headers;
+  }
+
   /** Asks for the status of restores only where there are archives, as not every store knows it. */
   async #listPage(path: string, signal?: AbortSignal): Promise<HttpResponse> {
     const response = await this.#send({ method: 'GET', path, signal });
@@ -201,11 +217,8 @@ export class S3Store implements Store {
   async #isInArchiveTier(name: string, day: number, signal?: AbortSignal): Promise<boolean> {
     if (this.#tiers.day !== day) this.#tiers = { day, isArchived: new Map() };
     const { isArchived } = this.#tiers;
-    if (!isArchived.has(name)) {
-      const response = await this.#send({ method: 'HEAD', path: this.#pathOf(name), signal });
-      if (response.status !== 404) this.#check(response, 'read', name);
-      isArchived.set(name, 'x-amz-archive-status' in response.headers);
-    }
+    if (!isArchived.has(name))
+      isArchived.set(name, 'x-amz-archive-status' in (await this.#head(name, signal)));
     return isArchived.get(name)!;
   }
 

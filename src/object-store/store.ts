@@ -28,7 +28,18 @@ export interface Store {
   list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject>;
   /** Does nothing if there is no such object. */
   remove(name: string, signal?: AbortSignal): Promise<void>;
+  /** Undefined if no rule expires the object, or it is missing. Only a store with rules has it. */
+  expiryOf?(name: string, signal?: AbortSignal): Promise<Expiry | undefined>;
 }
+
+/** When a lifecycle rule of the bucket deletes an object. */
+export interface Expiry {
+  readonly atMs: number;
+  readonly rule: string;
+}
+
+export const expiryText = ({ atMs, rule }: Expiry): string =>
+  `the bucket's lifecycle rule ${JSON.stringify(rule)} expires objects on ${new Date(atMs).toISOString().slice(0, 10)}`;
 
 /** The end of the name under which an encrypted object is stored. */
 export const ENCRYPTED = '.age';

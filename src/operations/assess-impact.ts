@@ -75,7 +75,7 @@ export const topicSettingImpacts = async (
 /** The impacts of changing `remote.storage.enable`, in a topic that exists. */
 export const tierImpacts = (asking: Asking, topic: string, wanted: Wanted): Promise<Impact[]> =>
   orWarning(async () => {
-    const { isTiered, retentionMs } = topicLogSettings;
+    const { isTiered, retentionMs, retentionBytes } = topicLogSettings;
     if (!keysOf(wanted).includes(isTiered.key)) return [];
     const status = await asking.admin
       .describeTiers({ ...limitsOf(asking), topics: [topic] })
@@ -87,11 +87,20 @@ export const tierImpacts = (asking: Asking, topic: string, wanted: Wanted): Prom
     if (!readSetting(isTiered, wanted.set?.[isTiered.key] ?? 'false'))
       return impactsOfUntiering(topic, status);
     const { entries } = (await settingsOf(asking, [topic]))[0]!;
-    const isChosen =
-      keysOf(wanted).includes(retentionMs.key) ||
-      !entries.some(({ name, source }) => name === retentionMs.key && source !== 'topic');
-    const { keptMs } = promisesOf(changed(entries, wanted, 'topic').after);
-    return impactsOfTiering(topic, status, isChosen ? undefined : keptMs);
+    const ifInherited = (key: string, limit: number): number | undefined => {
+      const staysOwn =
+        !wanted.unset?.includes(key) &&
+        !entries.some(({ name, source }) => name === key && source !== 'topic');
+      const isChosen = staysOwn || wanted.set?.[key] !== undefined;
+      return isChosen || !Number.isFinite(limit) ? undefined : limit;
+    };
+    const { keptMs, keptBytes } = promisesOf(changed(entries, wanted, 'topic').after);
+    return impactsOfTiering(
+      topic,
+      status,
+      ifInherited(retentionMs.key, keptMs),
+      ifInherited(retentionBytes.key, keptBytes),
+    );
   });
 
 const watchedImpacts = (asking: Asking, topic: string, wanted: Wanted): Promise<Impact[]> =>

@@ -7,12 +7,14 @@ export const impactsOfTiering = (
   topic: string,
   { hasUrl }: TierStatus,
   keptMs: number | undefined,
+  keptBytes: number | undefined,
 ): Impact[] =>
   [
     !hasUrl && `no record of ${topic} moves to a bucket until the nodes have remote.storage.url`,
     keptMs !== undefined &&
-      Number.isFinite(keptMs) &&
       `${topic} keeps records for ${spanText(keptMs)}, also in the bucket; retention.ms=-1 keeps them for ever`,
+    keptBytes !== undefined &&
+      `${topic} inherits log.retention.bytes=${keptBytes}, so a larger partition loses its oldest records, also in the bucket; retention.bytes=-1 keeps them`,
   ].flatMap((text) => (text === false ? [] : { text, deletes: false }));
 
 /** The impacts of setting `remote.storage.enable=false`. */

@@ -135,8 +135,8 @@ export class ReplicaManager implements LookupState {
   #busy = new Set<Partition>();
   /** Why topics are out of service, by name. */
   readonly #unusable = new Map<string, string>();
-  /** The topics that a restore is still filling. Clients must not take them for whole. */
-  readonly #restoring = new Set<string>();
+  /** The `retention.ms` of topics that a restore is filling. Clients must not take them for whole. */
+  readonly #restoring = new Map<string, number>();
   #image: MetadataImage = emptyImage;
   #network: ReplicaNetwork | undefined;
   #outOfService: ProtocolError | null = NOT_STARTED;
@@ -271,6 +271,11 @@ export class ReplicaManager implements LookupState {
     if (this.#restoring.has(topic))
       return `topic ${topic} is being restored from a backup; if that was interrupted, run "varve backup restore" again, or delete the topic`;
     return this.#unusable.get(topic);
+  }
+
+  /** Also while a restore suspends retention. */
+  retentionMsOf({ topicPartition, log }: Partition): number {
+    return this.#restoring.get(topicPartition.topic) ?? log.config.retentionMs;
   }
 
   /** The replica of a partition, if this broker has one. */
@@ -610,7 +615,7 @@ export class ReplicaManager implements LookupState {
       this.#restoring.delete(name);
       return config;
     }
-    this.#restoring.add(name);
+    this.#restoring.set(name, config.retentionMs);
     // No queue holds its old records yet, and the operator may still want another retention.
     return { ...config, retentionMs: -1, retentionBytes: -1 };
   }

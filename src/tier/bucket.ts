@@ -5,6 +5,7 @@ import { FileError, type Timers } from '../env/ports.ts';
 import {
   type ByteRange,
   DamageError,
+  type Expiry,
   type Store,
   type StoredObject,
   StoreError,
@@ -102,6 +103,11 @@ export class Bucket {
 
   remove(name: string): Promise<void> {
     return this.#request('remove', (store, signal) => store.remove(name, signal));
+  }
+
+  async expiryOf(name: string): Promise<Expiry | undefined> {
+    if (this.#store?.expiryOf === undefined) return undefined;
+    return await this.#request('get', (store, signal) => store.expiryOf!(name, signal));
   }
 
   close(): void {

@@ -21,7 +21,7 @@ export interface TierDeps {
   readonly metrics: Metrics;
   readonly background: Background;
   readonly logs: Pick<LogDirectory, 'path' | 'bytesToEvict'>;
-  readonly replicas: Pick<ReplicaManager, 'nodeId' | 'image' | 'partition'>;
+  readonly replicas: Pick<ReplicaManager, 'nodeId' | 'image' | 'partition' | 'retentionMsOf'>;
   /** After so long the controller takes a silent broker out of service. */
   readonly sessionTimeoutMs: number;
   /** Asks the active controller. Rejects with `ApiError`, also if the outcome is unknown. */

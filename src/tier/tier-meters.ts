@@ -39,6 +39,14 @@ export function meterTiers(
     () => replicas().filter(({ problems }) => problems.length > 0).length,
   );
   gauge(
+    'varve_tier_expiry_timestamp_seconds',
+    'The earliest known time at which a lifecycle rule deletes retained records; 0 for none.',
+    () => {
+      const times = replicas().flatMap(({ expiry }) => expiry.found?.atMs ?? []);
+      return times.reduce((min, atMs) => Math.min(min, atMs), times[0] ?? 0) / 1000;
+    },
+  );
+  gauge(
     'varve_tier_overdue_erasures',
     'Led partitions whose objects have events that were erased more than max.compaction.lag.ms ago.',
     () =>

@@ -3,6 +3,7 @@ import { offset, partitionName } from '../model/ids.ts';
 import { DamageError } from '../object-store/store.ts';
 import type { Partition } from '../replication/partition.ts';
 import { EvictionCheck } from './eviction-check.ts';
+import { ExpiryWatch, expiryProblem } from './expiry-watch.ts';
 import { emptyRoot, type Root } from './format/manifest.ts';
 import { agreesWith } from './leader/other-root.ts';
 import { type SharedDeps, TierLeader } from './leader/tier-leader.ts';
@@ -24,11 +25,12 @@ export class TieredReplica {
   readonly partition: Partition;
   /** Undefined while this broker does not lead. */
   leader: TierLeader | undefined;
+  readonly expiry: ExpiryWatch;
   readonly #reader: RemoteReader;
   readonly #objects: PartitionObjects;
   readonly #check: EvictionCheck;
   readonly #deps: SharedDeps;
-  readonly #tasks: Readonly<Record<'look' | 'evict' | 'resume', Task>>;
+  readonly #tasks: Readonly<Record<'look' | 'expiry' | 'evict' | 'resume', Task>>;
   /** The last root that this node has read itself, which shows that it has the leader's bucket. */
   #seen: (Pick<TierPointer, 'root' | 'endOffset'> & Pick<Root, 'epochs'>) | undefined;
   #active = { baseOffset: -1, sinceMs: 0 };
@@ -40,10 +42,12 @@ export class TieredReplica {
     this.#objects = reader.objectsOf(partition);
     this.#deps = deps;
     this.#check = new EvictionCheck(this.#objects);
+    this.expiry = new ExpiryWatch(this.#objects, () => deps.replicas.retentionMsOf(partition));
     const task = (what: string) =>
       new Task(what, deps, { partition: partitionName(partition.topicPartition) });
     this.#tasks = {
       look: task('read a manifest'),
+      expiry: task('check for lifecycle rules'),
       evict: task('evict segments'),
       resume: task('lead behind the uploaded records'),
     };
@@ -67,6 +71,7 @@ export class TieredReplica {
       own.push(
         `the leader has evicted the records before offset ${localStartOffset}, and no manifest has them; move the partition to a replica that has them, set remote.storage.enable=true, or delete those records`,
       );
+    if (this.expiry.found && this.pointer) own.push(expiryProblem(this.expiry.found, this.pointer));
     return (this.leader?.problems ?? []).concat(own, this.#reader.damageOf(this.partition) ?? []);
   }
 
@@ -80,6 +85,7 @@ export class TieredReplica {
     this.leader?.tick();
     this.#tasks.resume.start(() => this.#resume());
     this.#tasks.look.start(() => this.#look());
+    this.#tasks.expiry.start(() => this.#watchExpiry());
     this.#tasks.evict.start(() => this.#evict(neededBytes));
     this.#rollIfDue(neededBytes > 0);
   }
@@ -109,6 +115,24 @@ export class TieredReplica {
     this.#ticksToEviction = 0;
   }
 
+  /** A follower asks only before an eviction, and then until the rule is gone. */
+  async #watchExpiry(): Promise<void> {
+    const { pointer, leader, expiry } = this;
+    if (pointer && (leader || expiry.found) && this.#deps.ownership.isOwner)
+      await expiry.sample(pointer);
+  }
+
+  /** While objects expire too early, only those segments leave whose space the disk lacks. */
+  #expiryLimit(neededBytes: number): number {
+    if (this.expiry.found === undefined) return Number.POSITIVE_INFINITY;
+    let freedBytes = 0;
+    for (const { baseOffset, sizeInBytes } of this.partition.log.segments) {
+      if (freedBytes >= neededBytes) return baseOffset;
+      freedBytes += sizeInBytes;
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
   async #evict(neededBytes: number): Promise<void> {
     const { ownership, clock } = this.#deps;
     const { log } = this.partition;
@@ -119,7 +143,8 @@ export class TieredReplica {
       isShort ? ownership.verdict.state === 'owned' : ownership.isOwner;
     const seen = this.#seen;
     if (!seen?.root || !log.config.isTiered || !mayEvict()) return;
-    const limit = isShort ? seen.endOffset : Math.min(seen.endOffset, this.#neededByFollowers);
+    const safeTo = Math.min(seen.endOffset, this.#expiryLimit(neededBytes));
+    const limit = isShort ? safeTo : Math.min(safeTo, this.#neededByFollowers);
     if (limit <= log.localStartOffset || (!isShort && this.#ticksToEviction-- > 0)) return;
     this.#ticksToEviction = QUIET_TICKS;
     const { revision } = log;
@@ -132,6 +157,7 @@ export class TieredReplica {
     const knowsDamage = this.#check.hasFoundDamage || this.leader?.hasFoundDamage;
     const mustCheck = !isShort || ownership.isOwner || knowsDamage;
     const maxTimestampMs = mustCheck ? await this.#checkBefore(pointer, endOffset) : undefined;
+    if (endOffset > this.#expiryLimit(neededBytes)) return;
     if (endOffset > pointer.evictedTo) await this.#announce(endOffset, maxTimestampMs);
     // The controller may have answered before its entry has reached this node.
     const isAnnounced = endOffset <= (this.pointer?.evictedTo ?? 0);
@@ -140,7 +166,10 @@ export class TieredReplica {
 
   async #checkBefore(pointer: TierPointer, endOffset: number): Promise<number> {
     try {
-      return await this.#check.run(pointer, this.partition.log.localStartOffset, endOffset);
+      const { localStartOffset } = this.partition.log;
+      const maxTimestampMs = await this.#check.run(pointer, localStartOffset, endOffset);
+      await this.expiry.check(pointer, localStartOffset, endOffset);
+      return maxTimestampMs;
     } catch (error) {
       if (error instanceof DamageError) this.leader?.noteLost(error.file);
       throw error;

@@ -88,6 +88,11 @@ export class Tiers {
     return this.#claiming.problem ?? (this.ownership.isOwner ? this.#purging.problem : NOT_CLAIMED);
   }
 
+  /** The tiered partitions of this broker, as of the last tick. */
+  get partitions(): Iterable<Partition> {
+    return this.#replicas.keys();
+  }
+
   replicaOf(partition: Partition | undefined): TieredReplica | undefined {
     return partition && this.#replicas.get(partition);
   }

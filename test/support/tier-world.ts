@@ -1,4 +1,5 @@
 import { openClient } from '../../src/client/client.ts';
+import { noMetrics } from '../../src/telemetry/no-metrics.ts';
 import { SimulatedBucket } from '../simulation/env/simulated-bucket.ts';
 import { type LogLine, recordingLogger } from './recording-logger.ts';
 import { hostOf, ServerCluster } from './server-cluster.ts';
@@ -24,11 +25,18 @@ export const SWEPT_MS = 20_000;
 export const padded = (text: unknown): string => `${text}`.padEnd(1_000, ' ');
 
 /** Voters on virtual time with a bucket, and the topic `t`, whose one partition is on all. */
-export async function tierWorld({ nodes = 1, configs = {}, settings = {}, seed = 1 } = {}) {
+export async function tierWorld({
+  nodes = 1,
+  configs = {},
+  settings = {},
+  seed = 1,
+  metrics = noMetrics,
+} = {}) {
   const ids = Array.from({ length: nodes }, (_, at) => at + 1);
   const servers = new ServerCluster(seed, ids);
   const bucket = new SimulatedBucket();
   servers.bucket = bucket;
+  servers.metricsOf = () => metrics;
   const run = <T>(promise: Promise<T>) => servers.run(promise);
   const pass = (ms: number) => servers.pass(ms);
   const alone = nodes === 1 ? { 'controller.quorum.voters': '' } : {};

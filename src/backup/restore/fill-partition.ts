@@ -1,6 +1,8 @@
+import { Retry } from '../../client/retry.ts';
 import { topicByName } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
+import type { RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { findErasures } from '../erasures.ts';
@@ -13,6 +15,9 @@ import type { SelectedTopic } from './selection.ts';
 /** Up to this size, the time goes into waiting for the brokers. */
 export const SMALL_BYTES: number = 256 * 1024;
 const NOTHING = new Uint8Array(0);
+const BETWEEN_POLLS = { firstMs: 50, maxMs: 1_000 };
+/** A shorter wait for uploads is the usual pace of a restore. */
+const SILENCE_MS = 30_000;
 
 /** A topic of a backup, and the new topic that gets its records. */
 export interface Target extends SelectedTopic {
@@ -45,7 +50,7 @@ export async function restorePartition(
   const { end } = target.limits[index]!;
   const start = Math.min(target.histories[index]!.start, end);
   const send = (piece: Omit<Piece, 'to'>, startOffset = 0) =>
-    append(cluster, target, index, { ...piece, startOffset });
+    appendPaced(cluster, target, index, { ...piece, startOffset });
   const findEnd = () => send({ batches: NOTHING, unchecked: false }, start);
   for (let at = await findEnd(); at !== end; at = await findEnd()) {
     for await (const piece of piecesFrom(deps, target, index, at, pieceBytes)) {
@@ -55,12 +60,32 @@ export async function restorePartition(
   }
 }
 
+/** Returns the log end once the broker can take more. It waits as long as the bucket is away. */
+async function appendPaced(
+  cluster: Cluster,
+  target: Target,
+  partition: number,
+  request: Omit<Piece, 'to'> & { readonly startOffset: number },
+): Promise<number> {
+  let response = await append(cluster, target, partition, request);
+  const retry = new Retry(cluster.env, { signal: cluster.signal }, BETWEEN_POLLS);
+  while (response.awaitsUploads) {
+    if (retry.waitedMs >= SILENCE_MS)
+      cluster.warnOnce(
+        `the restore of ${target.name} waits for uploads to the bucket, so that the disks do not fill; see "varve tier status"`,
+      );
+    await retry.pause();
+    response = await append(cluster, target, partition, { ...request, batches: NOTHING });
+  }
+  return response.endOffset;
+}
+
 function append(
   cluster: Cluster,
   { name, topicId }: Target,
   partition: number,
   request: Omit<Piece, 'to'> & { readonly startOffset: number },
-): Promise<number> {
+): Promise<RestoreBatchesResponse> {
   return cluster.withImage(async (image) => {
     const topic = topicByName(image, name);
     if (topic?.topicId !== topicId)
@@ -68,11 +93,10 @@ function append(
     const { leader } = topic.partitions[partition]!;
     if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
     const place = { topicId, partition, leaderEpoch: -1 };
-    const response = await cluster.call(leader, backupMethods.restoreBatches, {
+    return await cluster.call(leader, backupMethods.restoreBatches, {
       ...request,
       place,
     });
-    return response.endOffset;
   });
 }
 

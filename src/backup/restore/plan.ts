@@ -66,6 +66,10 @@ export function planRestore(facts: Facts): Decision {
     warn(
       `all records of ${nameList(tiered.map(({ name }) => name))} land on the disks, unless the nodes have a remote.storage.url that no other cluster has used; "varve tier status" tells`,
     );
+  if (tiered.length > 0 && manifest.clusterId !== cluster.image.cluster?.clusterId)
+    warn(
+      `the original's bucket may have records of ${nameList(tiered.map(({ name }) => name))} that are newer than this backup; the restore does not read them, so keep that bucket's objects, which may be the only copy`,
+    );
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);
   const access = isWhole ? planAccess(facts, warn) : NO_ACCESS_STEP;

@@ -17,6 +17,7 @@ import type {
   RestoreJobsRequest,
 } from '../../rpc/generated/varve/v1/backup.ts';
 import type { BrokerServices } from '../broker-services.ts';
+import { mustAwaitUploads } from './upload-wait.ts';
 
 const COMMIT_TIMEOUT_MS = 20_000;
 
@@ -28,9 +29,10 @@ const COMMIT_TIMEOUT_MS = 20_000;
  * @throws ApiError here and below
  */
 export async function restoreBatches(
-  { replicas, clock }: BrokerServices,
+  services: BrokerServices,
   { place, batches, unchecked, startOffset }: RestoreBatchesRequest,
 ): Promise<RestoreBatchesResponse> {
+  const { replicas, clock } = services;
   const { topicId = '', partition: index = 0 } = place ?? {};
   const partition = replicas.partition(runningRestore(replicas.image, topicId, index).name, index);
   if (partition?.isLed !== true) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);
@@ -47,7 +49,7 @@ export async function restoreBatches(
     await log.advanceLogStart(start);
     await settled((settle) => partition.whenStarted({ offset: start, deadlineMs, settle }));
   }
-  return { endOffset };
+  return { endOffset, awaitsUploads: await mustAwaitUploads(services, partition) };
 }
 
 function append(partition: Partition, bytes: Uint8Array, isUnchecked: boolean): void {

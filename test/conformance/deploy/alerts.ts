@@ -250,6 +250,15 @@ export const alertSuite: Suite<Scene> = {
       await admin.adoptBucket({ force: true });
       await admin.deleteTopic('old', { purge: true });
     },
+    'a lifecycle rule that comes and goes': async ({ folder, proven }) => {
+      const timeline = {
+        series: 'varve_tier_expiry_timestamp_seconds{varve_cluster="main"}',
+        values: '0x4 2000000000x4 0x5',
+        firesByMinute: { 3: false, 6: true, 12: false },
+      };
+      await expectTimelines(folder, 'VarveObjectsExpiring', [timeline]);
+      proven.add('VarveObjectsExpiring');
+    },
     'an upload that waits for 20 minutes': async ({ folder, proven }) => {
       const timeline = {
         series: 'varve_tier_upload_lag_seconds',

@@ -1,5 +1,5 @@
 import type { Timers } from '../../../src/env/ports.ts';
-import { type Store, StoreError } from '../../../src/object-store/store.ts';
+import { type Expiry, type Store, StoreError } from '../../../src/object-store/store.ts';
 import type { Scheduler } from './scheduler.ts';
 
 export interface BucketRequest {
@@ -27,6 +27,8 @@ export class SimulatedBucket {
   fateOf: (request: BucketRequest) => BucketFate | undefined = () => undefined;
   /** Told when a write or a removal has taken effect. */
   onChanged: (request: BucketRequest) => void = () => {};
+  /** The lifecycle rules. */
+  expiryOf: ((name: string) => Expiry | undefined) | undefined;
 
   /** As one process sees it. */
   storeOf(
@@ -69,6 +71,7 @@ export class SimulatedBucket {
             })),
         );
       },
+      expiryOf: async (name) => this.expiryOf && send('get', name, () => this.expiryOf?.(name)),
       remove: (name) => send('remove', name, () => void objects.delete(name)),
     };
   }

@@ -310,3 +310,13 @@ test('a half-written profile keeps its keys, and does not fall back to a role', 
   write('next', '');
   expect(await nextKey()).toBe('old');
 });
+
+test.for([
+  ['expiry-date="Sun, 23 Dec 2040 00:00:00 GMT", rule-id="tidy%20up"', 'tidy up'],
+  ['expiry-date="Sun, 23 Dec 2040 00:00:00 GMT", rule-id="100%"', '100%'],
+  ['NotImplemented', undefined],
+] as const)('x-amz-expiration: %s', async ([header, rule]) => {
+  const { store } = storeAt('s3://bucket', [[200, '', { 'x-amz-expiration': header }], [403]]);
+  expect(await store.expiryOf('x')).toEqual(rule && { atMs: Date.UTC(2040, 11, 23), rule });
+  await expect(store.expiryOf('x')).rejects.toThrow('status 403');
+});

@@ -44,7 +44,7 @@ test('only sound batches without a producer that continue a running restore are 
     [0, 1],
     [0, 1],
   ] as const)
-    expect(await append(batchAt(offset))).toEqual({ endOffset });
+    expect(await append(batchAt(offset))).toEqual({ endOffset, awaitsUploads: false });
   await call('finishRestore', { topicIds: [place.topicId] });
   await expect(append(batchAt(1))).rejects.toThrow('topic r is not being restored');
   expect(world.cluster.errors).toEqual([]);

@@ -137,6 +137,7 @@ export interface RestoreBatchesRequest {
 
 export interface RestoreBatchesResponse {
   readonly endOffset: number;
+  readonly awaitsUploads: boolean;
 }
 
 export interface RestoreJobsRequest {

@@ -215,7 +215,8 @@ test('a read of a key whose events follow each other is no replay', async () => 
 test('a slow reader loads nothing again and again', async () => {
   const { replica, run, pass, reads } = await largeStore();
   for (let at = 0; at < 130; await pass(20_000))
-    at = (await run(Promise.resolve(replica().log.read(at, 150_000, 150)))).nextOffset;
+    at = (await run(Promise.resolve(replica().log.read(at, 150_000, 150, 'sequential'))))
+      .nextOffset;
   // Each chunk takes two requests, for its index and its batches.
   expect(reads.length).toBeLessThan(2.5 * new Set(reads).size);
 });
@@ -268,7 +269,7 @@ test('a rate changes at once, and a reader that has gone leaves little before th
   await setRate(100_000);
   const startMs = servers.scheduler.nowMs;
   for (let at = 0; at < 50; )
-    at = (await run(Promise.resolve(replica().log.read(at, 1e6, 150)))).nextOffset;
+    at = (await run(Promise.resolve(replica().log.read(at, 1e6, 150, 'sequential')))).nextOffset;
   expect(servers.scheduler.nowMs - startMs).toBeGreaterThan(7_000);
   reads.length = 0;
   await pass(20_000);
@@ -289,7 +290,8 @@ test('a read of a key is no replay where one has passed long ago', async () => {
   });
   await fill(150, (n) => ({ key: n >= 98 && n < 108 ? 'ann' : 'other', value: 'x'.repeat(2e4) }));
   for (let at = 0; at < 130; )
-    at = (await run(Promise.resolve(replica().log.read(at, 100_000, 150)))).nextOffset;
+    at = (await run(Promise.resolve(replica().log.read(at, 100_000, 150, 'sequential'))))
+      .nextOffset;
   await pass(340_000);
   const reads = new Set();
   bucket.fateOf = ({ name }) => void (name.endsWith('.chunk') && reads.add(name));

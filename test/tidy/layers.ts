@@ -98,7 +98,7 @@ export const nodeModules: ReadonlyMap<string, readonly string[]> = new Map([
   ['console', ['node:fs/promises', 'node:module']],
   ['telemetry', ['node:module']],
   // For the modes of files, and for the library that signs requests.
-  ['object-store', ['node:fs/promises', 'node:module']],
+  ['object-store', ['node:fs/promises', 'node:module', 'node:querystring']],
   [
     'server',
     ['node:fs/promises', 'node:http', 'node:module', 'node:net', 'node:os', 'node:process'],

@@ -32,7 +32,7 @@ const SOURCES = [
  */
 export function credentialSource(
   location: string,
-  region: string,
+  region: () => Promise<string>,
   variable: (name: string) => string | undefined,
   { timers, warn }: { readonly timers: Timers; readonly warn?: (text: string) => void },
 ): CredentialSource {
@@ -51,7 +51,7 @@ export function credentialSource(
   const source = new Renewable<{ provider: Provider; isOfProfile: boolean }>(
     {
       async read(previous) {
-        const provider = await loadProvider(location, region);
+        const provider = await loadProvider(location, await region());
         const isOfProfile = Object.keys((await provider()).$source ?? {}).some((name) =>
           name.startsWith('CREDENTIALS_PROFILE'),
         );

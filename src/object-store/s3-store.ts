@@ -8,6 +8,7 @@ import { mapLimited } from '../env/concurrency.ts';
 import type { Http, HttpResponse } from '../env/http-request.ts';
 import type { Random, Timers } from '../env/ports.ts';
 import { type CredentialSource, type Credentials, credentialSource } from './s3-credentials.ts';
+import { type Profile, readProfile } from './s3-profile.ts';
 import {
   type Expiry,
   type GetOptions,
@@ -65,6 +66,12 @@ interface S3Request {
   readonly onData?: GetOptions['onData'];
 }
 
+interface Address {
+  /** Of the bucket, with a `/` at its end. */
+  readonly url: string;
+  readonly region: string;
+}
+
 /** What this file uses of aws4fetch. */
 interface Aws4Fetch {
   readonly AwsV4Signer: new (
@@ -77,14 +84,14 @@ export class S3Store implements Store {
   readonly location: string;
   readonly #deps: S3Deps;
   readonly #library = createRequire(import.meta.url)('aws4fetch') as Aws4Fetch;
-  /** The address of the bucket, with a `/` at its end. */
-  readonly #bucket: string;
   readonly #prefix: string;
-  readonly #region: string;
+  readonly #locate: () => Promise<Address>;
   readonly #credentials: CredentialSource;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
   /** Which old objects of Intelligent-Tiering are archived. A continuous backup asks once a day. */
   #tiers = { day: 0, isArchived: new Map<string, boolean>() };
+  /** Fixed by the first signed request, so that an edit of a profile moves no running process. */
+  #address: Address | undefined;
   #hasWarned = false;
 
   /** @param location `s3://BUCKET/PREFIX` */
@@ -94,17 +101,13 @@ export class S3Store implements Store {
     if (bucket === undefined || folders.some((each) => /^\.\.?$/.test(each)))
       throw new StoreError(`${location} must be s3://BUCKET or s3://BUCKET/PREFIX`);
     const variable = (name: string): string | undefined => deps.variables[name] || undefined;
-    const region = variable('AWS_REGION') ?? variable('AWS_DEFAULT_REGION') ?? 'us-east-1';
-    const endpoint = variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL');
-    if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
-      throw new StoreError(`AWS_ENDPOINT_URL must begin with https:// or http://, not ${endpoint}`);
-    if (endpoint === undefined && !/^[a-z0-9-]+$/.test(region))
-      throw new StoreError(`AWS_REGION must be a name such as eu-west-1, not ${region}`);
     this.location = location;
     this.#deps = deps;
     this.#prefix = folders.map((each) => `${each}/`).join('');
-    this.#bucket = addressOf(bucket, region, endpoint);
-    this.#region = region;
+    if (variable('AWS_PROFILE') === undefined) this.#address = locate(bucket, variable, {});
+    this.#locate = async () =>
+      this.#address ?? locate(bucket, variable, await readProfile(variable));
+    const region = async (): Promise<string> => (await this.#locate()).region;
     this.#credentials = credentialSource(location, region, variable, deps);
   }
 
@@ -135,13 +138,16 @@ export class S3Store implements Store {
     if (range === undefined) return this.#check(response, 'read', name);
     if (response.status === 416) return new Uint8Array(0);
     const body = this.#check(response, 'read', name);
-    // The server has ignored the range. A view would keep the whole object in memory.
-    if (response.status !== 206) return new Uint8Array(body.subarray(start, start + length));
-    if (!response.headers['content-range']?.startsWith(`bytes ${start}-`))
+    const sent = response.headers['content-range'];
+    // Some servers send a range with status 200.
+    if (sent?.startsWith(`bytes ${start}-`) && body.length <= length) return body;
+    const isWhole = sent === undefined ? response.status !== 206 : sent.endsWith(`/${body.length}`);
+    if (!isWhole && !sent?.startsWith(`bytes ${start}-`))
       throw new StoreError(
         `cannot read ${name} in ${this.location}: the server sent another range`,
       );
-    return body.subarray(0, length);
+    // The server has sent more than the range. A view would keep all of it in memory.
+    return new Uint8Array(body.subarray(isWhole ? start : 0).subarray(0, length));
   }
 
   async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
@@ -151,7 +157,9 @@ export class S3Store implements Store {
       const page = textOf(this.#check(response, 'list', folder));
       // Any web server answers with 200, and an empty list would say that there are no objects.
       if (!page.includes('<ListBucketResult'))
-        throw new StoreError(`cannot list ${this.location}: ${this.#bucket} is not a bucket of S3`);
+        throw new StoreError(
+          `cannot list ${this.location}: ${this.#address?.url} is not a bucket of S3`,
+        );
       const nowMs = Date.parse(response.headers.date ?? '');
       const entries: string[] = page.match(/<Contents>.*?<\/Contents>/gs) ?? [];
       yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) =>
@@ -264,6 +272,7 @@ export class S3Store implements Store {
         const isPassing =
           (await orAbort(this.#renewsAfter(code, credentials), signal)) ||
           response.status >= 500 ||
+          response.status === 408 ||
           response.status === 429 ||
           PASSING_CODES.includes(code);
         if (!isPassing || attempt === ATTEMPTS) return response;
@@ -290,13 +299,14 @@ export class S3Store implements Store {
     { method, path, headers }: S3Request,
     credentials: Credentials,
   ): Promise<{ url: URL; headers: Headers }> {
+    this.#address ??= await this.#locate();
     if (this.#signingKeys.size > MAX_SIGNING_KEYS) this.#signingKeys.clear();
     return await new this.#library.AwsV4Signer({
       ...credentials,
       method,
-      url: this.#bucket + path,
+      url: this.#address.url + path,
       headers,
-      region: this.#region,
+      region: this.#address.region,
       service: 's3',
       cache: this.#signingKeys,
     }).sign();
@@ -331,6 +341,27 @@ function adviceOn(response: HttpResponse): string {
   return EXPIRED_CODES.includes(code)
     ? '; give new keys, or a role or profile, which is renewed'
     : '';
+}
+
+/** The variables win over the profile. */
+function locate(
+  bucket: string,
+  variable: (name: string) => string | undefined,
+  profile: Profile,
+): Address {
+  const region =
+    variable('AWS_REGION') ?? variable('AWS_DEFAULT_REGION') ?? profile.region ?? 'us-east-1';
+  const endpoint =
+    variable('AWS_ENDPOINT_URL_S3') ?? variable('AWS_ENDPOINT_URL') ?? profile.endpoint;
+  if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
+    throw new StoreError(
+      `${endpoint === profile.endpoint ? 'endpoint_url of AWS_PROFILE' : 'AWS_ENDPOINT_URL'} must begin with https:// or http://, not ${endpoint}`,
+    );
+  if (endpoint === undefined && !/^[a-z0-9-]+$/.test(region))
+    throw new StoreError(
+      `${region === profile.region ? 'region of AWS_PROFILE' : 'AWS_REGION'} must be a name such as eu-west-1, not ${region}`,
+    );
+  return { url: addressOf(bucket, region, endpoint), region };
 }
 
 function domainOf(region: string): string {

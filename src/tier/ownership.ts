@@ -77,6 +77,16 @@ export class Ownership {
     else if (isDue) await this.#replace(claim);
   }
 
+  /** For a cluster without a claim. @throws StoreError if another one has claimed the bucket */
+  async confirmFree(): Promise<void> {
+    const claims = await this.#bucket.list(CLAIMS);
+    // They may be this cluster's own, of which this node has yet to hear.
+    if (claims.size > 0) await this.#deps.catchUp();
+    if (claims.size === 0 || this.#claim !== undefined) return;
+    const verdict = judge(undefined, this.#claimant, claims.keys());
+    if (verdict.state === 'foreign') throw new StoreError(verdict.reason);
+  }
+
   /** Asks the bucket now. @throws StoreError unless this cluster owns it */
   async confirm(): Promise<void> {
     if ((await this.#check()).state !== 'owned') throw new StoreError(NOT_CLAIMED);

@@ -25,7 +25,7 @@ import { verifyObjects } from './verify.ts';
 
 const VERIFYING_MS = 3_000;
 
-/** The tiered storage of a broker. It does nothing until a topic asks for it. */
+/** The tiered storage of a broker. It writes nothing until a topic asks for it. */
 export class Tiers {
   readonly bucket: Bucket;
   readonly ownership: Ownership;
@@ -37,12 +37,14 @@ export class Tiers {
   readonly #slices: TimeSlices;
   readonly #verifying = new Semaphore(1);
   readonly #claiming: Task;
+  readonly #probing: Task;
   readonly #purging: Task;
   /** The topics that have `remote.storage.enable=true`. */
   readonly #enabled = new Set<TopicId>();
   #replicas = new Map<Partition, TieredReplica>();
   #image: MetadataImage = emptyImage;
   #timer: Timer | undefined;
+  #wasFoundFree = false;
   #isStopped = false;
 
   constructor(deps: TierDeps) {
@@ -63,6 +65,7 @@ export class Tiers {
     this.#deps = { ...deps, ownership, uploader: new Uploader(this.#throttle, deps), permits };
     this.#slices = new TimeSlices(clock, timers);
     this.#claiming = new Task('use the bucket', deps);
+    this.#probing = new Task('use the bucket', deps);
     this.#purging = new Task('remove the objects of a purged topic', deps);
     const lookUps = new LookUps(timers);
     this.remoteLogs = {
@@ -77,13 +80,13 @@ export class Tiers {
     meterTiers(deps, {
       replicas: () => [...this.#replicas.values()],
       cachedBytes: () => reader.cachedBytes,
-      isBlocked: () => this.problem !== undefined,
+      isBlocked: () => this.#needsBucket && this.problem !== undefined,
     });
   }
 
-  /** Why this node cannot use the bucket although it has work there. */
+  /** Why this node cannot use the bucket although it has work there, or has never used it. */
   get problem(): string | undefined {
-    if (!this.#needsBucket) return undefined;
+    if (!this.#needsBucket) return this.#mustProbe ? this.#probing.problem : undefined;
     if (this.#deps.remoteStore === undefined) return NO_URL;
     return this.#claiming.problem ?? (this.ownership.isOwner ? this.#purging.problem : NOT_CLAIMED);
   }
@@ -165,11 +168,25 @@ export class Tiers {
     );
   }
 
+  /** A wrong URL should show before a topic or a restore depends on it. */
+  get #mustProbe(): boolean {
+    return (
+      this.#deps.remoteStore !== undefined &&
+      this.#image.tiers.claim === undefined &&
+      !this.#wasFoundFree
+    );
+  }
+
+  async #probe(): Promise<void> {
+    await this.ownership.confirmFree();
+    this.#wasFoundFree = true;
+  }
+
   #tickLater(): void {
     const { timers, tierConfig, background } = this.#deps;
     const isUsed =
       this.#enabled.size > 0 || this.#replicas.size > 0 || this.#image.tiers.claim !== undefined;
-    if (this.#timer !== undefined || this.#isStopped || !isUsed) return;
+    if (this.#timer !== undefined || this.#isStopped || !(isUsed || this.#mustProbe)) return;
     this.#timer = timers.after(tierConfig.taskIntervalMs, () => {
       const ticked = this.#tick().finally(() => {
         this.#timer = undefined;
@@ -182,6 +199,7 @@ export class Tiers {
   async #tick(): Promise<void> {
     this.#reader.expire();
     if (this.#needsBucket) this.#claiming.start(() => this.ownership.keep());
+    else if (this.#mustProbe) this.#probing.start(() => this.#probe());
     this.#purging.start(() => this.#sweepPurged());
     const neededBytes = await this.#deps.logs.bytesToEvict();
     this.#replicas = new Map(this.#findReplicas());

@@ -49,6 +49,10 @@ test('the commands of the manual move a topic to an encrypted folder, and look a
   // A second cluster finds the folder taken.
   await using other = await startBroker({ settings, logger: recordingLogger([]) });
   const elsewhere = commandsAt(other.address);
+  // It says so before any topic depends on it.
+  await expect
+    .poll(async () => (await elsewhere('tier status')).stdout, { timeout: 30_000 })
+    .toMatch('another cluster has claimed');
   await elsewhere('topic create t --config remote.storage.enable=true');
   await expect
     .poll(async () => (await elsewhere('tier status')).stdout, { timeout: 30_000 })

@@ -320,3 +320,52 @@ test.for([
   expect(await store.expiryOf('x')).toEqual(rule && { atMs: Date.UTC(2040, 11, 23), rule });
   await expect(store.expiryOf('x')).rejects.toThrow('status 403');
 });
+
+test('a 408 without a body is retried', async () => {
+  const { store } = storeAt('s3://bucket', [[408], [200, 'bytes']]);
+  expect(`${await store.get('x')}`).toBe('bytes');
+});
+
+test('a 200 with Content-Range is that range', async () => {
+  const read = async (body: string, sent: string) => {
+    const { store } = storeAt('s3://bucket', [[200, body, { 'content-range': `bytes ${sent}/6` }]]);
+    return `${Buffer.from((await store.get('x', { range: { start: 2, length: 2 } }))!)}`;
+  };
+  expect([await read('cd', '2-3'), await read('abcdef', '0-5')]).toEqual(['cd', 'cd']);
+  await expect(read('de', '3-4')).rejects.toThrow('another range');
+  await expect(read('ab', '0-1')).rejects.toThrow('another range');
+});
+
+const AWS_CONFIG = `[default]
+region = eu-west-3 # Paris
+[profile own]
+region=r1
+endpoint_url = http://127.0.0.1:1
+s3 =
+  region = nested
+[profile "split"]
+  endpoint_url = http://127.0.0.1:1
+  services = local
+[services local]
+s3 =
+  endpoint_url = http://127.0.0.1:2
+sts =
+  endpoint_url = http://127.0.0.1:3
+`;
+
+test.for([
+  ['default', {}, 'bucket.s3.eu-west-3.amazonaws.com', 'eu-west-3'],
+  ['', {}, 'bucket.s3.us-east-1.amazonaws.com', 'us-east-1'],
+  ['own', {}, '127.0.0.1:1', 'r1'],
+  ['split', {}, '127.0.0.1:2', 'us-east-1'],
+  ['own', { AWS_REGION: 'r2', AWS_ENDPOINT_URL: 'http://127.0.0.1:4' }, '127.0.0.1:4', 'r2'],
+] as const)('the address of profile "%s" with %j', async ([AWS_PROFILE, more, host, region]) => {
+  using folder = new TemporaryFolder();
+  const AWS_CONFIG_FILE = `${folder.path}/config`;
+  writeFileSync(AWS_CONFIG_FILE, AWS_CONFIG);
+  const variables = { ...KEYS, HOME: folder.path, AWS_CONFIG_FILE, AWS_PROFILE, ...more };
+  const { store, requests } = storeAt('s3://bucket', [[200]], variables);
+  await store.get('x');
+  expect(requests[0].url.host).toBe(host);
+  expect(requests[0].headers['authorization']).toContain(`/${region}/s3/`);
+});

@@ -2,10 +2,11 @@ import * as v from 'valibot';
 import type { Admin } from '../../client/api/admin.ts';
 import { partitionName } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
+import { groupResetImpacts } from '../../operations/reader-impact.ts';
 import type { GroupChange } from '../api.ts';
 import { group, offsetOrTime, partition, topic } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
-import { type Change, change, DRY_RUN, succeeded } from './change.ts';
+import { type Change, change, DRY_RUN, succeeded, warningsOf } from './change.ts';
 
 const to = v.union(
   [v.picklist(['earliest', 'latest']), offsetOrTime],
@@ -27,7 +28,9 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
         partitionName(place),
         ...(now < 0 ? ['none', offset, 'starts here'] : [now, offset, effectOf(offset - now)]),
       ]);
+      const impacts = await groupResetImpacts(admin, group, planned);
       return {
+        ...(impacts.length > 0 && warningsOf(impacts, group)),
         summary: `Sets the offsets of ${group} in ${counted(planned.length, 'partition')}.`,
         table: [['Partition', 'Now', 'After', 'Effect'], ...rows],
         async apply() {

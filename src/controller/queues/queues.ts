@@ -42,7 +42,7 @@ import {
   settingNamesOf,
 } from './queue-settings.ts';
 import { askForHolds } from './retention-holds.ts';
-import { copiesAfter, copiesAfterReset } from './store-copies.ts';
+import { checkResetChain, copiesAfter, copiesAfterReset } from './store-copies.ts';
 
 const MAX_QUEUES = 10_000;
 /** Limits the start offsets of a queue, which are part of the queue's record. */
@@ -151,6 +151,7 @@ export function resetQueue(plan: ChangePlan, request: ResetQueueRequest): ResetQ
   const queue = plan.image.queues.get(request.name);
   if (queue === undefined) throw unknownQueue(request.name);
   const starts = startsOf(plan, queue, request.starts);
+  checkResetChain(plan.image, request.starts);
   const copies = copiesAfterReset(plan.image, queue, request.starts);
   orThrow(plan.add([{ type: 'queue', ...withCopies(queue, copies), starts }]));
   return {};

@@ -1,7 +1,8 @@
 import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
 import { type QueueImage, withCopies } from '../../metadata/queues.ts';
-import { hasDeploysLevel, linkOf } from '../../metadata/store-copies.ts';
+import { hasDeploysLevel, lineageOf, linkOf } from '../../metadata/store-copies.ts';
 import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE } from '../../model/cutover.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import type { TopicId, TopicPartition } from '../../model/ids.ts';
 import type { ChangePlan } from '../change-plan.ts';
 
@@ -91,6 +92,20 @@ export function copiesAfterReset(
   ];
 }
 
+/** @throws ApiError if a reset leaves out the middle of a chain, as it would repeat or skip events */
+export function checkResetChain(image: MetadataImage, starts: readonly TopicPartition[]): void {
+  const reset = new Set(starts.map(({ topic }) => topic));
+  for (const name of reset) {
+    const sources = lineageOf(image, topicByName(image, name)).flatMap(
+      ({ source }) => source?.name ?? [],
+    );
+    const earlier = sources.find((source) => reset.has(source));
+    if (earlier === undefined || earlier === sources[0]) continue;
+    const detail = `${name} has the events of ${earlier} by way of ${sources[0]}, which this reset leaves out, so they could run twice; reset only one of ${earlier} and ${name}, or ${sources[0]} too`;
+    throw new ApiError(Errors.POLICY_VIOLATION, detail);
+  }
+}
+
 /** Warns where a queue that gets a copy as a new topic repeats events or leaves some out. */
 export function* warningsOfCopies(
   image: MetadataImage,
@@ -100,7 +115,14 @@ export function* warningsOfCopies(
   for (const topic of topics.filter((each) => !before.topics.includes(each))) {
     const copy = topicByName(image, topic);
     const source = image.topics.get((copy?.configs.get(COPY_SOURCE) ?? '') as TopicId);
-    if (source === undefined || source.deletion) continue;
+    if (source === undefined || source.deletion) {
+      const missed = copies.find(
+        (each) => !before.topics.includes(each) && !topicByName(image, each),
+      );
+      if (missed && copies.includes(topic))
+        yield `${topic} is a copy of a deleted store, and queue ${name} does not read the deleted copy ${missed}, so it may miss the events that were appended there; "varve queue reset" can go back to them in ${topic}`;
+      continue;
+    }
     const subject = `${topic} is a copy of ${source.name}`;
     if (!topics.includes(source.name)) {
       if (copies.includes(topic))

@@ -435,3 +435,16 @@ test('an append across keys begins a batch, so that an erasure cannot join it to
   }
   expect(batches.take().map(({ offsets }) => offsets[0])).toEqual([0, 3]);
 });
+
+test('a group reset warns if it goes back in both a store and its copy', async () => {
+  await admin.createEventStore('rewound');
+  await storeOf('rewound').append('k', ['one'], any);
+  await run('events copy rewound rewound2');
+  const reset = async (more: string) =>
+    (await run(`group reset g --topic rewound2 ${more}`)).stderr;
+  expect(await reset('--topic rewound --to earliest')).toContain(
+    'delete-offsets g --topic rewound2',
+  );
+  expect(await reset('--topic rewound --to latest')).toBe('');
+  expect(await reset('--to earliest')).toBe('');
+});

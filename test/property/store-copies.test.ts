@@ -1,0 +1,181 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { VarveError } from '../../src/client/errors.ts';
+import { deletionImpacts } from '../../src/operations/assess-impact.ts';
+import { groupResetImpacts } from '../../src/operations/reader-impact.ts';
+import { copyWorld } from '../support/copy-world.ts';
+import { effort } from '../support/effort.ts';
+
+const STORES = ['a', 'b', 'c', 'd'];
+const STEPS = `append append append copy copy copyOpen declare declare serve serve serve
+  reset remove delete undelete purge restart`.split(/\s+/);
+/** The number chooses a key or a store. */
+const sequences = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.nat(11)), {
+  minLength: 8,
+  maxLength: 20,
+  size: 'max',
+});
+
+/** Chains of copies with a gap, and a reset of both stores. */
+const EXAMPLES = [
+  'copy append copy purge:1',
+  'copy append copy purge purge',
+  'copy copy declare:8 serve remove:1 reset',
+  'copy append declare:8 serve reset',
+].map((text) => [
+  text
+    .split(' ')
+    .map((step) => step.split(':'))
+    .map(([name, n = 0]) => [name, Number(n)]),
+]);
+
+/** Plays the steps up to the first warning of lost or repeated events, which ends all promises. */
+async function play(isQueue: boolean, sequence: [string, number][]): Promise<void> {
+  const settings = { 'offsets.topic.num.partitions': '1' };
+  const world = await copyWorld({ order: 'key' }, { settings });
+  const { admin, client, cluster, run, pass } = world;
+  const events: { value: string; store: string; isDue: boolean }[] = [];
+  const [live, deleted] = [new Set(['a']), new Set<string>()];
+  const history: string[] = [];
+  let [head, subscribed, isWarned] = ['a', ['a'], false];
+  const stores = () => STORES.filter((name) => live.has(name));
+  const pick = (names: string[], n: number) => names[n % names.length];
+  const source = (n: number) =>
+    pick(
+      stores().filter((name) => name < head),
+      n,
+    );
+  const unlessRefused = (work: Promise<unknown>) =>
+    work.catch((error) => {
+      if (!VarveError.is(error) || !/POLICY_VIOLATION|INVALID_CONFIG/.test(error.code)) throw error;
+      history.push(`refused: ${error.message}`);
+    });
+
+  async function copy(keepsOpen: boolean) {
+    const next = STORES[STORES.indexOf(head) + 1];
+    if (!next) return;
+    await world.copy(head, next, keepsOpen);
+    live.add(next);
+    if (!keepsOpen) head = next;
+  }
+  async function declare(topics: string[]) {
+    history.push(`${topics}`);
+    subscribed = topics;
+    if (isQueue) await world.declare(head, { topics });
+    isWarned ||= world.warnings().some((text) => text.includes('is a copy of'));
+  }
+  async function drop(name: string | undefined, purge: boolean) {
+    if (!name) return;
+    history.push(name);
+    const impacts = await run(deletionImpacts({ admin, nowMs: 0 }, [name], purge));
+    isWarned ||= impacts.some(({ text }) =>
+      text.startsWith(isQueue ? 'queue q has' : 'group g has'),
+    );
+    await run(admin.deleteTopic(name, { purge }));
+    live.delete(name);
+    if (!purge) deleted.add(name);
+  }
+  async function serve() {
+    const topics = subscribed.filter((name) => live.has(name));
+    if (topics.length === 0) return;
+    const reader = isQueue
+      ? client.queue('q', { value: 'json' })
+      : client.consumer({ group: 'g', topics, value: 'json' });
+    const seen: string[] = [];
+    const ended = unlessRefused(
+      reader.run({ concurrency: 4 }, async ({ topic, value }) => {
+        // Later stores are faster, so their events overtake if nothing stops them.
+        await world.sleep(40 - 10 * STORES.indexOf(topic));
+        seen.push(value);
+      }),
+    );
+    for (let count = -1; count < seen.length; await pass(3_000)) count = seen.length;
+    await run(Promise.all([unlessRefused(reader.close()), ended]));
+    history.push(`[${seen}]`);
+    for (const value of seen) {
+      const next = events.find((event) => event.isDue && event.value[0] === value[0]);
+      expect(value, history.join(' ')).toBe(next?.value);
+      next.isDue = false;
+    }
+  }
+  async function resetQueue() {
+    const topics = (await admin.listQueues())[0].topics.filter((name) => live.has(name));
+    if (topics.length > 0) await admin.resetQueue('q', { to: 'earliest', topics });
+    return topics;
+  }
+  /** Follows the advice of the warnings. */
+  async function resetGroup() {
+    const { partitions } = await admin.describeGroup('g');
+    const topics = [...new Set(partitions.map(({ topic }) => topic))];
+    const offsets = await admin.resetGroupOffsets(
+      'g',
+      topics.map((topic) => ({ topic, to: 'earliest' })),
+    );
+    for (const { text } of await groupResetImpacts(admin, 'g', offsets))
+      await admin.deleteGroupOffsets('g', [text.split('--topic ')[1]]);
+    return topics;
+  }
+  const steps = {
+    serve,
+    copy: () => copy(false),
+    copyOpen: () => copy(true),
+    declare: (n) => declare(n < 8 ? [pick(stores().reverse(), n)] : stores()),
+    delete: (n) => drop(source(n), false),
+    purge: (n) => drop(source(n), true),
+    async append(n) {
+      const value = pick([...'xxxyzw'], n) + events.length;
+      history.push(value);
+      events.push({ value, store: head, isDue: true });
+      await world.append(head, value);
+    },
+    async reset() {
+      const topics = await unlessRefused(run(isQueue ? resetQueue() : resetGroup()));
+      // A store also has the events of those before it.
+      for (const topic of topics ?? [])
+        for (const event of events) event.isDue ||= topic >= event.store;
+    },
+    async remove(n) {
+      history.push(source(n));
+      if (isQueue && source(n))
+        await unlessRefused(run(admin.alterQueue('q', { removeTopics: [source(n)] })));
+    },
+    async undelete(n) {
+      const name = pick([...deleted], n);
+      if (!deleted.delete(name)) return;
+      await run(admin.undeleteTopic(name));
+      live.add(name);
+    },
+    async restart() {
+      await cluster.killNode(1);
+      await cluster.startNode(1);
+      await pass(3_000);
+    },
+  };
+
+  for (const [step, n] of [['append', 0], ['serve', 0], ...sequence]) {
+    history.push(`; ${step}`);
+    await steps[step](n);
+    await pass(100);
+    if (isWarned) return;
+  }
+  if (stores().at(-1) !== head) await copy(false);
+  await steps.append(0);
+  await declare(stores());
+  if (isWarned) return;
+  await serve();
+  expect(
+    events.filter(({ isDue }) => isDue),
+    history.join(' '),
+  ).toEqual([]);
+}
+
+test.each(['queue', 'group'])(
+  'a %s handles each event once, in key order',
+  async (kind) => {
+    await fc.assert(
+      fc.asyncProperty(sequences, (sequence) => play(kind === 'queue', sequence)),
+      { numRuns: EXAMPLES.length + effort(100, 5), examples: EXAMPLES },
+    );
+  },
+  300_000,
+);

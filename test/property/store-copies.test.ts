@@ -19,7 +19,7 @@ const sequences = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.nat(11)), {
 /** Chains of copies with a gap, and a reset of both stores. */
 const EXAMPLES = [
   'copy append copy purge:1',
-  'copy append copy purge purge',
+  'copy append copy purge purge copy',
   'copy copy declare:8 serve remove:1 reset',
   'copy append declare:8 serve reset',
 ].map((text) => [

@@ -50,7 +50,9 @@ function note(plan: ChangePlan, copy: string, isReader: (queue: Reader) => boole
   for (const queue of queues.values()) {
     const { copies = [] } = queue;
     if (isReader(queue) === copies.includes(copy)) continue;
-    const others = copies.filter((name) => name !== copy && names.has(name));
+    // A queue that has fallen behind must still be warned of the purged copies that it missed.
+    const isBehind = !queue.topics.includes(copies.at(-1) ?? '');
+    const others = copies.filter((name) => name !== copy && (isBehind || names.has(name)));
     const changed = withCopies(queue, isReader(queue) ? [...others, copy] : others);
     plan.addWithoutLimit([{ type: 'queue', ...changed }]);
   }

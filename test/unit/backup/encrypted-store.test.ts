@@ -51,3 +51,9 @@ test('a file without exactly one secret key is refused, and not quoted', async (
       /^my.key must hold one secret key.*makes one$/,
     );
 });
+
+test('an object has the expiry of its encrypted file', async () => {
+  const expiryOf = async (name: string) => ({ atMs: 1, rule: name });
+  const store = await withNewKey(Object.assign(new MemoryStore(), { expiryOf }));
+  expect(await store.expiryOf('data/a')).toEqual({ atMs: 1, rule: 'data/a.age' });
+});

@@ -1,6 +1,7 @@
 import { type Acl, EVERY_USER, type Resource, WILDCARD } from '../model/acl.ts';
 import { nameList } from '../model/name-list.ts';
-import { aclKey, type ClusterState } from './resources.ts';
+import { aclsAfter } from './plan-acls.ts';
+import type { ClusterState } from './resources.ts';
 import { addedTopics, type Step } from './steps.ts';
 
 /**
@@ -8,12 +9,7 @@ import { addedTopics, type Step } from './steps.ts';
  * Their workers would end, and a rollback without --prune keeps the topic.
  */
 export function lockedOutWorkers(steps: readonly Step[], { acls: before }: ClusterState): string[] {
-  const byKey = new Map(before.map((acl) => [aclKey(acl), acl]));
-  for (const step of steps) {
-    if (step.action === 'create-acl') byKey.set(aclKey(step.acl), step.acl);
-    if (step.action === 'delete-acl') byKey.delete(aclKey(step.acl));
-  }
-  const after = [...byKey.values()];
+  const after = aclsAfter(steps, before);
   return steps.flatMap((step) => {
     if (step.action !== 'change-queue') return [];
     const users = new Set(readAcls(before, 'group', step.name).map(({ principal }) => principal));

@@ -37,6 +37,15 @@ export function planAcls({ acls }: Declarations, state: ClusterState, pruned: Sc
   return { ...inOrder(steps), notes };
 }
 
+export function aclsAfter(steps: readonly Step[], before: readonly Acl[]): Acl[] {
+  const byKey = new Map(before.map((acl) => [aclKey(acl), acl]));
+  for (const step of steps) {
+    if (step.action === 'create-acl') byKey.set(aclKey(step.acl), step.acl);
+    if (step.action === 'delete-acl') byKey.delete(aclKey(step.acl));
+  }
+  return [...byKey.values()];
+}
+
 /** Gives before it takes. But an interrupted run must allow nothing that both files forbid. */
 function inOrder(steps: readonly AclStep[]): Omit<AclPlan, 'notes'> {
   const {
@@ -60,7 +69,7 @@ function inOrder(steps: readonly AclStep[]): Omit<AclPlan, 'notes'> {
 }
 
 /** Whether two ACLs may apply to one request. Other operations imply those that describe. */
-function mayOverlap(a: Acl, b: Acl): boolean {
+export function mayOverlap(a: Acl, b: Acl): boolean {
   const either = (test: (one: Acl, other: Acl) => boolean) => test(a, b) || test(b, a);
   return (
     a.resource === b.resource &&

@@ -19,6 +19,8 @@ import {
 } from '../operations/queue-impact.ts';
 import { ignoringDone } from './concurrent-runs.ts';
 import { lockedOutWorkers } from './locked-out-workers.ts';
+import { lostRights } from './lost-rights.ts';
+import { movedJobs } from './moved-jobs.ts';
 import { type Plan, planChanges } from './plan.ts';
 import { ifSupported, readCluster } from './read-cluster.ts';
 import { type ClusterState, type Declarations, runningCopyOf } from './resources.ts';
@@ -45,7 +47,9 @@ export async function prepare(
   const attempt = <T>(step: Step, work: Promise<T>) => unlessDone(step, withLine(step, work));
   const state = await readCluster(asking, wants);
   const plan = planChanges(file, state, prune);
-  const warnings = lockedOutWorkers(plan.steps, state);
+  const warnings = [lockedOutWorkers, lostRights, movedJobs].flatMap((check) =>
+    check(plan.steps, state, file),
+  );
   for (const step of plan.steps)
     warnings.push(...((await attempt(step, assess(asking, step, state))) ?? []));
   for (const check of [lostHistories, unknownReaders, endedHolds])

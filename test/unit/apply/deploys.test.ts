@@ -105,3 +105,44 @@ test('a new topic that the workers of a queue may not read is a warning', async 
   for (const acls of ['', `${grant}, { user: w, topic: t2, operation: Read, deny: true }`])
     expect(await warningsOf(acls)).toEqual([expect.stringContaining('User:w may not read t2')]);
 });
+
+test('taking a right from a user is a warning, and widening it is not', async () => {
+  const { run, admin } = await queueWorld();
+  const file = (acls: string) => `prefixes: [t, q]\nqueues: { q: { topics: t } }\nacls: [${acls}]`;
+  const warningsOf = async (acls: string) =>
+    (await run(apply(admin, file(acls), true, 0))).warnings;
+  const worker = '{ user: w, consumer: t, group: q }';
+  const producer = '{ user: p, producer: t }';
+  await run(apply(admin, file(`${worker}, ${producer}`)));
+  for (const [acls, user] of [
+    [`{ user: w2, consumer: t, group: q }, ${producer}`, 'w'],
+    [worker, 'p'],
+    [`${worker}, ${producer}, { user: w, topic: t, operation: Read, deny: true }`, 'w'],
+  ])
+    expect
+      .soft(await warningsOf(acls))
+      .toEqual([expect.stringContaining(`User:${user} loses rights`)]);
+  expect(await warningsOf(`{ user: w, consumer: t*, group: q }, ${producer}`)).toEqual([]);
+});
+
+test('moving jobs to another queue is a warning, and adding a queue is not', async () => {
+  const { run, admin } = await queueWorld();
+  const warningsOf = async (file: string) => (await run(apply(admin, file, false, 0))).warnings;
+  await run(apply(admin, 'topics: { u: }\nqueues: { r: { topics: u } }'));
+  for (const file of [
+    'queues: { q2: { topics: t } }',
+    'prefixes: q\nqueues: { q2: { topics: t, from: latest } }',
+    'queues: { q: { topics: u }, r: { topics: [t, u] } }',
+    'queues: { q: { topics: t, filter: { key: a } }, q2: { topics: t, filter: { key: b } } }',
+  ])
+    expect.soft(await warningsOf(file)).toEqual([expect.stringContaining('where queue q is in t')]);
+  expect(await warningsOf('queues: { q: { topics: t }, q2: { topics: t } }')).toEqual([]);
+  expect(await warningsOf('prefixes: x\nqueues: { x: { topics: t } }')).toEqual([]);
+});
+
+test('renaming a queue while it moves to a copy is a warning', async () => {
+  const { run, admin, copy } = await copyWorld();
+  await copy('a', 'b');
+  const { warnings } = await run(apply(admin, 'queues: { q2: { topics: b } }', false, 0));
+  expect(warnings).toEqual([expect.stringContaining('where queue q is in a')]);
+});

@@ -8,6 +8,9 @@ import type { ChangePlan } from '../change-plan.ts';
 
 // A queue that reads an event store must not get its events again from a copy of that store.
 
+/** A nightly copy under a new name must not grow the record of a queue for ever. */
+const MAX_PURGED_COPIES = 16;
+
 type Reader = Pick<QueueImage, 'topics' | 'copies'>;
 
 function readsSourceOf(image: MetadataImage, queue: Reader, copy: TopicImage | undefined): boolean {
@@ -52,7 +55,10 @@ function note(plan: ChangePlan, copy: string, isReader: (queue: Reader) => boole
     if (isReader(queue) === copies.includes(copy)) continue;
     // A queue that has fallen behind must still be warned of the purged copies that it missed.
     const isBehind = !queue.topics.includes(copies.at(-1) ?? '');
-    const others = copies.filter((name) => name !== copy && (isBehind || names.has(name)));
+    const warned = isBehind ? copies.slice(-MAX_PURGED_COPIES) : [];
+    const others = copies.filter(
+      (name) => name !== copy && (warned.includes(name) || names.has(name)),
+    );
     const changed = withCopies(queue, isReader(queue) ? [...others, copy] : others);
     plan.addWithoutLimit([{ type: 'queue', ...changed }]);
   }

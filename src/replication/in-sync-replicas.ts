@@ -86,6 +86,11 @@ export class InSyncReplicas {
   readonly #catchUps = new Map<NodeId, CatchUp>();
   /** Members of the committed ISR that have lagged for too long. */
   readonly #slow = new Set<NodeId>();
+  /**
+   * The flushed offset at which each follower was last found too slow. Below the minimum the high
+   * watermark stands still, so such a follower would otherwise leave and join the ISR for ever.
+   */
+  readonly #stalledAt = new Map<NodeId, number>();
   /** Members of the committed ISR that hold up records and send nothing. */
   #silent: readonly NodeId[] = [];
   /** Members of the sets that were proposed since the committed one. */
@@ -191,6 +196,7 @@ export class InSyncReplicas {
         this.#slow.delete(node);
       } else if (nowMs - catchUp.sinceMs > lagMaxMs) {
         this.#slow.add(node);
+        this.#stalledAt.set(node, flushedOffset);
       }
     }
   }
@@ -273,6 +279,7 @@ export class InSyncReplicas {
       report.logStartOffset >= logStartOffset &&
       report.flushedOffset >= highWatermark &&
       report.flushedOffset >= epochStartOffset &&
+      report.flushedOffset > (this.#stalledAt.get(node) ?? -1) &&
       canJoin(node, report.brokerEpoch, staying)
     );
   }

@@ -163,3 +163,14 @@ test('deleted records are gone when no replica that may lead next has them', () 
   known.commit([1]);
   expect(lowest(), 'node 2 was in sync before, and may lead next').toBe(0);
 });
+
+test('a stalled follower does not join again only because the high watermark stands still', () => {
+  const known = new Known([1, 2]);
+  known.report(2, 7);
+  for (const nowMs of [0, 2_000]) known.inSync.checkLag(nowMs, offset(9), 1_000, false);
+  expect(known.wanted({ highWatermark: 7 })).toEqual([]);
+  known.commit([1]);
+  expect(known.wanted({ highWatermark: 7 })).toBeUndefined();
+  known.report(2, 8);
+  expect(known.wanted({ highWatermark: 7 })).toEqual([2]);
+});

@@ -4,6 +4,7 @@ import type { TopicDescription } from '../client/api/admin-topics.ts';
 import type { Outcome } from '../client/api/calls.ts';
 import { VarveError } from '../client/errors.ts';
 import { isInternalTopic } from '../metadata/image.ts';
+import { COPY_INCOMPLETE, COPY_SOURCE } from '../model/cutover.ts';
 import { DEAD_LETTERS_SETTING, keyedKind, kindDefaults } from '../model/topic-kinds.ts';
 import { type Asking, inParts, whyNoneIsKept } from '../operations/assess-impact.ts';
 import { type ClusterState, configRules, type ExistingTopic, isCopyState } from './resources.ts';
@@ -79,8 +80,8 @@ function topicOf(
     configs: error === undefined ? configs : undefined,
     implied,
     hasDeadLetters,
-    isFilling: restore?.isRunning === true || values.get('copy.incomplete') === 'true',
-    copySource: values.get('copy.source') || undefined,
+    isFilling: restore?.isRunning === true || values.get(COPY_INCOMPLETE) === 'true',
+    copySource: values.get(COPY_SOURCE) || undefined,
     isClosed: isCopyState('allowed.writes', values.get('allowed.writes') ?? ''),
   };
 }

@@ -6,6 +6,7 @@ import { TopicConfigRules } from '../controller/topics/topic-configs.ts';
 import { inertTopicSettings } from '../log/inert-settings.ts';
 import { topicLogSettings } from '../log/topic-config.ts';
 import type { Acl } from '../model/acl.ts';
+import { closesStore } from '../model/cutover.ts';
 import { INHERITED_SETTINGS } from '../model/snapshot-table.ts';
 
 export type Configs = ReadonlyMap<string, string>;
@@ -89,7 +90,7 @@ export const configRules: TopicConfigRules = new TopicConfigRules({
 
 /** Whether a setting records the progress of a store's copy, which no file may undo. */
 export const isCopyState = (key: string, value: string): boolean =>
-  key.startsWith('copy.') || (key === 'allowed.writes' && ['none', 'erasures'].includes(value));
+  key.startsWith('copy.') || (key === 'allowed.writes' && closesStore(value));
 
 /** The name of an unfinished copy of a store. */
 export function runningCopyOf({ topics }: ClusterState, name: string): string | undefined {

@@ -3,6 +3,10 @@ export const COPY_SOURCE = 'copy.source';
 export const COPY_INCOMPLETE = 'copy.incomplete';
 export const COPY_CUTOVER = 'copy.cutover';
 
+/** Whether this value of `allowed.writes` keeps new events out of a store, as after its copy. */
+export const closesStore = (allowedWrites: string | undefined): boolean =>
+  allowedWrites === 'none' || allowedWrites === 'erasures';
+
 /** Where a copy took the place of its source. Both have the same events before these offsets. */
 export interface Cutover {
   /** By partition of the source; 0 for one without events. */

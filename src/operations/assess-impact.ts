@@ -10,6 +10,7 @@ import { readSetting } from '../config/setting.ts';
 import { logSettings } from '../log/log-config.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS, usersFirst } from '../metadata/image.ts';
+import { closesStore } from '../model/cutover.ts';
 import { UNDELETE_LEVEL } from '../model/features.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
@@ -246,10 +247,18 @@ async function closedStoresOf(
 ): Promise<string[]> {
   const { key } = topicLogSettings.allowedWrites;
   const stores = topics.filter(({ keyIndex }) => keyIndex === 'events').map(({ name }) => name);
-  return (await settingsOf(asking, stores, [key]))
-    .filter(({ entries }) =>
-      entries.some(({ name, value }) => name === key && ['none', 'erasures'].includes(value)),
-    )
+  return await topicsWith(asking, stores, key, closesStore);
+}
+
+/** Those of the topics whose value of a setting is known to match. */
+async function topicsWith(
+  asking: Asking,
+  topics: readonly string[],
+  key: string,
+  matches: (value: string) => boolean,
+): Promise<string[]> {
+  return (await settingsOf(asking, topics, [key]))
+    .filter(({ entries }) => entries.some(({ name, value }) => name === key && matches(value)))
     .map(({ name }) => name);
 }
 
@@ -260,9 +269,7 @@ export async function protectedOf(
 ): Promise<string[]> {
   const { key } = topicLogSettings.deletionProtection;
   const names = topics.filter(({ restore }) => !restore?.isRunning).map(({ name }) => name);
-  return (await settingsOf(asking, names, [key]))
-    .filter(({ entries }) => entries.some(({ name, value }) => name === key && value === 'true'))
-    .map(({ name }) => name);
+  return await topicsWith(asking, names, key, (value) => value === 'true');
 }
 
 export const isNeverKept = ({ name, restore }: TopicDescription): boolean =>

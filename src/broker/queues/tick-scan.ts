@@ -1,3 +1,4 @@
+import { nextTurn } from '../../env/abortable.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { QueueFilter } from '../../model/queue-filter.ts';
 import { type HeaderRecord, NewestTicks, type Tick, tickOf } from '../../queue/newest-ticks.ts';
@@ -83,8 +84,7 @@ export class TickScan {
     const walk = await this.#source.records.walkCommitted(seen.to);
     let count = 0;
     for (const cursor of walk.records(seen.to)) {
-      if (count++ % RECORDS_PER_TURN === 0)
-        await new Promise<void>((resolve) => this.#deps.timers.nextTurn(resolve));
+      if (count++ % RECORDS_PER_TURN === 0) await nextTurn(this.#deps.timers);
       const tick = this.#tickOf(cursor, cursor.headerCount);
       if (tick === undefined || !this.#source.isJob(cursor)) continue;
       seen.ticks.add(tick);

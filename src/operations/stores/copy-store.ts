@@ -4,6 +4,7 @@ import {
   COPY_CUTOVER,
   COPY_INCOMPLETE,
   COPY_SOURCE,
+  closesStore,
   formatCutover,
   parseCutover,
 } from '../../model/cutover.ts';
@@ -52,8 +53,7 @@ export interface CopyOptions {
   readonly keepsOpen?: boolean | undefined;
 }
 
-export const isClosed = ({ topic }: Store): boolean =>
-  ['none', 'erasures'].includes(topic.configs[ALLOWED_WRITES] ?? '');
+export const isClosed = ({ topic }: Store): boolean => closesStore(topic.configs[ALLOWED_WRITES]);
 
 /** A history with a gap must not pass for a whole one. */
 export async function openWholeStore(deps: StoreDeps, name: string): Promise<Store> {

@@ -277,6 +277,7 @@ export function makeServices(
   const isActive = () => metadata.leaderId === nodeId;
   const tiers = new Tiers({
     ...deps,
+    topicDefaults,
     replicas,
     changeTiers: (request) => controller.changeTiers(request),
     catchUp: () => catchUp(life.ending),

@@ -86,6 +86,9 @@ export const JOB_DETAILS_LEVEL = 6;
 /** From this level on, every broker reads the records that have moved to a bucket. */
 export const TIERS_LEVEL = 6;
 
+/** From this level on, the bucket describes its topics, and roots name their writer's epoch. */
+export const BUCKET_RESTORE_LEVEL = 7;
+
 /** From this level on, brokers report their disks, and the metadata say which are degraded. */
 export const DEGRADED_LEVEL = 7;
 

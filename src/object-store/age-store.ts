@@ -13,6 +13,7 @@ import {
   ENCRYPTED,
   type Expiry,
   type GetOptions,
+  type ListHints,
   type Store,
   type StoredObject,
   WrongKeyError,
@@ -49,8 +50,12 @@ export class AgeStore implements Store {
     return range === undefined ? this.#getWhole(name, call) : this.#getRange(name, range, call);
   }
 
-  async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
-    for await (const stored of this.#store.list(folder, signal)) {
+  async *list(
+    folder: string,
+    signal?: AbortSignal,
+    hints?: ListHints,
+  ): AsyncIterable<StoredObject> {
+    for await (const stored of this.#store.list(folder, signal, hints)) {
       const object = this.objectOf(stored);
       if (object !== undefined) yield object;
     }

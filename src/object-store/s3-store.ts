@@ -12,6 +12,7 @@ import { type Profile, readProfile } from './s3-profile.ts';
 import {
   type Expiry,
   type GetOptions,
+  type ListHints,
   RefusedError,
   type Store,
   type StoredObject,
@@ -38,8 +39,9 @@ const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
 /** After so long the operator hears of the wait. All attempts may take 8 minutes. */
 const SILENCE_MS = 30_000;
 const DAY_MS = 86_400_000;
-/** Intelligent-Tiering archives no object that is younger. */
+/** Intelligent-Tiering archives no object that is younger, or smaller. */
 const TIERING_MS = 90 * DAY_MS;
+const TIERING_BYTES = 128 * 1024;
 const HEADS_AT_A_TIME = 16;
 /** About a millisecond of MD5. */
 const HASHED_BYTES_PER_TURN = 512 * 1024;
@@ -150,9 +152,18 @@ export class S3Store implements Store {
     return new Uint8Array(body.subarray(isWhole ? start : 0).subarray(0, length));
   }
 
-  async *list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject> {
+  async *list(
+    folder: string,
+    signal?: AbortSignal,
+    { after, samplesArchives }: ListHints = {},
+  ): AsyncIterable<StoredObject> {
     const query = `?list-type=2&prefix=${encodeURIComponent(this.#prefix + folder)}`;
-    for (let more: string | undefined = ''; more !== undefined; ) {
+    const first = after ? `&start-after=${encodeURIComponent(this.#prefix + folder + after)}` : '';
+    let count = 0;
+    // The sample is the 1st, 2nd, 4th, 8th and so on.
+    const isChecked = (bytes: number): boolean =>
+      !samplesArchives || (bytes >= TIERING_BYTES && Number.isInteger(Math.log2(++count)));
+    for (let more: string | undefined = first; more !== undefined; ) {
       const response = await this.#listPage(query + more, signal);
       const page = textOf(this.#check(response, 'list', folder));
       // Any web server answers with 200, and an empty list would say that there are no objects.
@@ -163,7 +174,7 @@ export class S3Store implements Store {
       const nowMs = Date.parse(response.headers.date ?? '');
       const entries: string[] = page.match(/<Contents>.*?<\/Contents>/gs) ?? [];
       yield* await mapLimited(entries, HEADS_AT_A_TIME, (entry) =>
-        this.#objectOf(entry, nowMs, signal),
+        this.#objectOf(entry, nowMs, isChecked, signal),
       );
       const token = field(page, 'NextContinuationToken');
       // A prune would remove the files of the backups that it has not seen.
@@ -203,18 +214,24 @@ export class S3Store implements Store {
     return await this.#send({ method: 'GET', path, headers, signal });
   }
 
-  async #objectOf(entry: string, nowMs: number, signal?: AbortSignal): Promise<StoredObject> {
+  async #objectOf(
+    entry: string,
+    nowMs: number,
+    isChecked: (bytes: number) => boolean,
+    signal?: AbortSignal,
+  ): Promise<StoredObject> {
     const name = field(entry, 'Key')!.slice(this.#prefix.length);
     const modifiedMs = Date.parse(field(entry, 'LastModified')!);
+    const bytes = Number(field(entry, 'Size'));
     const storageClass = field(entry, 'StorageClass') ?? '';
     const isTemporary = field(entry, 'RestoreExpiryDate') !== undefined;
     const isArchived =
-      storageClass === 'INTELLIGENT_TIERING' && nowMs - modifiedMs >= TIERING_MS
+      storageClass === 'INTELLIGENT_TIERING' && nowMs - modifiedMs >= TIERING_MS && isChecked(bytes)
         ? await this.#isInArchiveTier(name, Math.floor(nowMs / DAY_MS), signal)
         : ARCHIVE_CLASSES.includes(storageClass) && !isTemporary;
     return {
       name,
-      bytes: Number(field(entry, 'Size')),
+      bytes,
       modifiedMs,
       ...(isArchived && { isArchived }),
       ...(isTemporary && { isTemporary }),

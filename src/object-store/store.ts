@@ -10,6 +10,14 @@ export interface GetOptions {
   readonly onData?: (() => void) | undefined;
 }
 
+/** Ways to make a list cheaper. A store may ignore them. */
+export interface ListHints {
+  /** The caller needs only the names that sort after this one, within the folder. */
+  readonly after?: string | undefined;
+  /** Where `isArchived` costs a request for each object, a sample of the objects is enough. */
+  readonly samplesArchives?: boolean | undefined;
+}
+
 /**
  * Named objects, each written as a whole. Names have `/` between their parts. An aborted call
  * rejects with the signal's reason, and may still take effect.
@@ -25,7 +33,7 @@ export interface Store {
    */
   get(name: string, options?: GetOptions): Promise<Uint8Array | undefined>;
   /** All objects below a folder, which ends with `/`, in any order. */
-  list(folder: string, signal?: AbortSignal): AsyncIterable<StoredObject>;
+  list(folder: string, signal?: AbortSignal, hints?: ListHints): AsyncIterable<StoredObject>;
   /** Does nothing if there is no such object. */
   remove(name: string, signal?: AbortSignal): Promise<void>;
   /** Undefined if no rule expires the object, or it is missing. Only a store with rules has it. */

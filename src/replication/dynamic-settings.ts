@@ -91,6 +91,19 @@ export function logConfigOf(
   return { config: Object.freeze({ ...config, ...KEEP_ALL }), problems };
 }
 
+/** The defaults that decide which records a topic keeps. A restore carries them over. */
+export function retentionDefaults(
+  image: MetadataImage,
+  own: TopicLogConfig,
+): Record<string, string> {
+  const { config } = logConfigOf(image, new Map(), own);
+  return {
+    'cleanup.policy': config.cleanupPolicy.join(),
+    'retention.ms': `${config.retentionMs}`,
+    'retention.bytes': `${config.retentionBytes}`,
+  };
+}
+
 /** A broker's dynamic limit on the rate of copies, if it has a valid one. */
 export function rateOf(
   rate: Setting<number>,

@@ -84,14 +84,17 @@ export class Bucket {
     }
   }
 
-  /** The objects below a folder, by their names within it. It ends early with `limit` of them. */
+  /**
+   * The objects below a folder, by their names within it. It ends early with `limit` of them, and
+   * may leave out the names up to `after`.
+   */
   list(
     folder: string,
-    limit: number = Number.POSITIVE_INFINITY,
+    { limit = Number.POSITIVE_INFINITY, after }: { limit?: number; after?: string } = {},
   ): Promise<Map<string, StoredObject>> {
     return this.#request('list', async (store, signal, progressed) => {
       const objects = new Map<string, StoredObject>();
-      for await (const object of store.list(folder, signal)) {
+      for await (const object of store.list(folder, signal, { after, samplesArchives: true })) {
         signal.throwIfAborted();
         objects.set(object.name.slice(folder.length), object);
         if (objects.size >= limit) break;

@@ -3,15 +3,17 @@ import { randomId } from '../env/random-id.ts';
 import { type BrokerImage, listedBrokers, sortedBrokers } from '../metadata/image.ts';
 import type { BucketClaim } from '../metadata/tiers.ts';
 import { ApiError, Errors } from '../model/errors.ts';
-import { StoreError } from '../object-store/store.ts';
+import { type StoredObject, StoreError } from '../object-store/store.ts';
 import type { Bucket } from './bucket.ts';
 import { type Claimant, claimName, judge, newestClaims, type Verdict } from './claim-rules.ts';
-import { CLAIMS, numberIn } from './format/object-names.ts';
+import { CLAIMS, numberIn, numberText } from './format/object-names.ts';
 import type { TierDeps } from './tier-deps.ts';
 
 const RENEWAL_MS = 60_000;
 /** A cluster that runs renews its claim well within this many periods. */
 const QUIET_PERIODS = 3;
+/** More than are kept, so that a failed removal is retried. */
+const LISTED_GENERATIONS = 12;
 
 export const NOT_CLAIMED = 'the cluster has not claimed the bucket yet';
 
@@ -79,7 +81,7 @@ export class Ownership {
 
   /** For a cluster without a claim. @throws StoreError if another one has claimed the bucket */
   async confirmFree(): Promise<void> {
-    const claims = await this.#bucket.list(CLAIMS);
+    const claims = await this.#listClaims();
     // They may be this cluster's own, of which this node has yet to hear.
     if (claims.size > 0) await this.#deps.catchUp();
     if (claims.size === 0 || this.#claim !== undefined) return;
@@ -98,7 +100,7 @@ export class Ownership {
    * @throws ApiError without `force`, if the owner seems to be running
    */
   async adopt(force: boolean): Promise<boolean> {
-    const claims = await this.#bucket.list(CLAIMS);
+    const claims = await this.#listClaims();
     await this.#deps.catchUp();
     const claim = this.#claim;
     if (judge(claim, this.#claimant, claims.keys()).state !== 'foreign') return false;
@@ -155,9 +157,22 @@ export class Ownership {
     return verdict;
   }
 
+  /**
+   * With versioning each removed claim leaves a delete marker, which a list has to walk over. Only
+   * the newest claim counts, so the list begins shortly before this cluster's own.
+   */
+  async #listClaims(): Promise<Map<string, StoredObject>> {
+    const from = (this.#claim?.generation ?? 0) - LISTED_GENERATIONS;
+    if (from > 0) {
+      const recent = await this.#bucket.list(CLAIMS, { after: numberText(from) });
+      if (newestClaims(recent.keys()).length > 0) return recent;
+    }
+    return await this.#bucket.list(CLAIMS);
+  }
+
   async #ask(): Promise<Verdict> {
     const before = this.#claim?.token;
-    const names = [...(await this.#bucket.list(CLAIMS)).keys()];
+    const names = [...(await this.#listClaims()).keys()];
     const verdict = judge(this.#claim, this.#claimant, names);
     // A node with another key must write no object.
     if (verdict.state === 'owned' && this.verdict.state !== 'owned')
@@ -210,7 +225,7 @@ export class Ownership {
     );
     await this.confirm();
     // A list that runs beside a renewal may miss the newest claim, so some older ones stay.
-    for (const name of (await this.#bucket.list(CLAIMS)).keys())
+    for (const name of (await this.#listClaims()).keys())
       if (numberIn(name) < generation - QUIET_PERIODS) await this.#bucket.remove(CLAIMS + name);
   }
 }

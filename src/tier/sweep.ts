@@ -19,6 +19,7 @@ export async function sweepPartition(
 ): Promise<{
   readonly removed: number;
   readonly missing: readonly string[];
+  readonly archived: readonly string[];
   readonly newest: number;
 }> {
   const { bucket, folder } = objects;
@@ -33,8 +34,12 @@ export async function sweepPartition(
   );
   for (const names of [roots, rest]) await removeAll(bucket, folder, names, ownership);
   const missing = [...kept].filter((name) => !listed.has(name));
+  const archived = [...kept].filter((name) => {
+    const { isArchived, isTemporary } = listed.get(name) ?? {};
+    return isArchived || isTemporary;
+  });
   const newest = listed.keys().reduce((max, name) => Math.max(max, numberIn(name) || 0), 0);
-  return { removed: garbage.length, missing, newest };
+  return { removed: garbage.length, missing, archived, newest };
 }
 
 /** Removes all objects of a purged topic. */
@@ -45,7 +50,7 @@ export async function sweepTopic(
 ): Promise<void> {
   const folder = topicFolder(topicId);
   for (let count = REMOVED_PER_CHECK; count === REMOVED_PER_CHECK; ) {
-    const names = [...(await bucket.list(folder, REMOVED_PER_CHECK)).keys()];
+    const names = [...(await bucket.list(folder, { limit: REMOVED_PER_CHECK })).keys()];
     await removeAll(bucket, folder, names, ownership);
     count = names.length;
   }

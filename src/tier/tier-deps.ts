@@ -1,5 +1,6 @@
 import type { Clock, Random, Timers } from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
+import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { Store } from '../object-store/store.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { ReplicaManager } from '../replication/replica-manager.ts';
@@ -12,6 +13,7 @@ import type { TierConfig } from './tier-config.ts';
 /** What tiered storage needs of its broker. */
 export interface TierDeps {
   readonly tierConfig: TierConfig;
+  readonly topicDefaults: TopicLogConfig;
   /** Missing without `remote.storage.url`. */
   readonly remoteStore?: Store | undefined;
   readonly clock: Clock;

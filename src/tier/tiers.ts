@@ -21,6 +21,7 @@ import { Task } from './task.ts';
 import type { TierDeps } from './tier-deps.ts';
 import { meterTiers } from './tier-meters.ts';
 import { TieredReplica } from './tiered-replica.ts';
+import { TopicCatalog } from './topic-catalog.ts';
 import { verifyObjects } from './verify.ts';
 
 const VERIFYING_MS = 3_000;
@@ -39,6 +40,8 @@ export class Tiers {
   readonly #claiming: Task;
   readonly #probing: Task;
   readonly #purging: Task;
+  readonly #describing: Task;
+  readonly #catalog: TopicCatalog;
   /** The topics that have `remote.storage.enable=true`. */
   readonly #enabled = new Set<TopicId>();
   #replicas = new Map<Partition, TieredReplica>();
@@ -67,6 +70,8 @@ export class Tiers {
     this.#claiming = new Task('use the bucket', deps);
     this.#probing = new Task('use the bucket', deps);
     this.#purging = new Task('remove the objects of a purged topic', deps);
+    this.#describing = new Task('write the settings of topics to the bucket', deps);
+    this.#catalog = new TopicCatalog(bucket, ownership, deps);
     const lookUps = new LookUps(timers);
     this.remoteLogs = {
       read(log, range, purpose) {
@@ -88,7 +93,8 @@ export class Tiers {
   get problem(): string | undefined {
     if (!this.#needsBucket) return this.#mustProbe ? this.#probing.problem : undefined;
     if (this.#deps.remoteStore === undefined) return NO_URL;
-    return this.#claiming.problem ?? (this.ownership.isOwner ? this.#purging.problem : NOT_CLAIMED);
+    const ofOwner = this.#purging.problem ?? this.#describing.problem;
+    return this.#claiming.problem ?? (this.ownership.isOwner ? ofOwner : NOT_CLAIMED);
   }
 
   /** The tiered partitions of this broker, as of the last tick. */
@@ -130,6 +136,7 @@ export class Tiers {
       }
     });
     this.#image = image;
+    this.#catalog.follow();
     this.#setRates();
     if (topics.length > 0 && remoteStore === undefined)
       logger.warn(
@@ -201,6 +208,7 @@ export class Tiers {
     if (this.#needsBucket) this.#claiming.start(() => this.ownership.keep());
     else if (this.#mustProbe) this.#probing.start(() => this.#probe());
     this.#purging.start(() => this.#sweepPurged());
+    if (this.#needsBucket) this.#describing.start(() => this.#catalog.update());
     const neededBytes = await this.#deps.logs.bytesToEvict();
     this.#replicas = new Map(this.#findReplicas());
     const sizeOf = ({ log }: Partition): number =>

@@ -4,7 +4,7 @@ import { requireFeature } from '../../metadata/require-feature.ts';
 import { LIFE_CYCLE_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
-import { logConfigOf } from '../../replication/dynamic-settings.ts';
+import { retentionDefaults } from '../../replication/dynamic-settings.ts';
 import type { BackupService } from '../../rpc/generated/varve/v1/backup.ts';
 import { dumpMetadata } from '../backup/dump-metadata.ts';
 import { restoreBatches, restoreJobs } from '../backup/fill-partitions.ts';
@@ -31,7 +31,6 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
       checkBackupLevel(metadata.image);
       await metadata.reached(await controller.currentPosition(signal), signal);
       const { image } = metadata;
-      const { config } = logConfigOf(image, new Map(), topicDefaults);
       return {
         clusterId: image.cluster?.clusterId ?? '',
         brokers: listedBrokers(image).map(({ nodeId, host, port, rack }) => ({
@@ -43,11 +42,7 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
         records: dumpMetadata(image, maxLevel),
         position: image.position,
         accessMode: access.mode,
-        topicDefaults: {
-          'cleanup.policy': config.cleanupPolicy.join(),
-          'retention.ms': `${config.retentionMs}`,
-          'retention.bytes': `${config.retentionBytes}`,
-        },
+        topicDefaults: retentionDefaults(image, topicDefaults),
       };
     },
   },

@@ -1,7 +1,7 @@
 import type { PartitionId } from '../../model/ids.ts';
 
 /** Backups use other folders, so both can share a place. */
-const TOP = 'tiers/';
+export const TOP = 'tiers/';
 
 export const CLAIMS: string = `${TOP}owner/`;
 
@@ -10,11 +10,26 @@ export const topicFolder = (topicId: string): string => `${TOP}${topicId}/`;
 export const partitionFolder = ({ topicId, partition }: PartitionId): string =>
   `${topicFolder(topicId)}${partition}/`;
 
-export type ObjectKind = 'chunk' | 'page' | 'root' | 'claim';
+export const descriptionFolder = (topicId: string): string => `${topicFolder(topicId)}about/`;
 
-/** No name is used twice, so no object ever changes. `number` is a revision, or a generation. */
-export const objectName = (number: number, id: string, kind: ObjectKind): string =>
-  `${String(number).padStart(12, '0')}-${id}.${kind}`;
+export type ObjectKind = 'chunk' | 'page' | 'root' | 'claim' | 'topic';
+
+/** How a name begins. Names sort by their numbers. */
+export const numberText = (number: number): string => String(number).padStart(12, '0');
+
+/**
+ * No name is used twice, so no object ever changes.
+ *
+ * @param number a revision, or a generation
+ * @param stamp the leader epoch of a root's writer, or the metadata position of a description
+ */
+export const objectName = (number: number, id: string, kind: ObjectKind, stamp?: number): string =>
+  `${numberText(number)}-${id}${stamp === undefined ? '' : `.${stamp}`}.${kind}`;
+
+export function stampIn(name: string): number | undefined {
+  const [, stamp] = /^[\w-]+\.(\d+)\./.exec(name) ?? [];
+  return stamp === undefined ? undefined : Number(stamp);
+}
 
 /**
  * The number in the name of an object or of its temporary file. NaN for a name that is not ours.

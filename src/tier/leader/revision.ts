@@ -85,12 +85,17 @@ export class Revision {
     this.root = { ...this.root, erasedTo: Math.min(this.root.erasedTo, endOf(this.root)) };
   }
 
-  /** Writes the root. @param allEpochs those of the log */
-  async finish(allEpochs: readonly EpochStart[]): Promise<RootSummary> {
+  /**
+   * Writes the root.
+   *
+   * @param allEpochs those of the log
+   * @param writerEpoch lets a restore from the bucket recognize the root of a deposed leader
+   */
+  async finish(allEpochs: readonly EpochStart[], writerEpoch?: number): Promise<RootSummary> {
     const { startOffset, erasureSinceMs, pages } = this.root;
     const endOffset = endOf(this.root);
     const epochs = allEpochs.filter((each) => pages.length > 0 && each.startOffset < endOffset);
-    const root = pages.length === 0 ? '' : this.#newName('root');
+    const root = pages.length === 0 ? '' : this.#newName('root', writerEpoch);
     if (root !== '') {
       assert(isGapless(pages) && pages[0]!.baseOffset <= startOffset, 'a manifest has no gap');
       await this.#put(root, rootFormat.encode(root, { ...this.root, epochs }));
@@ -127,8 +132,8 @@ export class Revision {
     this.root = { ...this.root, pages: this.root.pages.toSpliced(at, 1, ...pages) };
   }
 
-  #newName(kind: ObjectKind): string {
-    return objectName(this.#number, randomId(this.#random), kind);
+  #newName(kind: ObjectKind, stamp?: number): string {
+    return objectName(this.#number, randomId(this.#random), kind, stamp);
   }
 
   #put(name: string, bytes: Uint8Array): Promise<void> {

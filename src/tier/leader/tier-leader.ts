@@ -1,6 +1,7 @@
 import type { Semaphore } from '../../env/concurrency.ts';
 import type { PendingSweep } from '../../metadata/tiers.ts';
 import { offset, partitionName } from '../../model/ids.ts';
+import { counted } from '../../model/quantities.ts';
 import { DamageError, StoreError } from '../../object-store/store.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Ownership } from '../ownership.ts';
@@ -32,6 +33,7 @@ export class TierLeader {
   #isChecked = false;
   /** What the last sweep has found. */
   #damage: string | undefined;
+  #archived: string | undefined;
   /** Lost objects of which the manifest has yet to hear. */
   readonly #lost = new Set<string>();
   /** Why the last pass could not erase everything, and when the next one begins. */
@@ -73,7 +75,7 @@ export class TierLeader {
   get problems(): string[] {
     return Object.values(this.#tasks)
       .flatMap(({ problem }) => problem ?? [])
-      .concat(this.#damage ?? []);
+      .concat(this.#damage ?? [], this.#archived ?? []);
   }
 
   /** The size of the segments that wait for their upload. */
@@ -297,8 +299,15 @@ export class TierLeader {
     const partition = partitionName(this.#partition.topicPartition);
     let listedRevision = 0;
     try {
-      const { removed, missing, newest } = await sweepPartition(this.#objects, sweep, ownership);
+      const { removed, missing, archived, newest } = await sweepPartition(
+        this.#objects,
+        sweep,
+        ownership,
+      );
       listedRevision = newest;
+      this.#archived =
+        archived[0] &&
+        `the last sweep found at least ${counted(archived.length, 'archived object')}, such as ${this.#objects.folder}${archived[0]}; consumers cannot read archives, so stop the bucket from archiving, and move the objects back to an ordinary storage class`;
       if (removed > 0) logger.info({ partition, removed }, 'removed objects from the bucket');
       for (const name of missing) this.noteLost(this.#objects.folder + name);
       if (missing.length > 0)

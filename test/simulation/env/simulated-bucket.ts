@@ -22,11 +22,15 @@ const ONE_WAY_MS = 5;
 
 /** A bucket on virtual time that many nodes share. */
 export class SimulatedBucket {
-  readonly objects = new Map<string, { bytes: Uint8Array; modifiedMs: number }>();
+  readonly objects = new Map<
+    string,
+    { bytes: Uint8Array; modifiedMs: number; isArchived?: boolean }
+  >();
   /** Asked at each request. */
   fateOf: (request: BucketRequest) => BucketFate | undefined = () => undefined;
   /** Told when a write or a removal has taken effect. */
   onChanged: (request: BucketRequest) => void = () => {};
+  onListed: (folder: string, after: string) => void = () => {};
   /** The lifecycle rules. */
   expiryOf: ((name: string) => Expiry | undefined) | undefined;
 
@@ -37,6 +41,7 @@ export class SimulatedBucket {
     { timers, clock }: { timers: Timers; clock: { wallMs(): number } },
   ): Store {
     const { objects } = this;
+    const onListed = (folder: string, after: string) => this.onListed(folder, after);
     const send = <T>(operation: BucketRequest['operation'], name: string, effect: () => T) =>
       new Promise<T>((resolve, reject) => {
         const { afterMs = ONE_WAY_MS, loses } = this.fateOf({ nodeId, operation, name }) ?? {};
@@ -60,10 +65,11 @@ export class SimulatedBucket {
         send('get', name, () =>
           objects.get(name)?.bytes.slice(range?.start, range && range.start + range.length),
         ),
-      async *list(folder) {
+      async *list(folder, _signal, { after = '' } = {}) {
+        onListed(folder, after);
         yield* await send('list', folder, () =>
           [...objects.keys()]
-            .filter((name) => name.startsWith(folder))
+            .filter((name) => name.startsWith(folder) && name > folder + after)
             .map((name) => ({
               ...objects.get(name)!,
               name,

@@ -1,7 +1,11 @@
 import type { MetadataImage } from '../../../src/metadata/image.ts';
-import type { TierPointer } from '../../../src/metadata/tiers.ts';
+import { isTiered, type TierPointer } from '../../../src/metadata/tiers.ts';
 import { pageFormat, rootFormat } from '../../../src/tier/format/manifest.ts';
-import { CLAIMS, partitionFolder } from '../../../src/tier/format/object-names.ts';
+import {
+  CLAIMS,
+  descriptionFolder,
+  partitionFolder,
+} from '../../../src/tier/format/object-names.ts';
 import type { SimulatedBucket } from '../env/simulated-bucket.ts';
 
 /** Each pointer, with the folder of its objects. */
@@ -26,6 +30,9 @@ export function namedObjects({ objects }: SimulatedBucket, image: MetadataImage)
 
 export function garbageIn(bucket: SimulatedBucket, image: MetadataImage): string[] {
   const named = new Set(namedObjects(bucket, image));
+  // A late write may leave an older description, until the next one is written.
+  for (const { topicId } of [...image.topics.values()].filter(isTiered))
+    for (const name of bucket.names(descriptionFolder(topicId))) named.add(name);
   return bucket.names().filter((name) => !name.startsWith(CLAIMS) && !named.has(name));
 }
 

@@ -138,6 +138,26 @@ test('a list tells which objects are archived, and asks for an old tier once a d
   expect(requests[1]!.headers['x-amz-optional-object-attributes']).toBe('RestoreStatus');
 });
 
+test('a list with hints starts after a name, and checks a sample of Intelligent-Tiering', async () => {
+  const entries = Array.from(
+    { length: 1_000 },
+    (_, n) =>
+      `<Contents><Key>p/f/${n}</Key><LastModified>2020-01-01T00:00:00Z</LastModified><Size>${n === 0 ? 1 : 8e6}</Size><StorageClass>INTELLIGENT_TIERING</StorageClass></Contents>`,
+  );
+  const { store, requests } = storeAt('s3://bucket/p', [
+    [200, `<ListBucketResult>${entries.join('')}`, { date: '1 Jan 2021 12:00:00 GMT' }],
+    ...entries.map((): Response => [200, '', { 'x-amz-archive-status': 'ARCHIVE_ACCESS' }]),
+  ]);
+  const all = await Array.fromAsync(
+    store.list('f/', undefined, { after: '+', samplesArchives: true }),
+  );
+  expect(requests[0]!.url.searchParams.get('start-after')).toBe('p/f/+');
+  expect(requests).toHaveLength(11);
+  expect(all.filter(({ isArchived }) => isArchived).map(({ name }) => name)).toEqual(
+    Array.from({ length: 10 }, (_, n) => `f/${2 ** n}`),
+  );
+});
+
 /**
  * Amazon's provider reads the variables of the process. They lead it to this mock and nowhere else.
  */

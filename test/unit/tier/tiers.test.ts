@@ -5,6 +5,8 @@ import {
   encodeMetadataRecord,
 } from '../../../src/metadata/metadata-record-codec.ts';
 import { tierRecords } from '../../../src/metadata/tiers.ts';
+import { claimName } from '../../../src/tier/claim-rules.ts';
+import { CLAIMS } from '../../../src/tier/format/object-names.ts';
 import { numbers, padded, SWEPT_MS, TIERED, tierWorld } from '../../support/tier-world.ts';
 
 test('old records leave all disks, and are replayed at their offsets', async () => {
@@ -171,4 +173,43 @@ test('an empty mount point gets no records, however soon it follows the first up
   for (let round = 0; round < 3; round++) await fill(40, () => ({ topic: 'u' }));
   expect([replica().log.isEvicted(0), replica(1, 'u').log.isEvicted(0)]).toEqual([true, false]);
   expect(bucket.objects.keys().some((name) => name.endsWith('.claim'))).toBe(false);
+});
+
+test('lists of claims skip the delete markers of old ones, and still see every rival', async () => {
+  const { bucket, pass, services } = await tierWorld();
+  const markers: string[] = [];
+  let mostPassed = 0;
+  bucket.onChanged = ({ operation, name }) => void (operation === 'remove' && markers.push(name));
+  bucket.onListed = (folder, after) => {
+    const passed = markers.filter((name) => name.startsWith(folder) && name > folder + after);
+    mostPassed = Math.max(mostPassed, passed.length);
+  };
+  await pass(40_000);
+  expect(markers.length).toBeGreaterThan(40);
+  expect(mostPassed).toBeLessThan(12);
+  expect(bucket.names('.claim').length).toBeLessThan(6);
+  const rival = (generation: number) =>
+    bucket.objects.set(CLAIMS + claimName({ generation, token: 'x'.repeat(22) }), {
+      bytes: new Uint8Array(),
+      modifiedMs: 0,
+    });
+  for (const generation of [1_000_000, 2]) {
+    rival(generation);
+    await pass(3_000);
+    expect(services().tiers.problem).toMatch('a copy of this cluster has claimed');
+    bucket.objects.clear();
+  }
+});
+
+test('the status names an archived chunk until it is back', async () => {
+  const { bucket, fill, pass, run, admin } = await tierWorld();
+  await fill(50);
+  const [name] = bucket.names('.chunk');
+  for (const isArchived of [true, false]) {
+    bucket.objects.get(name).isArchived = isArchived;
+    await pass(SWEPT_MS);
+    expect((await run(admin.describeTiers())).problems).toEqual(
+      isArchived ? [expect.stringContaining(`1 archived object, such as ${name}`)] : [],
+    );
+  }
 });

@@ -1,16 +1,25 @@
 import { crc32c, useNativeCrc32c } from '../codec/crc32c.ts';
 import { FileError } from '../env/ports.ts';
+import { CHUNKS_PER_PAGE } from '../object-store/pages.ts';
 import { DamageError, ENCRYPTED, type Store, type StoredObject } from '../object-store/store.ts';
 import { BackupError, MismatchError } from './errors.ts';
 import {
   type Chunk,
   type ChunkFacts,
-  type ChunkFile,
   chunkName,
   chunksOf,
+  countOf,
+  type Entry,
+  type EntryLists,
   type Format,
+  fileName,
+  inlineChunks,
+  isPage,
   type KeyNote,
   type Manifest,
+  type Page,
+  type PageContent,
+  pageOf,
   seal,
   type Unfinished,
   unseal,
@@ -32,16 +41,39 @@ export const idOf = (timeMs: number): string => new Date(timeMs).toISOString().r
 export const timeOf = (id: string): number =>
   Date.parse(id.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)/, '$1-$2-$3:$4:'));
 
+/** When chunks move from the manifest into pages. All count chunks. Tests make them small. */
+export interface Paging {
+  readonly chunksPerPage: number;
+  /** Fewer are not worth the requests for a page and a root. */
+  readonly minMoved: number;
+  /** Of a partition's chunks, only the last so many may wait for a merge. */
+  readonly maxInline: number;
+  /** With more, a listing of all files takes too long for a continuous backup to wait for it. */
+  readonly longHistory: number;
+}
+
+export const PAGING: Paging = {
+  chunksPerPage: CHUNKS_PER_PAGE,
+  minMoved: 8,
+  maxInline: 256,
+  longHistory: 50_000,
+};
+
+/** It must hold for a page if it holds for any of the page's chunks. */
+export type EntryFilter = (entry: Entry) => boolean;
+
 /**
  * The backups in a store. Whatever it reads, it checks: a method throws `DamageError` rather than
  * return other bytes.
  */
 export class Archive {
   readonly store: Store;
+  readonly paging: Paging;
   /** By name, the least recently used first. */
   readonly #packs = new Map<string, Promise<Uint8Array>>();
 
-  constructor(store: Store) {
+  constructor(store: Store, paging: Paging = PAGING) {
+    this.paging = paging;
     this.store = store;
     useNativeCrc32c();
   }
@@ -63,6 +95,7 @@ export class Archive {
     throw new BackupError(`${location} has no backup ${wanted}; the newest is ${ids.at(-1)}`);
   }
 
+  /** It reads no page. */
   async manifest(id: string): Promise<Manifest> {
     return unseal(manifestName(id), await this.#read(manifestName(id)));
   }
@@ -70,7 +103,7 @@ export class Archive {
   /** From now on the backup counts. */
   async complete(manifest: Manifest): Promise<void> {
     const chunks = manifest.topics.flatMap(({ partitions }) => partitions.flatMap(chunksOf));
-    const format = manifest.isContinuous ? 2 : formatOf(chunks);
+    const format = formatOf(chunks, manifest.isContinuous);
     await this.store.put(manifestName(manifest.id), seal(manifest, format));
   }
 
@@ -92,15 +125,39 @@ export class Archive {
   }
 
   /** By name. */
-  async files(folder: 'backups/' | 'data/' | 'leases/'): Promise<Map<string, StoredObject>> {
+  async files(folder: 'backups/' | 'leases/'): Promise<Map<string, StoredObject>> {
     const files = new Map<string, StoredObject>();
     for await (const object of this.store.list(folder)) files.set(object.name, object);
     return files;
   }
 
-  /** Finds files that are missing, archived or cut short, without reading any. */
-  async checkSizes(files: ReadonlyMap<string, ChunkFile>): Promise<void> {
-    checkSizes(files, await this.files('data/'));
+  isLong(lists: EntryLists): boolean {
+    return lists.reduce((sum, [, entries]) => sum + countOf(entries), 0) > this.paging.longHistory;
+  }
+
+  async writePage(folder: string, id: string, entries: readonly Entry[]): Promise<Page> {
+    const content = { page: id, entries };
+    const page = pageOf(content);
+    await this.store.put(fileName(folder, page), seal(content, 3));
+    return page;
+  }
+
+  async readPage<T extends Entry>(folder: string, page: Page): Promise<readonly T[]> {
+    const name = fileName(folder, page);
+    const content = unseal<PageContent>(name, await this.#read(name).catch(asDamage(name)));
+    if (content.page !== page.page) throw new DamageError(name, 'was written under another name');
+    return content.entries as readonly T[];
+  }
+
+  /** The chunks that pass a test, in order. It reads only the pages that pass it, too. */
+  async *chunks(
+    folder: string,
+    entries: readonly Entry[],
+    isWanted: EntryFilter = () => true,
+  ): AsyncGenerator<Chunk, undefined> {
+    for (const entry of entries.filter(isWanted))
+      if (isPage(entry)) yield* this.chunks(folder, await this.readPage(folder, entry), isWanted);
+      else yield entry;
   }
 
   async writeChunk(folder: string, facts: ChunkFacts, batches: Uint8Array): Promise<Chunk> {
@@ -112,10 +169,7 @@ export class Archive {
   async readChunk(folder: string, chunk: Chunk): Promise<Uint8Array> {
     const name = chunkName(folder, chunk);
     const { shared } = chunk;
-    const file = await (shared ? this.#readPack(name) : this.#read(name)).catch((error) => {
-      const isBadSector = error instanceof FileError && error.code === 'EIO';
-      throw isBadSector ? new DamageError(name, 'cannot be read from its disk (EIO)') : error;
-    });
+    const file = await (shared ? this.#readPack(name) : this.#read(name)).catch(asDamage(name));
     const problem = problemOf({ bytes: file.length }, chunk);
     if (problem !== undefined) throw new DamageError(name, problem);
     // A copy, as the caller may change the bytes.
@@ -125,17 +179,22 @@ export class Archive {
   }
 
   /** Reads one chunk ahead. */
-  async *readChunks(folder: string, chunks: readonly Chunk[]): AsyncIterable<Uint8Array> {
-    const read = (chunk: Chunk | undefined) => {
-      const reading = chunk && this.readChunk(folder, chunk);
+  async *readChunks(
+    folder: string,
+    entries: readonly Entry[],
+    isWanted?: EntryFilter,
+  ): AsyncIterable<Uint8Array> {
+    const chunks = this.chunks(folder, entries, isWanted);
+    const readNext = () => {
+      const reading = chunks.next().then(({ value }) => value && this.readChunk(folder, value));
       // The loop throws the error when it comes to this chunk.
-      reading?.catch(() => {});
+      reading.catch(() => {});
       return reading;
     };
-    for (let at = 1, next = read(chunks[0]); next !== undefined; at++) {
-      const bytes = await next;
-      next = read(chunks[at]);
+    for (let bytes = await readNext(); bytes !== undefined; ) {
+      const next = readNext();
       yield bytes;
+      bytes = await next;
     }
   }
 
@@ -162,25 +221,27 @@ export class Archive {
 }
 
 /** The lowest that fits, so that an older version can restore a backup from before an upgrade. */
-const formatOf = (chunks: readonly Chunk[]): Format => (chunks.some(({ pack }) => pack) ? 2 : 1);
+function formatOf(entries: readonly Entry[], isContinuous = false): Format {
+  if (entries.some(isPage)) return 3;
+  return isContinuous || inlineChunks(entries).some(({ pack }) => pack) ? 2 : 1;
+}
 
-/** Why a chunk cannot be read from its file, as far as a listing shows. */
+const asDamage =
+  (name: string) =>
+  (error: unknown): never => {
+    const isBadSector = error instanceof FileError && error.code === 'EIO';
+    throw isBadSector ? new DamageError(name, 'cannot be read from its disk (EIO)') : error;
+  };
+
+/** Why a chunk or a page cannot be read from its file, as far as a listing shows. */
 export function problemOf(
   file: Pick<StoredObject, 'bytes' | 'isArchived'> | undefined,
-  { bytes, shared }: Chunk,
+  entry: Entry,
 ): string | undefined {
   if (file === undefined) return 'is missing';
   if (file.isArchived) return 'is in an archive class of S3';
+  if (isPage(entry)) return undefined;
+  const { bytes, shared } = entry;
   if (shared) return file.bytes < shared.at + bytes ? 'is cut short' : undefined;
   return file.bytes === bytes ? undefined : `has ${file.bytes} bytes, not ${bytes}`;
-}
-
-export function checkSizes(
-  files: ReadonlyMap<string, ChunkFile>,
-  stored: ReadonlyMap<string, StoredObject>,
-): void {
-  for (const { name, chunk } of files.values()) {
-    const problem = problemOf(stored.get(name), chunk);
-    if (problem !== undefined) throw new DamageError(name, problem);
-  }
 }

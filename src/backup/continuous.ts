@@ -5,7 +5,8 @@ import { DamageError, RefusedError } from '../object-store/store.ts';
 import type { Series } from './copies.ts';
 import { type BackupDeps, continueSeries, leaseDeps } from './create.ts';
 import { MismatchError } from './errors.ts';
-import type { Manifest } from './manifest.ts';
+import type { BadFile } from './file-walk.ts';
+import { entriesOf, type Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
 import { thinning } from './prune-rules.ts';
 
@@ -14,6 +15,12 @@ export const RETRY_MS = 5_000;
  * After this many backups the run checks that its files are there, and thins out the older ones.
  */
 const UPKEEP_BACKUPS = 60;
+/**
+ * The upkeep of a long history lists millions of files. The pause after it is this many times as
+ * long as it took, and at least `MIN_REST_MS`.
+ */
+const REST_FACTOR = 10;
+const MIN_REST_MS = 30 * 60_000;
 /** With a longer interval each backup checks its files, or a loss would go unnoticed for hours. */
 const TRUSTING_MS = 60_000;
 /**
@@ -34,12 +41,21 @@ export async function backUpContinuously(
 ): Promise<void> {
   const deps = { ...given, warn: withoutRepeats(given) };
   const { env, signal } = deps.cluster;
-  const series: Series = { everyMs, trusted: undefined, damaged: new Set() };
+  const series: Series = { everyMs, trusted: undefined, damaged: new Set(), suspects: new Set() };
   let upkeep: Promise<void> | undefined;
-  const thin = async (nowMs: number): Promise<void> => {
-    await pruneBackups(leaseDeps(deps), { stays: thinning(nowMs) }).catch((error: Error) => {
+  let restEndMs = 0;
+  const onBadFile = ({ name, folder }: Pick<BadFile, 'name' | 'folder'>): void => {
+    series.damaged.add(name);
+    series.suspects.add(folder);
+  };
+  const thin = async (nowMs: number, isLong: boolean): Promise<void> => {
+    const beganMs = env.clock.monotonicMs();
+    const options = { stays: thinning(nowMs), ...(isLong && { onBadFile }) };
+    await pruneBackups(leaseDeps(deps), options).catch((error: Error) => {
       if (!signal?.aborted) deps.warn(`older backups are not thinned out: ${error.message}`);
     });
+    const endMs = env.clock.monotonicMs();
+    restEndMs = endMs + Math.max(MIN_REST_MS, REST_FACTOR * (endMs - beganMs));
     upkeep = undefined;
   };
   // An attempt that hangs reports no failure, and one that keeps failing does not say for how long.
@@ -63,7 +79,8 @@ export async function backUpContinuously(
         if ((made === 0 && isRefusal(error)) || error instanceof MismatchError) throw error;
         if (isOutOfSpace(error))
           retryMs += Math.min(MAX_RETRY_MS, NO_SPACE_FACTOR * (env.clock.monotonicMs() - beganMs));
-        if (error instanceof DamageError) series.damaged.add(error.file);
+        if (error instanceof DamageError)
+          onBadFile({ name: error.file, folder: error.file.replace(/[^/]*$/, '') });
         deps.warn(`a backup has failed, and the command keeps trying: ${error.message}`);
       });
       series.trusted = everyMs <= TRUSTING_MS ? manifest : undefined;
@@ -71,10 +88,12 @@ export async function backUpContinuously(
         series.lastId = manifest.id;
         expectBackup(everyMs + OVERDUE_MS);
         await onBackup(manifest);
+        const isLong = deps.archive.isLong(entriesOf(manifest.topics));
+        made++;
         // Early, for a run that is often restarted. Backups go on meanwhile.
-        if (++made % UPKEEP_BACKUPS === 10) {
+        if (isLong ? env.clock.monotonicMs() >= restEndMs : made % UPKEEP_BACKUPS === 10) {
           series.trusted = undefined;
-          upkeep ??= thin(manifest.timeMs);
+          upkeep ??= thin(manifest.timeMs, isLong);
         }
       }
       const leftMs = Math.max(0, beganMs + everyMs - env.clock.monotonicMs());
@@ -100,7 +119,7 @@ function withoutRepeats({ cluster, warn }: BackupDeps): (text: string) => void {
     const nowMs = cluster.env.clock.monotonicMs();
     for (const [each, ms] of toldMs) if (nowMs - ms >= REPEAT_MS) toldMs.delete(each);
     // Each attempt gives its files other names.
-    const kind = text.replace(/(leases|packs)\/\S+(?=.*: )/, '');
+    const kind = text.replace(/((leases|packs)\/\S+|\S+\.page\S*)(?=.*: )/, '');
     if (toldMs.has(kind)) return;
     toldMs.set(kind, nowMs);
     warn(text);

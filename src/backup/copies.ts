@@ -1,11 +1,17 @@
 import { forEachLimited } from '../env/concurrency.ts';
 import { DamageError } from '../object-store/store.ts';
-import { type Archive, problemOf } from './archive.ts';
+import type { Archive } from './archive.ts';
 import type { Cluster } from './cluster.ts';
+import type { CutPartition } from './cut.ts';
+import { firstBadFiles, listData, reuseProblemOf } from './file-check.ts';
 import {
   type Chunk,
   type ChunkFacts,
-  chunkName,
+  type Entry,
+  entriesIn,
+  factsOf,
+  inlineChunks,
+  isPage,
   type Manifest,
   type PartitionBackup,
   type PartitionCopy,
@@ -13,7 +19,8 @@ import {
   type Unfinished,
   type Writer,
 } from './manifest.ts';
-import { merge, mergesOf, Packer } from './packs.ts';
+import { isMergeable, merge, mergesOf, Packer, runsOf } from './packs.ts';
+import { Pager } from './pager.ts';
 import { AT_A_TIME, type Transfer } from './transfer.ts';
 
 const SAVE_MS = 1_000;
@@ -24,6 +31,8 @@ export interface BackupDeps {
   readonly cluster: Cluster;
   readonly archive: Archive;
   readonly transfer: Transfer;
+  /** The names of the topics that a new backup leaves out. */
+  readonly excluded?: readonly string[] | undefined;
   warn(text: string): void;
 }
 
@@ -34,8 +43,10 @@ export interface Series {
   trusted: Manifest | undefined;
   /** The last backup that the run has made. */
   lastId?: string;
-  /** The files that a merge could not read. */
+  /** The files that could not be read, or that a check has found bad. */
   readonly damaged: Set<string>;
+  /** The folders of partitions whose pages may name such a file. */
+  readonly suspects: Set<string>;
 }
 
 /** One backup that is being made. */
@@ -55,12 +66,14 @@ export const passOver =
 /** The copies of partitions so far. It saves them now and then, for a run after an interruption. */
 export class Copies {
   readonly byFolder: Map<string, PartitionCopy> = new Map();
+  /** Set once no rollback to a version without pages is possible. */
+  writesPages = false;
   readonly #deps: BackupDeps;
   readonly #job: Job;
   readonly #base: Manifest | undefined;
   readonly #packer: Packer | undefined;
   readonly #beganMs: number;
-  readonly #written = new Set<Chunk>();
+  readonly #written = new WeakSet<Chunk>();
   #dueMs: number;
   #isSaved = false;
 
@@ -77,7 +90,7 @@ export class Copies {
 
   /** Takes what an interrupted run has copied, or else the base, as far as the files are there. */
   async load(): Promise<void> {
-    const { archive, warn, cluster } = this.#deps;
+    const { archive, warn } = this.#deps;
     const { writer, series } = this.#job;
     const isTrusted = this.#base !== undefined && this.#base === series?.trusted;
     const saved = isTrusted
@@ -90,24 +103,51 @@ export class Copies {
       ? Object.entries(saved.copies)
       : partitionsOf(writer === 'full' ? [] : (this.#base?.topics ?? []));
     for (const [folder, copy] of known) this.byFolder.set(folder, copy);
-    if (isTrusted) return;
-    const files = await archive.files('data/');
-    const warnings = new Set<string>();
-    for (const [folder, copy] of this.byFolder) {
-      for (const [at, chunk] of copy.chunks.entries()) {
-        const name = chunkName(folder, chunk);
-        const file = files.get(name);
-        const problem = series?.damaged.has(name)
-          ? 'is damaged'
-          : problemOf(file?.isTemporary ? { ...file, isArchived: true } : file, chunk);
-        if (problem === undefined) continue;
-        warnings.add(`${name} ${problem}, so its records are copied again`);
-        const begunMs = cluster.env.clock.wallMs();
-        this.byFolder.set(folder, { ...copy, begunMs, chunks: copy.chunks.slice(0, at) });
-        break;
-      }
+    if (!isTrusted || series!.suspects.size > 0) await this.#cutAtBadFiles();
+  }
+
+  async #cutAtBadFiles(): Promise<void> {
+    const { archive, warn, cluster } = this.#deps;
+    const { series } = this.#job;
+    const all = entriesIn(this.byFolder);
+    const suspects = new Set(series?.suspects);
+    // A continuous run checks a long history in the background, and passes on what it finds.
+    const stored = series && archive.isLong(all) ? undefined : await listData(archive);
+    const lists = all.map(
+      ([folder, entries]) =>
+        [folder, stored || suspects.has(folder) ? entries : inlineChunks(entries)] as const,
+    );
+    const bad = await firstBadFiles(archive, lists, ({ name, entry }) =>
+      series?.damaged.has(name) ? 'is damaged' : stored && reuseProblemOf(stored.get(name), entry),
+    );
+    for (const { folder, entry } of bad) {
+      const copy = this.byFolder.get(folder)!;
+      const chunks = await this.#pager(folder).keep(copy.chunks, 0, entry.from);
+      this.byFolder.set(folder, { ...copy, begunMs: cluster.env.clock.wallMs(), chunks });
+      // It stays a suspect, as this backup may fail.
+      suspects.delete(folder);
     }
-    for (const text of warnings) warn(text);
+    for (const folder of suspects) series?.suspects.delete(folder);
+    for (const text of new Set(bad.map(({ name, problem }) => `${name} ${problem}`)))
+      warn(`${text}, so its records are copied again`);
+  }
+
+  /** Drops the chunks in pages whose records the logs have deleted. */
+  async trim(logs: readonly CutPartition[]): Promise<void> {
+    const paged = logs.filter(({ folder }) => this.byFolder.get(folder)?.chunks.some(isPage));
+    let failure: unknown;
+    await forEachLimited(paged, AT_A_TIME, async ({ folder, startOffset }) => {
+      if (failure !== undefined) return;
+      const copy = this.byFolder.get(folder)!;
+      try {
+        const chunks = await this.#pager(folder).keep(copy.chunks, startOffset);
+        this.byFolder.set(folder, { ...copy, chunks });
+      } catch (error) {
+        failure ??= error;
+      }
+    });
+    // Only now, as no file may be written after the lease has ended.
+    if (failure !== undefined) throw failure;
   }
 
   async write(folder: string, facts: ChunkFacts, batches: Uint8Array): Promise<Chunk> {
@@ -117,9 +157,64 @@ export class Copies {
     return chunk;
   }
 
-  async set(folder: string, copy: PartitionCopy): Promise<void> {
+  /** Returns the copy, of which some chunks may have moved into pages. */
+  async set(folder: string, copy: PartitionCopy): Promise<PartitionCopy> {
     this.byFolder.set(folder, copy);
+    const chunks = await this.moveToPages(folder, this.#deps.archive.paging.chunksPerPage);
     if (this.#deps.cluster.env.clock.monotonicMs() >= this.#dueMs) await this.save();
+    return { ...copy, chunks };
+  }
+
+  /** Moves the chunks that no longer change into pages, if there are `least`. Returns all entries. */
+  async moveToPages(
+    folder: string,
+    least: number = this.#deps.archive.paging.minMoved,
+  ): Promise<readonly Entry[]> {
+    const copy = this.byFolder.get(folder)!;
+    const settled = this.writesPages ? this.#settled(inlineChunks(copy.chunks)) : [];
+    if (settled.length < least) return copy.chunks;
+    const chunks = await this.#pager(folder).append(
+      copy.chunks,
+      await this.#unshared(folder, settled),
+    );
+    this.byFolder.set(folder, { ...copy, chunks });
+    return chunks;
+  }
+
+  /** The last chunk may be read again, and the small ones at the end may be merged. */
+  #settled(inline: readonly Chunk[]): Chunk[] {
+    // A pack that no manifest has ever named would outlast the next prune.
+    const isNew = (chunk: Chunk): boolean => chunk.shared !== undefined && this.#written.has(chunk);
+    const firstNew = inline.findIndex(isNew);
+    const older = inline.slice(0, firstNew < 0 ? inline.length - 1 : firstNew);
+    const count = older.findLastIndex((chunk) => !isMergeable(chunk)) + 1;
+    return inline.slice(0, Math.max(count, inline.length - this.#deps.archive.paging.maxInline));
+  }
+
+  /** In a page, a chunk would keep a shared pack for good, with the deleted records of others. */
+  async #unshared(folder: string, settled: readonly Chunk[]): Promise<Chunk[]> {
+    const { archive, warn } = this.#deps;
+    const chunks = [...settled];
+    for (const run of runsOf(settled, ({ shared }) => shared !== undefined)) {
+      if (run.some((chunk) => this.#written.has(chunk))) await this.#packer?.flush();
+      try {
+        const parts = [];
+        for await (const bytes of archive.readChunks(folder, run)) parts.push(bytes);
+        const [facts, batches] = [factsOf(run), Buffer.concat(parts)];
+        const alone = await (this.#packer?.addAlone(facts, batches) ??
+          archive.writeChunk(folder, facts, batches));
+        chunks.splice(chunks.indexOf(run[0]!), run.length, alone);
+      } catch (error) {
+        // Only a continuous run remembers the damage, and copies those records again.
+        if (this.#job.series !== undefined || !(error instanceof DamageError)) throw error;
+        warn(`${error.message}, and this backup needs it; run "varve backup create --full"`);
+      }
+    }
+    return chunks;
+  }
+
+  #pager(folder: string): Pager {
+    return new Pager(this.#deps.archive, folder, this.#deps.cluster.env.random);
   }
 
   async save(): Promise<void> {
@@ -127,7 +222,7 @@ export class Copies {
     const { writer, clusterId, series } = this.#job;
     const beganMs = clock.monotonicMs();
     this.#dueMs = Number.POSITIVE_INFINITY;
-    const copies = structuredClone(Object.fromEntries(this.byFolder));
+    const copies = Object.fromEntries(this.byFolder);
     await this.#packer?.flush();
     this.#isSaved = true;
     const unfinished = { clusterId, isFull: writer === 'full', base: this.#base?.id ?? '', copies };
@@ -147,7 +242,7 @@ export class Copies {
     await forEachLimited([...partitions], AT_A_TIME, async ([folder, partition]) => {
       const chunks = [...partition.chunks];
       // A file that no manifest has ever named would outlast the next prune.
-      const older = chunks.filter((chunk) => !this.#written.has(chunk));
+      const older = inlineChunks(chunks).filter((chunk) => !this.#written.has(chunk));
       for (const run of mergesOf(older, this.#beganMs)) {
         if (cluster.env.clock.monotonicMs() > endMs) break;
         const merged = await merge(run, archive.readChunks(folder, run), packer);

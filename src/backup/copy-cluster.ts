@@ -1,6 +1,7 @@
 import { forEachLimited } from '../env/concurrency.ts';
 import { imageRecords, topicsByName } from '../metadata/image.ts';
 import { encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
+import { BACKUP_PAGES_LEVEL, METADATA_VERSION } from '../model/features.ts';
 import { isPassing } from './cluster.ts';
 import type { BackupDeps, Copies } from './copies.ts';
 import { type Break, type CopyDeps, copyPartition, endOf, resume } from './copy-partition.ts';
@@ -26,7 +27,7 @@ export async function copyCluster(
 ): Promise<{ readonly cut: Cut; readonly content: Omit<Manifest, 'id'> }> {
   const { cut, partitions } = await copyPartitions(deps, copies, isMerged);
   await copies.pack(partitions);
-  return { cut, content: manifestOf(cut, partitions) };
+  return { cut, content: manifestOf(cut, partitions, deps.excluded) };
 }
 
 /**
@@ -37,8 +38,10 @@ async function copyPartitions(deps: BackupDeps, copies: Copies, isMerged: boolea
   const { cluster, transfer } = deps;
   for (let round = 1; ; round++) {
     const cut = await cluster.retry(() =>
-      takeCut(cluster, ({ folder }) => endOf(copies.byFolder.get(folder))),
+      takeCut(cluster, ({ folder }) => endOf(copies.byFolder.get(folder)), deps.excluded),
     );
+    copies.writesPages = (cut.image.features.get(METADATA_VERSION) ?? 0) >= BACKUP_PAGES_LEVEL;
+    await copies.trim(cut.partitions);
     transfer.totalBytes = transfer.doneBytes;
     for (const log of cut.partitions) {
       const known = copies.byFolder.get(log.folder);
@@ -61,7 +64,8 @@ async function copyPartitions(deps: BackupDeps, copies: Copies, isMerged: boolea
       if (failure !== undefined) return;
       try {
         const begun = copies.byFolder.get(folder)!;
-        partitions.set(folder, await copyPartition(log, begun, { ...deps, write, onCopied }));
+        const copied = await copyPartition(log, begun, { ...deps, write, onCopied });
+        partitions.set(folder, { ...copied, chunks: await copies.moveToPages(folder) });
       } catch (error) {
         if (!isPassing(error) || round === MAX_ROUNDS) failure ??= error;
         lastError = error;
@@ -84,7 +88,11 @@ function bytesLeft(
 function manifestOf(
   { image, timeMs, cutEndMs, accessMode, topicDefaults, whyLoose }: Cut,
   copied: ReadonlyMap<string, PartitionBackup>,
+  excludedNames: readonly string[] = [],
 ): Omit<Manifest, 'id'> {
+  const excluded = topicsByName(image)
+    .filter(({ name }) => excludedNames.includes(name))
+    .map(({ name, topicId }) => ({ name, topicId }));
   const topics = topicsByName(image).filter(({ topicId }) => copied.has(folderOf(topicId, 0)));
   return {
     clusterId: image.cluster!.clusterId,
@@ -94,6 +102,7 @@ function manifestOf(
     topicDefaults,
     settings: Object.fromEntries(image.brokerConfigs.get(null) ?? []),
     ...(whyLoose !== undefined && { isLoose: true }),
+    ...(excluded.length > 0 && { excluded }),
     nextProducerId: image.nextProducerId,
     metadata: [...imageRecords(image)]
       .filter(({ type }) => METADATA_TYPES.includes(type))

@@ -5,13 +5,14 @@ import { splitBatches } from '../records/validate-batch.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import type { PartitionEnd, ReadBatchesResponse } from '../rpc/generated/varve/v1/backup.ts';
 import { type Cluster, StaleError } from './cluster.ts';
-import type { CutPartition } from './cut.ts';
+import { type CutPartition, excludeHint } from './cut.ts';
 import { hasErasure } from './erasures.ts';
 import {
   bytesOf,
   CHUNK_BYTES,
   type Chunk,
   type ChunkFacts,
+  isPage,
   type PartitionBackup,
   type PartitionCopy,
 } from './manifest.ts';
@@ -63,6 +64,7 @@ export function resume(
     return { copy: fresh, broken: 'outgrown' };
   const isReadAgain =
     !isMerged &&
+    !isPage(last) &&
     last.bytes < SMALL_BYTES &&
     copiedTo < stableOffset &&
     last.from >= Math.max(startOffset, tombstonesFrom);
@@ -81,8 +83,8 @@ export interface CopyDeps {
   readonly cluster: Cluster;
   readonly transfer: Transfer;
   write(facts: ChunkFacts, batches: Uint8Array): Promise<Chunk>;
-  /** Called after each chunk that a later attempt can build on. */
-  onCopied(copy: PartitionCopy): Promise<void>;
+  /** Called after each chunk that a later attempt can build on. Returns the copy to go on with. */
+  onCopied(copy: PartitionCopy): Promise<PartitionCopy>;
 }
 
 /**
@@ -96,9 +98,8 @@ export async function copyPartition(
   deps: CopyDeps,
 ): Promise<PartitionBackup> {
   const { startOffset: start, stableOffset: stable, endOffset: end } = log;
-  const chunks = [...begun.chunks];
   const tail: Chunk[] = [];
-  let copy = { ...begun, chunks };
+  let copy = begun;
   let compactingTo = 0;
   const copyRange = async (
     first: number,
@@ -118,9 +119,8 @@ export async function copyPartition(
       await deps.transfer.moved(chunk.bytes, deps.cluster.signal);
     }
   };
-  await copyRange(chunks.at(-1)?.to ?? start, stable, (chunk) => {
-    chunks.push(chunk);
-    return deps.onCopied(copy);
+  await copyRange(copy.chunks.at(-1)?.to ?? start, stable, async (chunk) => {
+    copy = await deps.onCopied({ ...copy, chunks: copy.chunks.concat(chunk) });
   });
   await copyRange(stable, end, async (chunk) => tail.push(chunk));
   // A key whose record was removed in favour of one after the cut would have no value at all.
@@ -136,7 +136,7 @@ type Read = Omit<ReadBatchesResponse, 'batches'> & {
 
 /** Reads one chunk ahead. */
 async function* readRange(
-  { leader, led, name }: CutPartition,
+  { leader, led, name, topic }: CutPartition,
   first: number,
   endOffset: number,
   { cluster, transfer }: CopyDeps,
@@ -151,7 +151,11 @@ async function* readRange(
   };
   for (let next = read(first); next !== undefined; ) {
     const response = await next.catch((error: unknown) => {
-      if (!VarveError.is(error) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error;
+      if (!VarveError.is(error)) throw error;
+      if (error.code !== 'OFFSET_OUT_OF_RANGE') {
+        error.message = `${name} cannot be read: ${error.message}${excludeHint(topic)}`;
+        throw error;
+      }
       throw new StaleError(`${name} deletes records faster than they are copied`);
     });
     const batches = splitBatches(response.batches);

@@ -2,11 +2,13 @@ import { topicsByName } from '../metadata/image.ts';
 import { nameList } from '../model/name-list.ts';
 import { expiryText } from '../object-store/store.ts';
 import { backupMethods } from '../rpc/api/services.ts';
-import { type Archive, idOf, manifestName, timeOf } from './archive.ts';
+import { type Archive, manifestName, timeOf } from './archive.ts';
 import { type BackupDeps, Copies, type Job, passOver, type Series } from './copies.ts';
 import { copyCluster } from './copy-cluster.ts';
 import type { Cut } from './cut.ts';
 import { BackupError, MismatchError } from './errors.ts';
+import { checkFiles } from './file-check.ts';
+import { IdClaim } from './id-claim.ts';
 import {
   isFinishing,
   isFreeingSpace,
@@ -16,7 +18,7 @@ import {
   type LeaseDeps,
 } from './lease.ts';
 import { topicsWithGaps } from './losses.ts';
-import { chunksOf, filesOf, type Manifest } from './manifest.ts';
+import { entriesOf, fileName, type Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
 
 const MAX_ATTEMPTS = 10;
@@ -75,12 +77,12 @@ async function warnOfExpiry(
   { archive: { store }, warn }: BackupDeps,
   { id, topics }: Manifest,
 ): Promise<void> {
-  const withRecords = topics.filter(({ partitions }) =>
-    partitions.some((each) => chunksOf(each).length > 0),
+  const [file] = entriesOf(topics).flatMap(([folder, [first]]) =>
+    first ? fileName(folder, first) : [],
   );
-  const [file] = filesOf(withRecords.slice(0, 1)).values();
   const expiry =
-    (file && (await store.expiryOf?.(file.name))) ?? (await store.expiryOf?.(manifestName(id)));
+    (file === undefined ? undefined : await store.expiryOf?.(file)) ??
+    (await store.expiryOf?.(manifestName(id)));
   if (expiry !== undefined)
     warn(
       `in ${store.location}, ${expiryText(expiry)} or earlier, and even the newest backup needs old objects; remove the rule, and use "varve backup prune"`,
@@ -120,9 +122,11 @@ async function underLease(deps: BackupDeps, job: Job): Promise<Manifest | undefi
     );
   const lease = new Lease(leaseDeps(deps), { kind: writer, clusterId, backup: base?.id });
   const finish = new Lease(leaseDeps(deps), { kind: 'finish' });
+  const claim = new IdClaim(leaseDeps(deps), writer);
   await lease.take();
   try {
     const { live } = await lease.others();
+    claim.begin(live);
     // Of two clusters that begin together, the one with the higher id gives way.
     const rival = live.find((each) => (each.clusterId ?? clusterId) < clusterId);
     if (rival !== undefined && base === undefined)
@@ -141,36 +145,44 @@ async function underLease(deps: BackupDeps, job: Job): Promise<Manifest | undefi
     await copies.load();
     try {
       const newest = { manifest: base, lastId };
-      return await copyAndComplete(deps, job, { lease, finish }, copies, newest);
+      return await copyAndComplete(deps, job, { lease, finish, claim }, copies, newest);
     } catch (error) {
       // Packs get new names, so each further attempt would add all these records again.
       if (!(error instanceof MismatchError)) await copies.save().catch(() => {});
       throw error;
     }
   } finally {
+    await claim.release();
     await finish.release();
     await lease.release();
   }
 }
 
+interface JobLeases {
+  readonly lease: Lease;
+  readonly finish: Lease;
+  readonly claim: IdClaim;
+}
+
 async function copyAndComplete(
   deps: BackupDeps,
   job: Job,
-  { lease, finish }: Record<'lease' | 'finish', Lease>,
+  leases: JobLeases,
   copies: Copies,
   base: Newest,
 ): Promise<Manifest | undefined> {
   const { archive, cluster } = deps;
   const { writer, series } = job;
+  const { lease, finish, claim } = leases;
   if (series === undefined) await copies.save();
-  const copied = await catchUp(deps, job, finish, copies, base);
+  const copied = await catchUp(deps, job, leases, copies, base);
   if (copied === undefined) return undefined;
-  const { cut, content, newest } = copied;
+  const { id, cut, content, newest } = copied;
   const generation = writer === 'full' ? generationOf(newest) + 1 : generationOf(base);
-  const id = nextId(deps, job, cut, newest);
   const manifest = { id, ...content, generation, ...(series && { isContinuous: true as const }) };
   cluster.signal?.throwIfAborted();
   lease.check();
+  claim.check();
   await archive.complete(manifest);
   // After a pause in between, the next attempt checks the files.
   lease.check();
@@ -189,24 +201,30 @@ async function copyAndComplete(
     if (generationOf(await newestOf(deps, job, manifest)) < generation) return undefined;
   }
   await copies.forget();
-  for (const text of doubtsOf(cut, manifest, newest)) deps.warn(text);
+  for (const text of doubtsOf(cut, manifest, newest, deps.excluded)) deps.warn(text);
   return manifest;
 }
 
-function nextId({ cluster }: BackupDeps, { series }: Job, cut: Cut, newest: Newest): string {
+function nextIdMs({ cluster }: BackupDeps, { series }: Job, cut: Cut, newest: Newest): number {
   const lastMs = newest.lastId === undefined ? 0 : timeOf(newest.lastId);
   // With longer steps, the ids of frequent backups would stay ahead of the clock for good.
   const maxStepMs = series ? Math.min(MAX_STEP_MS, Math.ceil(series.everyMs / 4)) : MAX_STEP_MS;
-  // With a fixed step, two backups that end together would write the same manifest file.
+  // Older versions claim no ids. With a fixed step, one of theirs might get the same.
   const stepMs = lastMs > cut.timeMs ? 1 + (cluster.env.random.uint32() % maxStepMs) : 1;
-  return idOf(Math.max(cut.timeMs, lastMs + stepMs));
+  return Math.max(cut.timeMs, lastMs + stepMs);
 }
 
 /**
  * Copies in rounds until no other backup has ended during one. That backup may show a later moment,
  * and restores and prunes take the order of the ids for that of the moments.
  */
-async function catchUp(deps: BackupDeps, job: Job, finish: Lease, copies: Copies, base: Newest) {
+async function catchUp(
+  deps: BackupDeps,
+  job: Job,
+  { finish, claim }: JobLeases,
+  copies: Copies,
+  base: Newest,
+) {
   const { clock } = deps.cluster.env;
   const isMerged = job.series !== undefined || base.manifest?.isContinuous === true;
   let before = base;
@@ -219,12 +237,16 @@ async function catchUp(deps: BackupDeps, job: Job, finish: Lease, copies: Copies
     // A continuous backup saves these requests while it is alone in the destination.
     if (job.series === undefined || before !== base) {
       await copies.save();
-      await deps.archive.checkSizes(filesOf(copied.content.topics));
+      const { topics } = copied.content;
+      // With a listing of a long history in each round, no backup would ever catch up.
+      if (!deps.archive.isLong(entriesOf(topics))) await checkFiles(deps.archive, topics);
     }
+    const id = await claim.take(nextIdMs(deps, job, copied.cut, before));
     const newest = await newestOf(deps, job, before.manifest, before.lastId);
     // A backup on an older base would bring back the files that a --full has just replaced.
     if (job.writer !== 'full' && generationOf(base) < generationOf(newest)) return undefined;
-    if (newest.lastId === before.lastId) return { ...copied, newest };
+    if (newest.lastId === before.lastId) return { ...copied, id, newest };
+    await claim.release();
     const tookMs = clock.monotonicMs() - beganMs;
     if (tookMs >= CATCHING_UP * lastMs) {
       if (tookMs > MAX_FINISH_MS)
@@ -239,7 +261,15 @@ async function catchUp(deps: BackupDeps, job: Job, finish: Lease, copies: Copies
   return undefined;
 }
 
-function* doubtsOf(cut: Cut, manifest: Manifest, before: Newest): Iterable<string> {
+function* doubtsOf(
+  cut: Cut,
+  manifest: Manifest,
+  before: Newest,
+  excluded: readonly string[] = [],
+): Iterable<string> {
+  for (const name of excluded)
+    if (!manifest.excluded?.some((each) => each.name === name))
+      yield `--exclude ${name} has no effect, as the cluster has no topic of that name`;
   if (cut.whyLoose !== undefined)
     yield `this backup may have a record without an earlier one of another partition, as the brokers could not fix one moment: ${cut.whyLoose}`;
   for (const { name, restore } of topicsByName(cut.image))

@@ -6,6 +6,7 @@ import { randomId } from '../env/random-id.ts';
 import {
   COORDINATOR_TOPICS,
   hasLifeCycleLevel,
+  isInternalTopic,
   type MetadataImage,
   SCHEDULED_TOPIC,
   type TopicImage,
@@ -51,17 +52,22 @@ export interface Cut extends Snapshot {
  * group or queue is ahead of its records.
  *
  * @param copiedTo where the copy of a partition ends so far
+ * @param excluded the names of topics to leave out
  * @throws an error that `isPassing` if the cluster has changed meanwhile
  */
-export async function takeCut(cluster: Cluster, copiedTo: (place: Place) => number): Promise<Cut> {
+export async function takeCut(
+  cluster: Cluster,
+  copiedTo: (place: Place) => number,
+  excluded: readonly string[] = [],
+): Promise<Cut> {
   const { image } = await cluster.snapshot();
-  const places = placesOf(image);
+  const places = placesOf(image, excluded);
   const copied = places.filter(({ topic }) => topic.name !== TRANSACTIONS_TOPIC);
   const state = copied.filter(({ topic }) => COORDINATOR_TOPICS.has(topic.name));
   const data = copied.filter(({ topic }) => !COORDINATOR_TOPICS.has(topic.name));
   const findEnds = (some: readonly Place[], cutId = '') => endsOf(cluster, some, copiedTo, cutId);
   const moment = hasLifeCycleLevel(image)
-    ? await fixMoment(cluster, places)
+    ? await fixMoment(cluster, places, excluded)
     : {
         whyLoose:
           'that needs metadata.version 6; update all nodes, then run "varve cluster upgrade"',
@@ -76,7 +82,7 @@ export async function takeCut(cluster: Cluster, copiedTo: (place: Place) => numb
         }));
   // A new coordinator has held nothing back, and a transaction may have written to a new partition.
   const snapshot = await cluster.snapshot();
-  if (outlineOf(placesOf(snapshot.image), isHeld) !== outlineOf(places, isHeld))
+  if (outlineOf(placesOf(snapshot.image, excluded), isHeld) !== outlineOf(places, isHeld))
     throw new StaleError('topics or coordinators keep changing');
   return { ...snapshot, ...cut, cutEndMs: cluster.env.clock.wallMs() };
 }
@@ -85,6 +91,7 @@ export async function takeCut(cluster: Cluster, copiedTo: (place: Place) => numb
 async function fixMoment(
   cluster: Cluster,
   places: readonly Place[],
+  excluded: readonly string[],
 ): Promise<{ cutId: string; timeMs: number } | { whyLoose: string }> {
   const { clock, random, timers } = cluster.env;
   const brokers = Array.from(
@@ -112,14 +119,18 @@ async function fixMoment(
     }
     await delay(backoffMs(BETWEEN_CUTS, attempt - 1, random), timers, cluster.signal);
     // With other leaders the count begins anew, so a failover makes no backup loose.
-    if (outlineOf(placesOf((await cluster.snapshot()).image)) !== outlineOf(places))
+    if (outlineOf(placesOf((await cluster.snapshot()).image, excluded)) !== outlineOf(places))
       throw new StaleError('topics or leaders keep changing');
   }
 }
 
-const placesOf = (image: MetadataImage): Place[] =>
+/** The end of a message about a topic that stops a backup. */
+export const excludeHint = ({ name }: TopicImage): string =>
+  isInternalTopic(name) ? '' : `; --exclude ${name} backs up the other topics`;
+
+const placesOf = (image: MetadataImage, excluded: readonly string[]): Place[] =>
   topicsByName(image)
-    .filter(({ restore }) => restore?.isRunning !== true)
+    .filter(({ name, restore }) => restore?.isRunning !== true && !excluded.includes(name))
     .flatMap((topic) =>
       topic.partitions.map(({ leader, leaderEpoch }, partition) => {
         const { topicId } = topic;

@@ -4,7 +4,7 @@ import type { RecordCursor } from '../records/record-cursor.ts';
 import { splitBatches } from '../records/validate-batch.ts';
 import { textOf } from '../schedule/stored-records.ts';
 import type { Archive } from './archive.ts';
-import type { Chunk } from './manifest.ts';
+import type { Entry } from './manifest.ts';
 
 /** The offset of the last erase marker of each key, by the `textOf` the key. */
 export type Erasures = ReadonlyMap<string, number>;
@@ -14,9 +14,10 @@ export const hasErasure = (batch: BatchView): boolean => markersIn(batch).length
 export async function findErasures(
   archive: Archive,
   folder: string,
-  chunks: readonly Chunk[],
+  chunks: readonly Entry[],
+  from = 0,
 ): Promise<Erasures> {
-  const markers = await findMarkers(archive, folder, chunks);
+  const markers = await findMarkers(archive, folder, chunks, from);
   return new Map(Array.from(markers, ([key, { offset }]) => [key, offset]));
 }
 
@@ -25,16 +26,17 @@ export interface Marker {
   readonly leaderEpoch: number;
 }
 
-/** The last erase marker of each key, by the `textOf` the key. */
+/** The last erase marker of each key, by the `textOf` the key, in the chunks from an offset on. */
 export async function findMarkers(
   archive: Archive,
   folder: string,
-  chunks: readonly Chunk[],
+  chunks: readonly Entry[],
+  from = 0,
 ): Promise<Map<string, Marker>> {
   const markers = new Map<string, Marker>();
-  const marked = chunks.filter(({ erases }) => erases);
+  const isMarked = ({ erases, to }: Entry): boolean => erases === true && to > from;
   // The chunks of several backups may overlap.
-  for await (const bytes of archive.readChunks(folder, marked))
+  for await (const bytes of archive.readChunks(folder, chunks, isMarked))
     for (const batch of splitBatches(bytes))
       for (const { key, offset } of markersIn(batch))
         if (offset > (markers.get(textOf(key))?.offset ?? -1))

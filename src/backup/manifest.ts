@@ -5,8 +5,11 @@ import type { TopicId } from '../model/ids.ts';
 import { DamageError } from '../object-store/store.ts';
 import { MismatchError } from './errors.ts';
 
-/** The version of a file. 2 is compressed, and may name packs. A reader refuses a higher one. */
-export type Format = 1 | 2;
+/**
+ * The version of a file. 2 is compressed, and may name packs. 3 may name pages, too. A reader
+ * refuses a higher one.
+ */
+export type Format = 1 | 2 | 3;
 
 export const CHUNK_BYTES: number = 8 * 1024 * 1024;
 export const PACKS = 'data/packs/';
@@ -39,10 +42,40 @@ export interface Chunk {
 
 export type ChunkFacts = Omit<Chunk, 'bytes' | 'crc' | 'pack' | 'shared'>;
 
+/**
+ * A file that lists older chunks of a partition, with their sums. A root page lists such pages.
+ * Manifests share them, so a backup writes little of a long history.
+ */
+export interface Page extends ChunkFacts {
+  /** The id of its file. No id is used twice. */
+  readonly page: string;
+  readonly bytes: number;
+  /** The number of chunks. */
+  readonly count: number;
+  /** Where the first chunk ends. */
+  readonly firstTo: number;
+  /** The lowest `latestMs` of the chunks that have one; -1 for none. */
+  readonly oldestMs: number;
+}
+
+export type Entry = Chunk | Page;
+
+export interface PageContent {
+  /** So that a sound page in the place of another is not taken for that. */
+  readonly page: string;
+  readonly entries: readonly Entry[];
+}
+
+/** The entries of partitions, each with its `folderOf`. */
+export type EntryLists = readonly (readonly [folder: string, entries: readonly Entry[]])[];
+
 /** What later backups reuse of a partition. */
 export interface PartitionCopy {
-  /** The chunks follow each other without a gap, and every transaction in them has ended. */
-  readonly chunks: readonly Chunk[];
+  /**
+   * The chunks follow each other without a gap, and every transaction in them has ended. A root
+   * page may stand for the older ones.
+   */
+  readonly chunks: readonly Entry[];
   /** The leader epoch in which the last chunk was read. */
   readonly leaderEpoch: number;
   /** The chunks need no tombstone before this offset that they lack. */
@@ -79,7 +112,7 @@ export interface TopicBackup {
   readonly partitions: readonly PartitionBackup[];
 }
 
-/** One complete backup. It names all its files, so it needs no other manifest. */
+/** One complete backup. It and its pages name all its files, so it needs no other manifest. */
 export interface Manifest {
   readonly id: string;
   readonly clusterId: string;
@@ -100,6 +133,8 @@ export interface Manifest {
   readonly metadata: readonly string[];
   /** With the internal topics of groups, queues and schedules. */
   readonly topics: readonly TopicBackup[];
+  /** The topics that the cluster had, and that `--exclude` left out. */
+  readonly excluded?: readonly Pick<TopicBackup, 'name' | 'topicId'>[];
   /** Set if `--every` made it. Only such a backup is thinned out. */
   readonly isContinuous?: true;
   /** Each `--full` raises it. No backup follows one of a higher generation. */
@@ -131,9 +166,49 @@ export const chunkName = (folder: string, { from, to, crc, pack }: Chunk): strin
     ? packName(pack)
     : `${folder}${from}-${to}-${crc.toString(16).padStart(8, '0')}.log`;
 
-export const chunksOf = ({ chunks, tail }: PartitionBackup): Chunk[] => [...chunks, ...tail];
+export const isPage = (entry: Entry): entry is Page => 'page' in entry;
 
-export const bytesOf = (chunks: readonly Chunk[]): number =>
+export const PAGE_SUFFIX = '.page';
+
+export const fileName = (folder: string, entry: Entry): string =>
+  isPage(entry) ? folder + entry.page + PAGE_SUFFIX : chunkName(folder, entry);
+
+export const inlineChunks = (entries: readonly Entry[]): Chunk[] =>
+  entries.filter((entry): entry is Chunk => !isPage(entry));
+
+export const chunksOf = ({ chunks, tail }: PartitionBackup): Entry[] => [...chunks, ...tail];
+
+export const oldestOf = (entry: Entry): number => (isPage(entry) ? entry.oldestMs : entry.latestMs);
+
+export const countOf = (entries: readonly Entry[]): number =>
+  entries.reduce((sum, entry) => sum + (isPage(entry) ? entry.count : 1), 0);
+
+/** Of neighbours, taken together. */
+export function factsOf(entries: readonly Entry[]): ChunkFacts {
+  const { to, lastEpoch } = entries.at(-1)!;
+  return {
+    from: entries[0]!.from,
+    to,
+    lastEpoch,
+    latestMs: entries.reduce((latest, { latestMs }) => Math.max(latest, latestMs), -1),
+    ...(entries.some(({ erases }) => erases) && { erases: true }),
+  };
+}
+
+export function pageOf({ page, entries }: PageContent): Page {
+  const first = entries[0]!;
+  const times = entries.map(oldestOf).filter((ms) => ms >= 0);
+  return {
+    ...factsOf(entries),
+    page,
+    bytes: bytesOf(entries),
+    count: countOf(entries),
+    firstTo: isPage(first) ? first.firstTo : first.to,
+    oldestMs: times.reduce((a, b) => Math.min(a, b), times[0] ?? -1),
+  };
+}
+
+export const bytesOf = (chunks: readonly Entry[]): number =>
   chunks.reduce((sum, { bytes }) => sum + bytes, 0);
 
 /** By `folderOf`. */
@@ -144,34 +219,19 @@ export const partitionsOf = (topics: readonly TopicBackup[]): Map<string, Partit
     ),
   );
 
-export interface ChunkFile {
-  readonly name: string;
-  readonly folder: string;
-  readonly chunk: Chunk;
-  /** For messages: `orders-0`. */
-  readonly partition: string;
-}
+export const entriesOf = (topics: readonly TopicBackup[]): EntryLists =>
+  Array.from(partitionsOf(topics), ([folder, partition]) => [folder, chunksOf(partition)]);
 
-/** All chunks of these topics, by the name of the file and their place in it. */
-export function filesOf(topics: readonly TopicBackup[]): Map<string, ChunkFile> {
-  const files = new Map<string, ChunkFile>();
-  for (const { name: topic, topicId, partitions } of topics) {
-    for (const [index, partition] of partitions.entries()) {
-      const folder = folderOf(topicId, index);
-      for (const chunk of chunksOf(partition)) {
-        const name = chunkName(folder, chunk);
-        const key = chunk.shared ? `${name}#${chunk.shared.at}` : name;
-        files.set(key, { name, folder, chunk, partition: `${topic}-${index}` });
-      }
-    }
-  }
-  return files;
-}
+export const entriesIn = (copies: Iterable<[string, PartitionCopy]>): EntryLists =>
+  Array.from(copies, ([folder, { chunks }]) => [folder, chunks]);
 
 /** The checksum covers the format, too, so that damage does not pass for a newer version. */
 const SEAL = /^\{"sha256":"([\da-f]{64})",(.*)\}\n$/s;
 
-export function seal(content: Manifest | Unfinished | KeyNote, format: Format): Uint8Array {
+export function seal(
+  content: Manifest | Unfinished | KeyNote | PageContent,
+  format: Format,
+): Uint8Array {
   const body =
     format === 1 ? content : { gzip: gzipSync(JSON.stringify(content)).toString('base64') };
   const fields = JSON.stringify({ format, ...body }).slice(1, -1);
@@ -185,6 +245,7 @@ export function unseal<T>(name: string, bytes: Uint8Array): T {
   if (sum !== hash('sha256', fields)) throw new DamageError(name, 'fails its checksum');
   const { format, ...content } = JSON.parse(`{${fields}}`);
   if (format === 1) return content;
-  if (format === 2) return JSON.parse(gunzipSync(Buffer.from(content.gzip, 'base64')).toString());
+  if (format === 2 || format === 3)
+    return JSON.parse(gunzipSync(Buffer.from(content.gzip, 'base64')).toString());
   throw new MismatchError(`${name} has format ${format}, which takes a newer version of varve`);
 }

@@ -2,7 +2,14 @@ import { crc32c } from '../codec/crc32c.ts';
 import type { Random } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
 import type { Store } from '../object-store/store.ts';
-import { bytesOf, CHUNK_BYTES, type Chunk, type ChunkFacts, packName } from './manifest.ts';
+import {
+  bytesOf,
+  CHUNK_BYTES,
+  type Chunk,
+  type ChunkFacts,
+  factsOf,
+  packName,
+} from './manifest.ts';
 
 /** A larger chunk gets a pack of its own. */
 const SHARED_BYTES = 128 * 1024;
@@ -40,12 +47,8 @@ export class Packer {
 
   /** The chunk is stored only after `flush`. */
   async add(facts: ChunkFacts, batches: Uint8Array, level = 0): Promise<Chunk> {
+    if (batches.length >= SHARED_BYTES) return await this.addAlone(facts, batches);
     const chunk = { ...facts, bytes: batches.length, crc: crc32c(batches) };
-    if (batches.length >= SHARED_BYTES) {
-      const id = randomId(this.#random);
-      await this.#store.put(packName(id), batches);
-      return { ...chunk, pack: id };
-    }
     const pack = this.#open.get(level) ?? { id: randomId(this.#random), parts: [], bytes: 0 };
     this.#open.set(level, pack);
     // All chunks of a level become due together, so their packs become free as a whole.
@@ -56,6 +59,18 @@ export class Packer {
     pack.bytes += batches.length;
     if (pack.bytes >= PACK_BYTES) await this.#write(level, pack);
     return { ...chunk, pack: pack.id, shared };
+  }
+
+  /** Stores the chunk at once, in a pack of its own. */
+  async addAlone(facts: ChunkFacts, batches: Uint8Array): Promise<Chunk> {
+    const chunk = {
+      ...facts,
+      bytes: batches.length,
+      crc: crc32c(batches),
+      pack: randomId(this.#random),
+    };
+    await this.#store.put(packName(chunk.pack), batches);
+    return chunk;
   }
 
   /** Rejects if any chunk so far could not be stored. */
@@ -74,7 +89,7 @@ export class Packer {
 
 /** Decides which neighbours among the chunks of a partition become one chunk each. */
 export function mergesOf(chunks: readonly Chunk[], nowMs: number): Chunk[][] {
-  const small = runsOf(chunks, ({ pack, bytes }) => pack !== undefined && bytes < PACK_BYTES);
+  const small = runsOf(chunks, isMergeable);
   return small.flatMap((run) =>
     isFull(run) || run.filter(({ shared }) => !shared).length >= MERGED_PACKS
       ? [run]
@@ -82,9 +97,12 @@ export function mergesOf(chunks: readonly Chunk[], nowMs: number): Chunk[][] {
   );
 }
 
+export const isMergeable = ({ pack, bytes }: Chunk): boolean =>
+  pack !== undefined && bytes < PACK_BYTES;
+
 const isFull = (run: readonly Chunk[]): boolean => bytesOf(run) > CHUNK_BYTES - PACK_BYTES;
 
-function runsOf(chunks: readonly Chunk[], belongs: (chunk: Chunk) => boolean): Chunk[][] {
+export function runsOf(chunks: readonly Chunk[], belongs: (chunk: Chunk) => boolean): Chunk[][] {
   const runs: Chunk[][] = [];
   for (const chunk of chunks.filter(belongs)) {
     const run = runs.at(-1);
@@ -100,16 +118,8 @@ export async function merge(
   contents: AsyncIterable<Uint8Array>,
   packer: Packer,
 ): Promise<Chunk> {
-  const { to, lastEpoch } = run.at(-1)!;
-  const facts = {
-    from: run[0]!.from,
-    to,
-    lastEpoch,
-    latestMs: Math.max(...run.map(({ latestMs }) => latestMs)),
-    ...(run.some(({ erases }) => erases) && { erases: true as const }),
-  };
   const level = 1 + Math.max(...run.map(({ shared }) => shared?.level ?? 0));
   const parts = [];
   for await (const bytes of contents) parts.push(bytes);
-  return await packer.add(facts, Buffer.concat(parts), level);
+  return await packer.add(factsOf(run), Buffer.concat(parts), level);
 }

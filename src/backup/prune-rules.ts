@@ -11,7 +11,7 @@ export interface Candidate {
   readonly newer: Manifest | undefined;
 }
 
-/** Says whether a backup stays. It is asked about each one, the newest first. */
+/** Says whether a backup stays. Each pass asks about all backups, the newest first. */
 export type Rule = (candidate: Candidate) => boolean;
 
 /**
@@ -20,7 +20,10 @@ export type Rule = (candidate: Candidate) => boolean;
  */
 export function keeping(count: number | undefined, sinceMs: number): Rule {
   const seen = new Map<string | undefined, { all: number; byHand: number }>();
+  let lastId = '';
   return ({ id, manifest, newer }) => {
+    if (id >= lastId) seen.clear();
+    lastId = id;
     const clusterId = (manifest ?? newer)?.clusterId;
     const rank = seen.get(clusterId) ?? { all: 0, byHand: 0 };
     seen.set(clusterId, rank);

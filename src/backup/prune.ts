@@ -1,11 +1,22 @@
 import { delay } from '../env/abortable.ts';
 import { forEachLimited } from '../env/concurrency.ts';
 import { DamageError, type StoredObject } from '../object-store/store.ts';
-import { type Archive, checkSizes, manifestName, unfinishedName } from './archive.ts';
+import { type Archive, manifestName, problemOf, unfinishedName } from './archive.ts';
 import { BackupError } from './errors.ts';
+import { firstBadFiles, reuseProblemOf } from './file-check.ts';
+import { FileTable } from './file-table.ts';
+import { type BadFile, type NamedFile, walkFiles } from './file-walk.ts';
 import { type Claim, FREEING_SPACE, isPrune, Lease, type LeaseDeps, type Leases } from './lease.ts';
 import { Coverage, type TopicLoss } from './losses.ts';
-import { chunkName, filesOf, type Manifest, PACKS, WRITERS } from './manifest.ts';
+import {
+  type EntryLists,
+  entriesIn,
+  entriesOf,
+  type Manifest,
+  PACKS,
+  PAGE_SUFFIX,
+  WRITERS,
+} from './manifest.ts';
 import type { Rule } from './prune-rules.ts';
 import { AT_A_TIME } from './transfer.ts';
 
@@ -13,13 +24,15 @@ import { AT_A_TIME } from './transfer.ts';
 const STRAY_MS = 24 * 3_600_000;
 /** A prune removes nothing that a backup cannot have written. */
 const OWN_FILE =
-  /^(data\/([\w-]{22}\/\d+\/\d+-\d+-[\da-f]{8}|packs\/[\w-]{22})\.log((\.age)?\.[\w-]{22}\.tmp)?|backups\/[\w.-]+\.json(\.age)?\.[\w-]{22}\.tmp)$/;
+  /^(data\/([\w-]{22}\/\d+\/(\d+-\d+-[\da-f]{8}\.log|[\w-]{22}\.page)|packs\/[\w-]{22}\.log)((\.age)?\.[\w-]{22}\.tmp)?|backups\/[\w.-]+\.json(\.age)?\.[\w-]{22}\.tmp)$/;
 
 export interface PruneOptions {
   readonly stays: Rule;
   readonly isDryRun?: boolean;
   /** Removes at once what unfinished backups have copied, unless they are running. */
   readonly freesSpace?: boolean;
+  /** Gets the first file of each partition of the newest backup that no later one can reuse. */
+  readonly onBadFile?: (file: BadFile) => void;
 }
 
 export interface Pruned {
@@ -34,14 +47,19 @@ export interface Pruned {
 
 /** Removes old backups, and the files that no other needs. */
 export async function pruneBackups(deps: LeaseDeps, options: PruneOptions): Promise<Pruned> {
+  return (await tryPrune(deps, options)) ?? (await pruneBackups(deps, options));
+}
+
+async function tryPrune(deps: LeaseDeps, options: PruneOptions): Promise<Pruned | undefined> {
   const { archive } = deps;
-  // A backup whose lease comes too late to be seen builds on this one, or on a newer one.
-  const newest = (await archive.someIds()).at(-1)!;
+  const survey = await surveyFiles(deps, options);
   const claim: Claim = options.freesSpace ? FREEING_SPACE : { kind: 'prune' };
   const lease = options.isDryRun ? new Lease(deps, claim) : await soleLease(deps, claim);
   try {
     const leases = await lease.others();
-    const { lists, files, ...pruned } = await plan(archive, leases, newest, options);
+    // Another prune has come between, and has removed the backup that was checked.
+    if (!(await archive.ids()).includes(survey.newest)) return undefined;
+    const { lists, files, ...pruned } = await plan(archive, leases, survey, options);
     if (options.isDryRun) return pruned;
     const remove = async (name: string): Promise<void> => {
       deps.signal?.throwIfAborted();
@@ -84,14 +102,92 @@ export function isOutOfSpace(error: unknown): boolean {
   return ['ENOSPC', 'EDQUOT'].includes(code) || /QuotaExceeded|StorageFull/.test(message);
 }
 
-/** The names of files. One that is in both sets stays. */
-interface Uses {
-  readonly needed: Set<string>;
-  readonly released: Set<string>;
+/** The slow part of a prune. It runs without a lease, so that no backup or restore waits for it. */
+interface Survey {
+  /** A backup whose lease comes too late to be seen builds on this one, or on a newer one. */
+  readonly newest: string;
+  /** Set if that backup is not whole. */
+  readonly damage: BadFile | undefined;
+  /** The backups that the rule keeps. Leases may keep more. */
+  readonly kept: ReadonlySet<string>;
+  /** The ids of their pages. */
+  readonly walked: Set<string>;
+  /** The data files that those do not need, by name. A prune removes no other. */
+  readonly candidates: Map<string, StoredObject>;
 }
 
-async function plan(archive: Archive, leases: Leases, newest: string, options: PruneOptions) {
-  const uses: Uses = { needed: new Set(), released: new Set() };
+async function surveyFiles(
+  { archive, signal }: LeaseDeps,
+  { stays, onBadFile }: PruneOptions,
+): Promise<Survey> {
+  const newest = (await archive.someIds()).at(-1)!;
+  const needed = new FileTable();
+  const walked = new Set<string>();
+  const visit = (files: readonly NamedFile[]): void => {
+    signal?.throwIfAborted();
+    for (const { name } of files) needed.set(name);
+  };
+  let lists: EntryLists = [];
+  const { kept } = await sortBackups(
+    archive,
+    (each) => stays(each) || each.id >= newest,
+    async (found, isKept) => {
+      // Another prune may be removing it. Real damage shows again under the lease.
+      if (!isKept || found instanceof DamageError) return;
+      if (found.id === newest) lists = entriesOf(found.topics);
+      await walkFiles(archive, entriesOf(found.topics), { visit, walked });
+    },
+  );
+  const candidates = new Map<string, StoredObject>();
+  let hasTemporary = false;
+  for await (const object of archive.store.list('data/')) {
+    signal?.throwIfAborted();
+    hasTemporary ||= object.isTemporary === true;
+    (needed.has(object.name) ? needed : candidates).set(object.name, object);
+  }
+  const check = (judge: typeof reuseProblemOf) =>
+    firstBadFiles(archive, lists, ({ name, entry }) => {
+      signal?.throwIfAborted();
+      return judge(needed.get(name), entry);
+    });
+  const bad = await check(problemOf);
+  if (onBadFile !== undefined)
+    for (const file of hasTemporary ? await check(reuseProblemOf) : bad) onBadFile(file);
+  return { newest, damage: bad[0], kept: new Set(kept), walked, candidates };
+}
+
+/** Narrows the candidates of a survey. It reads only the pages that the survey has not. */
+class Uses {
+  /** The candidates that a removed backup has named. */
+  readonly released = new Set<string>();
+  readonly #archive: Archive;
+  readonly #survey: Survey;
+  readonly #releasedPages: Set<string>;
+
+  constructor(archive: Archive, survey: Survey) {
+    this.#archive = archive;
+    this.#survey = survey;
+    this.#releasedPages = new Set(survey.walked);
+  }
+
+  /** Returns a damaged page, if these files stay and have one. */
+  async add(lists: EntryLists, stays: boolean): Promise<BadFile | undefined> {
+    const { candidates, walked } = this.#survey;
+    const [damage] = await walkFiles(this.#archive, lists, {
+      walked: stays ? walked : this.#releasedPages,
+      visit: (files) => {
+        for (const { name } of files)
+          if (stays) candidates.delete(name);
+          else if (candidates.has(name)) this.released.add(candidates.get(name)!.name);
+      },
+    });
+    return stays ? damage : undefined;
+  }
+}
+
+async function plan(archive: Archive, leases: Leases, survey: Survey, options: PruneOptions) {
+  const { newest, candidates, damage } = survey;
+  const uses = new Uses(archive, survey);
   const heldBy = new Set<string>();
   const holds = (isHolder: (lease: Leases['live'][number]) => boolean): boolean => {
     const holders = leases.live.filter(isHolder);
@@ -110,30 +206,50 @@ async function plan(archive: Archive, leases: Leases, newest: string, options: P
       options.freesSpace || (unfinished.isFull ? isOld : (unfinished.base ?? newest) < newest);
     const stays = !isStale || holds(({ kind }) => kind === writer);
     if (!stays) givenUp.push(name);
-    for (const [folder, { chunks }] of Object.entries(unfinished.copies))
-      for (const chunk of chunks) uses[stays ? 'needed' : 'released'].add(chunkName(folder, chunk));
+    await uses.add(entriesIn(Object.entries(unfinished.copies)), stays);
   }
   const { removed, kept, lost } = await sortBackups(
     archive,
-    uses,
-    (each) => options.stays(each) || each.id >= newest || holds((claim) => needs(claim, each.id)),
+    (each) =>
+      options.stays(each) ||
+      survey.kept.has(each.id) ||
+      each.id >= newest ||
+      holds((claim) => needs(claim, each.id)),
+    async (found, isKept) => {
+      if (found instanceof DamageError) {
+        if (!isKept) return;
+        throw new BackupError(
+          `${found.message}, so nobody knows which files it needs; remove it, and prune again`,
+        );
+      }
+      const page = await uses.add(entriesOf(found.topics), isKept);
+      if (page !== undefined)
+        throw new BackupError(
+          `${page.name} ${page.problem}, so nobody knows which files backup ${found.id} needs, and nothing is removed; run "varve backup create", then prune that backup`,
+        );
+    },
   );
-  const stored = await archive.files('data/');
-  if (removed.length > 0) checkNewest(await archive.manifest(kept.at(-1)!), stored);
+  // An older backup may be the last whole one.
+  if (removed.length > 0 && damage !== undefined)
+    throw new BackupError(
+      `${damage.name} ${damage.problem}, so the newest backup is not whole, and nothing is removed; run "varve backup create" first`,
+    );
   // Continuous backups share one list, which may lack the packs of one that is running. Those are
   // younger than its base.
   const mayOwn = ({ kind, backup = '' }: Claim, packMs: number): boolean =>
     kind === 'continuous' &&
     packMs > (lists.get(manifestName(backup))?.modifiedMs ?? Number.NEGATIVE_INFINITY) - STRAY_MS;
-  const files = [...stored.values(), ...lists.values()].filter(({ name, modifiedMs }) => {
+  const files = [...candidates.values(), ...lists.values()].filter(({ name, modifiedMs }) => {
     const isPack = name.startsWith(PACKS);
     const isChunk = !isPack && name.startsWith('data/');
     const isInWay = options.freesSpace && (isChunk || isPack);
     const isOld = isInWay || modifiedMs < leases.nowMs - STRAY_MS;
-    if (uses.needed.has(name)) return false;
     if (!uses.released.has(name) && !(isOld && OWN_FILE.test(name))) return false;
-    if (isPack) return uses.released.has(name) || !holds((claim) => mayOwn(claim, modifiedMs));
+    const isOfSeries = isPack || name.endsWith(PAGE_SUFFIX);
+    if (isOfSeries && !uses.released.has(name) && holds((claim) => mayOwn(claim, modifiedMs)))
+      return false;
     // A running `create` or `full` backup may write the same records again, under the same name.
+    // Its newest pages are in no list yet.
     return !(isChunk && holds(({ kind }) => kind === 'create' || kind === 'full'));
   });
   return {
@@ -155,7 +271,11 @@ const needs = ({ kind, backup = '' }: Claim, id: string): boolean =>
   kind === 'read' || backup === id || (kind === 'continuous' && backup < id);
 
 /** Reads each manifest once, and has three of them in memory. */
-async function sortBackups(archive: Archive, uses: Uses, stays: Rule) {
+async function sortBackups(
+  archive: Archive,
+  stays: Rule,
+  visit: (found: Manifest | DamageError, isKept: boolean) => Promise<void>,
+) {
   const ids = (await archive.someIds()).toReversed();
   const read = (id: string | undefined) =>
     id === undefined ? undefined : archive.manifest(id).catch(orDamage);
@@ -171,16 +291,11 @@ async function sortBackups(archive: Archive, uses: Uses, stays: Rule) {
     next = await read(ids[at + 1]);
     const manifest = whole(found);
     const isKept = stays({ id, manifest, older: whole(next), newer });
-    if (isKept && found instanceof DamageError)
-      throw new BackupError(
-        `${found.message}, so nobody knows which files it needs; remove it, and prune again`,
-      );
     if (isKept) newer = manifest;
     before.add(manifest);
     if (isKept) after.add(manifest);
     (isKept ? kept : removed).unshift(id);
-    for (const { name } of filesOf(manifest?.topics ?? []).values())
-      uses[isKept ? 'needed' : 'released'].add(name);
+    await visit(found!, isKept);
   }
   return { removed, kept, lost: before.beyond(after) };
 }
@@ -188,15 +303,4 @@ async function sortBackups(archive: Archive, uses: Uses, stays: Rule) {
 function orDamage(error: unknown): DamageError {
   if (error instanceof DamageError) return error;
   throw error;
-}
-
-/** An older backup may be the last whole one. */
-function checkNewest({ topics }: Manifest, stored: ReadonlyMap<string, StoredObject>): void {
-  try {
-    checkSizes(filesOf(topics), stored);
-  } catch (error) {
-    throw new BackupError(
-      `${orDamage(error).message}, so the newest backup is not whole, and nothing is removed; run "varve backup create" first`,
-    );
-  }
 }

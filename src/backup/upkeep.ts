@@ -1,8 +1,10 @@
-import { forEachLimited } from '../env/concurrency.ts';
+import { forEachLimited, Semaphore } from '../env/concurrency.ts';
 import { COORDINATOR_TOPICS } from '../metadata/image.ts';
 import { DamageError } from '../object-store/store.ts';
 import { type Archive, problemOf } from './archive.ts';
-import { bytesOf, type ChunkFile, filesOf, type Manifest } from './manifest.ts';
+import { FileTable } from './file-table.ts';
+import { type BadFile, type NamedFile, walkFiles } from './file-walk.ts';
+import { bytesOf, type Chunk, entriesOf, folderOf, isPage, type Manifest } from './manifest.ts';
 import { AT_A_TIME, type Transfer } from './transfer.ts';
 
 export interface BackupSummary {
@@ -11,20 +13,23 @@ export interface BackupSummary {
   readonly clusterId: string;
   /** Without the internal topics of coordinators. */
   readonly topics: readonly string[];
+  /** Set if `--exclude` left topics out. */
+  readonly excluded?: readonly string[];
   /** The size of all files of the backup, shared or not. */
   readonly bytes: number;
   /** The offsets of those topics. Compaction and transactions leave fewer records. */
   readonly records: number;
 }
 
-export function summaryOf({ id, timeMs, clusterId, topics }: Manifest): BackupSummary {
+export function summaryOf({ id, timeMs, clusterId, topics, excluded }: Manifest): BackupSummary {
   const own = topics.filter(({ name }) => !COORDINATOR_TOPICS.has(name));
   return {
     id,
     timeMs,
     clusterId,
     topics: own.map(({ name }) => name),
-    bytes: bytesOf(Array.from(filesOf(topics).values(), ({ chunk }) => chunk)),
+    ...(excluded && { excluded: excluded.map(({ name }) => name) }),
+    bytes: bytesOf(entriesOf(topics).flatMap(([, entries]) => entries)),
     records: own
       .flatMap(({ partitions }) => partitions)
       .reduce((sum, { start, end }) => sum + end - start, 0),
@@ -64,29 +69,88 @@ export async function verifyBackups(
   transfer: Transfer,
   signal?: AbortSignal,
 ): Promise<Damage[]> {
-  const files = new Map<string, ChunkFile>();
-  const damage = await visitManifests(archive, ids, ({ topics }) => {
-    for (const [name, file] of filesOf(topics)) files.set(name, file);
-  });
-  transfer.totalBytes = bytesOf(Array.from(files.values(), ({ chunk }) => chunk));
-  const stored = await archive.files('data/');
-  const bad = new Map<string, Damage & { backups: string[] }>();
-  const byFile = Map.groupBy(files, ([, { name }]) => name);
-  await forEachLimited(byFile, AT_A_TIME, async ([file, chunks]) => {
-    for (const [key, { folder, chunk, partition }] of chunks) {
-      const problem =
-        problemOf(stored.get(file), chunk) ??
-        (await archive.readChunk(folder, chunk).then(() => undefined, problemIn));
-      const records = `${partition}, offsets ${chunk.from} to ${chunk.to - 1}`;
-      if (problem !== undefined) bad.set(key, { file, problem, records, backups: [] });
-      await transfer.moved(chunk.bytes, signal);
+  const bad = new Map<string, BadFile>();
+  const walk = (visit: (chunks: NamedFile[]) => void | Promise<void>) => {
+    const walked = new Set<string>();
+    return visitManifests(archive, ids, async ({ topics }) => {
+      const pages = await walkFiles(archive, entriesOf(topics), {
+        walked,
+        visit: (files) => visit(files.filter(({ entry }) => !isPage(entry))),
+      });
+      for (const page of pages) bad.set(page.name, page);
+    });
+  };
+  const unread = new FileTable();
+  const shared = new Map<string, NamedFile>();
+  transfer.totalBytes = 0;
+  const damage = await walk((chunks) => {
+    signal?.throwIfAborted();
+    for (const file of chunks) {
+      if (isShared(file) ? shared.has(keyOf(file)) : unread.has(file.name)) continue;
+      if (isShared(file)) shared.set(keyOf(file), file);
+      unread.set(file.name);
+      transfer.totalBytes += file.entry.bytes;
     }
   });
-  await visitManifests(archive, bad.size > 0 ? ids : [], ({ id, topics }) => {
-    const needed = filesOf(topics);
-    for (const [key, { backups }] of bad) if (needed.has(key)) backups.push(id);
+  for await (const object of archive.store.list('data/'))
+    if (unread.has(object.name)) unread.set(object.name, object);
+  // The chunks of a shared pack are read together, while the pack is cached.
+  const byPack = Map.groupBy(shared.values(), ({ name }) => name);
+  const reads = new Semaphore(AT_A_TIME);
+  const read = async (first: NamedFile): Promise<void> => {
+    const stored = unread.get(first.name);
+    if (!unread.delete(first.name)) return;
+    for (const file of byPack.get(first.name) ?? [first]) {
+      const { folder, entry } = file;
+      const problem =
+        problemOf(stored, entry) ??
+        (await archive.readChunk(folder, entry as Chunk).then(() => undefined, problemIn));
+      if (problem !== undefined) bad.set(keyOf(file), { ...file, problem });
+      await transfer.moved(entry.bytes, signal);
+    }
+  };
+  await walk((chunks) =>
+    forEachLimited(
+      chunks.filter(({ name }) => unread.has(name)),
+      AT_A_TIME,
+      (file) => reads.run(() => read(file), signal),
+    ),
+  );
+  return [...damage, ...(bad.size > 0 ? await describeDamage(archive, ids, bad) : [])];
+}
+
+const isShared = ({ entry }: NamedFile): boolean => !isPage(entry) && entry.shared !== undefined;
+
+const keyOf = ({ name, entry }: NamedFile): string =>
+  !isPage(entry) && entry.shared ? `${name}#${entry.shared.at}` : name;
+
+/** Finds the backups that need each bad file. It reads only the pages with their offsets. */
+async function describeDamage(
+  archive: Archive,
+  ids: readonly string[],
+  bad: ReadonlyMap<string, BadFile>,
+): Promise<Damage[]> {
+  const byFolder = Map.groupBy(bad.values(), ({ folder }) => folder);
+  const backups = new Map(Array.from(bad.keys(), (key) => [key, new Set<string>()]));
+  const partitions = new Map<string, string>();
+  await visitManifests(archive, ids, async ({ id, topics }) => {
+    for (const topic of topics)
+      for (const at of topic.partitions.keys())
+        partitions.set(folderOf(topic.topicId, at), `${topic.name}-${at}`);
+    await walkFiles(archive, entriesOf(topics), {
+      opens: ({ folder, entry: { from, to } }) =>
+        (byFolder.get(folder) ?? []).some(({ entry }) => entry.from < to && entry.to > from),
+      visit(files) {
+        for (const file of files) backups.get(keyOf(file))?.add(id);
+      },
+    });
   });
-  return [...damage, ...[...bad.values()].sort((a, b) => (a.file < b.file ? -1 : 1))];
+  return Array.from(bad, ([key, { name, folder, entry, problem }]) => ({
+    file: name,
+    problem,
+    records: `${partitions.get(folder)}, offsets ${entry.from} to ${entry.to - 1}`,
+    backups: [...backups.get(key)!],
+  })).sort((a, b) => (a.file < b.file ? -1 : 1));
 }
 
 function problemIn(error: unknown): string {
@@ -97,12 +161,12 @@ function problemIn(error: unknown): string {
 async function visitManifests(
   archive: Archive,
   ids: readonly string[],
-  visit: (manifest: Manifest) => void,
+  visit: (manifest: Manifest) => void | Promise<void>,
 ): Promise<Damage[]> {
   const damage: Damage[] = [];
   for (const id of ids) {
     try {
-      visit(await archive.manifest(id));
+      await visit(await archive.manifest(id));
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
       damage.push({ file: error.file, problem: error.problem, backups: [id] });

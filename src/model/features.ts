@@ -104,6 +104,9 @@ export const EPOCH_MARKERS_LEVEL = 7;
 /** From this level on, queues remember their filters, and readers follow the copy of a store. */
 export const DEPLOYS_LEVEL = 7;
 
+/** From this level on, the manifests of backups share pages. */
+export const BACKUP_PAGES_LEVEL = 7;
+
 /** From this level on, every leader reserves a job for a lease, and every gateway can claim it. */
 export const JOB_LEASES_LEVEL = 7;
 

@@ -1,6 +1,6 @@
 import type { Outbox } from '../../schedule/stored-records.ts';
 import type { Archive } from '../archive.ts';
-import type { Chunk } from '../manifest.ts';
+import { type Entry, isPage } from '../manifest.ts';
 import { allChunksOf, batchesOf, type History } from './history.ts';
 
 /** A record gets the time of its delivery from another broker than the one that found it due. */
@@ -14,7 +14,7 @@ export class Deliveries {
   readonly #archive: Archive;
   readonly #history: History;
   readonly #end: number;
-  readonly #unread: Chunk[];
+  #unread: Entry[];
   /** The batches from this offset on have been read. */
   #readFrom: number;
   /** By producer. */
@@ -30,7 +30,7 @@ export class Deliveries {
   }
 
   async isBefore({ dueMs, producerId, serial }: Outbox): Promise<boolean> {
-    const mayHaveIt = ({ latestMs }: Chunk): boolean => latestMs >= dueMs - CLOCK_SLACK_MS;
+    const mayHaveIt = ({ latestMs }: Entry): boolean => latestMs >= dueMs - CLOCK_SLACK_MS;
     while (!this.#lastBefore.has(producerId) && this.#unread.some(mayHaveIt))
       await this.#readLast();
     return serial <= (this.#lastBefore.get(producerId) ?? -1);
@@ -42,7 +42,13 @@ export class Deliveries {
   }
 
   async #readLast(): Promise<void> {
-    const { from } = this.#unread.pop()!;
+    const last = this.#unread.pop()!;
+    if (isPage(last)) {
+      const entries = await this.#archive.readPage(this.#history.folder, last);
+      this.#unread = [...this.#unread, ...entries].sort((a, b) => a.from - b.from);
+      return;
+    }
+    const { from } = last;
     for await (const batches of batchesOf(this.#archive, this.#history, from, this.#readFrom))
       for (const { baseOffset, producerId, producerEpoch: serial } of batches) {
         const [serials, pick] =

@@ -8,7 +8,7 @@ import type { Archive } from '../archive.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { findErasures } from '../erasures.ts';
-import { type Chunk, chunksOf, type Manifest, type TopicBackup } from '../manifest.ts';
+import { chunksOf, type Entry, type Manifest, type TopicBackup } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { allChunksOf, type History, historiesOf } from './history.ts';
 import { liveBatches, type Relative, relativesOf } from './live-topics.ts';
@@ -93,7 +93,7 @@ async function liveMarkers(
   cluster: Cluster,
   { topic, ends }: Relative,
   partition: number,
-  copied: Chunk | undefined,
+  copied: Entry | undefined,
 ) {
   const markers = new Map<string, number>();
   try {

@@ -6,7 +6,9 @@ import type { Archive } from '../archive.ts';
 import {
   type Chunk,
   chunksOf,
+  type Entry,
   folderOf,
+  isPage,
   type PartitionBackup,
   type TopicBackup,
 } from '../manifest.ts';
@@ -32,17 +34,29 @@ export const historiesOf = (topic: TopicBackup | undefined): History[] =>
   topic?.partitions.map((_, index) => historyOf(topic, index)!) ?? [];
 
 /** With the older tails, by first offset. */
-export const allChunksOf = (history: History): Chunk[] =>
+export const allChunksOf = (history: History): Entry[] =>
   [chunksOf(history), ...(history.olderTails ?? [])].flat().sort((a, b) => a.from - b.from);
 
+/** The same history, in which no page has chunks on both sides of an offset. */
+export async function splitAt(archive: Archive, history: History, at: number): Promise<History> {
+  let { chunks } = history;
+  for (;;) {
+    const page = chunks.filter(isPage).find(({ from, to }) => from < at && at < to);
+    if (page === undefined) return { ...history, chunks };
+    const entries = await archive.readPage(history.folder, page);
+    chunks = chunks.flatMap((entry) => (entry === page ? entries : entry));
+  }
+}
+
 /** The records of an older backup, followed by those of a newer one. */
-export function join(older: History, newer: History): History {
+export async function join(archive: Archive, older: History, newer: History): Promise<History> {
+  const { chunks } = await splitAt(archive, newer, older.stable);
   const to = allChunksOf(newer)[0]?.from ?? newer.end;
   return {
     ...newer,
     start: older.start,
     // The older tail lacks the transactions that were open, so the newer chunks overlap it.
-    chunks: [...older.chunks, ...newer.chunks.filter((chunk) => chunk.to > older.stable)],
+    chunks: [...older.chunks, ...chunks.filter((chunk) => chunk.to > older.stable)],
     olderTails: [older.tail, ...(newer.olderTails ?? [])],
     uncheckedBefore: Math.max(older.uncheckedBefore, newer.uncheckedBefore),
     ...(to > older.end && { hole: { from: older.end, to } }),
@@ -71,7 +85,11 @@ export async function epochBefore(
   end: number,
   expected: number,
 ): Promise<number> {
-  const [chunk] = chunksWithin(history, end - 1, end);
+  const entries = chunksWithin(history, end - 1, end);
+  if (entries[0]?.lastEpoch === expected) return expected;
+  const { value: chunk } = await archive
+    .chunks(history.folder, entries, within(end - 1, end))
+    .next();
   if (chunk === undefined || chunk.lastEpoch === expected) return expected;
   const batches = splitBatches(await archive.readChunk(history.folder, chunk));
   return batches.find(({ nextOffset }) => nextOffset >= end)!.leaderEpoch;
@@ -92,19 +110,22 @@ function gaps(from: number, to: number): BatchView[] {
   return batches;
 }
 
-export const chunksWithin = (history: History, from: number, end: number): Chunk[] =>
-  within(allChunksOf(history), from, end);
+/** A page that reaches beyond the range counts whole. `splitAt` avoids that. */
+export const chunksWithin = (history: History, from: number, end: number): Entry[] =>
+  allChunksOf(history).filter(within(from, end));
 
-const within = (chunks: readonly Chunk[], from: number, end: number): Chunk[] =>
-  chunks.filter((chunk) => chunk.to > from && chunk.from < end);
+const within =
+  (from: number, end: number) =>
+  (entry: Entry): boolean =>
+    entry.to > from && entry.from < end;
 
 type Batches = AsyncIterable<readonly BatchView[]>;
 
 /** Tails overlap if a transaction was open at several backups, so each needs its own merge. */
 function storedBatches(archive: Archive, history: History, from: number, end: number): Batches {
   const { folder, olderTails = [] } = history;
-  async function* read(chunks: readonly Chunk[]): Batches {
-    for await (const bytes of archive.readChunks(folder, within(chunks, from, end)))
+  async function* read(chunks: readonly Entry[]): Batches {
+    for await (const bytes of archive.readChunks(folder, chunks, within(from, end)))
       yield splitBatches(bytes);
   }
   return olderTails.reduceRight((newer, tail) => merge(read(tail), newer), read(chunksOf(history)));

@@ -6,7 +6,8 @@ import { jobTopicsOf } from '../../metadata/queues.ts';
 import type { Archive } from '../archive.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
-import { filesOf, type Manifest } from '../manifest.ts';
+import { checkFiles } from '../file-check.ts';
+import type { Manifest } from '../manifest.ts';
 import { topicsLeft } from './capacity.ts';
 import { type ErasedKeys, findErased } from './erased-keys.ts';
 import { topicsOnceNamed } from './live-topics.ts';
@@ -75,7 +76,7 @@ export async function inspect(deps: BackupDeps, options: RestoreOptions): Promis
     ({ name }) => hasState(options) && COORDINATOR_TOPICS.has(name),
   );
   const data = topics.map(({ backup, histories }) => ({ ...backup, partitions: histories }));
-  await archive.checkSizes(filesOf([...data, ...state]));
+  await checkFiles(archive, [...data, ...state]);
 
   const isQueued =
     as !== undefined && [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(as));

@@ -3,7 +3,7 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
-import type { Chunk } from '../manifest.ts';
+import type { Entry } from '../manifest.ts';
 import type { SelectedTopic } from './selection.ts';
 
 const READ_BYTES = 4 * 1024 * 1024;
@@ -38,7 +38,7 @@ export async function* liveBatches(
   { name, topicId, partitions }: TopicImage,
   partition: number,
   from = 0,
-  copied?: Chunk,
+  copied?: Entry,
 ): AsyncIterable<BatchView> {
   const { leader, leaderEpoch } = partitions[partition]!;
   if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);

@@ -4,7 +4,7 @@ import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { impactsOfSettings, promisesOf } from '../../operations/impact.ts';
-import { bytesOf, type TopicBackup } from '../manifest.ts';
+import { bytesOf, oldestOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';
 import { chunksWithin } from './history.ts';
 import type { Facts, Warn } from './inspect-target.ts';
@@ -109,7 +109,7 @@ function planConfigs(
   const chunks = histories.map((history, at) =>
     chunksWithin(history, history.start, limits[at]!.end),
   );
-  const times = [...firstTimes, ...chunks.flat().map(({ latestMs }) => latestMs)];
+  const times = [...firstTimes, ...chunks.flat().map(oldestOf)];
   if (times.some((timeMs) => timeMs >= 0 && timeMs < nowMs - keptMs))
     warn(
       `topic ${name} has records that are older than its retention.ms=${keptMs}, and will delete them after the restore; --config retention.ms=-1 keeps them`,

@@ -57,6 +57,10 @@ export function planRestore(facts: Facts): Decision {
     warn(
       `backup ${manifest.id} does not show one moment, so it may have a record without an earlier one of another partition`,
     );
+  for (const { name } of isWhole ? (manifest.excluded ?? []) : [])
+    warn(
+      `backup ${manifest.id} was made with --exclude ${name}, so the restore lacks that topic, and its part of each transaction; --topic ${name} takes it from the last backup that has it, if any`,
+    );
   const topics = selection.topics.map((topic) => planTopic(facts, topic, warn));
   for (const text of lossWarnings(facts.lostEarlier)) warn(text);
   const tiered = selection.topics.filter(

@@ -2,7 +2,15 @@ import { nameList } from '../../model/name-list.ts';
 import { counted, utcText } from '../../model/quantities.ts';
 import { type Archive, timeOf } from '../archive.ts';
 import type { Manifest, TopicBackup } from '../manifest.ts';
-import { batchesOf, type History, hasDiverged, historiesOf, historyOf, join } from './history.ts';
+import {
+  batchesOf,
+  type History,
+  hasDiverged,
+  historiesOf,
+  historyOf,
+  join,
+  splitAt,
+} from './history.ts';
 import { type Limit, limitsAt } from './limits.ts';
 import { promisesIn } from './lost-earlier.ts';
 import type { RestoreOptions } from './options.ts';
@@ -68,7 +76,10 @@ async function topicAt(
         await partitionAt(archive, history, near, options, keptAll || needsOlder[at]),
       );
     }
-    const histories = partitions.map(({ history }) => history);
+    const histories: History[] = [];
+    // The plan counts the bytes up to the end.
+    for (const { history, end } of partitions)
+      histories.push(await splitAt(archive, history, end.offset));
     const found = partitions.map(({ end }) => end);
     return { partitions, histories, ...(await limitsAt(archive, histories, found, untilMs)) };
   };
@@ -217,7 +228,7 @@ export async function partitionAt(
     )
       return { history, end, revived: 0 };
   }
-  const joined = join(older, history);
+  const joined = await join(archive, older, history);
   const end = await findEnd(archive, joined, untilMs, bounds);
   const revived = Math.min(joined.hole?.from ?? history.start, end.offset) - older.start;
   const mayLackOpen = older.stable < Math.min(older.end, history.start);
@@ -228,7 +239,7 @@ async function continued(archive: Archive, after: History, newest: History): Pro
   if (await hasDiverged(archive, after, newest)) return after;
   const { start, compactedTo } = after;
   if (newest.start === start && newest.compactedTo === compactedTo) return newest;
-  const joined = join(after, newest);
+  const joined = await join(archive, after, newest);
   return joined.hole === undefined ? { ...joined, compactedTo } : after;
 }
 

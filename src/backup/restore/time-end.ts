@@ -75,9 +75,13 @@ export async function findEnd(
   bounds: Bounds,
 ): Promise<FoundEnd> {
   const { start, end, uncheckedBefore } = history;
-  const first = allChunksOf(history).find(
-    ({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore,
-  );
+  const { value: first } = await archive
+    .chunks(
+      history.folder,
+      allChunksOf(history),
+      ({ from, latestMs }) => latestMs > untilMs || from < uncheckedBefore,
+    )
+    .next();
   const finder = new EndFinder(bounds);
   let laterFrom = end;
   for await (const batches of batchesOf(archive, history, first?.from ?? end)) {

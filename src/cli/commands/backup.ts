@@ -43,6 +43,13 @@ function oneTopic(text: string, before: string | undefined): string {
   throw new InvalidArgumentError('give one topic, and run the command again for each other');
 }
 
+function addExcluded(text: string, before: readonly string[] = []): string[] {
+  if (!text.startsWith('__')) return [...before, someText(text)];
+  throw new InvalidArgumentError(
+    'names that begin with __ belong to the brokers, and a restore needs those topics',
+  );
+}
+
 function time(text: string): number {
   const parsed = parseTime(text);
   if (parsed !== undefined) return parsed.timestampMs;
@@ -73,6 +80,7 @@ export function addBackup(program: Command, context: CommandContext): void {
         .argParser(interval)
         .conflicts('full'),
     )
+    .option('--exclude <TOPIC>', 'leave this topic out; may be repeated', addExcluded)
     .addOption(rateOption())
     .addHelpText('after', PLACE_HELP);
   addAdminOptions(create)

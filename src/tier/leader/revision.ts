@@ -3,6 +3,7 @@ import { randomId } from '../../env/random-id.ts';
 import type { EpochStart } from '../../log/format/leader-epochs.ts';
 import type { TierPointer } from '../../metadata/tiers.ts';
 import { assert } from '../../model/assert.ts';
+import { CHUNKS_PER_PAGE, PageEditor } from '../../object-store/pages.ts';
 import type { ChunkWriter } from '../format/chunk.ts';
 import {
   bytesOf,
@@ -19,8 +20,6 @@ import {
 import { type ObjectKind, objectName } from '../format/object-names.ts';
 import type { PartitionObjects } from '../partition-objects.ts';
 
-const CHUNKS_PER_PAGE = 512;
-
 /** The part of a pointer that follows from its root. */
 export type RootSummary = Omit<TierPointer, 'evictedTo' | 'evictedTimestampMs' | 'sweep'>;
 
@@ -33,7 +32,7 @@ export class Revision {
   readonly #number: number;
   readonly #objects: PartitionObjects;
   readonly #random: Random;
-  readonly #chunksPerPage: number;
+  readonly #editor: PageEditor<ChunkEntry, Entry>;
 
   constructor(
     number: number,
@@ -46,7 +45,12 @@ export class Revision {
     this.#number = number;
     this.#objects = objects;
     this.#random = random;
-    this.#chunksPerPage = chunksPerPage;
+    this.#editor = new PageEditor<ChunkEntry, Entry>({
+      itemsPerPage: chunksPerPage,
+      rangeOf: ({ baseOffset, endOffset }) => [baseOffset, endOffset],
+      read: (page) => objects.page(page),
+      write: (chunks) => this.#putPage(chunks),
+    });
   }
 
   async putChunk(writer: ChunkWriter, nowMs: number): Promise<ChunkEntry> {
@@ -56,32 +60,26 @@ export class Revision {
   }
 
   async append(chunks: readonly ChunkEntry[]): Promise<void> {
-    const { pages } = this.root;
-    const last = pages.length === 0 ? [] : await this.#objects.page(pages.at(-1)!);
-    await this.#replacePage(Math.max(0, pages.length - 1), [...last, ...chunks]);
+    const pages = await this.#editor.append(this.root.pages, chunks);
+    this.root = { ...this.root, pages };
   }
 
   /** Puts chunks of one page in the place of those with the same offsets. */
   async replace(chunks: readonly ChunkEntry[]): Promise<void> {
     const at = indexAt(this.root.pages, chunks[0]!.baseOffset);
     const old = await this.#objects.page(this.root.pages[at]!);
-    await this.#replacePage(
+    const pages = await this.#editor.replace(
+      this.root.pages,
       at,
       old.map((each) => chunks.find(({ baseOffset }) => baseOffset === each.baseOffset) ?? each),
     );
+    this.root = { ...this.root, pages };
   }
 
   /** Keeps only the chunks that have an offset of this range. */
   async keep(from: number, to: number = Number.POSITIVE_INFINITY): Promise<void> {
-    const isKept = ({ baseOffset, endOffset }: Entry): boolean =>
-      endOffset > from && baseOffset < to;
-    const pages = this.root.pages.filter(isKept);
+    const pages = await this.#editor.keep(this.root.pages, from, to);
     this.root = { ...this.root, startOffset: from, pages };
-    for (const [at, page] of pages.entries()) {
-      if (page.baseOffset >= from && page.endOffset <= to) continue;
-      const chunks = await this.#objects.page(page);
-      if (!chunks.every(isKept)) await this.#replacePage(at, chunks.filter(isKept));
-    }
     this.root = { ...this.root, erasedTo: Math.min(this.root.erasedTo, endOf(this.root)) };
   }
 
@@ -113,23 +111,18 @@ export class Revision {
     };
   }
 
-  async #replacePage(at: number, all: readonly ChunkEntry[]): Promise<void> {
-    assert(isGapless(all), 'a page has no gap');
-    const pages: Entry[] = [];
-    for (let first = 0; first < all.length; first += this.#chunksPerPage) {
-      const chunks = all.slice(first, first + this.#chunksPerPage);
-      const name = this.#newName('page');
-      await this.#put(name, pageFormat.encode(name, chunks));
-      pages.push({
-        name,
-        baseOffset: chunks[0]!.baseOffset,
-        endOffset: chunks.at(-1)!.endOffset,
-        bytes: bytesOf(chunks),
-        maxTimestampMs: maxTimestampOf(chunks),
-        markers: chunks.reduce((sum, { markers }) => sum + markers, 0),
-      });
-    }
-    this.root = { ...this.root, pages: this.root.pages.toSpliced(at, 1, ...pages) };
+  async #putPage(chunks: readonly ChunkEntry[]): Promise<Entry> {
+    assert(isGapless(chunks), 'a page has no gap');
+    const name = this.#newName('page');
+    await this.#put(name, pageFormat.encode(name, chunks));
+    return {
+      name,
+      baseOffset: chunks[0]!.baseOffset,
+      endOffset: chunks.at(-1)!.endOffset,
+      bytes: bytesOf(chunks),
+      maxTimestampMs: maxTimestampOf(chunks),
+      markers: chunks.reduce((sum, { markers }) => sum + markers, 0),
+    };
   }
 
   #newName(kind: ObjectKind, stamp?: number): string {

@@ -1,5 +1,5 @@
 import { inspect, isDeepStrictEqual } from 'node:util';
-import { Archive } from '../../../src/backup/archive.ts';
+import { Archive, PAGING, type Paging } from '../../../src/backup/archive.ts';
 import { Cluster, isPassing } from '../../../src/backup/cluster.ts';
 import { backUpContinuously } from '../../../src/backup/continuous.ts';
 import { type BackupDeps, createBackup, leaseDeps } from '../../../src/backup/create.ts';
@@ -12,7 +12,7 @@ import { verifyBackups } from '../../../src/backup/upkeep.ts';
 import type { Client } from '../../../src/client/api/client.ts';
 import { COORDINATOR_TOPICS } from '../../../src/metadata/image.ts';
 import { backupMethods } from '../../../src/rpc/api/services.ts';
-import { MemoryStore } from '../../unit/backup/backup-world.ts';
+import { MemoryStore, TINY_PAGES } from '../../unit/backup/backup-world.ts';
 import { connected, type Scene } from '../actors/scene.ts';
 import { type Company, passing } from '../whole/company.ts';
 import { EXISTS } from '../whole/topic-events.ts';
@@ -27,6 +27,7 @@ class Outage extends Error {}
 export class Operator {
   readonly #company: Company;
   readonly #ledger: Ledger;
+  readonly #paging: Paging;
   readonly #store = new MemoryStore();
   /** The destination fails once, at this access to records from now on. */
   #failsAt = NEVER;
@@ -34,6 +35,9 @@ export class Operator {
   constructor(company: Company, ledger: Ledger) {
     this.#company = company;
     this.#ledger = ledger;
+    this.#paging = [PAGING, TINY_PAGES, { ...TINY_PAGES, longHistory: 0 }][
+      company.random.below(3)
+    ]!;
     this.#store.nowMs = ledger.nowMs;
     this.#store.before = async (_, name) => {
       await company.pause(company.random.below(3));
@@ -220,7 +224,7 @@ export class Operator {
       try {
         const cluster = new Cluster(client, env, signal, warn);
         await run({
-          archive: new Archive(this.#store),
+          archive: new Archive(this.#store, this.#paging),
           warn,
           cluster,
           transfer: new Transfer(env),

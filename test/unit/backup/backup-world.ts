@@ -1,6 +1,8 @@
-import { Archive } from '../../../src/backup/archive.ts';
+import { Archive, PAGING, type Paging } from '../../../src/backup/archive.ts';
 import { Cluster } from '../../../src/backup/cluster.ts';
 import { createBackup } from '../../../src/backup/create.ts';
+import { walkFiles } from '../../../src/backup/file-walk.ts';
+import { entriesOf, type Manifest } from '../../../src/backup/manifest.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
@@ -66,16 +68,22 @@ export class MemoryStore implements Store {
   }
 }
 
+/** All chunks but the last go into pages. */
+export const TINY_PAGES: Paging = { ...PAGING, chunksPerPage: 3, minMoved: 1, maxInline: 1 };
+
 export const strings = { key: 'string', value: 'string' } as const;
 
 /**
  * Brokers on virtual time, with a store for their backups. Worlds that share it restore each other.
  */
-export async function backupWorld(options: ClusterOptions = {}, store = new MemoryStore()) {
+export async function backupWorld(
+  options: ClusterOptions & { paging?: Paging } = {},
+  store = new MemoryStore(),
+) {
   const settings = { 'offsets.topic.num.partitions': '2', ...options.settings };
   const world = await clientWorld({ ...options, settings });
   const { run, env, client } = world;
-  const archive = new Archive(store);
+  const archive = new Archive(store, options.paging);
   const warnings: string[] = [];
   const producer = client.producer(strings);
   const warn = (text: string) => void warnings.push(text);
@@ -143,3 +151,16 @@ export type BackupWorld = Awaited<ReturnType<typeof backupWorld>>;
 /** So many records of 100 KB. */
 export const large = (count: number, key = 'k'): string[] =>
   Array.from({ length: count }, (_, n) => `${key}${n}=${'x'.repeat(100_000)}`);
+
+/** The file of each chunk and page of these backups. */
+export async function filesOf(archive: Archive, ...manifests: Manifest[]): Promise<string[]> {
+  const names: string[] = [];
+  await walkFiles(
+    archive,
+    manifests.flatMap(({ topics }) => entriesOf(topics)),
+    {
+      visit: (files) => void names.push(...files.map(({ name }) => name)),
+    },
+  );
+  return names;
+}

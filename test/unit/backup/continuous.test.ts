@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Archive, idOf } from '../../../src/backup/archive.ts';
 import { Cluster } from '../../../src/backup/cluster.ts';
 import { backUpContinuously } from '../../../src/backup/continuous.ts';
-import { bytesOf, type Chunk, filesOf, type Manifest } from '../../../src/backup/manifest.ts';
+import { bytesOf, type Chunk, type Manifest } from '../../../src/backup/manifest.ts';
 import { merge, mergesOf, Packer } from '../../../src/backup/packs.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { thinning } from '../../../src/backup/prune-rules.ts';
@@ -12,7 +12,7 @@ import { delay } from '../../../src/env/abortable.ts';
 import { NodeRandom } from '../../../src/env/node-random.ts';
 import { FileError } from '../../../src/env/ports.ts';
 import { RefusedError } from '../../../src/object-store/store.ts';
-import { type BackupWorld, backupWorld, large, MemoryStore } from './backup-world.ts';
+import { type BackupWorld, backupWorld, filesOf, large, MemoryStore } from './backup-world.ts';
 
 const EVERY_MS = 30_000;
 const MONTH = 86_400;
@@ -223,7 +223,10 @@ test('larger chunks are merged, too, and a prune leaves no file that no backup n
   await world.rounds(18, 'x'.repeat(140_000));
   await world.stop();
   await world.prune();
-  expect([filesOf(world.made.at(-1)!.topics).size, world.store.dataFiles.length]).toEqual([3, 3]);
+  expect([
+    (await filesOf(world.archive, world.made.at(-1)!)).length,
+    world.store.dataFiles.length,
+  ]).toEqual([3, 3]);
   await expectWhole(world);
 });
 
@@ -278,7 +281,7 @@ test.for([true, false])('a run gives way to a backup that is slower; full: %s', 
   const slow = await world.backUp({ full });
   await world.rounds(2);
   await world.stop();
-  expect(slow.id).toBe(idOf(slow.timeMs));
+  expect([idOf(slow.timeMs), idOf(slow.timeMs + 1)]).toContain(slow.id);
   expect((await archive.ids()).at(-1)! > slow.id).toBe(true);
   expect([...store.objects.keys()].filter((name) => name.startsWith('leases/'))).toEqual([]);
   await expectWhole(world);

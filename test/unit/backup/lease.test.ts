@@ -5,7 +5,7 @@ import { pruneBackups } from '../../../src/backup/prune.ts';
 import { keeping } from '../../../src/backup/prune-rules.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { FileError } from '../../../src/env/ports.ts';
-import { backupWorld, large } from './backup-world.ts';
+import { backupWorld, large, type MemoryStore } from './backup-world.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -55,9 +55,22 @@ test('an interrupted restore keeps its backup until it has succeeded', async () 
   expect((await prune()).kept).toEqual([ids[2]]);
 });
 
+const isPruning = ({ objects }: MemoryStore): boolean =>
+  objects.keys().some((name) => name.startsWith('leases/prune'));
+
+test('a reader does not wait for the survey of a prune, which then spares its files', async () => {
+  const { deps, pass, run, store, env, archive, ids } = await destination();
+  const files = store.dataFiles;
+  store.before = (action) => action === 'get' && delay(500, env.timers);
+  const pruning = pruneBackups(deps, { stays: keeping(1, Number.MAX_VALUE) });
+  await pass(100);
+  expect(await run(whileReading(deps, () => pruning.then(() => archive.ids())))).toEqual(ids);
+  expect(store.dataFiles).toEqual(files);
+});
+
 test('a reader waits for a prune that has not seen it', async () => {
   const { deps, pass, run, store, env, archive, ids } = await destination();
-  store.before = (action) => action === 'get' && delay(500, env.timers);
+  store.before = (action) => action === 'get' && isPruning(store) && delay(500, env.timers);
   const pruning = pruneBackups(deps, { stays: keeping(1, Number.MAX_VALUE) });
   await pass(100);
   expect(await run(whileReading(deps, () => archive.ids()))).toEqual([ids[2]]);
@@ -77,7 +90,7 @@ test('a read-only source is read without a lease', async () => {
 test('a prune that was paused removes nothing', async () => {
   const { store, env, prune, archive, ids } = await destination();
   store.before = (action) => {
-    if (action !== 'get') return;
+    if (action !== 'get' || !isPruning(store)) return;
     const pause = delay(70_000, env.timers);
     store.before = () => pause;
   };

@@ -1,15 +1,22 @@
 import { expect, test } from 'vitest';
 import { idOf } from '../../../src/backup/archive.ts';
+import { Cluster } from '../../../src/backup/cluster.ts';
 import { continueSeries, createBackup, leaseDeps } from '../../../src/backup/create.ts';
+import { checkFiles } from '../../../src/backup/file-check.ts';
 import { Lease } from '../../../src/backup/lease.ts';
-import { filesOf, type Manifest, packName } from '../../../src/backup/manifest.ts';
+import { type Manifest, packName } from '../../../src/backup/manifest.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { thinning } from '../../../src/backup/prune-rules.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import { delay } from '../../../src/env/abortable.ts';
-import { backupWorld } from './backup-world.ts';
+import { backupWorld, filesOf } from './backup-world.ts';
 
-const series = () => ({ everyMs: 30_000, trusted: undefined, damaged: new Set<string>() });
+const series = () => ({
+  everyMs: 30_000,
+  trusted: undefined,
+  damaged: new Set<string>(),
+  suspects: new Set<string>(),
+});
 const kinds = {
   create: createBackup,
   full: (deps) => createBackup(deps, true),
@@ -53,7 +60,7 @@ test.for([
   const all = await Promise.all((await archive.ids()).map((id) => archive.manifest(id)));
   const ends = all.map(({ topics }) => topics.find(({ name }) => name === 't')!.partitions[0]!.end);
   expect(ends).toEqual(ends.toSorted((a, b) => a - b));
-  const named = all.flatMap(({ topics }) => [...filesOf(topics).values()].map(({ name }) => name));
+  const named = await filesOf(archive, ...all);
   expect(named).toEqual(expect.arrayContaining(store.dataFiles.filter((n) => /packs/.test(n))));
 });
 
@@ -117,7 +124,7 @@ test('thinning spares the packs of a continuous backup that another has overtake
   await world.run(pruneBackups(leaseDeps(deps), { stays }));
   expect(store.dataFiles).toEqual(expect.arrayContaining(packs));
   held.resolve();
-  await archive.checkSizes(filesOf((await world.run(slow)).topics));
+  await checkFiles(archive, (await world.run(slow)).topics);
   expect((await world.run(pruneBackups(leaseDeps(deps), { stays }))).removed).not.toEqual([]);
 });
 
@@ -146,7 +153,7 @@ test('a prune spares the day-old packs with which a continuous backup has gone o
   await world.run(kinds.continuous(deps));
   await world.run(pruneBackups(leaseDeps(deps), { stays: () => true }));
   held.resolve();
-  await archive.checkSizes(filesOf((await world.run(slow)).topics));
+  await checkFiles(archive, (await world.run(slow)).topics);
 });
 
 test('a continuous backup that never rests keeps no stray pack for good', async () => {
@@ -174,4 +181,30 @@ test('the clock catches up with an id in the future, also with three backups a s
     last = await world.run(continueSeries(deps, { ...series(), everyMs: 1_000 }));
   }
   expect(last.id).toBe(idOf(last.timeMs));
+});
+
+test.for([
+  ['create', 'continuous'],
+  ['continuous', 'continuous', 'continuous', 'create'],
+] as const)('backups that end in one millisecond get different ids: %s, %s', async (together) => {
+  const { env, client, store, archive, cluster, depsOf, run, pass } = await backupWorld();
+  await cluster.addTopic('t');
+  const timeMs = env.clock.wallMs();
+  const clock = { wallMs: () => timeMs, monotonicMs: () => env.clock.monotonicMs() };
+  store.before = (action, name) =>
+    action === 'put' && /^backups\/\d/.test(name) && delay(5_000, env.timers);
+  const running = [];
+  for (const kind of together) {
+    const deps = depsOf(client);
+    running.push(
+      kinds[kind]({
+        ...deps,
+        cluster: new Cluster(client, { ...env, clock }, undefined, deps.warn),
+      }),
+    );
+    await pass(500);
+  }
+  const made = await run(Promise.all(running));
+  expect(await archive.ids()).toEqual(made.map(({ id }) => id).sort());
+  expect((await archive.files('leases/')).size).toBe(0);
 });

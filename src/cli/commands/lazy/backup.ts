@@ -30,6 +30,7 @@ export interface Options {
 
 export interface CreateOptions extends Options, ConnectionOptions {
   readonly full?: boolean;
+  readonly exclude?: readonly string[];
   readonly every?: number;
 }
 
@@ -55,15 +56,19 @@ export function create(
 ): Promise<void> {
   if (options.every !== undefined) return createEvery(options.every, place, options, context);
   return withCluster(place, options, context, async (deps) =>
-    created(await createBackup(deps, options.full), deps.transfer.doneBytes),
+    created(
+      await createBackup({ ...deps, excluded: options.exclude }, options.full),
+      deps.transfer.doneBytes,
+    ),
   );
 }
 
 function created(manifest: Manifest, copiedBytes: number) {
   const summary = summaryOf(manifest);
+  const without = summary.excluded ? ` (without ${nameList(summary.excluded)})` : '';
   return {
     json: { ...summary, copiedBytes },
-    text: `backup ${summary.id} is complete: ${counted(summary.topics.length, 'topic')}, ${formatBytes(summary.bytes)}; this run copied ${formatBytes(copiedBytes)}\n`,
+    text: `backup ${summary.id} is complete: ${counted(summary.topics.length, 'topic')}${without}, ${formatBytes(summary.bytes)}; this run copied ${formatBytes(copiedBytes)}\n`,
   };
 }
 
@@ -85,7 +90,8 @@ async function createEvery(
   while (!signal.aborted) {
     await withClient(context, options, (client) => {
       const cluster = new Cluster(client, env, signal, warn);
-      return backUpContinuously({ cluster, archive, transfer, warn }, everyMs, print);
+      const deps = { cluster, archive, transfer, warn, excluded: options.exclude };
+      return backUpContinuously(deps, everyMs, print);
     }).catch(async (error: Error) => {
       if (signal.aborted) return;
       if (!isPassing(error)) throw error;

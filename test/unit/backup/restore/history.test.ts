@@ -11,7 +11,9 @@ test.for([
     { from: 1, to: 5 },
     { from: 7, to: 9 },
   ];
-  const archive = { readChunks: (_, some) => some.map(({ from, to }) => gap(from, to)) };
+  const archive = {
+    readChunks: (_, all, isWanted) => all.filter(isWanted).map(({ from, to }) => gap(from, to)),
+  };
   const batches = (await Array.fromAsync(batchesOf(archive, { chunks, tail: [] }, 0, end))).flat();
   expect(batches.map((each) => `${each.baseOffset}-${each.nextOffset}`)).toEqual(ranges);
 });

@@ -126,3 +126,21 @@ backup:
       memory: 1Gi
     limits:
       memory: 1Gi
+
+# Makes a new cluster the standby of another site. To promote it, run
+#   kubectl exec deploy/RELEASE-standby -- varve backup restore SOURCE
+# Then clear source, and set a new backup.destination.
+standby:
+  # The backup.destination of the other site. Empty: an ordinary cluster.
+  source: ""
+  # These four are as for the backup above.
+  keySecret: ""
+  envSecret: ""
+  serviceAccountName: ""
+  claimName: ""
+  resources:
+    requests:
+      cpu: 250m
+      memory: 1Gi
+    limits:
+      memory: 2Gi

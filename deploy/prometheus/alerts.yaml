@@ -244,6 +244,17 @@ groups:
         annotations:
           summary: "The last complete backup is {{ $value | humanizeDuration }} old."
 
+      - alert: VarveStandbyBehind
+        expr: |
+          time() - max by (varve_cluster) (varve_standby_applied_timestamp_seconds)
+            > max by (varve_cluster) (varve_standby_max_age_seconds != 0)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            {{ if gt $value 1e9 }}The standby has not yet applied its first backup.{{ else }}The last
+            backup that the standby has applied is {{ $value | humanizeDuration }} old.{{ end }}
+
       - alert: VarveBucketBlocked
         expr: max by (varve_cluster) (varve_tier_blocked) == 1
         for: 10m

@@ -108,12 +108,12 @@ export async function backUpContinuously(
   }
 }
 
-const isRefusal = (error: Error): boolean =>
+export const isRefusal = (error: Error): boolean =>
   error instanceof RefusedError ||
   (error instanceof FileError && ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR'].includes(error.code)) ||
   (VarveError.is(error) && !error.retriable);
 
-function withoutRepeats({ cluster, warn }: BackupDeps): (text: string) => void {
+export function withoutRepeats({ cluster, warn }: BackupDeps): (text: string) => void {
   const toldMs = new Map<string, number>();
   return (text) => {
     const nowMs = cluster.env.clock.monotonicMs();

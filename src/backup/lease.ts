@@ -158,6 +158,9 @@ export const FREEING_SPACE: Claim = { kind: 'prune', backup: 'unfinished' };
 
 export const isFreeingSpace = ({ backup }: Claim): boolean => backup === FREEING_SPACE.backup;
 
+export const withoutLease = (error: unknown): string =>
+  `the command goes on without a lease, so a prune or a continuous backup may remove what it reads: ${(error as Error).message}`;
+
 /** Lets all other backups go. These stay until a run for the same target succeeds, or for a day. */
 export type KeepOnly = (ids: readonly string[], target: string) => Promise<void>;
 
@@ -173,9 +176,7 @@ export async function whileReading<T>(
     await all.take();
   } catch (error) {
     deps.signal?.throwIfAborted();
-    deps.warn(
-      `the command goes on without a lease, so a prune or a continuous backup may remove what it reads: ${(error as Error).message}`,
-    );
+    deps.warn(withoutLease(error));
     return await work(async () => {});
   }
   let kept: Lease[] = [];

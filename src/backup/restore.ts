@@ -9,6 +9,7 @@ import type { RestoreOptions } from './restore/options.ts';
 import { type Plan, planRestore } from './restore/plan.ts';
 import { checkRights } from './restore/rights.ts';
 import { validate } from './restore/validate.ts';
+import { promote } from './standby/promote.ts';
 
 export type { Plan, RestoreOptions };
 
@@ -27,20 +28,34 @@ export async function restoreBackup(
 ): Promise<Restored> {
   if (options.as !== undefined && isInternalTopic(options.as))
     throw argumentError(`--as ${options.as}: names that begin with __ belong to the brokers`);
-  return await whileReading(leaseDeps(deps), async (keepOnly) => {
+  const show = async (plan: Plan): Promise<void> => {
+    await onPlan?.(plan);
+    for (const text of plan.warnings) deps.warn(text);
+  };
+  const isPromotion =
+    options.topic === undefined && (await deps.cluster.snapshot()).image.standby !== undefined;
+  const { manifest, plan } = await (isPromotion ? promote : restore)(deps, options, show);
+  return { manifest, plan, topics: options.isDryRun ? [] : plan.topics.map(({ name }) => name) };
+}
+
+function restore(
+  deps: BackupDeps,
+  options: RestoreOptions,
+  onPlan: (plan: Plan) => Promise<void>,
+): Promise<Omit<Restored, 'topics'>> {
+  return whileReading(leaseDeps(deps), async (keepOnly) => {
     const facts = await inspect(deps, options);
     const decision = planRestore(facts);
     const { plan } = decision;
     checkRights(facts, decision);
     await validate(deps.cluster, plan);
-    await onPlan?.(plan);
-    for (const text of plan.warnings) deps.warn(text);
+    await onPlan(plan);
     const { manifest, around } = facts.selection;
-    if (options.isDryRun) return { manifest, plan, topics: [] };
+    if (options.isDryRun) return { manifest, plan };
     const ids = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
     const { clusterId } = (await deps.cluster.snapshot()).image.cluster!;
     await keepOnly([...new Set(ids)], [clusterId, options.as ?? options.topic].join());
     await carryOut(deps, facts, decision);
-    return { manifest, plan, topics: plan.topics.map(({ name }) => name) };
+    return { manifest, plan };
   });
 }

@@ -11,7 +11,7 @@ import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { LoginConfig } from '../login/login-config.ts';
 import { Logins } from '../login/logins.ts';
-import { GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
+import { activeStandby, GROUPS_TOPIC, topicByName } from '../metadata/image.ts';
 import type { BrokerEpoch, NodeId } from '../model/ids.ts';
 import type { LogEndRequest } from '../replication/log-ends.ts';
 import type { PartitionLookup } from '../replication/partition-lookup.ts';
@@ -212,6 +212,18 @@ export function makeServices(
     'varve_backup_last_timestamp_seconds',
     'The moment that the last complete backup of the cluster shows; 0 if there was none.',
     () => (metadata.image.backupMs ?? 0) / 1000,
+  );
+  readGauge(
+    metrics,
+    'varve_standby_applied_timestamp_seconds',
+    'The moment of the last backup that this standby has applied; 0 before the first, and in other clusters.',
+    () => (activeStandby(metadata.image)?.appliedMs ?? 0) / 1000,
+  );
+  readGauge(
+    metrics,
+    'varve_standby_max_age_seconds',
+    'The age of the last applied backup from which this standby is behind; 0 in other clusters.',
+    () => (activeStandby(metadata.image)?.maxAgeMs ?? 0) / 1000,
   );
   const transactions: Transactions = new Transactions({
     ...deps,

@@ -37,6 +37,7 @@ export type {
   EventChange,
   MetadataVersions,
   ReplicaSize,
+  StandbyStatus,
   SupportedLevel,
   SurveyedBroker,
   UpgradedCluster,

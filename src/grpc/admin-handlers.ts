@@ -43,6 +43,11 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
       brokers: inService(cluster),
       fencedBrokers: cluster.brokers.filter(({ state }) => state === 'fenced').map(describeBroker),
       confirmation,
+      standby: cluster.standby && {
+        appliedMs: cluster.standby.appliedMs,
+        maxAgeMs: cluster.standby.maxAgeMs,
+        isPromoting: cluster.standby.promotion !== '',
+      },
     };
   },
   allocateProducerId: async (_, broker) => ({

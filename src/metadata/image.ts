@@ -47,6 +47,7 @@ import type {
 import { QUEUE_STATE_TOPIC, type QueueImage } from './queues.ts';
 import { RemovedTopics } from './removed-topics.ts';
 import { type SnapshotTableRecord, withSnapshotTable } from './snapshot-tables.ts';
+import type { Standby } from './standby.ts';
 import { afterPurge, noTiers, replayTier, type TierImage, tierRecords } from './tiers.ts';
 
 /** The last registration of a broker, with its current state. */
@@ -144,6 +145,8 @@ export interface MetadataImage {
   readonly tiers: TierImage;
   /** The moment that the last complete backup shows; missing if there was none. */
   readonly backupMs?: number;
+  /** Set if the cluster is a standby, or was one. See `activeStandby`. */
+  readonly standby?: Standby;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -174,6 +177,10 @@ export const emptyImage: MetadataImage = {
   tiers: noTiers,
   nextProducerId: producerId(0),
 };
+
+/** Undefined for an ordinary cluster, and after the promotion. */
+export const activeStandby = ({ standby }: MetadataImage): Standby | undefined =>
+  standby?.isPromoted ? undefined : standby;
 
 /** Whether partitions can have more than one replica. */
 export const canReplicate = ({ features }: MetadataImage): boolean =>
@@ -380,6 +387,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   for (const queue of image.queues.values()) yield { type: 'queue', ...queue };
   yield* accessRecords(image.access);
   if (image.backupMs !== undefined) yield { type: 'backup', timeMs: image.backupMs };
+  if (image.standby !== undefined) yield { type: 'standby', ...image.standby };
   yield* image.snapshotTables;
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const topic of image.topics.values()) {
@@ -456,6 +464,10 @@ function changes(
       });
     case 'backup':
       return { backupMs: record.timeMs };
+    case 'standby': {
+      const { type: _, ...standby } = record;
+      return { standby };
+    }
     case 'remove-queue':
       return { queues: image.queues.delete(record.name) };
     case 'acl':

@@ -12,6 +12,7 @@ import {
   LIFE_CYCLE_LEVEL,
   REPLICATION_LEVEL,
   rangeOf,
+  STANDBY_LEVEL,
   supportedFeatures,
   TOPIC_KINDS_LEVEL,
   TRANSACTIONS_LEVEL,
@@ -71,6 +72,7 @@ import {
   writeText,
 } from './record-fields.ts';
 import { readRenameTopic, writeRenameTopic } from './rename-record-codec.ts';
+import { readStandby, writeStandby } from './standby.ts';
 import {
   readBucketClaim,
   readTierPointer,
@@ -122,6 +124,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'tier-purge': 33,
   'broker-degraded': 40,
   'topic-kind': 41,
+  standby: 42,
 };
 
 /**
@@ -158,6 +161,7 @@ export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
   if (type === 'broker-degraded') return DEGRADED_LEVEL;
   if (type === 'topic-kind') return TOPIC_KINDS_LEVEL;
+  if (type === 'standby') return STANDBY_LEVEL;
   if (typeNumbers[type] >= typeNumbers['snapshot-table']) return LIFE_CYCLE_LEVEL;
   if (type === 'queue' && queueVersion(record) > 3) return DEPLOYS_LEVEL;
   if (type === 'queue' && queueVersion(record) > 1) return LIFE_CYCLE_LEVEL;
@@ -262,6 +266,8 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     33 tier-purge       topic id | generation int64
  *     40 broker-degraded  node int32 | broker epoch int64 | cause int8 (0 none, 1 slow disk, 2 full disk)
  *     41 topic-kind       topic id | kind int8 (its index in `TOPIC_KINDS`)
+ *     42 standby          revision text | original id text | backup text | promotion text | applied ms int64 |
+ *                         max age ms int64 | is promoted int8
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -366,6 +372,9 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       writeText(out, record.name);
       out.int8(Number(record.isExpected));
       break;
+    case 'standby':
+      writeStandby(out, record);
+      break;
     case 'topic-kind':
       out.utf8(record.topicId);
       out.int8(TOPIC_KINDS.indexOf(record.kind));
@@ -450,6 +459,7 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
       name: readText(reader),
     }),
   ],
+  [typeNumbers.standby, readStandby],
   [typeNumbers['remove-topic'], readRemoveTopic],
   [typeNumbers['producer-ids'], readProducerIds],
   [typeNumbers['broker-change'], readBrokerChange],

@@ -5,6 +5,7 @@ import type { TopicKind } from '../model/topic-kinds.ts';
 import type { AccessRecord } from './access.ts';
 import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
+import type { StandbyRecord } from './standby.ts';
 import type { TierRecord } from './tiers.ts';
 
 /** The newest metadata format that this program reads and writes. */
@@ -376,6 +377,7 @@ export type MetadataRecord =
   | TopicRestoreRecord
   | NameAtUpgradeRecord
   | TopicKindRecord
+  | StandbyRecord
   | BackupRecord
   | TierRecord
   | RemoveTopicRecord

@@ -98,6 +98,9 @@ export const ERASED_JOBS_LEVEL = 7;
 /** From this level on, a topic stores its kind in place of the defaults that follow from it. */
 export const TOPIC_KINDS_LEVEL = 7;
 
+/** From this level on, a cluster can be the standby of another one. */
+export const STANDBY_LEVEL = 7;
+
 /** From this level on, replicas store epoch markers, and unclean elections are recorded. */
 export const EPOCH_MARKERS_LEVEL = 7;
 

@@ -25,6 +25,7 @@ export const problemKinds = {
   'deleted-topic-waiting': 'warning',
   'few-copies': 'warning',
   'restore-unfinished': 'warning',
+  'standby-behind': 'warning',
   'history-replaced': 'warning',
   'upgrade-unfinished': 'warning',
   'tiered-storage': 'warning',

@@ -5,6 +5,7 @@ import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import { isSpared } from '../metadata/degraded-replicas.ts';
 import {
+  activeStandby,
   canTransact,
   emptyImage,
   hasEpochMarkers,
@@ -268,9 +269,10 @@ export class ReplicaManager implements LookupState {
 
   /** Why a topic is out of service on this broker; undefined if it is not. */
   whyUnusable(topic: string): string | undefined {
-    if (this.#restoring.has(topic))
-      return `topic ${topic} is being restored from a backup; if that was interrupted, run "varve backup restore" again, or delete the topic`;
-    return this.#unusable.get(topic);
+    if (!this.#restoring.has(topic)) return this.#unusable.get(topic);
+    return activeStandby(this.#image)
+      ? `topic ${topic} is closed, as this cluster is a standby; connect to the active cluster, or promote this one with "varve backup restore"`
+      : `topic ${topic} is being restored from a backup; if that was interrupted, run "varve backup restore" again, or delete the topic`;
   }
 
   /** Also while a restore suspends retention. */

@@ -116,5 +116,9 @@ export const lostSiteSuite: Suite<Minio> = {
   checks: {
     'a service goes on from a continuous, encrypted backup, and bills each of 200,000 flights once':
       (minio) => lostSiteDrill(minio.destination('s3://backups/site')),
+    'it goes on in a standby with a history of 1 GB': (minio) =>
+      lostSiteDrill(minio.destination('s3://backups/site-1'), 1),
+    'it goes on in a standby with a history of 10 GB': (minio) =>
+      lostSiteDrill(minio.destination('s3://backups/site-10'), 10),
   },
 };

@@ -57,6 +57,7 @@ test.for([
   ['restore somewhere --topic t --until yesterday', 2, 'a time with its zone'],
   ['restore somewhere --topic t --strict', 2, '--strict needs --until'],
   ['restore somewhere --keep-progress', 2, '--keep-progress needs --topic'],
+  ['restore somewhere --follow --topic t', 2, 'cannot be used with'],
   ['create somewhere --every 30', 2, 'from 1s to 1d'],
   ['create somewhere --every 30s --full', 2, 'cannot be used with'],
   ['prune somewhere', 2, 'say what stays'],

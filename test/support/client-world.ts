@@ -5,6 +5,8 @@ import { hostOf, ServerCluster } from './server-cluster.ts';
 
 export interface ClusterOptions {
   readonly nodes?: number;
+  /** Clusters with different seeds have different ids. */
+  readonly seed?: number;
   readonly settings?: Readonly<Record<string, string>>;
 }
 
@@ -16,12 +18,13 @@ const SPREAD_MS = 20;
  * through a client of their own, so the client under test learns nothing from them.
  */
 export class OperatedCluster {
-  readonly servers = new ServerCluster(1, [1]);
+  readonly servers: ServerCluster;
   readonly addresses: readonly string[];
   readonly #settings: Readonly<Record<string, string>>;
   #operator!: Client;
 
-  private constructor({ nodes = 1, settings }: ClusterOptions) {
+  private constructor({ nodes = 1, seed = 1, settings }: ClusterOptions) {
+    this.servers = new ServerCluster(seed, [1]);
     this.addresses = Array.from({ length: nodes }, (_, i) => `${hostOf(i + 1)}:9095`);
     this.#settings = { ...(nodes === 1 ? { 'controller.quorum.voters': '' } : {}), ...settings };
   }

@@ -1,18 +1,22 @@
-{{- $backup := .Values.backup | default dict }}
-{{- if $backup.destination }}
-{{- if not (or (hasPrefix "s3://" $backup.destination) (and $backup.claimName (hasPrefix "/backups/" $backup.destination))) }}
-{{- fail "backup.destination must be s3://BUCKET/PREFIX, or a folder below /backups with backup.claimName" }}
+{{- /* A backup and a standby's follower differ only in their command. */}}
+{{- range $role, $field := dict "backup" "destination" "standby" "source" }}
+{{- $backup := get $.Values $role | default dict }}
+{{- $place := get $backup $field }}
+{{- if $place }}
+{{- if not (or (hasPrefix "s3://" $place) (and $backup.claimName (hasPrefix "/backups/" $place))) }}
+{{- fail (printf "%s.%s must be s3://BUCKET/PREFIX, or a folder below /backups with %s.claimName" $role $field $role) }}
 {{- end }}
 {{- $brokers := list }}
-{{- range until (int .Values.voters) }}
+{{- range until (int $.Values.voters) }}
 {{- $brokers = append $brokers (printf "%s-%d.%s-nodes.$(POD_NAMESPACE).svc.%s:9095" $.Release.Name . $.Release.Name $.Values.clusterDomain) }}
 {{- end }}
 {{- /* Another name than the nodes', so that their services and their budget leave this pod out. */}}
-{{- $labels := dict "app.kubernetes.io/name" "varve-backup" "app.kubernetes.io/instance" .Release.Name | toJson -}}
+{{- $labels := dict "app.kubernetes.io/name" (print "varve-" $role) "app.kubernetes.io/instance" $.Release.Name | toJson }}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ $.Release.Name }}-{{ $role }}
   labels: {{ $labels }}
 spec:
   replicas: 1
@@ -38,18 +42,22 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      {{- range $key, $value := pick .Values "nodeSelector" "tolerations" "priorityClassName" }}
+      {{- range $key, $value := pick $.Values "nodeSelector" "tolerations" "priorityClassName" }}
       {{- if $value }}
       {{ $key }}: {{ toJson $value }}
       {{- end }}
       {{- end }}
-      {{- with .Values.image.pullSecrets }}
+      {{- with $.Values.image.pullSecrets }}
       imagePullSecrets: {{ toJson . }}
       {{- end }}
       containers:
-        - name: backup
-          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
-          args: [backup, create, {{ quote $backup.destination }}, --every, {{ $backup.every | default "30s" | quote }}]
+        - name: {{ $role }}
+          image: {{ $.Values.image.repository }}:{{ $.Values.image.tag | default $.Chart.AppVersion }}
+          {{- if eq $role "standby" }}
+          args: [backup, restore, {{ quote $place }}, --follow]
+          {{- else }}
+          args: [backup, create, {{ quote $place }}, --every, {{ $backup.every | default "30s" | quote }}]
+          {{- end }}
           {{- with $backup.envSecret }}
           envFrom: [{secretRef: {name: {{ . }}}}]
           {{- end }}
@@ -57,7 +65,7 @@ spec:
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: VARVE_BROKERS, value: {{ join "," $brokers | quote }}}
-            {{- if .Values.tls.enabled }}
+            {{- if $.Values.tls.enabled }}
             - {name: VARVE_TLS_CA, value: /etc/varve/server/ca.crt}
             - {name: VARVE_TLS_CERT, value: /etc/varve/server/tls.crt}
             - {name: VARVE_TLS_KEY, value: /etc/varve/server/tls.key}
@@ -71,7 +79,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            {{- if .Values.tls.enabled }}
+            {{- if $.Values.tls.enabled }}
             - {name: server, mountPath: /etc/varve/server, readOnly: true}
             {{- end }}
             {{- if $backup.keySecret }}
@@ -82,9 +90,9 @@ spec:
             {{- end }}
       # The mode is 0440.
       volumes:
-        {{- if .Values.tls.enabled }}
+        {{- if $.Values.tls.enabled }}
         - name: server
-          secret: {secretName: {{ .Values.tls.serverSecret }}, defaultMode: 288}
+          secret: {secretName: {{ $.Values.tls.serverSecret }}, defaultMode: 288}
         {{- end }}
         {{- with $backup.keySecret }}
         - name: key
@@ -94,4 +102,5 @@ spec:
         - name: data
           persistentVolumeClaim: {claimName: {{ . }}}
         {{- end }}
+{{- end }}
 {{- end }}

@@ -6,13 +6,19 @@ import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { PRODUCER_ID_GAP } from '../../metadata/recovery-gaps.ts';
 import { producerId, type TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
+import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Cluster } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { BackupError } from '../errors.ts';
 import { bytesOf } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
-import { bytesToRestore, restorePartition, SMALL_BYTES, type Target } from './fill-partition.ts';
-import { allChunksOf } from './history.ts';
+import {
+  bytesLeft,
+  chunksLeft,
+  restorePartition,
+  SMALL_BYTES,
+  type Target,
+} from './fill-partition.ts';
 import type { Facts } from './inspect-target.ts';
 import { sourceText } from './options.ts';
 import type { Decision } from './plan.ts';
@@ -29,6 +35,14 @@ const MAX_ORIGINS = 4;
 
 /** Topics stay closed to clients until the last step, and every step before it can be repeated. */
 export async function carryOut(deps: BackupDeps, facts: Facts, decision: Decision): Promise<void> {
+  await openTopics(deps.cluster, await fillTopics(deps, facts, decision));
+}
+
+export async function fillTopics(
+  deps: BackupDeps,
+  facts: Facts,
+  decision: Decision,
+): Promise<Target[]> {
   const { cluster } = deps;
   const { selection, options, metadata } = facts;
   const { plan } = decision;
@@ -50,6 +64,10 @@ export async function carryOut(deps: BackupDeps, facts: Facts, decision: Decisio
       writeSchedules(deps, byName.get(name)!, entries),
     );
   await writeRecords(deps, targets);
+  return targets;
+}
+
+export async function openTopics(cluster: Cluster, targets: readonly Target[]): Promise<void> {
   for (const some of partsOf(targets))
     await cluster.callAny(backupMethods.finishRestore, {
       topicIds: some.map(({ topicId }) => topicId),
@@ -97,8 +115,20 @@ async function beginTopic(
   plan: TopicPlan,
   source: string,
 ): Promise<Target> {
-  const { backup, limits } = topic;
-  const { name, replicationFactor, configs, changedConfigs = [] } = plan;
+  const request = beginRequest(topic, plan, source);
+  const { topicId } = await cluster.callAny(backupMethods.beginRestore, request);
+  if (plan.changedConfigs?.length) {
+    const [outcome] = await cluster.client.admin().alterConfigs([changesOf(plan)]);
+    if (outcome!.error !== undefined) throw outcome!.error;
+  }
+  return { ...topic, topicId: topicId as TopicId };
+}
+
+export function beginRequest(
+  { backup, name, limits }: SelectedTopic,
+  { replicationFactor, configs }: Pick<TopicPlan, 'replicationFactor' | 'configs'>,
+  source: string,
+): BeginRestoreRequest {
   const wholeTo = limits.map((limit) => limit.wholeTo);
   const origins = [{ topicId: backup.topicId, ends: wholeTo }, ...backup.origins]
     .slice(0, MAX_ORIGINS)
@@ -106,7 +136,7 @@ async function beginTopic(
       topicId,
       ends: ends.map((end, at) => Math.min(end, wholeTo[at]!)),
     }));
-  const { topicId } = await cluster.callAny(backupMethods.beginRestore, {
+  return {
     name,
     source,
     partitionCount: limits.length,
@@ -114,21 +144,16 @@ async function beginTopic(
     configs,
     origins,
     leaderEpoch: Math.max(...backup.partitions.map(({ leaderEpoch }) => leaderEpoch)),
-  });
-  if (changedConfigs.length > 0) {
-    const [outcome] = await cluster.client.admin().alterConfigs([changesOf(plan)]);
-    if (outcome!.error !== undefined) throw outcome!.error;
-  }
-  return { ...topic, topicId: topicId as TopicId };
+  };
 }
 
-async function writeRecords(deps: BackupDeps, targets: readonly Target[]): Promise<void> {
+export async function writeRecords(deps: BackupDeps, targets: readonly Target[]): Promise<void> {
   const { maxMessageBytes } = await deps.cluster.client.admin().capabilities();
   const pieceBytes = Math.min(PIECE_BYTES, maxMessageBytes / 2, deps.transfer.bytesPerSecond);
   const places = targets.flatMap((target) => target.limits.map((_, index) => ({ target, index })));
-  for (const target of targets) deps.transfer.totalBytes += bytesToRestore(target);
+  for (const target of targets) deps.transfer.totalBytes += bytesLeft(target);
   const isSmall = ({ target, index }: (typeof places)[number]): boolean =>
-    bytesOf(allChunksOf(target.histories[index]!)) < SMALL_BYTES;
+    bytesOf(chunksLeft(target, index)) < SMALL_BYTES;
   // The second pass finds all partitions whole, unless a topic without fsync has lost records
   // meanwhile.
   for (let pass = 0; pass < 2; pass++)

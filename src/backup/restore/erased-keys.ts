@@ -37,8 +37,6 @@ export async function findErased(
 ): Promise<Map<string, ErasedKeys>> {
   const stores = topics.filter(({ backup }) => backup.configs['key.index'] === 'events');
   if (stores.length === 0) return new Map();
-  const markersOf = (history: History) =>
-    findErasures(archive, history.folder, allChunksOf(history));
   const newest = await lastStates(archive, manifest, unread);
   const find = async (store: SelectedTopic): Promise<[string, ErasedKeys]> => {
     const { backup, name, histories, limits } = store;
@@ -52,6 +50,8 @@ export async function findErased(
     const afterTime: string[] = [];
     const later = new Set<string>();
     for (const [index, history] of histories.entries()) {
+      const markersOf = (each: History) =>
+        findErasures(archive, each.folder, allChunksOf(each), store.present?.ends[index]);
       const own = await markersOf(history);
       const add = (markers: Iterable<[string, number]> = []): void => {
         for (const [key, offset] of markers) if (own.get(key) !== offset) later.add(key);

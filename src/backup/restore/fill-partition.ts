@@ -1,5 +1,5 @@
 import { Retry } from '../../client/retry.ts';
-import { topicByName } from '../../metadata/image.ts';
+import { liveTopic } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import type { RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
@@ -7,7 +7,7 @@ import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { findErasures } from '../erasures.ts';
 import { BackupError } from '../errors.ts';
-import { bytesOf } from '../manifest.ts';
+import { bytesOf, type Entry } from '../manifest.ts';
 import { allChunksOf, batchesOf, chunksWithin } from './history.ts';
 import { restoredBatch } from './restored-batches.ts';
 import type { SelectedTopic } from './selection.ts';
@@ -34,6 +34,24 @@ interface Piece {
 /** The bytes of the files that a topic is restored from. */
 export const bytesToRestore = ({ histories, limits }: SelectedTopic): number =>
   bytesOf(histories.flatMap((history, at) => chunksWithin(history, 0, limits[at]!.end)));
+
+/** Without those that a standby has. */
+export const chunksLeft = ({ histories, limits, present }: SelectedTopic, at: number): Entry[] =>
+  chunksWithin(histories[at]!, present?.ends[at] ?? 0, limits[at]!.end);
+
+export const bytesLeft = (topic: SelectedTopic): number =>
+  bytesOf(topic.limits.flatMap((_, at) => chunksLeft(topic, at)));
+
+type ClosedTopic = Pick<Target, 'name' | 'topicId'>;
+
+export async function logEndOf(
+  cluster: Cluster,
+  topic: ClosedTopic,
+  partition: number,
+): Promise<number> {
+  const request = { batches: NOTHING, unchecked: false, startOffset: 0 };
+  return (await append(cluster, topic, partition, request)).endOffset;
+}
 
 /**
  * Fills a partition from wherever its log ends, and then deletes what lies before the start of the
@@ -82,14 +100,13 @@ async function appendPaced(
 
 function append(
   cluster: Cluster,
-  { name, topicId }: Target,
+  { name, topicId }: ClosedTopic,
   partition: number,
   request: Omit<Piece, 'to'> & { readonly startOffset: number },
 ): Promise<RestoreBatchesResponse> {
   return cluster.withImage(async (image) => {
-    const topic = topicByName(image, name);
-    if (topic?.topicId !== topicId)
-      throw new BackupError(`topic ${name} was deleted during its restore`);
+    const topic = liveTopic(image, topicId);
+    if (topic === undefined) throw new BackupError(`topic ${name} was deleted during its restore`);
     const { leader } = topic.partitions[partition]!;
     if (leader === null) throw new StaleError(`${name}-${partition} has no leader`);
     const place = { topicId, partition, leaderEpoch: -1 };
@@ -111,7 +128,7 @@ async function* piecesFrom(
   const limit = limits[index]!;
   let to = first;
   // Also the markers past the end: what was erased must not come back.
-  const erasures = await findErasures(archive, history.folder, allChunksOf(history));
+  const erasures = await findErasures(archive, history.folder, allChunksOf(history), first);
   const idsFromMs =
     cluster.env.clock.wallMs() - Number(backup.configs['min.compaction.lag.ms'] ?? 0);
   let pending: Uint8Array[] = [];

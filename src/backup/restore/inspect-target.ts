@@ -1,5 +1,5 @@
 import type { Subject } from '../../access/decision.ts';
-import { COORDINATOR_TOPICS, topicByName } from '../../metadata/image.ts';
+import { COORDINATOR_TOPICS, type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { decodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
@@ -60,23 +60,35 @@ export interface Facts {
 /** Adds a loss, a repeat or a doubt to the plan. */
 export type Warn = (text: string) => void;
 
+/** The promotion of a standby. Its follower has checked the files, and compared the backups. */
+export interface Promotion {
+  readonly selection: Selection;
+  withoutCopies(image: MetadataImage): MetadataImage;
+}
+
 /** Reads the backups and the cluster, and changes nothing. */
-export async function inspect(deps: BackupDeps, options: RestoreOptions): Promise<Facts> {
+export async function inspect(
+  deps: BackupDeps,
+  options: RestoreOptions,
+  promotion?: Promotion,
+): Promise<Facts> {
   const { cluster, archive } = deps;
   const { topic, as = topic, untilMs } = options;
-  const { image } = await cluster.snapshot();
+  const readsHistory = promotion === undefined;
+  const snapshot = async (): Promise<Snapshot> => {
+    const { image, ...rest } = await cluster.snapshot();
+    return { ...rest, image: promotion?.withoutCopies(image) ?? image };
+  };
+  const { image } = await snapshot();
   const ids = await readableIds(archive, options, image);
-  const all =
-    topic === undefined || untilMs === undefined
-      ? await selectNewest(archive, ids, options)
-      : await selectTime(archive, ids, { ...options, topic, untilMs });
+  const all = promotion?.selection ?? (await select(archive, ids, options));
   const selection = { ...all, topics: topicsLeft(image, all, options) };
   const { manifest, topics } = selection;
   const state = manifest.topics.filter(
     ({ name }) => hasState(options) && COORDINATOR_TOPICS.has(name),
   );
   const data = topics.map(({ backup, histories }) => ({ ...backup, partitions: histories }));
-  await checkFiles(archive, [...data, ...state]);
+  if (readsHistory) await checkFiles(archive, [...data, ...state]);
 
   const isQueued =
     as !== undefined && [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(as));
@@ -109,21 +121,41 @@ export async function inspect(deps: BackupDeps, options: RestoreOptions): Promis
     saved,
     live,
     // A purge during the read may have taken a part of the progress. Then this lacks the topic.
-    cluster: await cluster.snapshot(),
+    cluster: await snapshot(),
     login: await loginOf(cluster),
     metadata,
     newerMetadata: topic === undefined ? await metadataAfter(archive, manifest, unread) : undefined,
     schedules: schedules ?? new Map(),
     erased: await findErased(deps, image, selection, unread),
-    lostEarlier: isNewest ? await findLosses(ids, manifest, topic, unread) : [],
+    lostEarlier: isNewest && readsHistory ? await findLosses(ids, manifest, topic, unread) : [],
     reusedOffsets: [
-      ...(await divergenceWarnings(archive, selection, options, unread)),
+      ...(readsHistory ? await reuseWarnings(archive, selection, options, unread) : []),
       ...(saved ? await staleProgressWarnings(archive, selection, saved, metadata, unread) : []),
-      ...((await deadLetterWarnings(archive, selection).catch(unread.note)) ?? []),
     ],
     unreadFiles: unread.warnings(),
   };
 }
+
+function select(
+  archive: Archive,
+  ids: readonly string[],
+  options: RestoreOptions,
+): Promise<Selection> {
+  const { topic, untilMs } = options;
+  return topic === undefined || untilMs === undefined
+    ? selectNewest(archive, ids, options)
+    : selectTime(archive, ids, { ...options, topic, untilMs });
+}
+
+const reuseWarnings = async (
+  archive: Archive,
+  selection: Selection,
+  options: RestoreOptions,
+  unread: UnreadFiles,
+): Promise<string[]> => [
+  ...(await divergenceWarnings(archive, selection, options, unread)),
+  ...((await deadLetterWarnings(archive, selection).catch(unread.note)) ?? []),
+];
 
 const metadataOf = ({ metadata }: Manifest): MetadataRecord[] =>
   metadata.map((text) => decodeMetadataRecord(Buffer.from(text, 'base64')));

@@ -4,7 +4,7 @@ import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { impactsOfSettings, promisesOf } from '../../operations/impact.ts';
-import { bytesOf, oldestOf, type TopicBackup } from '../manifest.ts';
+import { bytesOf, type Manifest, oldestOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';
 import { chunksWithin } from './history.ts';
 import type { Facts, Warn } from './inspect-target.ts';
@@ -72,11 +72,12 @@ export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): Topic
 
 function planReplicas(
   { cluster: { image }, options }: Facts,
-  { backup, name }: SelectedTopic,
+  { backup, name, present }: SelectedTopic,
   warn: Warn,
 ): number {
   const wanted = options.replicationFactor ?? backup.replicationFactor;
-  const begun = topicByName(image, name)?.partitions[0]?.replicas.length;
+  const begun =
+    present?.replicationFactor ?? topicByName(image, name)?.partitions[0]?.replicas.length;
   const factor = begun ?? options.replicationFactor ?? Math.min(wanted, image.brokers.size);
   if (factor !== wanted)
     warn(
@@ -87,17 +88,27 @@ function planReplicas(
   return factor;
 }
 
+/** Another default for retention or compaction would delete records that the original kept. */
+export function originalConfigs(
+  { configs }: TopicBackup,
+  manifest: Manifest,
+  cluster: { readonly topicDefaults: Configs },
+): Configs {
+  const inherited = Object.entries(manifest.topicDefaults).filter(
+    ([key, value]) => cluster.topicDefaults[key] !== value,
+  );
+  return { ...Object.fromEntries(inherited), ...configs };
+}
+
 function planConfigs(
   { selection, cluster: { topicDefaults }, options, nowMs }: Facts,
   { backup, name, histories, limits, firstTimes = [] }: SelectedTopic,
   warn: Warn,
 ): Configs {
   const { around, manifest } = selection;
-  // Another default for retention or compaction would delete records that the original kept.
-  const inherited = Object.entries(
-    (around?.before ?? around?.after ?? manifest).topicDefaults,
-  ).filter(([key, value]) => topicDefaults[key] !== value);
-  const original = { ...Object.fromEntries(inherited), ...backup.configs };
+  const original = originalConfigs(backup, around?.before ?? around?.after ?? manifest, {
+    topicDefaults,
+  });
   const configs = { ...original, ...options.configs };
   const withDefaults = (own: Configs) => new Map(Object.entries({ ...topicDefaults, ...own }));
   const after = withDefaults(configs);

@@ -23,6 +23,8 @@ export interface Plan extends AccessPlan {
   readonly olderBackups: readonly string[];
   /** The moment that the restored topics show. */
   readonly asOfMs: number;
+  /** Set if the cluster is a standby: about how much it still has to copy. */
+  readonly promotion?: { readonly bytes: number };
   readonly topics: readonly TopicPlan[];
   readonly groups: readonly GroupPlan[];
   readonly queues: readonly QueuePlan[];

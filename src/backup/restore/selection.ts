@@ -15,6 +15,8 @@ export interface SelectedTopic {
   readonly limits: readonly Limit[];
   /** For a restore to a time: when partitions begin. A file's time counts later records, too. */
   readonly firstTimes?: readonly number[];
+  /** For a promotion: what the standby has of it. */
+  readonly present?: { readonly ends: readonly number[]; readonly replicationFactor: number };
 }
 
 /** The last backup up to a time, and the first after it. */

@@ -13,7 +13,7 @@ import type { CheckErasedRequest } from '../../rpc/generated/varve/internal/v1/e
 import type { TopicListener } from '../topics/topic-listeners.ts';
 import { ErasedDeadLetters } from './erased-dead-letters.ts';
 import { ErasureSchedule, type ErasureScheduleDeps } from './erasure-schedule.ts';
-import type { Erasures } from './erasures.ts';
+import { awaitsRestore, type Erasures } from './erasures.ts';
 import type { RedriveFence } from './redrive-fence.ts';
 
 interface Pass {
@@ -122,7 +122,7 @@ export class DeadLetterEraser implements TopicListener {
       (log) =>
         log.config.hasDeadLetters &&
         log.logEndOffset > 0 &&
-        topicState(replicas.image.topics.get(log.topicId)) !== 'restoring',
+        !awaitsRestore(replicas.image, replicas.image.topics.get(log.topicId)),
     );
   }
 

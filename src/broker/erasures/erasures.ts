@@ -1,7 +1,12 @@
 import { nextTurn } from '../../env/abortable.ts';
 import type { Timers } from '../../env/ports.ts';
 import { offsetOf, pointerTo } from '../../log/derived/keys/entries.ts';
-import { topicState } from '../../metadata/image.ts';
+import {
+  activeStandby,
+  type MetadataImage,
+  type TopicImage,
+  topicState,
+} from '../../metadata/image.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { type Offset, partitionName, type TopicId } from '../../model/ids.ts';
 import { type Origin, sourcesOf } from '../../queue/origin.ts';
@@ -36,6 +41,13 @@ export interface ErasuresDeps extends PeerDeps {
   checkErased(request: CheckErasedRequest): void;
   readonly findKeyJobs: ErasureService['findKeyJobs'];
 }
+
+/**
+ * Erasure waits for the end of a restore, as a store may still lack markers. A standby stays closed
+ * for months, and nobody can redrive there, so it erases by the markers that it has.
+ */
+export const awaitsRestore = (image: MetadataImage, topic: TopicImage | undefined): boolean =>
+  topicState(topic) === 'restoring' && activeStandby(image) === undefined;
 
 /**
  * Tells which events and copies of events are erased. The markers in the stores are the only record
@@ -153,7 +165,7 @@ export class Erasures {
   #replicaOf(place: { readonly topicId: string; readonly partition: number }): Partition {
     const { replicas } = this.#deps;
     const topic = replicas.image.topics.get(place.topicId as TopicId);
-    if (topic && topicState(topic) === 'restoring')
+    if (topic && awaitsRestore(replicas.image, topic))
       throw new ApiError(Errors.LEADER_NOT_AVAILABLE, `${topic.name} is being restored`);
     const replica = topic && replicas.partition(topic.name, place.partition);
     if (replica?.topicId !== place.topicId) throw new ApiError(Errors.NOT_LEADER_OR_FOLLOWER);

@@ -124,7 +124,7 @@ function examine(services: Services, replica: Partition): Finding | undefined {
   const { nodeId, replicas } = services;
   const { log, topicId, topicPartition } = replica;
   const topic = replicas.image.topics.get(topicId);
-  if (topic === undefined || topicState(topic) === 'restoring') return undefined;
+  if (topic === undefined) return undefined;
   if (replica.isDeleted) return examineDeleted(services, replica);
   const { leader, replicas: replicaIds } = topic.partitions[topicPartition.partition]!;
   if (replica.follower.conflict !== undefined && !log.isStray)
@@ -180,9 +180,10 @@ function examineLeader(
   { nodeId, replicas, groups, transactions }: Services,
   replica: Partition,
 ): Finding | undefined {
-  const { isLed, topicPartition } = replica;
+  const { isLed, topicId, topicPartition } = replica;
+  const isClosed = topicState(replicas.image.topics.get(topicId)) === 'restoring';
   const reason =
-    replicas.whyUnusable(topicPartition.topic) ??
+    (isClosed ? undefined : replicas.whyUnusable(topicPartition.topic)) ??
     groups.whyStopped(topicPartition) ??
     transactions.whyStopped(topicPartition);
   if (reason !== undefined) {

@@ -111,6 +111,11 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
     changes: ({ records }) => [{ records: records.length }],
     run: ({ controller, caller }, request) => controller.restoreMetadata(request, caller),
   },
+  changeStandby: {
+    needs: toRestore,
+    changes: ({ standby, steps }) => [{ ...standby, steps: steps.length }],
+    run: ({ controller, caller }, request) => controller.changeStandby(request, caller),
+  },
   finishRestore: {
     needs: toRestore,
     changes: ({ topicIds }) => topicIds.map((topicId) => ({ topicId })),

@@ -5,7 +5,13 @@ import type {
   ReassignmentRequest,
 } from '../../controller/partitions/reassign-partitions.ts';
 import type { FeatureUpdate, UpgradedCluster } from '../../controller/settings/feature-levels.ts';
-import { type BrokerImage, canUndelete, sortedBrokers } from '../../metadata/image.ts';
+import {
+  activeStandby,
+  type BrokerImage,
+  canUndelete,
+  sortedBrokers,
+} from '../../metadata/image.ts';
+import type { Standby } from '../../metadata/standby.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { supportedLevelOf, unfinishedUpgrade } from '../../model/features.ts';
 import type { NodeId } from '../../model/ids.ts';
@@ -47,6 +53,7 @@ export interface ClusterView {
   readonly deletedRetentionMs: number;
   /** Rises with every change of the metadata. */
   readonly position: number;
+  readonly standby?: Standby | undefined;
 }
 
 export interface ClusterUseCases {
@@ -92,6 +99,7 @@ export const clusterUseCases: UseCaseTable<ClusterUseCases> = {
       features: image.features,
       deletedRetentionMs: canUndelete(image) ? config.deletedRetentionMs : 0,
       position: image.position,
+      standby: activeStandby(image),
     }),
   },
   describeLogDirs: { needs: describe, run: ({ logs }) => describeLogDirs(logs) },

@@ -123,8 +123,14 @@ export function addBackup(program: Command, context: CommandContext): void {
 
   const restore = noun
     .command('restore')
-    .description('fill an empty cluster, or bring one topic back')
+    .description('fill an empty cluster, keep or promote a standby, or bring one topic back')
     .argument('<SOURCE>', 'a folder or s3://BUCKET/PREFIX', someText)
+    .addOption(
+      new Option(
+        '--follow',
+        'keep the cluster as a standby until stopped; a run without it promotes',
+      ).conflicts(['backup', 'topic', 'recordsOnly', 'dryRun', 'keepAccessMode']),
+    )
     .option('--backup <ID>', 'which backup (default: the newest)', someText)
     .option('--topic <TOPIC>', 'only this topic; the cluster may be in use', oneTopic)
     .option('--as <NAME>', 'with --topic: its new name', someText)

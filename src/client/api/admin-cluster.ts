@@ -56,6 +56,18 @@ export interface ClusterDescription {
   readonly brokers: readonly Broker[];
   /** The brokers that are registered but down or still starting. */
   readonly fencedBrokers: readonly Broker[];
+  /** Set while the cluster follows the backups of another one, and serves no clients. */
+  readonly standby?: StandbyStatus | undefined;
+}
+
+/** How current a standby cluster is. */
+export interface StandbyStatus {
+  /** The moment of the last backup that it has applied, in ms since 1970; 0 for none. */
+  readonly appliedMs: number;
+  /** A higher age of that moment is a problem. */
+  readonly maxAgeMs: number;
+  /** Whether a promotion has begun. */
+  readonly isPromoting: boolean;
 }
 
 /** A broker, by the metadata and by its own response. */

@@ -7,7 +7,7 @@ import { describesAll } from '../admin/describes-all.ts';
 import { topicPages } from '../admin/topic-pages.ts';
 import { type OldestTransaction, oldestOf, scanTransactions } from '../admin/transaction-scan.ts';
 import type { Admin } from '../api/admin.ts';
-import type { ClusterSurvey } from '../api/admin-cluster.ts';
+import type { ClusterSurvey, StandbyStatus } from '../api/admin-cluster.ts';
 import type { QueueDescription } from '../api/admin-queues.ts';
 import type { CallOptions } from '../api/calls.ts';
 import { errorText } from '../error-text.ts';
@@ -41,6 +41,8 @@ interface TopicFacts {
 /** All that the verdict on health rests on. */
 export interface HealthFacts extends TopicFacts {
   readonly survey: ClusterSurvey;
+  /** The age is that of the last applied backup, or null before the first. */
+  readonly standby?: (StandbyStatus & { readonly ageMs: number | null }) | undefined;
   /** What the brokers report of themselves. */
   readonly reported: readonly Problem[];
   readonly deleted: readonly DeletedTopicListing[];
@@ -73,9 +75,10 @@ export async function gatherFacts(
   // The survey lets the asked node catch up. Before, a slow one may take itself for fenced, and
   // would not be asked for its problems.
   const survey = await admin.surveyCluster(options);
-  const [{ problems: reported, waiting }, tiers] = await Promise.all([
+  const [{ problems: reported, waiting }, tiers, { standby }] = await Promise.all([
     admin.listBrokerProblems(options),
     admin.describeTiers(options).catch(miss('tiered topics')),
+    admin.describeCluster(options),
   ]);
   const topics = await topicFacts(admin, survey, indexWaits(waiting), options);
   // Blocked partitions would explain the trouble of queues and transactions, and delay the verdict.
@@ -92,6 +95,10 @@ export async function gatherFacts(
   return {
     ...topics,
     survey,
+    standby: standby && {
+      ...standby,
+      ageMs: standby.appliedMs === 0 ? null : Math.max(0, nowMs - standby.appliedMs),
+    },
     reported,
     deleted,
     tierProblems: tiers?.hasUrl || tiers?.partitions.length ? tiers.problems : [],

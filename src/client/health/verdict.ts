@@ -21,7 +21,7 @@ import { STALE, silenceText, silentIdsOf } from './observed.ts';
  */
 export function findProblems(facts: HealthFacts): Problem[] {
   const rank = ({ severity }: Problem): number => severities.indexOf(severity);
-  return [ofBrokers, ofPartitions, ofTopics, ofQueues, ofTransactions, ofMissedChecks]
+  return [ofBrokers, ofPartitions, ofStandby, ofTopics, ofQueues, ofTransactions, ofMissedChecks]
     .flatMap((find) => [...find(facts)])
     .sort((a, b) => rank(a) - rank(b));
 }
@@ -106,7 +106,22 @@ function ofAilment(
   });
 }
 
+function* ofStandby({ standby }: HealthFacts): Iterable<Problem> {
+  if (standby === undefined || standby.isPromoting) return;
+  const { ageMs, maxAgeMs } = standby;
+  if (ageMs === null || ageMs > maxAgeMs)
+    yield problem('standby-behind', {
+      cause:
+        ageMs === null
+          ? 'this standby has not yet applied its first backup'
+          : `the last backup that this standby has applied is ${spanText(ageMs)} old`,
+      nextStep:
+        'read the output of "varve backup restore --follow", and check with "varve backup list" that backups arrive',
+    });
+}
+
 function* ofTopics({
+  standby,
   fewCopies,
   restoring,
   deleted,
@@ -119,7 +134,7 @@ function* ofTopics({
       nextStep: 'add copies with "varve topic alter NAME --replication-factor N"',
       partitions,
     });
-  if (restoring.length > 0)
+  if (restoring.length > 0 && (standby === undefined || standby.isPromoting))
     yield problem('restore-unfinished', {
       cause: `no client can use ${nameList(restoring)} until "varve backup restore" has ended`,
       nextStep: 'if it was interrupted, run it again',

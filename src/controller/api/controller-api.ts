@@ -63,6 +63,7 @@ import { type CreatedTopic, createTopics, type NewTopic } from '../topics/create
 import { purgeTopics, undeleteTopic } from '../topics/deleted-topics.ts';
 import type { KeptPeriod } from '../topics/hide-topic.ts';
 import { beginRestore, finishRestore, noteBackup, restoreMetadata } from '../topics/restore.ts';
+import { changeStandby } from '../topics/standby.ts';
 import type { QuorumApi } from './quorum-api.ts';
 
 type Messages<Name extends keyof AdminMethods> =
@@ -186,6 +187,7 @@ export interface ControllerApi extends QuorumApi {
   readonly beginRestore: BackupCall<'beginRestore'>;
   readonly restoreMetadata: BackupCall<'restoreMetadata'>;
   readonly finishRestore: BackupCall<'finishRestore'>;
+  readonly changeStandby: BackupCall<'changeStandby'>;
   applyAccessFile(
     request: ApplyAccessFileRequest,
     caller: Caller,
@@ -510,6 +512,14 @@ export const operations: {
     isReadBack: true,
     run: ({ controller }, { topicIds }) =>
       controller.plan(false, (plan) => finishRestore(plan, topicIds)).then(() => ({})),
+  },
+  changeStandby: {
+    isRepeatable: always,
+    isReadBack: true,
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan, context) => ({
+        changed: changeStandby(plan, request, context),
+      })),
   },
   applyAccessFile: {
     isRepeatable: always,

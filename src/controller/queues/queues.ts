@@ -28,6 +28,7 @@ import type {
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { checkProtection } from '../topics/deletion-protection.ts';
 import { hasVersions } from '../topics/keyed-topics.ts';
+import { checkNoStandby } from '../topics/standby-guard.ts';
 import { ensureQueueTopics } from './dead-letter-topics.ts';
 import { warningsOfDeclaration } from './declaration-warnings.ts';
 import { declareFilter } from './filter-history.ts';
@@ -106,6 +107,7 @@ export function putQueue(
   const { image } = plan;
   checkVersion(image);
   checkQueueName(settings.name);
+  orThrow(checkNoStandby(image, 'queue', settings.name));
   const known = image.queues.get(settings.name);
   if (known === undefined && image.queues.size >= MAX_QUEUES)
     throw refused('POLICY_VIOLATION', `a cluster has at most ${MAX_QUEUES} queues`);

@@ -16,6 +16,7 @@ import {
   defaultReplicationFactor,
   placePartitions,
 } from './replication-factor.ts';
+import { checkNoStandby } from './standby-guard.ts';
 import { checkTieredConfigs } from './tiered-topics.ts';
 import type { ConfigTexts } from './topic-configs.ts';
 import { drawTopicId } from './topic-ids.ts';
@@ -55,7 +56,7 @@ export function createTopics(
   return topics.map((topic) => {
     const refusal = repeated.has(topic.name)
       ? refuse('INVALID_REQUEST', `topic ${JSON.stringify(topic.name)} stands twice in the request`)
-      : null;
+      : checkNoStandby(plan.image, 'topic', topic.name);
     const created = refusal ?? createTopic(plan, topic, context);
     if (!('detail' in created)) return created;
     const { name, partitionCount, replicationFactor } = topic;

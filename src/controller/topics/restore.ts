@@ -1,5 +1,6 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { entityKey, hasAcl } from '../../metadata/access.ts';
+import type { TopicOrigin } from '../../metadata/backups.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
   decodeMetadataRecord,
@@ -12,13 +13,15 @@ import { requireFeature } from '../../metadata/require-feature.ts';
 import { COPY_CUTOVER, clampEnds, formatCutover, parseCutover } from '../../model/cutover.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { BACKUP_LEVEL } from '../../model/features.ts';
-import { leaderEpoch, type TopicId } from '../../model/ids.ts';
-import { orThrow } from '../../model/refusal.ts';
+import { type LeaderEpoch, leaderEpoch, type TopicId } from '../../model/ids.ts';
+import { errorOf, orThrow } from '../../model/refusal.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
 import { withRestoredDeadLetters } from '../queues/settle-dead-letters.ts';
 import { recognizeKind } from './assign-kinds.ts';
-import { createTopics } from './create-topics.ts';
+import { createTopic } from './create-topics.ts';
+import { checkNoStandby } from './standby-guard.ts';
+import type { ConfigTexts } from './topic-configs.ts';
 
 /** Leader epochs have 31 bits. */
 const MAX_ORIGINAL_EPOCH = 2 ** 31 - 3 * EPOCH_GAP;
@@ -34,16 +37,24 @@ export function noteBackup(plan: ChangePlan, timeMs: number): void {
   orThrow(plan.add([{ type: 'backup', timeMs }]));
 }
 
-/** Creates a topic and closes it to clients in one entry, so that nobody ever sees a part of it. */
 export function beginRestore(
   plan: ChangePlan,
   request: BeginRestoreRequest,
   context: DecisionContext,
 ): TopicId {
-  const { name, source, partitionCount, replicationFactor } = request;
   checkBackupLevel(plan.image);
-  const known = topicByName(plan.image, name);
-  if (known?.restore?.source === source) return known.topicId;
+  const known = topicByName(plan.image, request.name);
+  if (known?.restore?.source === request.source) return known.topicId;
+  orThrow(checkNoStandby(plan.image, 'topic', request.name));
+  return createClosedTopic(plan, request, context);
+}
+
+/** Checks a request, and derives what its topic gets. */
+export function closedTopicOf(request: BeginRestoreRequest): {
+  readonly configs: ConfigTexts;
+  readonly origins: readonly TopicOrigin[];
+  readonly firstEpoch: LeaderEpoch;
+} {
   if (request.leaderEpoch < 0 || request.leaderEpoch > MAX_ORIGINAL_EPOCH)
     throw invalid(`a topic with leader epoch ${request.leaderEpoch} cannot be restored`);
   const origins = request.origins.map(({ topicId, ends }) => {
@@ -57,18 +68,29 @@ export function beginRestore(
     const ends = clampEnds(cutover.ends, origins[0]?.ends);
     configs[COPY_CUTOVER] = formatCutover({ ...cutover, ends });
   }
+  // The original may have had many more leaders after the backup, and clients remember their
+  // epochs.
+  const firstEpoch = leaderEpoch((Math.floor(request.leaderEpoch / EPOCH_GAP) + 1) * EPOCH_GAP);
+  return { configs, origins, firstEpoch };
+}
+
+/** Creates a topic and closes it to clients in one entry, so that nobody ever sees a part of it. */
+export function createClosedTopic(
+  plan: ChangePlan,
+  request: BeginRestoreRequest,
+  context: DecisionContext,
+): TopicId {
+  const { name, source, partitionCount, replicationFactor } = request;
+  const { configs, origins, firstEpoch } = closedTopicOf(request);
   const draft = new ChangePlan(plan.image, plan.position);
   const topic = { name, partitionCount, replicationFactor, configs };
-  const created = createTopics(draft, [topic], context)[0]!;
-  orThrow(created.error);
+  const created = createTopic(draft, topic, context);
+  if ('detail' in created) throw errorOf(created);
   const topicId = created.topicId!;
   // A backup has the values in force, so that a cluster of any level can restore it.
   draft.addWithoutLimit(recognizeKind(draft.image, draft.image.topics.get(topicId)!));
-  // The original may have had many more leaders after the backup, and clients remember their
-  // epochs.
-  const first = leaderEpoch((Math.floor(request.leaderEpoch / EPOCH_GAP) + 1) * EPOCH_GAP);
   const records = draft.records.map((record) =>
-    record.type === 'partition' ? { ...record, leaderEpoch: first } : record,
+    record.type === 'partition' ? { ...record, leaderEpoch: firstEpoch } : record,
   );
   orThrow(
     plan.add([...records, { type: 'topic-restore', topicId, source, isRunning: true, origins }]),

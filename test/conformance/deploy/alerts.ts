@@ -216,6 +216,24 @@ export const alertSuite: Suite<Scene> = {
       await recording.record(MINUTES);
       deepStrictEqual((await recording.fired()).includes('VarveBackupTooOld'), false);
     },
+    'a standby whose last backup is old, until a recent one': async (scene) => {
+      await using cluster = await ClusterProcesses.started([1]);
+      await using client = await cluster.connect();
+      const apply = (expectedRevision: string, revision: string, appliedMs: number) => {
+        const ids = { revision, originalId: 'other', backup: '', promotion: '' };
+        const standby = { ...ids, appliedMs, maxAgeMs: 3_600_000, isPromoted: false };
+        const request = { expectedRevision, standby, steps: [] };
+        return channelsOf(client).callAny(backupMethods.changeStandby, request, {
+          timeoutMs: 30_000,
+        });
+      };
+      await apply('', 'old', Date.now() - 2 * 3_600_000);
+      await expectAlerts({ ...scene, cluster }, ['VarveStandbyBehind']);
+      await apply('old', 'recent', Date.now());
+      const recording = new Recording(cluster, scene.folder);
+      await recording.record(MINUTES);
+      deepStrictEqual((await recording.fired()).includes('VarveStandbyBehind'), false);
+    },
     'frequent backups that stop, but not a few by hand': async ({ folder }) => {
       const series = 'varve_backup_last_timestamp_seconds{varve_cluster="main"}';
       await expectTimelines(folder, 'VarveBackupTooOld', [

@@ -1,16 +1,17 @@
-import { deepStrictEqual, doesNotMatch, ok, rejects, strictEqual } from 'node:assert/strict';
+import { deepStrictEqual, doesNotMatch, match, ok, rejects, strictEqual } from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { get as httpsGet } from 'node:https';
 import { connect, createServer } from 'node:net';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { pipeline } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { parseEnv } from 'node:util';
 import { parseAllDocuments } from 'yaml';
 import { NamespaceWires } from '../../../bench/cluster/wires.ts';
 import { newKey } from '../../../src/object-store/age-key.ts';
+import { startBroker } from '../../../src/testing/main.ts';
 import { freePort } from '../../support/ports.ts';
 import { MissingToolchainError, type Suite } from '../check.ts';
 import { execute } from '../command.ts';
@@ -156,21 +157,57 @@ async function backUp(
   strictEqual(await run.stop(), 0);
 }
 
-async function backUpCompose(hosts: Hosts, brokers: string): Promise<void> {
+/** Follows a backup of another cluster in the image, and promotes with the same settings. */
+async function followAndPromote(
+  { image }: Hosts,
+  network: readonly string[],
+  options: ChrootOptions,
+  command: readonly string[],
+): Promise<void> {
+  const outside = (path: string) => `${options.mounts[dirname(path)]}/${basename(path)}`;
+  const key = outside(options.env['VARVE_BACKUP_KEY_FILE']!);
+  writeFileSync(key, await newKey());
+  await using original = await startBroker({ topics: { old: 1 } });
+  const source = outside(command[command.indexOf('restore') + 1]!);
+  await execute(process.execPath, [
+    ...[`${PROJECT}/src/cli/main.ts`, 'backup', 'create', source],
+    ...[`--key-file=${key}`, `--brokers=${original.address}`],
+  ]);
+  await execute('chown', ['-R', image.user, ...Object.values(options.mounts)]);
+  const line = (words: readonly string[]) => [...network, ...inImage(image, options, words)];
+  await using run = new Daemon(line(command));
+  await run.ready(async () =>
+    match(await executeLine(line(['varve', 'cluster', 'health'])), /this is a standby/),
+  );
+  match(await executeLine(line(command.filter((word) => word !== '--follow'))), /is promoted/);
+  strictEqual(await run.stop(), 0);
+}
+
+/** The options and the command of the service that a second Compose file adds. */
+async function composeService(
+  hosts: Hosts,
+  name: 'backup' | 'standby',
+  brokers: string,
+): Promise<[ChrootOptions, string[]]> {
   const folder = newVolume(hosts);
-  writeFileSync(`${folder}/backup.env`, '');
-  const files = ['compose.yaml', 'compose.backup.yaml'].flatMap((file) => ['-f', deployPath(file)]);
+  writeFileSync(`${folder}/${name}.env`, '');
+  const files = ['compose.yaml', `compose.${name}.yaml`].flatMap((file) => [
+    '-f',
+    deployPath(file),
+  ]);
   const config = await execute(
     await tool('docker-compose'),
     [...files, 'config', '--format=json'],
     {
-      env: { BACKUP: folder, BACKUP_GID: '0', BACKUP_DESTINATION: '/var/lib/varve/backups' },
+      env: {
+        ...{ BACKUP: folder, BACKUP_GID: '0', BACKUP_DESTINATION: '/var/lib/varve/backups' },
+        ...{ STANDBY: folder, STANDBY_GID: '0', STANDBY_SOURCE: '/etc/varve/backup/source' },
+      },
     },
   );
-  const { command, environment, volumes } = JSON.parse(config).services.backup;
+  const { command, environment, volumes } = JSON.parse(config).services[name];
   const mounts = Object.fromEntries(volumes.map(({ target }) => [target, newVolume(hosts)]));
-  const env = { ...environment, VARVE_BROKERS: brokers };
-  await backUp(hosts, [], { env, mounts }, ['varve', ...command]);
+  return [{ env: { ...environment, VARVE_BROKERS: brokers }, mounts }, ['varve', ...command]];
 }
 
 async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
@@ -213,7 +250,8 @@ async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
   const outside: Exec = ([, ...args], input) =>
     executeLine([process.execPath, `${PROJECT}/src/cli/main.ts`, ...args], input);
   await withContainers(hosts, containers, '9644/readyz', async () => {
-    const brokers = `--brokers=${containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']}`;
+    const address = containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']!;
+    const brokers = `--brokers=${address}`;
     const access = `${secrets}/access`;
     if (isSecure)
       await adminOnly(
@@ -223,9 +261,11 @@ async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
         brokers,
         `--tls-ca=${secrets}/client/ca.crt`,
       );
-    else await roundTrip(outside, brokers);
-    if (!isSecure)
-      await backUpCompose(hosts, containers[0]!.env['VARVE_GRPC_ADVERTISED_LISTENER']!);
+    else {
+      await followAndPromote(hosts, [], ...(await composeService(hosts, 'standby', address)));
+      await roundTrip(outside, brokers);
+      await backUp(hosts, [], ...(await composeService(hosts, 'backup', address)));
+    }
     const place = `${hosts.wires.host(1)}:9644/`;
     const page = await (isSecure ? getOverTls(`https://${place}`) : get(`http://${place}`));
     ok(page.includes('<html'), 'it has the console');
@@ -235,8 +275,9 @@ async function runCompose(hosts: Hosts, isSecure: boolean): Promise<void> {
 async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
   const values = isSecure ? { access: { enabled: true, secret: 'users', console: true } } : {};
   const backup = { destination: '/backups/logs', claimName: 'far', keySecret: 'key' };
-  const objects = parseAllDocuments(await renderChart({ ...values, backup }, 'logs')).map((each) =>
-    each.toJS(),
+  const standby = { source: '/backups/old', claimName: 'near', keySecret: 'key' };
+  const objects = parseAllDocuments(await renderChart({ ...values, backup, standby }, 'logs')).map(
+    (each) => each.toJS(),
   );
   const { metadata, spec } = objects.find(({ kind }) => kind === 'StatefulSet');
   const [node] = spec.template.spec.containers;
@@ -270,9 +311,15 @@ async function runChart(hosts: Hosts, isSecure: boolean): Promise<void> {
   const { port, path } = readinessProbe.httpGet;
   const { containerPort } = ports.find(({ name }: { name: string }) => name === port);
   await withContainers(hosts, pods, containerPort + path, async (exec) => {
+    const [copier, follower] = ['logs-backup', 'logs-standby'].map(
+      (name) =>
+        objects.find((each) => each.metadata.name === name).spec.template.spec.containers[0],
+    );
+    await followAndPromote(hosts, hosts.wires.prefix(1), podOf(follower, 0), [
+      'varve',
+      ...follower.args,
+    ]);
     await roundTrip(exec);
-    const [copier] = objects.find(({ kind }) => kind === 'Deployment').spec.template.spec
-      .containers;
     await backUp(hosts, hosts.wires.prefix(1), podOf(copier, 0), ['varve', ...copier.args]);
     if (!isSecure) return;
     const asShop = ['env', 'VARVE_USERNAME=shop', 'VARVE_PASSWORD=secret', 'varve'];
@@ -308,6 +355,17 @@ async function runUnit(hosts: Hosts, isSecure: boolean): Promise<void> {
     const anonymous = [`--brokers=${names[0]}:9095`, `--tls-ca=${client}/ca.crt`];
     const password = `${machines[0]!.mounts['/etc/varve']}/admin.password`;
     if (isSecure) return await adminOnly(exec, '/etc/varve', password, ...anonymous);
+    const service = (name: string): [ChrootOptions, string[]] => {
+      const state = `/var/lib/varve-${name}`;
+      const start = /^ExecStart=(.*)/m.exec(deployFile(`systemd/varve-${name}.service`))![1]!;
+      const env = parseEnv(deployFile(`systemd/${name}.env`)) as Record<string, string>;
+      const mounts = { '/etc/varve': certificates, [state]: newVolume(hosts) };
+      const placed = start.replace(/\$\{(\w+)\}/, (_, key) =>
+        env[key]!.replace(/.*/, `${state}/a`),
+      );
+      return [{ env, mounts }, placed.split(' ')];
+    };
+    await followAndPromote(hosts, hosts.wires.prefix(1), ...service('standby'));
     await roundTrip(
       exec,
       ...anonymous,
@@ -315,16 +373,7 @@ async function runUnit(hosts: Hosts, isSecure: boolean): Promise<void> {
       `--tls-key=${client}/tls.key`,
     );
     await rejects(exec(['varve', 'topic', 'list', ...anonymous]));
-    const state = '/var/lib/varve-backup';
-    const start = /^ExecStart=(.*)/m.exec(deployFile('systemd/varve-backup.service'))![1]!;
-    const env = parseEnv(deployFile('systemd/backup.env')) as Record<string, string>;
-    const mounts = { '/etc/varve': certificates, [state]: newVolume(hosts) };
-    await backUp(
-      hosts,
-      hosts.wires.prefix(1),
-      { env, mounts },
-      start.replace(/\$\{DESTINATION\}/, state).split(' '),
-    );
+    await backUp(hosts, hosts.wires.prefix(1), ...service('backup'));
   });
 }
 

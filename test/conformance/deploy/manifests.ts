@@ -141,6 +141,7 @@ export const kubernetesSuite: Suite<ApiServer> = {
       await api.validate(await renderChart({ backup: bucket, tls: { enabled: false } }), 5);
       const folder = { destination: '/backups/a', claimName: 'far', keySecret: 'key' };
       await api.validate(await renderChart({ backup: folder }), 5);
+      await api.validate(await renderChart({ backup: folder, standby: { source: 's3://b/c' } }), 6);
     },
     'it accepts the chart with tiered storage': async (api) => {
       const tiers = {
@@ -183,6 +184,7 @@ export const kubernetesSuite: Suite<ApiServer> = {
     },
     'the chart refuses values that cannot work': async () => {
       await rejects(renderChart({ backup: { destination: '/backups/a' } }), /backup.claimName/);
+      await rejects(renderChart({ standby: { source: '/backups/a' } }), /standby.claimName/);
       await rejects(
         renderChart({ access: { enabled: true }, tls: { enabled: false } }),
         /needs tls.enabled/,
@@ -202,11 +204,11 @@ export const systemdSuite: Suite<AsyncDisposable> = {
   },
   checks: {
     'systemd knows each line, and rates the exposure at most 2 of 10': async () => {
-      for (const name of ['varve', 'varve-backup']) {
+      for (const name of ['varve', 'varve-backup', 'varve-standby']) {
         const unit = deployPath(`systemd/${name}.service`);
         // An unknown line is only a warning, and other units of the machine may have warnings, too.
         const said = await execute('sh', ['-c', 'systemd-analyze verify "$0" 2>&1', unit]);
-        deepStrictEqual(said.match(/.*varve(-backup)?\.service.*/g), null);
+        deepStrictEqual(said.match(/.*varve(-\w+)?\.service.*/g), null);
         await execute('systemd-analyze', ['security', '--offline=true', '--threshold=20', unit]);
       }
     },

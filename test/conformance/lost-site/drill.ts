@@ -7,6 +7,7 @@ import { type Client, json } from '../../../src/client/main.ts';
 import type { Destination } from '../../support/backup-drill.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { finished, TemporaryFolder, varveWith } from '../../support/processes.ts';
+import { checkHistory, writeHistory } from './history.ts';
 
 const FILE = new URL('../../../node_modules/vega-datasets/data/flights-200k.json', import.meta.url);
 const EVERY_MS = 30_000;
@@ -25,8 +26,13 @@ const codecs = { key: 'string', value: json<Flight>() } as const;
 /**
  * 200,000 flights go through a store, a queue and a pipeline, with a continuous, encrypted backup.
  * All processes are killed just before the next backup is due, and the disks are removed.
+ *
+ * @param historyGb with it, the cluster also has a history of this size, and a standby
  */
-export async function lostSiteDrill({ store, variables }: Destination): Promise<void> {
+export async function lostSiteDrill(
+  { store, variables }: Destination,
+  historyGb?: number,
+): Promise<void> {
   const rows: Flight[] = JSON.parse(readFileSync(FILE, 'utf8'));
   const flights = rows.map((row, number) => ({ ...row, number }));
   using folder = new TemporaryFolder();
@@ -36,12 +42,29 @@ export async function lostSiteDrill({ store, variables }: Destination): Promise<
     const flags = ['--key-file', key, '--json', '--brokers', addressesOf(cluster).join()];
     return varveWith(variables, ['backup', verb, store.location, ...flags, ...more]);
   };
-  const { acknowledgedMs, lostMs } = await runAndLoseSite(flights, (cluster) =>
+  await using cleanup = new AsyncDisposableStack();
+  const startSite = async () =>
+    cleanup.use(await ClusterProcesses.started([1, 2, 3], ...LONG_SESSIONS));
+  let standby: ClusterProcesses | undefined;
+  const prepare = async (original: ClusterProcesses, client: Client): Promise<void> => {
+    if (historyGb === undefined) return;
+    await writeHistory(client, historyGb);
+    await succeeded(backup('create', original));
+    standby = await startSite();
+    const follower = backup('restore', standby, '--follow');
+    cleanup.use(killedAtEnd(follower));
+    const printed = outputOf(follower);
+    await until('the standby has the history', () => printed().includes('timeMs'), 6 * WAIT_MS);
+  };
+  const { acknowledgedMs, lostMs } = await runAndLoseSite(flights, prepare, (cluster) =>
     backup('create', cluster, '--every', `${EVERY_MS}ms`),
   );
 
-  await using cluster = await ClusterProcesses.started([1, 2, 3], ...LONG_SESSIONS);
+  const cluster = standby ?? (await startSite());
+  const beganMs = Date.now();
   const { plan }: { plan: Plan } = JSON.parse(await succeeded(backup('restore', cluster)));
+  const restoreMs = Date.now() - beganMs;
+  assert.equal(plan.promotion !== undefined, standby !== undefined);
   const kept = plan.topics.find(({ name }) => name === 'flights')!.records;
   await using client = await cluster.connect();
   using _ = startService(cluster);
@@ -54,20 +77,41 @@ export async function lostSiteDrill({ store, variables }: Destination): Promise<
   for (let at = kept + APPEND_FLIGHTS; at < flights.length; at += APPEND_FLIGHTS)
     await append(client, flights, at);
   const repeats = await checkResults(client, flights, plan);
+  if (historyGb === undefined) await checkEncrypted(store);
+  else await checkHistory(client, historyGb);
+  for (const { name } of await Array.fromAsync(store.list('data/'))) await store.remove(name);
+  const step = historyGb === undefined ? 'the restore' : `the promotion with ${historyGb} GB`;
+  const lost = acknowledgedMs.length * APPEND_FLIGHTS - kept;
+  console.log(
+    `a lost site: the last ${seconds(lostMs - firstLostMs)} of records are lost (${lost} flights, ${kept} are kept), ${step} takes ${seconds(restoreMs)}, the service runs again after ${seconds(downMs)}, and repeats ${repeats} jobs`,
+  );
+}
+
+async function checkEncrypted(store: Destination['store']): Promise<void> {
   for (const folder of ['backups/', 'data/', 'packs/'])
     for await (const { name } of store.list(folder))
       assert.doesNotMatch(
         Buffer.from((await store.get(name))!).toString('latin1'),
         /distance|ticketing/,
       );
-  const lost = acknowledgedMs.length * APPEND_FLIGHTS - kept;
-  console.log(
-    `a lost site: the last ${seconds(lostMs - firstLostMs)} of records are lost (${lost} flights, ${kept} are kept), the service runs again after ${seconds(downMs)}, and repeats ${repeats} jobs`,
-  );
+}
+
+/** Returns what a command has printed so far, and fails once it has ended. */
+function outputOf(command: ChildProcess): () => string {
+  let printed = '';
+  for (const stream of [command.stdout!, command.stderr!])
+    stream.on('data', (text) => {
+      printed += text;
+    });
+  return () => {
+    assert.equal(command.exitCode, null, printed);
+    return printed;
+  };
 }
 
 async function runAndLoseSite(
   flights: readonly Flight[],
+  prepare: (cluster: ClusterProcesses, client: Client) => Promise<void>,
   backUp: (cluster: ClusterProcesses) => ChildProcess,
 ) {
   await using cluster = await ClusterProcesses.started([1, 2, 3], ...LONG_SESSIONS);
@@ -76,17 +120,13 @@ async function runAndLoseSite(
   await admin.createEventStore('flights');
   for (const name of ['tickets', 'bills']) await admin.createTopic({ name, partitionCount: 3 });
   await admin.createQueue('ticketing', { topics: ['flights'] });
+  await prepare(cluster, client);
   using _service = startService(cluster);
   const command = backUp(cluster);
   using _command = killedAtEnd(command);
-  let printed = '';
-  for (const stream of [command.stdout!, command.stderr!])
-    stream.on('data', (text) => {
-      printed += text;
-    });
+  const printed = outputOf(command);
   const endMs = (): number => {
-    assert.equal(command.exitCode, null, printed);
-    const second = [...printed.matchAll(/"timeMs": ?(\d+),/g)][1];
+    const second = [...printed().matchAll(/"timeMs": ?(\d+),/g)][1];
     return second ? Number(second[1]) + EVERY_MS - 1_000 : Number.POSITIVE_INFINITY;
   };
   const acknowledgedMs: number[] = [];

@@ -7,6 +7,7 @@ import type { Manifest } from '../../../src/backup/manifest.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { keeping } from '../../../src/backup/prune-rules.ts';
 import { type Plan, type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
+import { followBackups } from '../../../src/backup/standby/follow.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
 import { verifyBackups } from '../../../src/backup/upkeep.ts';
 import type { Client } from '../../../src/client/api/client.ts';
@@ -78,6 +79,23 @@ export class Operator {
     const run = () => this.#command(world.scene, create, stop.signal);
     await run().catch((error) => (error instanceof Outage ? run() : Promise.reject(error)));
     this.#failsAt = NEVER;
+  }
+
+  /** Follows until a backup is applied, or is killed before. */
+  async follow(standby: Scene): Promise<void> {
+    const company = this.#company;
+    const stop = new AbortController();
+    if (company.random.chance(0.3))
+      void company.pause(company.random.below(300)).then(() => stop.abort());
+    const onApplied = async ({ id }: Manifest): Promise<void> => {
+      company.note(`FOLLOWED ${id}`);
+      stop.abort();
+    };
+    const run = (deps: BackupDeps) =>
+      followBackups(deps, {}, onApplied).catch((error) => {
+        if (!stop.signal.aborted) throw error;
+      });
+    await this.#command(standby, run, stop.signal);
   }
 
   prune(keep: number): Promise<void> {

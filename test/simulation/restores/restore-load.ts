@@ -37,6 +37,7 @@ export class RestoreLoad implements ClusterLoad {
   readonly #ledger: Ledger;
   readonly #operator: Operator;
   readonly #link: SlowLink;
+  #standby: Awaited<ReturnType<typeof startSecondCluster>> | undefined;
 
   constructor(world: ClusterWorld) {
     const { clock } = world.scene.env;
@@ -91,6 +92,8 @@ export class RestoreLoad implements ClusterLoad {
     const company = this.#company;
     const { random, world } = company;
     await Promise.all([traffic.setUp(), admitUsers(company)]);
+    if (random.chance(0.5)) this.#standby = await startSecondCluster(company);
+    const standby = this.#standby;
     const soon = (chance: number, work: () => Promise<void>) =>
       random.chance(chance) && company.pause(random.below(150)).then(work);
     await traffic.whileReading(async () => {
@@ -104,6 +107,7 @@ export class RestoreLoad implements ClusterLoad {
           soon(1, () => traffic.writeIntoCuts(this.#link, () => this.#operator.backUp())),
           soon(0.25, () => crashSoon(company)),
           soon(0.6, () => lockOutUser(company, this.#ledger)),
+          round > 0 && standby && soon(0.9, () => this.#operator.follow(standby)),
           round > 0 && soon(0.3, () => this.#operator.prune(random.between(1, 2))),
         ]);
         if (round === 0 && random.chance(0.4)) await traffic.compactSchedules();
@@ -161,11 +165,12 @@ export class RestoreLoad implements ClusterLoad {
     const options = { ...(await this.#drawSource(random.chance(0.5))), ...flags, topic: ORDERS };
     if (random.chance(0.3)) void crashSoon(company);
     const topic = await this.#operator.restore(world.scene, options, !purge);
-    await using second = await startSecondCluster(company);
+    await using second = this.#standby ?? (await startSecondCluster(company));
     const cluster = await this.#operator.restore(second, {
-      ...(await this.#drawSource(false)),
+      ...(this.#standby ? {} : await this.#drawSource(false)),
       recordsOnly: random.chance(0.15),
     });
+    if (cluster.plan.promotion) company.count('promoted standbys');
     await checkUsers(cluster, second);
     world.cluster.scheduler.skippedMs += 2 * LONG_MS;
     await company.pause(1_200);

@@ -19,6 +19,7 @@ export const RESTORE_COUNTS: readonly string[] = [
   'restored cuts amid writes',
   'interrupted restores',
   'dry runs',
+  'promoted standbys',
 ];
 
 /** The part of the whole suite that backs up under load, and restores. */

@@ -65,6 +65,9 @@ function textOf(facts: HealthFacts, problems: readonly Problem[]): string {
     problems.length === 0
       ? `all is well with ${partitionCount} partitions\n`
       : `${counted(partitionCount, 'partition')} in sync, with ${counted(problems.length, 'warning')}\n`;
+  const standbyAgeMs = facts.standby?.ageMs;
+  if (typeof standbyAgeMs === 'number')
+    return `${verdict}this is a standby, and its last applied backup is ${formatAge(standbyAgeMs)} old\n`;
   if (oldest?.isOverdue !== false) return verdict;
   return `${verdict}the oldest open transaction is ${printable(transactionName(oldest))}, open for ${formatAge(oldest.ageMs)}\n`;
 }
@@ -111,5 +114,6 @@ function jsonOf(facts: HealthFacts, problems: readonly Problem[]): object {
     silentBrokers: silentIdsOf(survey),
     blockedCount: facts.blockedCount,
     fewCopies: facts.fewCopies,
+    standby: facts.standby,
   };
 }

@@ -1,4 +1,7 @@
+import type { Manifest } from '../../../backup/manifest.ts';
 import { type Plan, restoreBackup } from '../../../backup/restore.ts';
+import { followBackups } from '../../../backup/standby/follow.ts';
+import { delay } from '../../../env/abortable.ts';
 import { counted } from '../../../model/quantities.ts';
 import { DamageError } from '../../../object-store/store.ts';
 import type { KeyValues } from '../../arguments/option-values.ts';
@@ -6,10 +9,11 @@ import type { ConnectionOptions } from '../../cluster/connection.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatBytes } from '../../output/progress.ts';
-import { type Options, withCluster } from './backup.ts';
+import { type Options, untilStopped, withCluster } from './backup.ts';
 import { planText } from './restore-plan-text.ts';
 
 export interface RestoreOptions extends Options, ConnectionOptions {
+  readonly follow?: boolean;
   readonly backup?: string;
   readonly topic?: string;
   readonly as?: string;
@@ -26,6 +30,8 @@ export interface RestoreOptions extends Options, ConnectionOptions {
 const INTERRUPTED =
   'the topics that this restore has begun refuse all clients; run the same command again to complete them';
 
+const REMINDER_MS = 3_600_000;
+
 /** `varve backup restore` */
 export function restore(
   place: string,
@@ -33,6 +39,7 @@ export function restore(
   context: CommandContext,
 ): Promise<void> {
   checkFlags(options);
+  if (options.follow) return follow(place, options, context);
   const { topic, as, dryRun = false } = options;
   const wanted = {
     ...options,
@@ -66,8 +73,26 @@ export function restore(
     const asOf = new Date(plan.asOfMs).toISOString();
     return {
       json,
-      text: `${what} is restored from backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
+      text: `${what} is ${plan.promotion ? 'promoted with' : 'restored from'} backup ${id}, as of ${asOf}: ${counted(topics.length, 'topic')}; this run copied ${formatBytes(copiedBytes)}\n`,
     };
+  });
+}
+
+function follow(place: string, options: RestoreOptions, context: CommandContext): Promise<void> {
+  const { env, signal } = context;
+  const applied = ({ id, timeMs }: Manifest, copiedBytes: number) => ({
+    json: { id, timeMs, copiedBytes },
+    text: `the standby has applied backup ${id}, and copied ${formatBytes(copiedBytes)}\n`,
+  });
+  return untilStopped(place, options, context, applied, async (deps, print) => {
+    const outcome = await followBackups(deps, { ...options, configs: options.config }, print);
+    // An exit would end the container, in which the promotion may still be running.
+    while (outcome === 'promoted') {
+      deps.warn(
+        'this cluster is promoted or being promoted, so it follows no backups; stop this command',
+      );
+      await delay(REMINDER_MS, env.timers, signal);
+    }
   });
 }
 

@@ -72,26 +72,37 @@ function created(manifest: Manifest, copiedBytes: number) {
   };
 }
 
-/** A signal is its ordinary end. */
-async function createEvery(
+function createEvery(
   everyMs: number,
   place: string,
   options: CreateOptions,
   context: CommandContext,
 ): Promise<void> {
+  return untilStopped(place, options, context, created, (deps, print) =>
+    backUpContinuously({ ...deps, excluded: options.exclude }, everyMs, print),
+  );
+}
+
+/** Runs a command that prints a line for each backup. A signal is its ordinary end. */
+export async function untilStopped(
+  place: string,
+  options: Options & ConnectionOptions,
+  context: CommandContext,
+  lineOf: (manifest: Manifest, copiedBytes: number) => { json: object; text: string },
+  run: (deps: BackupDeps, print: (manifest: Manifest) => Promise<void>) => Promise<void>,
+): Promise<void> {
   const { env, signal } = context;
   const { archive, warn } = await open(place, options, context);
   const transfer = new Transfer(env, options.rate);
   const print = (manifest: Manifest): Promise<void> => {
-    const { json, text } = created(manifest, transfer.doneBytes);
+    const { json, text } = lineOf(manifest, transfer.doneBytes);
     transfer.doneBytes = 0;
     return context.output.write(options.json ? `${JSON.stringify(json)}\n` : text);
   };
   while (!signal.aborted) {
     await withClient(context, options, (client) => {
       const cluster = new Cluster(client, env, signal, warn);
-      const deps = { cluster, archive, transfer, warn, excluded: options.exclude };
-      return backUpContinuously(deps, everyMs, print);
+      return run({ cluster, archive, transfer, warn }, print);
     }).catch(async (error: Error) => {
       if (signal.aborted) return;
       if (!isPassing(error)) throw error;

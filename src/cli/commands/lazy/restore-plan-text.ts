@@ -60,6 +60,11 @@ export function planText(plan: Plan, nowMs: number): string {
   ];
   return [
     `plan: backup ${backup}${older}, as of ${new Date(asOfMs).toISOString()}, ${formatAge(Math.max(0, nowMs - asOfMs))} ago\n`,
+    ...(plan.promotion
+      ? [
+          `this promotes the standby: it stops following for good, copies about ${formatBytes(plan.promotion.bytes)}, and opens to clients\n`,
+        ]
+      : []),
     ...tables
       .filter(([, rows]) => rows.length > 0)
       .map(([header, rows]) => formatColumns(header, rows)),

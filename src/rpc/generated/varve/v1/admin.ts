@@ -79,6 +79,13 @@ export interface DescribeClusterResponse {
   readonly brokers: readonly Broker[];
   readonly fencedBrokers: readonly Broker[];
   readonly confirmation?: ClusterConfirmation | undefined;
+  readonly standby?: StandbyStatus | undefined;
+}
+
+export interface StandbyStatus {
+  readonly appliedMs: number;
+  readonly maxAgeMs: number;
+  readonly isPromoting: boolean;
 }
 
 export interface ClusterConfirmation {

@@ -170,6 +170,31 @@ export interface FinishRestoreRequest {
 export interface FinishRestoreResponse {
 }
 
+export interface StandbyState {
+  readonly revision: string;
+  readonly originalId: string;
+  readonly backup: string;
+  readonly appliedMs: number;
+  readonly maxAgeMs: number;
+  readonly promotion: string;
+  readonly isPromoted: boolean;
+}
+
+export interface StandbyStep {
+  readonly topicId: string;
+  readonly topic?: BeginRestoreRequest | undefined;
+}
+
+export interface ChangeStandbyRequest {
+  readonly expectedRevision: string;
+  readonly standby?: StandbyState | undefined;
+  readonly steps: readonly StandbyStep[];
+}
+
+export interface ChangeStandbyResponse {
+  readonly changed: boolean;
+}
+
 export interface BackupService {
   dumpMetadata(request: DumpMetadataRequest): Promise<DumpMetadataResponse>;
   holdCommits(request: HoldCommitsRequest): Promise<HoldCommitsResponse>;
@@ -183,4 +208,5 @@ export interface BackupService {
   restoreJobs(request: RestoreJobsRequest): Promise<RestoreJobsResponse>;
   restoreMetadata(request: RestoreMetadataRequest): Promise<RestoreMetadataResponse>;
   finishRestore(request: FinishRestoreRequest): Promise<FinishRestoreResponse>;
+  changeStandby(request: ChangeStandbyRequest): Promise<ChangeStandbyResponse>;
 }

@@ -1,0 +1,89 @@
+import type { Archive } from '../archive.ts';
+import { StaleError } from '../cluster.ts';
+import type { BackupDeps } from '../copies.ts';
+import type { Manifest } from '../manifest.ts';
+import { writeRecords } from '../restore/carry-out.ts';
+import type { Target } from '../restore/fill-partition.ts';
+import { copiesIn, extentOf } from './copy.ts';
+import { type Match, matchCopies, type WantedTopic } from './match.ts';
+import { prefetch } from './prefetch.ts';
+import type { StandbyWriter } from './standby-writer.ts';
+import { commitSteps, prepareSteps } from './steps.ts';
+
+export interface Advanced {
+  /** With the copies as they were before they became those of the backup. */
+  readonly matches: readonly Required<Match>[];
+  /** Has the records that the copies still lack in memory. */
+  readonly archive: Archive;
+}
+
+/**
+ * Moves a standby to a backup, after which the caller appends the rest of its records. There is no
+ * way back. So all that may take long or fail comes first, while the last backup can be promoted.
+ */
+export async function advance(
+  deps: BackupDeps,
+  writer: StandbyWriter,
+  manifest: Manifest,
+  topics: readonly WantedTopic[],
+): Promise<Advanced> {
+  const isPromotion = writer.state.promotion !== '';
+  let snapshot = await writer.snapshot();
+  const found = await matchCopies(deps, snapshot, topics);
+  // The plan of a promotion has said so.
+  if (!isPromotion) for (const text of refillWarnings(found)) deps.warn(text);
+  const steps = prepareSteps(snapshot.image, manifest, found);
+  if (steps.length > 0) {
+    await writer.change({}, steps);
+    snapshot = await writer.snapshot();
+  }
+  const prepared = copiesIn(snapshot.image).filter(({ isCurrent }) => !isCurrent);
+  const byOriginal = new Map(prepared.map((copy) => [copy.originalId, copy]));
+  const matches = found.map(({ wanted, copy: known, conflict }) => {
+    const copy = known?.isCurrent ? known : byOriginal.get(wanted.backup.topicId);
+    if (copy === undefined) throw new StaleError(`the copy of ${wanted.name} was deleted`);
+    return { wanted, copy, conflict };
+  });
+  await fillCopies(
+    deps,
+    writer,
+    matches.filter(({ copy }) => !copy.isCurrent),
+  );
+  const rests = matches.flatMap(({ wanted, copy }) =>
+    wanted.histories.map((history, at) => ({ history, from: copy.extents[at]?.end ?? 0 })),
+  );
+  const archive = await prefetch(deps, rests);
+  const commit = commitSteps(snapshot.image, manifest, matches, isPromotion);
+  await writer.change({ backup: manifest.id }, commit);
+  await writer.snapshot();
+  return { matches, archive };
+}
+
+/** Fills copies as far as later backups will continue them. */
+export async function fillCopies(
+  deps: BackupDeps,
+  writer: StandbyWriter,
+  matches: readonly Required<Match>[],
+): Promise<void> {
+  try {
+    await writeRecords(deps, matches.map(targetOf));
+  } catch (error) {
+    // If another command has filled, opened or removed a copy meanwhile, that is the better error.
+    await writer.snapshot();
+    throw error;
+  }
+}
+
+const targetOf = ({ wanted, copy }: Required<Match>): Target => ({
+  ...wanted,
+  topicId: copy.topic.topicId,
+  limits: wanted.limits.map((limit, at) => ({
+    ...limit,
+    end: extentOf(wanted.histories[at]!).end,
+  })),
+});
+
+export const refillWarnings = (matches: readonly Match[]): string[] =>
+  matches.flatMap(({ wanted, conflict }) =>
+    conflict === undefined ? [] : `topic ${wanted.name} is copied anew: ${conflict}`,
+  );

@@ -1,0 +1,139 @@
+import { delay } from '../../env/abortable.ts';
+import { COORDINATOR_TOPICS, type MetadataImage } from '../../metadata/image.ts';
+import { requireFeature } from '../../metadata/require-feature.ts';
+import { STANDBY_LEVEL } from '../../model/features.ts';
+import { isRefusal, withoutRepeats } from '../continuous.ts';
+import type { BackupDeps } from '../copies.ts';
+import { leaseDeps } from '../create.ts';
+import { BackupError, MismatchError } from '../errors.ts';
+import { type Manifest, partitionsOf } from '../manifest.ts';
+import { historiesOf } from '../restore/history.ts';
+import { findLosses, lossWarnings } from '../restore/lost-earlier.ts';
+import type { RestoreOptions } from '../restore/options.ts';
+import { selectNewest } from '../restore/selection.ts';
+import { UnreadFiles } from '../restore/unread-files.ts';
+import { advance, fillCopies } from './advance.ts';
+import { extentOf } from './copy.ts';
+import { type Match, wantedTopics } from './match.ts';
+import { MovingLease } from './moving-lease.ts';
+import { prefetch, type Rest } from './prefetch.ts';
+import { checkEnforced, checkOriginal, maxAgeOf } from './rules.ts';
+import { StandbyWriter } from './standby-writer.ts';
+
+const POLL_MS = 5_000;
+const NO_STANDBY = { revision: '', backup: '', appliedMs: 0, promotion: '', isPromoted: false };
+
+export type FollowOptions = Pick<RestoreOptions, 'configs' | 'replicationFactor'>;
+
+/**
+ * Applies each newest backup, until the cluster's signal aborts or a promotion begins. Once it has
+ * applied one, it retries every failure, as it may run unattended.
+ */
+export async function followBackups(
+  given: BackupDeps,
+  options: FollowOptions,
+  onApplied: (manifest: Manifest) => Promise<void>,
+): Promise<'stopped' | 'promoted'> {
+  const deps = { ...given, warn: withoutRepeats(given) };
+  const { env, signal } = deps.cluster;
+  const { image } = await deps.cluster.snapshot();
+  requireFeature(image, STANDBY_LEVEL, 'a standby needs', 'UNSUPPORTED_VERSION');
+  const lease = new MovingLease(leaseDeps(deps), `follower of ${image.cluster!.clusterId}`);
+  let applied: Manifest | undefined;
+  try {
+    while (!signal?.aborted) {
+      const next = await poll(deps, options, lease, applied).catch((error: Error): undefined => {
+        if (signal?.aborted) return;
+        if (applied === undefined && (isRefusal(error) || error instanceof MismatchError))
+          throw error;
+        deps.warn(`the standby is not up to date, and the command keeps trying: ${error.message}`);
+      });
+      if (next === 'promoted') return await lease.moveTo([]).then(() => next);
+      if (next !== undefined && next !== applied) await onApplied(next);
+      else await delay(POLL_MS, env.timers, signal).catch(() => {});
+      applied = next ?? applied;
+    }
+    return 'stopped';
+  } finally {
+    await lease.stop();
+  }
+}
+
+/** @param applied the last backup that this run has applied. It is returned if none is newer. */
+async function poll(
+  deps: BackupDeps,
+  options: FollowOptions,
+  lease: MovingLease,
+  applied: Manifest | undefined,
+): Promise<Manifest | 'promoted'> {
+  const { archive, cluster, warn } = deps;
+  if (await isPromoted(deps)) return 'promoted';
+  const ids = await archive.someIds();
+  if (applied !== undefined && applied.id === ids.at(-1)) return applied;
+  const selection = await selectNewest(archive, ids, {});
+  const { manifest } = selection;
+  const snapshot = await cluster.snapshot();
+  const { image } = snapshot;
+  const maxAgeMs = maxAgeOf(ids);
+  const standby = image.standby ?? { ...NO_STANDBY, originalId: manifest.clusterId, maxAgeMs };
+  if (standby.promotion !== '') return 'promoted';
+  checkOriginal(standby, manifest);
+  checkEnforced(snapshot, manifest);
+  if (manifest.clusterId === image.cluster!.clusterId)
+    throw new MismatchError('these are the backups of this cluster; connect to the second one');
+  if (manifest.id < standby.backup)
+    throw new BackupError(`${archive.store.location} has no backup since ${standby.backup}`);
+
+  const writer = new StandbyWriter(cluster, standby);
+  if (image.standby === undefined) await writer.change({});
+  const last = ids.filter((id) => id === standby.backup);
+  await lease.moveTo([...last, manifest.id]);
+  // The promotion will need these files, and cannot go back to an older backup.
+  await prefetch(deps, newState(manifest, applied));
+  const losses = await findLosses(last, manifest, undefined, new UnreadFiles(archive, manifest.id));
+  for (const text of lossWarnings(losses.filter(({ isUsual }) => !isUsual))) warn(text);
+  for (const { name } of manifest.excluded ?? [])
+    warn(`the backups exclude topic ${name}, so a promotion would lack it`);
+
+  const wanted = wantedTopics(selection, snapshot, options);
+  const { matches, archive: cached } = await advance(deps, writer, manifest, wanted);
+  const due = applied?.id === standby.backup ? matches.filter(hasMoved) : matches;
+  await fillCopies({ ...deps, archive: cached }, writer, due);
+  await writer.change({ appliedMs: manifest.timeMs, maxAgeMs });
+  await lease.moveTo([manifest.id]);
+  for (const text of replicaWarnings(image, matches)) warn(text);
+  return manifest;
+}
+
+/** Spares a dump of all metadata while the standby is following. */
+async function isPromoted({ cluster }: BackupDeps): Promise<boolean> {
+  const { client, signal } = cluster;
+  const { standby } = await client.admin().describeCluster(signal && { signal });
+  return standby?.isPromoting ?? Boolean((await cluster.snapshot()).image.standby?.promotion);
+}
+
+/** What a backup adds to the logs of groups, queues and schedules. */
+function newState({ topics }: Manifest, applied: Manifest | undefined): Rest[] {
+  const known = partitionsOf(applied?.topics ?? []);
+  const state = topics.filter(({ name }) => COORDINATOR_TOPICS.has(name));
+  return state.flatMap(historiesOf).map((history) => {
+    const before = known.get(history.folder);
+    return { history, from: before && before.begunMs === history.begunMs ? before.stable : 0 };
+  });
+}
+
+const hasMoved = ({ wanted, copy: { extents } }: Required<Match>): boolean =>
+  wanted.histories
+    .map(extentOf)
+    .some(({ start, end }, at) => start !== extents[at]?.start || end !== extents[at].end);
+
+function* replicaWarnings(
+  { brokers }: MetadataImage,
+  matches: readonly Required<Match>[],
+): Iterable<string> {
+  for (const { wanted, copy } of matches) {
+    const factor = Math.min(wanted.replicationFactor, brokers.size);
+    if (copy.topic.partitions[0]!.replicas.length < factor)
+      yield `topic ${wanted.name} has too few replicas on the standby; run "varve topic alter ${wanted.name} --replication-factor ${factor}" there`;
+  }
+}

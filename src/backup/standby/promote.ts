@@ -1,0 +1,183 @@
+import { VarveError } from '../../client/errors.ts';
+import { mapLimited } from '../../env/concurrency.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { nameList } from '../../model/name-list.ts';
+import { DamageError } from '../../object-store/store.ts';
+import type { Cluster } from '../cluster.ts';
+import type { BackupDeps } from '../copies.ts';
+import { leaseDeps } from '../create.ts';
+import { BackupError } from '../errors.ts';
+import type { Manifest } from '../manifest.ts';
+import { fillTopics, openTopics } from '../restore/carry-out.ts';
+import { bytesLeft, logEndOf } from '../restore/fill-partition.ts';
+import { splitAt } from '../restore/history.ts';
+import { inspect } from '../restore/inspect-target.ts';
+import { backupIn, type RestoreOptions } from '../restore/options.ts';
+import { type Plan, planRestore } from '../restore/plan.ts';
+import { checkRights } from '../restore/rights.ts';
+import { type SelectedTopic, selectNewest } from '../restore/selection.ts';
+import { validate } from '../restore/validate.ts';
+import { AT_A_TIME } from '../transfer.ts';
+import { advance, refillWarnings } from './advance.ts';
+import { withoutCopies } from './copy.ts';
+import { type Match, matchCopies, wantedTopics } from './match.ts';
+import { MovingLease } from './moving-lease.ts';
+import { backupToPromote, checkOriginal } from './rules.ts';
+import { OvertakenError, StandbyWriter } from './standby-writer.ts';
+import { absentFrom } from './steps.ts';
+
+/** The follower may apply a newer backup while the plan is made. */
+const MAX_ATTEMPTS = 5;
+
+interface Promoted {
+  readonly manifest: Manifest;
+  readonly plan: Plan;
+}
+
+/** Turns the copies of a standby into the topics of an ordinary restore, and completes that. */
+export async function promote(
+  deps: BackupDeps,
+  options: RestoreOptions,
+  onPlan: (plan: Plan) => Promise<void>,
+): Promise<Promoted> {
+  const { image } = await deps.cluster.snapshot();
+  checkUnfinished(image);
+  const lease = new MovingLease(leaseDeps(deps), `promotion of ${image.cluster!.clusterId}`);
+  try {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await attemptPromotion(deps, options, lease, onPlan);
+      } catch (error) {
+        if (error instanceof DamageError) throw await withWayOut(deps.cluster, error, options);
+        if (!(error instanceof OvertakenError) || attempt === MAX_ATTEMPTS) throw error;
+        deps.warn('the standby has changed meanwhile, so the plan is made again');
+      }
+    }
+  } finally {
+    await lease.stop();
+  }
+}
+
+async function attemptPromotion(
+  deps: BackupDeps,
+  options: RestoreOptions,
+  lease: MovingLease,
+  onPlan: (plan: Plan) => Promise<void>,
+): Promise<Promoted> {
+  const { cluster, archive } = deps;
+  const snapshot = await cluster.snapshot();
+  const { image } = snapshot;
+  const standby = image.standby!;
+  const id = backupToPromote(standby, (await archive.someIds()).at(-1)!, options.backup);
+  if (!options.isDryRun) await lease.moveTo([id]).then(() => lease.confirm(id));
+  const all = await selectNewest(archive, await archive.someIds(id), {});
+  const { manifest } = all;
+  checkOriginal(standby, manifest);
+
+  const matches = await matchCopies(deps, snapshot, wantedTopics(all, snapshot, options));
+  const begun = withoutCopies(image);
+  const topics = await mapLimited(matches, AT_A_TIME, (each) => withProgress(deps, begun, each));
+  const warnings = [...promotionWarnings(image, manifest, matches)];
+  const selection = { manifest, topics, warnings };
+  const facts = await inspect(deps, options, { selection, withoutCopies });
+  const decision = planRestore(facts);
+  const bytes = facts.selection.topics.reduce((sum, topic) => sum + bytesLeft(topic), 0);
+  const plan = { ...decision.plan, promotion: { bytes } };
+  checkRights(facts, decision);
+  await validate(cluster, { ...plan, topics: validatedTopics(matches, options, plan) });
+  await onPlan(plan);
+  if (options.isDryRun) return { manifest, plan };
+
+  const current = (await cluster.snapshot()).image.standby!;
+  if (current.backup > id || current.promotion !== standby.promotion) throw new OvertakenError();
+  const writer = new StandbyWriter(cluster, current);
+  let source = archive;
+  if (!current.isPromoted) {
+    await writer.change({ promotion: id });
+    const taken = withoutCopies((await writer.snapshot()).image);
+    const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));
+    source = (await advance(deps, writer, manifest, left)).archive;
+  }
+  const targets = await fillTopics({ ...deps, archive: source }, facts, decision);
+  if (!current.isPromoted) await writer.change({ isPromoted: true });
+  await openTopics(cluster, targets);
+  await lease.moveTo([]);
+  return { manifest, plan };
+}
+
+function checkUnfinished({ standby, topics }: MetadataImage): void {
+  const { isPromoted, promotion } = standby!;
+  const hasClosed = [...topics.values()].some(
+    ({ restore }) => restore?.isRunning && backupIn(restore.source) === promotion,
+  );
+  if (isPromoted && !hasClosed)
+    throw new VarveError(
+      'TOPIC_ALREADY_EXISTS',
+      `the cluster was promoted with backup ${promotion} already, and nothing is changed; to restore again, use a new cluster, or --topic`,
+    );
+}
+
+/** @param begun has the topics that an earlier run has taken over */
+async function withProgress(
+  { cluster, archive }: BackupDeps,
+  begun: MetadataImage,
+  { wanted, copy }: Match,
+): Promise<SelectedTopic> {
+  const topic = copy?.topic ?? topicByName(begun, wanted.name);
+  if (!topic?.restore?.isRunning) return wanted;
+  const ends = copy?.isCurrent
+    ? copy.extents.map(({ end }) => end)
+    : await mapLimited([...topic.partitions.keys()], AT_A_TIME, (at) =>
+        logEndOf(cluster, topic, at),
+      );
+  // The plan counts the bytes from there on.
+  const histories = await mapLimited([...wanted.histories.entries()], AT_A_TIME, ([at, history]) =>
+    splitAt(archive, history, ends[at] ?? 0),
+  );
+  return {
+    ...wanted,
+    histories,
+    present: { ends, replicationFactor: topic.partitions[0]!.replicas.length },
+  };
+}
+
+function* promotionWarnings(
+  image: MetadataImage,
+  manifest: Manifest,
+  matches: readonly Match[],
+): Iterable<string> {
+  const { backup } = image.standby!;
+  const advice =
+    backup && backup < manifest.id ? `; --backup ${backup} is older, and may be quicker` : '';
+  for (const text of refillWarnings(matches)) yield text + advice;
+  const absent = absentFrom(manifest, image).map(({ topic }) => topic.name);
+  if (absent.length > 0)
+    yield `the promotion removes ${nameList(absent)}, which this backup lacks; --topic then restores such a topic from the last backup that has it`;
+}
+
+/** A standby refuses to validate a new topic, so `--config` is tried on those that it has. */
+function validatedTopics(
+  matches: readonly Match[],
+  { configs = {} }: RestoreOptions,
+  { topics }: Plan,
+): Plan['topics'] {
+  const names = new Map(matches.map(({ wanted, copy }) => [wanted.name, copy?.topic.name]));
+  return topics.flatMap((topic) => {
+    const name = names.get(topic.name);
+    if (name !== undefined) return { ...topic, name, changedConfigs: Object.keys(configs) };
+    return topic.changedConfigs ? topic : [];
+  });
+}
+
+/** The last files of a lost site may not have reached a replicated destination. */
+async function withWayOut(
+  cluster: Cluster,
+  error: DamageError,
+  options: RestoreOptions,
+): Promise<Error> {
+  const { backup, promotion } = (await cluster.snapshot()).image.standby!;
+  if (['', promotion, options.backup].includes(backup)) return error;
+  return new BackupError(
+    `${error.message}, so the promotion has stopped; the standby has checked the files of an earlier backup, which --backup ${backup} promotes`,
+  );
+}

@@ -1,0 +1,54 @@
+import type { Standby } from '../../metadata/standby.ts';
+import { timeOf } from '../archive.ts';
+import type { Snapshot } from '../cluster.ts';
+import { BackupError, MismatchError } from '../errors.ts';
+import type { Manifest } from '../manifest.ts';
+
+// Pure: which backup a standby may take, and when it is behind.
+
+const LEAST_MAX_AGE_MS = 5 * 60_000;
+
+export function checkOriginal({ originalId, backup }: Standby, { id, clusterId }: Manifest): void {
+  if (clusterId === originalId) return;
+  const advice = backup === '' ? '' : `, promote with --backup ${backup}`;
+  throw new MismatchError(
+    `backup ${id} is of cluster ${clusterId}, and this standby follows ${originalId}; give the destination of that cluster${advice}, or use a new cluster`,
+  );
+}
+
+/** Users and ACLs arrive only with the promotion, which anybody could begin in an open cluster. */
+export function checkEnforced({ accessMode }: Snapshot, manifest: Manifest): void {
+  if (manifest.accessMode === 'enforce' && accessMode !== 'enforce')
+    throw new MismatchError(
+      `the original enforces rights, and this cluster has access.mode=${accessMode}, so anybody could get its records; set access.mode=enforce here, and log in as an admin`,
+    );
+}
+
+/**
+ * A repeated promotion keeps its backup. `--backup` can replace that only until the standby has
+ * moved to it, which is the way out if it is damaged.
+ */
+export function backupToPromote(
+  { backup, promotion }: Standby,
+  newest: string,
+  asked: string | undefined,
+): string {
+  const id = asked ?? (promotion || newest);
+  if (id < backup)
+    throw new BackupError(
+      `this standby has records of backup ${backup}, so it cannot go back to ${id}; promote that backup or a newer one, or restore into a new cluster`,
+    );
+  if (promotion !== '' && promotion === backup && id !== promotion)
+    throw new BackupError(
+      `a promotion has begun with backup ${promotion}; run the command without --backup to complete it`,
+    );
+  return id;
+}
+
+/** Three intervals. The median ignores an outage, and a backup that was made by hand. */
+export function maxAgeOf(ids: readonly string[]): number {
+  const times = ids.slice(-4).map(timeOf);
+  const gaps = times.slice(1).map((timeMs, at) => timeMs - times[at]!);
+  const intervalMs = gaps.sort((a, b) => a - b)[(gaps.length - 1) >> 1] ?? 0;
+  return Math.max(LEAST_MAX_AGE_MS, 3 * intervalMs);
+}

@@ -1,0 +1,113 @@
+import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { collidingTopic, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import type { BeginRestoreRequest, StandbyStep } from '../../rpc/generated/varve/v1/backup.ts';
+import type { Manifest } from '../manifest.ts';
+import { beginRequest } from '../restore/carry-out.ts';
+import { sourceText } from '../restore/options.ts';
+import { type Copy, copiesIn, extentOf, sourceOf } from './copy.ts';
+import type { Match, WantedTopic } from './match.ts';
+
+// Pure. After any of these steps the standby is in a state from which another run can go on.
+
+/** By default, a deleted topic can be undeleted for this long. */
+const ABSENT_MS = 24 * 3_600_000;
+const ASIDE = /\.standby-[\w-]{22}$/;
+const MAX_PREFIX = 218;
+
+const asideName = (name: string, id: string): string =>
+  ASIDE.test(name) ? name : `${name.slice(0, MAX_PREFIX)}.standby-${id}`;
+
+/** Gives each topic without a current copy one to fill, and leaves the current ones as they are. */
+export function prepareSteps(
+  image: MetadataImage,
+  { id }: Manifest,
+  matches: readonly Match[],
+): StandbyStep[] {
+  const removals = replacedBy(matches, image).filter(({ isCurrent }) => !isCurrent);
+  const fills = matches.flatMap(({ wanted, copy }) => {
+    if (copy?.isCurrent) return [];
+    const request = followRequest(wanted, false);
+    if (copy !== undefined) return update(copy.topic, { ...request, name: copy.topic.name });
+    const unique = hash('sha256', id + wanted.backup.topicId, 'base64url').slice(0, 22);
+    const name = collidingTopic(image, wanted.name) ? asideName(wanted.name, unique) : wanted.name;
+    return { topicId: '', topic: { ...request, name } };
+  });
+  return [...removals.map(remove), ...fills];
+}
+
+/**
+ * Makes the matched copies the current ones. A promotion makes them the topics of an ordinary
+ * restore that was interrupted, and removes all others.
+ */
+export function commitSteps(
+  image: MetadataImage,
+  manifest: Manifest,
+  matches: readonly Required<Match>[],
+  isPromotion: boolean,
+): StandbyStep[] {
+  const absent = absentFrom(manifest, image);
+  // Two topics may have swapped their names.
+  const renamed = matches.filter(({ wanted, copy }) => copy.topic.name !== wanted.name);
+  const requestOf = (wanted: WantedTopic): BeginRestoreRequest =>
+    isPromotion
+      ? beginRequest(wanted, wanted, sourceText(manifest.id, wanted.backup.topicId, {}))
+      : followRequest(wanted, true);
+  return [
+    ...replacedBy(matches, image).map(remove),
+    ...absent.flatMap((copy) => (isPromotion ? remove(copy) : keepAbsent(copy, manifest))),
+    ...renamed.flatMap(({ copy: { topic } }) => moveAside(topic, topic.restore!.source)),
+    ...matches.flatMap(({ wanted, copy }) => update(copy.topic, requestOf(wanted))),
+  ];
+}
+
+/** The copies of topics that a backup lacks. */
+export function absentFrom({ topics }: Manifest, image: MetadataImage): Copy[] {
+  const present = new Set<string>(topics.map(({ topicId }) => topicId));
+  return copiesIn(image).filter(({ originalId }) => !present.has(originalId));
+}
+
+function replacedBy(matches: readonly Match[], image: MetadataImage): Copy[] {
+  const originals = new Set<string>(matches.map(({ wanted }) => wanted.backup.topicId));
+  const chosen = new Set(matches.map(({ copy }) => copy?.topic.topicId));
+  return copiesIn(image).filter(
+    ({ originalId, topic }) => originals.has(originalId) && !chosen.has(topic.topicId),
+  );
+}
+
+/** A topic that is undeleted, or no longer excluded, need not be copied again. */
+function keepAbsent(copy: Copy, { timeMs, excluded = [] }: Manifest): StandbyStep[] {
+  const { topic, originalId, extents, absentSinceMs = timeMs } = copy;
+  const isExcluded = excluded.some(({ topicId }) => topicId === originalId);
+  if (!isExcluded && timeMs - absentSinceMs > ABSENT_MS) return [remove(copy)];
+  return moveAside(topic, sourceOf({ isCurrent: false, extents, absentSinceMs }));
+}
+
+function followRequest(wanted: WantedTopic, isCurrent: boolean): BeginRestoreRequest {
+  // All records that the copy will ever get are the original's. With an end that moves, a broker
+  // that knows an older one would erase the dead letters of later events.
+  const limits = wanted.limits.map((limit) => ({ ...limit, wholeTo: Number.MAX_SAFE_INTEGER }));
+  const source = sourceOf({ isCurrent, extents: wanted.histories.map(extentOf) });
+  return beginRequest({ ...wanted, limits }, wanted, source);
+}
+
+const remove = ({ topic }: Copy): StandbyStep => ({ topicId: topic.topicId, topic: undefined });
+
+const moveAside = (topic: TopicImage, source: string): StandbyStep[] =>
+  update(topic, {
+    name: asideName(topic.name, topic.topicId),
+    source,
+    partitionCount: topic.partitions.length,
+    replicationFactor: 0,
+    configs: Object.fromEntries(topic.configs),
+    origins: topic.restore!.origins,
+    leaderEpoch: 0,
+  });
+
+function update(topic: TopicImage, request: BeginRestoreRequest): StandbyStep[] {
+  const isSame =
+    topic.name === request.name &&
+    topic.restore!.source === request.source &&
+    isDeepStrictEqual(Object.fromEntries(topic.configs), request.configs);
+  return isSame ? [] : [{ topicId: topic.topicId, topic: request }];
+}

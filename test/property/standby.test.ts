@@ -11,7 +11,7 @@ test('a promoted standby reads the same as a plain restore of its backup', async
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const run = await StandbyRun.start(new SimulatedRandom(seed), counts);
     await run.play().catch((error) => {
-      error.message = `seed ${seed}, after ${run.steps.join(', ')}: ${error.message}`;
+      error.message = `seed ${seed}: ${error.message}\nafter ${run.steps.join(', ')}`;
       throw error;
     });
   }

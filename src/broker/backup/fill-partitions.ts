@@ -98,8 +98,12 @@ function runningRestore(image: MetadataImage, topicId: string, partition: number
   const topic = liveTopic(image, topicId as TopicId);
   if (topic === undefined)
     throw new ApiError(Errors.UNKNOWN_TOPIC_ID, `there is no topic of id ${topicId.slice(0, 22)}`);
+  // A standby adds partitions, so the caller must retry.
   if (topic.partitions[partition] === undefined)
-    throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} has no partition ${partition}`);
+    throw new ApiError(
+      Errors.UNKNOWN_TOPIC_OR_PARTITION,
+      `topic ${topic.name} has no partition ${partition}`,
+    );
   if (topicState(topic) === 'restoring') return topic;
   throw new ApiError(Errors.INVALID_REQUEST, `topic ${topic.name} is not being restored`);
 }

@@ -2,6 +2,7 @@ import { crc32c, useNativeCrc32c } from '../codec/crc32c.ts';
 import { FileError } from '../env/ports.ts';
 import { CHUNKS_PER_PAGE } from '../object-store/pages.ts';
 import { DamageError, ENCRYPTED, type Store, type StoredObject } from '../object-store/store.ts';
+import { TOP } from '../tier/format/object-names.ts';
 import { BackupError, MismatchError } from './errors.ts';
 import {
   type Chunk,
@@ -89,7 +90,8 @@ export class Archive {
   async someIds(wanted?: string): Promise<string[]> {
     const ids = await this.ids();
     const { location } = this.store;
-    if (ids.length === 0) throw new BackupError(`${location} has no complete backup`);
+    if (ids.length === 0)
+      throw new BackupError(`${location} has no complete backup${await this.#tierAdvice()}`);
     if (wanted === undefined) return ids;
     if (ids.includes(wanted)) return [wanted];
     throw new BackupError(`${location} has no backup ${wanted}; the newest is ${ids.at(-1)}`);
@@ -205,6 +207,12 @@ export class Archive {
     this.#packs.set(name, reading);
     if (this.#packs.size > CACHED_PACKS) this.#packs.delete(this.#packs.keys().next().value!);
     return reading;
+  }
+
+  async #tierAdvice(): Promise<string> {
+    for await (const _ of this.store.list(TOP))
+      return ', but objects of tiered storage; "varve tier restore" reads those';
+    return '';
   }
 
   #needsKey(): Error {

@@ -102,7 +102,7 @@ function explainMode(error: unknown): never {
   );
 }
 
-async function addMetadata(cluster: Cluster, all: readonly MetadataRecord[]): Promise<void> {
+export async function addMetadata(cluster: Cluster, all: readonly MetadataRecord[]): Promise<void> {
   for (const some of partsOf(all))
     await cluster.callAny(backupMethods.restoreMetadata, {
       records: some.map(encodeMetadataRecord),

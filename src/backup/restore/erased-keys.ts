@@ -89,12 +89,12 @@ async function lastStates(
 }
 
 /** Undefined if the partition cannot be read, which may be the reason for the restore. */
-async function liveMarkers(
+export async function liveMarkers(
   cluster: Cluster,
   { topic, ends }: Relative,
   partition: number,
   copied: Entry | undefined,
-) {
+): Promise<Map<string, number> | undefined> {
   const markers = new Map<string, number>();
   try {
     for await (const batch of liveBatches(cluster, topic, partition, ends[partition], copied))

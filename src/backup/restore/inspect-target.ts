@@ -170,7 +170,7 @@ async function metadataAfter(
   return undefined;
 }
 
-async function loginOf({ client }: Cluster): Promise<Login> {
+export async function loginOf({ client }: Cluster): Promise<Login> {
   const admin = client.admin();
   const { principal, host } = await admin.describeCaller();
   const { allowed, acl } = await admin.explainAccess({ operation: 'Alter', cluster: true });

@@ -41,8 +41,14 @@ export function sourceText(
 
 export const backupIn = (source: string): string => source.split('/')[0]!;
 
+/** In a restore from the bucket of tiered storage, the id of the backup begins so. */
+export const BUCKET_ID = 'bucket-';
+
+export const isFromBucket = (source: string): boolean => source.startsWith(BUCKET_ID);
+
 /** The flags of the command that goes on with such a restore. */
 export function flagsIn(source: string): string {
+  if (isFromBucket(source)) return '"varve tier restore"';
   const [id, , untilMs, ...flags] = source.split('/');
   return [
     ...(flags.includes('joined') ? [] : [`--backup ${id}`]),

@@ -74,7 +74,7 @@ export function planRestore(facts: Facts): Decision {
     );
   if (tiered.length > 0 && manifest.clusterId !== cluster.image.cluster?.clusterId)
     warn(
-      `the original's bucket may have records of ${nameList(tiered.map(({ name }) => name))} that are newer than this backup; the restore does not read them, so keep that bucket's objects, which may be the only copy`,
+      `the original's bucket may have records of ${nameList(tiered.map(({ name }) => name))} that are newer than this backup; keep its objects, which may be the only copy; "varve tier restore OLD_URL --topic TOPIC --as NAME" brings them back`,
     );
   const groups = planGroups(facts, warn);
   const queues = planQueues(facts, warn);

@@ -38,7 +38,7 @@ function interval(text: string): number {
   throw new InvalidArgumentError('it must be from 1s to 1d, with its unit, such as 30s');
 }
 
-function oneTopic(text: string, before: string | undefined): string {
+export function oneTopic(text: string, before: string | undefined): string {
   if (before === undefined) return someText(text);
   throw new InvalidArgumentError('give one topic, and run the command again for each other');
 }
@@ -56,7 +56,7 @@ function time(text: string): number {
   throw new InvalidArgumentError('it must be a time with its zone, such as 2026-01-31T12:00:00Z');
 }
 
-const rateOption = () =>
+export const rateOption = (): Option<'--rate <BYTES>', undefined, undefined, number> =>
   new Option('--rate <BYTES>', 'most bytes a second, such as 50MiB').argParser(rate);
 
 const keyFileOption = () =>

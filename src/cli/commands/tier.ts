@@ -5,6 +5,7 @@ import { printable } from '../../model/printable.ts';
 import { counted, sizeText, utcText } from '../../model/quantities.ts';
 import { ADOPTION } from '../../operations/tier-impact.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
+import { addKeyValue, someText, wholeNumber } from '../arguments/option-values.ts';
 import { withClient } from '../cluster/connection.ts';
 import { printResult, withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
@@ -12,6 +13,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatColumns } from '../output/columns.ts';
 import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
 import { warnOfImpact } from '../warnings/warn-of-impact.ts';
+import { oneTopic, rateOption } from './backup.ts';
 
 const HEAD = [
   'TOPIC',
@@ -106,6 +108,38 @@ export function addTier(program: Command, context: CommandContext): void {
         : 'no other cluster owns the bucket, so nothing was changed\n';
       return { json: { adopted, ...warned }, text };
     }),
+  );
+
+  addRestore(noun, context);
+}
+
+function addRestore(noun: Command, context: CommandContext): void {
+  const restore = noun
+    .command('restore')
+    .description(
+      "bring back the uploaded records from a lost cluster's bucket, which it only reads",
+    )
+    .argument('<SOURCE>', "the old cluster's remote.storage.url", someText)
+    .option('--topic <TOPIC>', 'only the topic of this name or id', oneTopic)
+    .option('--as <NAME>', 'with --topic: its new name', someText)
+    .option(
+      '--partitions <N>',
+      'with --topic: how many it had, if the bucket does not say',
+      wholeNumber(1, 100_000),
+    )
+    .option('--config <KEY=VALUE>', 'a setting for the restored topics; repeatable', addKeyValue)
+    .option(
+      '--replication-factor <N>',
+      'copies of each partition (default: as before)',
+      wholeNumber(1),
+    )
+    .option('--records-only', 'groups do not keep their offsets in a deleted copy of the topic')
+    .option('--skip-lost', 'leave gaps for missing or damaged objects')
+    .option('--key-file <FILE>', "the old cluster's remote.storage.key.file", someText)
+    .option('--dry-run', 'only print the plan')
+    .addOption(rateOption());
+  addAdminOptions(restore).action(async (place, options) =>
+    (await import('./lazy/tier-restore.ts')).restore(place, options, context),
   );
 }
 

@@ -82,6 +82,23 @@ export class SimulatedBucket {
     };
   }
 
+  /** The objects as they are now. Its calls take no time. */
+  readOnlyCopy(): Store {
+    const objects = new Map(this.objects);
+    const refuse = () => Promise.reject(new Error('the copy is read-only'));
+    return {
+      location: 'the old bucket',
+      put: refuse,
+      remove: refuse,
+      get: async (name, { range } = {}) =>
+        objects.get(name)?.bytes.slice(range?.start, range && range.start + range.length),
+      async *list(folder) {
+        for (const [name, { bytes, modifiedMs }] of objects)
+          if (name.startsWith(folder)) yield { name, bytes: bytes.length, modifiedMs };
+      },
+    };
+  }
+
   /** The names that have this text, in order. */
   names(part = ''): string[] {
     return [...this.objects.keys()].filter((name) => name.includes(part)).sort();

@@ -9,6 +9,7 @@ import { checkAtRest } from './final-checks.ts';
 import { describeEntry, EVENTS, JOBS, ORDERS } from './ledger.ts';
 import { operate, setUp } from './operator.ts';
 import { readAnywhere, work } from './readers.ts';
+import { SiteLosses } from './site-losses.ts';
 import { Stage } from './stage.ts';
 import { appendAndErase, produce, transact } from './writers.ts';
 
@@ -22,11 +23,13 @@ export class TierLoad implements ClusterLoad {
     [EVENTS, QUEUE_STATE_TOPIC, ...COORDINATOR_TOPICS].map((topic) => [`${topic}-0`, () => []]),
   );
   readonly #stage: Stage;
+  readonly #losses: SiteLosses;
   readonly #busy = new Set<string>();
   readonly #retentionBytes: number;
 
   constructor(world: ClusterWorld) {
     this.#stage = new Stage(world);
+    this.#losses = new SiteLosses(this.#stage);
     this.#retentionBytes = world.scene.random.fork('retention').pick([-1, 60_000, 120_000]);
   }
 
@@ -74,6 +77,7 @@ export class TierLoad implements ClusterLoad {
   async readAll(): Promise<void> {
     await this.#until('the last checks', checkAtRest(this.#stage));
     this.#checkStarts();
+    await this.#until('restores from the bucket', this.#losses.check());
     await this.#stage.client.close();
   }
 

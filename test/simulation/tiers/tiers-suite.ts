@@ -5,6 +5,7 @@ import { type ClusterResult, runPlan } from '../cluster/run-cluster-seed.ts';
 import { SimulatedRandom } from '../env/simulated-random.ts';
 import type { SeedSuite } from '../seed-suite.ts';
 import { BUCKET_COUNTS } from './bucket-faults.ts';
+import { DEPOSED_ROOTS } from './site-losses.ts';
 import { TierLoad } from './tier-load.ts';
 
 /** A seed with less of one is void. */
@@ -17,6 +18,8 @@ const NEEDED = [
   ...['evictions', 'seeds', 'sweeps'].map((name) => `${name} in the storm`),
   ...['disks replaced', 'moves', 'aborts', 'deletions of records', 'compacted a log'],
   'retention deletes records in the bucket',
+  'restores from the bucket',
+  DEPOSED_ROOTS,
 ];
 
 /** An upload needs a leader, the controller and the bucket at once. So faults are fewer. */

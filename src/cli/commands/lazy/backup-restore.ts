@@ -27,7 +27,7 @@ export interface RestoreOptions extends Options, ConnectionOptions {
   readonly dryRun?: boolean;
 }
 
-const INTERRUPTED =
+export const INTERRUPTED =
   'the topics that this restore has begun refuse all clients; run the same command again to complete them';
 
 const REMINDER_MS = 3_600_000;

@@ -218,12 +218,16 @@ export async function prune(
   });
 }
 
+/** On a terminal a warning takes the place of the line of progress. */
+export const warningsTo =
+  (errors: CommandContext['errors']) =>
+  (text: string): void =>
+    errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
+
 async function open(place: string, options: Options, context: CommandContext): Promise<LeaseDeps> {
   const { env, errors, signal, variables } = context;
   const { keyFile = variables['VARVE_BACKUP_KEY_FILE'] || undefined } = options;
-  // On a terminal a warning takes the place of the line of progress.
-  const warn = (text: string): void =>
-    errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
+  const warn = warningsTo(errors);
   const warnOfWait = (text: string): void => warn(`${text}; the command keeps trying`);
   let store = storeAt(place, { ...env, variables, signal, warn: warnOfWait });
   if (store === undefined)
@@ -251,7 +255,7 @@ export async function withCluster(
   });
 }
 
-async function showing<T>(
+export async function showing<T>(
   transfer: Transfer,
   { env, errors }: CommandContext,
   work: () => Promise<T>,

@@ -13,7 +13,7 @@ const PROGRESS = {
 };
 
 /** A table for each kind of thing that the restore touches. */
-export function planText(plan: Plan, nowMs: number): string {
+export function planText(plan: Plan, nowMs: number, title?: string): string {
   const { backup, olderBackups, asOfMs } = plan;
   const older = olderBackups.length === 0 ? '' : ` with ${olderBackups.join(' and ')}`;
   const tables: [string[], (string | number)[][]][] = [
@@ -59,7 +59,7 @@ export function planText(plan: Plan, nowMs: number): string {
     [['SETTING', 'VALUE'], Object.entries(plan.settings)],
   ];
   return [
-    `plan: backup ${backup}${older}, as of ${new Date(asOfMs).toISOString()}, ${formatAge(Math.max(0, nowMs - asOfMs))} ago\n`,
+    `plan: ${title ?? `backup ${backup}${older}, as of`} ${new Date(asOfMs).toISOString()}, ${formatAge(Math.max(0, nowMs - asOfMs))} ago\n`,
     ...(plan.promotion
       ? [
           `this promotes the standby: it stops following for good, copies about ${formatBytes(plan.promotion.bytes)}, and opens to clients\n`,

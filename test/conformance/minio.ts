@@ -1,4 +1,6 @@
+import { strictEqual } from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
+import { AwsClient } from 'aws4fetch';
 import { nodeHttp } from '../../src/env/http-request.ts';
 import { NodeRandom } from '../../src/env/node-random.ts';
 import { NodeTimers } from '../../src/env/node-timers.ts';
@@ -12,8 +14,36 @@ import { Daemon, get } from './deploy/tools.ts';
 const PACKAGE = 'minio-server=2025.01.20.14.49.07';
 export const [USER, PASSWORD] = ['varve-test', 'only-for-this-test'];
 
+type Variables = Readonly<Record<string, string>>;
+
+export interface S3Server extends AsyncDisposable {
+  destination(location: string, more?: Variables): Destination;
+}
+
+/** Returns the folder of the package's programs. */
+export async function fromCondaForge(name: string, spec: string): Promise<string> {
+  const installed = await installOnce(name, spec, async (target) => {
+    const options = ['--yes', '--quiet', '--prefix', `${target}/env`, '--channel', 'conda-forge'];
+    await execute('micromamba', ['create', ...options, '--override-channels', spec]);
+  });
+  return `${installed}/env/bin`;
+}
+
+export function destinationAt(url: string, location: string, more: Variables = {}): Destination {
+  const variables = {
+    AWS_ACCESS_KEY_ID: USER,
+    AWS_SECRET_ACCESS_KEY: PASSWORD,
+    AWS_SESSION_TOKEN: '',
+    AWS_ENDPOINT_URL_S3: url,
+    AWS_REGION: 'us-east-1',
+    ...more,
+  };
+  const env = { timers: new NodeTimers({ keepProcess: true }), random: new NodeRandom() };
+  return { variables, store: new S3Store(location, { ...env, http: nodeHttp, variables }) };
+}
+
 /** A real server of S3's protocol on the loopback. It keeps its data and address through a kill. */
-export class Minio implements AsyncDisposable {
+export class Minio implements S3Server {
   readonly url: string;
   readonly #command: readonly string[];
   #daemon: Daemon | undefined;
@@ -30,13 +60,10 @@ export class Minio implements AsyncDisposable {
 
   /** @throws MissingToolchainError if it cannot be installed */
   static async started(folder: string, bucket: string): Promise<Minio> {
-    const installed = await installOnce('minio', PACKAGE, async (target) => {
-      const options = ['--yes', '--quiet', '--prefix', `${target}/env`, '--channel', 'conda-forge'];
-      await execute('micromamba', ['create', ...options, PACKAGE]);
-    });
+    const programs = await fromCondaForge('minio', PACKAGE);
     // MinIO takes a folder for a bucket.
     mkdirSync(`${folder}/data/${bucket}`, { recursive: true });
-    const minio = new Minio(`${installed}/env/bin/minio`, folder, `127.0.0.1:${await freePort()}`);
+    const minio = new Minio(`${programs}/minio`, folder, `127.0.0.1:${await freePort()}`);
     await minio.start();
     return minio;
   }
@@ -51,21 +78,27 @@ export class Minio implements AsyncDisposable {
     }
   }
 
+  /** A request that a `Store` does not make. */
+  async request(path: string, init: RequestInit = {}): Promise<string> {
+    const keys = { accessKeyId: USER, secretAccessKey: PASSWORD };
+    const client = new AwsClient({ ...keys, service: 's3', region: 'us-east-1' });
+    const response = await client.fetch(`${this.url}/${path}`, init);
+    const text = await response.text();
+    strictEqual(response.status, 200, text);
+    return text;
+  }
+
+  async enableVersioning(bucket: string): Promise<void> {
+    const body = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
+    await this.request(`${bucket}?versioning`, { method: 'PUT', body });
+  }
+
   async kill(): Promise<void> {
     await this.#daemon?.stop('SIGKILL');
   }
 
-  destination(location: string, more: Readonly<Record<string, string>> = {}): Destination {
-    const variables = {
-      AWS_ACCESS_KEY_ID: USER,
-      AWS_SECRET_ACCESS_KEY: PASSWORD,
-      AWS_SESSION_TOKEN: '',
-      AWS_ENDPOINT_URL_S3: this.url,
-      AWS_REGION: 'us-east-1',
-      ...more,
-    };
-    const env = { timers: new NodeTimers({ keepProcess: true }), random: new NodeRandom() };
-    return { variables, store: new S3Store(location, { ...env, http: nodeHttp, variables }) };
+  destination(location: string, more?: Variables): Destination {
+    return destinationAt(this.url, location, more);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -43,6 +43,12 @@ import { postgresSuite } from './postgres/manual-suite.ts';
 import { shopSuite } from './postgres/shop-suite.ts';
 import { pythonSuite } from './python.ts';
 import { queueSuite } from './queue/suite.ts';
+import {
+  rcloneDrills,
+  rcloneSuite,
+  versionedMinioDrills,
+  versionedMinioSuite,
+} from './s3-servers.ts';
 import { tierSuite } from './tiers/suite.ts';
 import { wineSuite } from './wine/suite.ts';
 
@@ -88,6 +94,10 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     shop: of(shopSuite),
     'shop-deploys': of(shopDeploySuite),
     'kafka-go': of(kafkaGoSuite),
+    's3-minio': of(versionedMinioSuite),
+    's3-rclone': of(rcloneSuite),
+    's3-minio-drills': of(versionedMinioDrills),
+    's3-rclone-drills': of(rcloneDrills),
     backup: of(backupSuite),
     tiers: of(tierSuite({ diskMb: 128, isEncrypted: true })),
     'tiers-large': of(tierSuite({ diskMb: 2_000, isEncrypted: false })),
@@ -126,6 +136,8 @@ export const LONG: readonly string[] = [
   'containers',
   'alerts',
   'cut-networks',
+  's3-minio-drills',
+  's3-rclone-drills',
   'backup',
   'tiers',
   'more-clients',

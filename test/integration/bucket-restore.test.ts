@@ -34,7 +34,10 @@ test.for(['killed', 'cluster'])('a bucket of release d656a34e (%s) is restored',
     found[kind] = (await valuesOf(client, `t${id}`)).filter(Boolean);
   }
   // The store had two more events, of an erased key.
-  expect(found).toEqual({ plain: Array.from({ length: 30 }, (_, n) => `record ${n}`), events: ['1', '2'] });
+  expect(found).toEqual({
+    plain: Array.from({ length: 30 }, (_, n) => `record ${n}`),
+    events: ['1', '2'],
+  });
 });
 
 test('released and new nodes share an encrypted bucket, which is restored without names', async () => {
@@ -43,7 +46,12 @@ test('released and new nodes share an encrypted bucket, which is restored withou
   mkdirSync(bucket);
   await command(['backup', 'keygen', key]);
   const settings = [`remote.storage.key.file=${key}`, 'remote.storage.delete.delay.ms=800'];
-  await using old = await ClusterProcesses.prepared([1, 2, 3], ...LONG_SESSIONS, ...bucketOptions(bucket), ...settings.flatMap((each) => ['--set', each]));
+  await using old = await ClusterProcesses.prepared(
+    [1, 2, 3],
+    ...LONG_SESSIONS,
+    ...bucketOptions(bucket),
+    ...settings.flatMap((each) => ['--set', each]),
+  );
   const released = releasedProgram(old.folder.path, 'd656a34e');
   for (const node of old.nodes.values()) node.program = released;
   await old.start(1, 2, 3);
@@ -56,19 +64,33 @@ test('released and new nodes share an encrypted bucket, which is restored withou
     const configs = { 'remote.storage.enable': true, 'segment.ms': 50 };
     await admin.createTopic({ name: 'orders', partitionCount: 3, configs });
     const place = { topic: 'orders', partition: 0 };
-    const generation = () => Math.max(0, ...globSync('*', { cwd: `${bucket}/tiers/owner` }).map((name) => Number.parseInt(name, 10)));
+    const generation = () =>
+      Math.max(
+        0,
+        ...globSync('*', { cwd: `${bucket}/tiers/owner` }).map((name) => Number.parseInt(name, 10)),
+      );
     // Each version uploads under claims that the other renews.
-    for (const [at, [leader, controller]] of [[2, 1], [1, 2]].entries()) {
-      await admin.reassignPartitions({ partitions: [{ ...place, replicaIds: [leader, controller, 3] }] });
+    for (const [at, [leader, controller]] of [
+      [2, 1],
+      [1, 2],
+    ].entries()) {
+      await admin.reassignPartitions({
+        partitions: [{ ...place, replicaIds: [leader, controller, 3] }],
+      });
       await until('both have their roles', async () => {
         await old.try(1, 'quorum', 'transfer', `${controller}`);
         await admin.electLeaders([place]);
         const { partitions } = await admin.describeTopic('orders');
-        return partitions[0].leaderId === leader && (await admin.describeQuorum()).leaderId === controller;
+        return (
+          partitions[0].leaderId === leader &&
+          (await admin.describeQuorum()).leaderId === controller
+        );
       });
       await until('lists skip old claims', async () => generation() > 15 + 5 * at);
       await client.producer().send({ ...place, value: `by ${leader}` });
-      await until('it is uploaded', async () => (await admin.describeTiers()).partitions.some(({ uploadedTo }) => uploadedTo > at));
+      await until('it is uploaded', async () =>
+        (await admin.describeTiers()).partitions.some(({ uploadedTo }) => uploadedTo > at),
+      );
     }
   }
   await Promise.all([1, 2, 3].map((id) => old.node(id).kill()));
@@ -80,7 +102,9 @@ test('released and new nodes share an encrypted bucket, which is restored withou
   const line = example('src/manual/operating/restore-bucket.md', 'A bucket without names');
   const args = line.trim().replace('/mnt', folder.path).replace('TOPIC_ID', id).split(' ').slice(1);
   await command(['backup', 'keygen', `${key}2`]);
-  expect((await site.try(1, ...args, '--key-file', `${key}2`, '--skip-lost')).stderr).toMatch(/encrypted with/);
+  expect((await site.try(1, ...args, '--key-file', `${key}2`, '--skip-lost')).stderr).toMatch(
+    /encrypted with/,
+  );
   expect(await site.try(1, ...args, '--key-file', key)).toMatchObject({ code: 0 });
   await using client = await site.connect();
   expect(await ordersIn(client, 'orders')).toEqual([['by 2', 'by 1'], [], []]);

@@ -15,7 +15,12 @@ const CONFIGS = { 'remote.storage.enable': true, 'segment.bytes': 65_536, 'local
 /** By partition, the value at each offset. */
 export async function ordersIn(client: Client, topic: string): Promise<string[][]> {
   const values = PARTITIONS.map((): string[] => []);
-  await using consumer = client.consumer({ topics: [topic], from: 'earliest', until: 'end', value: 'string' });
+  await using consumer = client.consumer({
+    topics: [topic],
+    from: 'earliest',
+    until: 'end',
+    value: 'string',
+  });
   for await (const { partition, offset, value } of consumer) values[partition]![offset] = value!;
   return values;
 }
@@ -35,7 +40,13 @@ export async function bucketDrill(bucket: Destination): Promise<void> {
   await site.start(1);
   await using client = await site.connect();
   const varve = (line: string) =>
-    finished(varveWith(variables, [...line.replace('/mnt/history', store.location).split(' ').slice(1), '--brokers', site.node(1).address]));
+    finished(
+      varveWith(variables, [
+        ...line.replace('/mnt/history', store.location).split(' ').slice(1),
+        '--brokers',
+        site.node(1).address,
+      ]),
+    );
   async function follow(lines: string, topic: string): Promise<void> {
     for (const line of lines.trim().split('\n')) {
       const { code, stderr } = await varve(`${line} --key-file ${path}/key`);
@@ -49,15 +60,25 @@ export async function bucketDrill(bucket: Destination): Promise<void> {
   match((await varve('varve backup restore /mnt/history')).stderr, /varve tier restore/);
   match((await varve('varve tier restore /mnt/history')).stderr, /is encrypted.*--key-file/);
   match((await varve(`varve backup restore ${path}/backups`)).stderr, /varve tier restore/);
-  await follow(example('src/manual/operating/restore-bucket.md', 'Beside a restored backup'), 'orders-uploaded');
+  await follow(
+    example('src/manual/operating/restore-bucket.md', 'Beside a restored backup'),
+    'orders-uploaded',
+  );
   await client.admin().deleteTopic('orders', { purge: true });
-  await follow(example('src/manual/operating/restore-bucket.md', 'Restore from the tiered bucket'), 'orders');
+  await follow(
+    example('src/manual/operating/restore-bucket.md', 'Restore from the tiered bucket'),
+    'orders',
+  );
 }
 
 /** Each node is killed once while it has segments to upload, and then all are. */
 async function runAndLose({ store, variables }: Destination, path: string) {
   const settings = [`remote.storage.key.file=${path}/key`, 'remote.storage.delete.delay.ms=1000'];
-  await using cluster = await ClusterProcesses.prepared(IDS, ...bucketOptions(store.location), ...settings.flatMap((each) => ['--set', each]));
+  await using cluster = await ClusterProcesses.prepared(
+    IDS,
+    ...bucketOptions(store.location),
+    ...settings.flatMap((each) => ['--set', each]),
+  );
   for (const node of cluster.nodes.values()) node.variables = variables;
   await cluster.start(...IDS);
   await using client = await cluster.connect();

@@ -34,6 +34,7 @@ export async function startSite(
   if (process.getuid?.() !== 0) throw new MissingToolchainError('only root can mount small disks');
   await using stack = new AsyncDisposableStack();
   const minio = stack.use(await Minio.started(folder, 'tiers'));
+  await minio.enableVersioning('tiers');
   const { variables, store } = minio.destination(LOCATION);
   const identity = await generateX25519Identity();
   writeFileSync(`${folder}/key`, identity);

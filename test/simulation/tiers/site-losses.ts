@@ -11,6 +11,7 @@ import { endOf } from '../../../src/tier/format/manifest.ts';
 import { stampIn } from '../../../src/tier/format/object-names.ts';
 import { STRINGS } from '../whole/company.ts';
 import { EVENTS, ORDERS, TOPICS } from './ledger.ts';
+import { move, placementOf } from './operator.ts';
 import type { Stage } from './stage.ts';
 
 export const DEPOSED_ROOTS = 'site losses after the upload of a deposed leader';
@@ -33,6 +34,7 @@ export class SiteLosses {
     const { bucket, watch, world } = stage;
     const { onChanged } = bucket;
     this.#stage = stage;
+    deposeUploaders(stage);
     bucket.onChanged = (request) => {
       onChanged(request);
       if (!/\.(root|topic)$/.test(request.name) || stage.isAtRest) return;
@@ -70,7 +72,9 @@ export class SiteLosses {
     const stage = this.#stage;
     const { topicId } = topicByName(loss.image, topic)!;
     const archive = new BucketArchive(loss.store, stage.world.scene.env.timers);
-    const stored = await readStoredTopics(archive, undefined, (text) => stage.report(CHECKER, text));
+    const stored = await readStoredTopics(archive, undefined, (text) =>
+      stage.report(CHECKER, text),
+    );
     const { roots, description } = stored.find((each) => each.topicId === topicId)!;
     const objects = archive.objectsOf({ topicId, partition: 0 });
     const { root } = await findRoot(objects, roots.get(0)!, description?.partitions[0]);
@@ -95,7 +99,11 @@ export class SiteLosses {
     const cluster = new Cluster(client, env, undefined, warn);
     const plan = await restoreBucket(
       { cluster, store: loss.store, transfer: new Transfer(env), warn },
-      { topic: topicByName(loss.image, topic)!.topicId, as, configs: { 'remote.storage.enable': 'false', 'retention.bytes': '-1' } },
+      {
+        topic: topicByName(loss.image, topic)!.topicId,
+        as,
+        configs: { 'remote.storage.enable': 'false', 'retention.bytes': '-1' },
+      },
     );
     const { start: from, end: to } = plan.topics[0]!.partitions[0]!;
     this.#checkRange(loss, topic, from, to);
@@ -104,11 +112,33 @@ export class SiteLosses {
     await consumer.close();
     ledger.read({ reader: 'a restore from the bucket', topic, from, to, records }, loss.atMs);
     for (const marker of records.filter(({ value }) => value === null))
-      if (records.some(({ key, value, offset }) => key === marker.key && value !== null && offset < marker.offset))
+      if (
+        records.some(
+          ({ key, value, offset }) =>
+            key === marker.key && value !== null && offset < marker.offset,
+        )
+      )
         report('a restore obeys uploaded erase markers', `${marker.key} at ${marker.offset}`);
     await client.admin().deleteTopic(as, { purge: true });
     count('restores from the bucket');
   }
+}
+
+/** Moves the leadership away from a node while its root is on its way, up to twice in a seed. */
+function deposeUploaders(stage: Stage): void {
+  const { bucket, watch, world } = stage;
+  const { fateOf } = bucket;
+  const random = world.scene.random.fork('deposed uploaders');
+  let left = 2;
+  bucket.fateOf = (request) => {
+    const { nodeId, operation, name } = request;
+    const isRoot = operation === 'put' && name.endsWith('.root');
+    if (!isRoot || world.isHealed || !random.chance(0.1) || left-- <= 0) return fateOf(request);
+    const topic = watch.image.topics.get(name.split('/')[1] as never)!.name;
+    const others = placementOf(stage, topic).replicas.filter((id) => id !== nodeId);
+    void move(stage, topic, [...others, nodeId].slice(0, 3));
+    return { afterMs: random.between(100, 2_000) };
+  };
 }
 
 function committed({ image }: Loss, name: string) {

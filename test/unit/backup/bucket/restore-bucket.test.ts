@@ -14,7 +14,11 @@ const NO_SWEEPS = { 'remote.storage.delete.delay.ms': '6h' };
 function depsOf({ servers, client }, warnings: string[] = []) {
   const { env } = servers.clients;
   const warn = (text: string) => void warnings.push(text);
-  return { warn, cluster: new Cluster(client, env, undefined, warn), transfer: new Transfer(env, 20_000) };
+  return {
+    warn,
+    cluster: new Cluster(client, env, undefined, warn),
+    transfer: new Transfer(env, 20_000),
+  };
 }
 
 /** An empty cluster that restores from the bucket of another. */
@@ -39,7 +43,12 @@ test('topics come back with their last names, settings, partitions and log start
     await old.fill(20, () => ({ topic: name, partition: 0 }));
   }
   await old.fill(50);
-  await run(admin.deleteRecords([{ ...PLACE, beforeOffset: 17 }, { topic: 'emptied', partition: 0, beforeOffset: 20 }]));
+  await run(
+    admin.deleteRecords([
+      { ...PLACE, beforeOffset: 17 },
+      { topic: 'emptied', partition: 0, beforeOffset: 20 },
+    ]),
+  );
   await run(admin.alterConfigs([{ name: 't', set: { 'max.message.bytes': 5_000 } }]));
   for (const name of ['wide', 'deleted', 'purged'])
     await run(admin.deleteTopic(name, { purge: name === 'purged' }));
@@ -62,7 +71,9 @@ test('topics come back with their last names, settings, partitions and log start
   });
   expect(site.replica(1, 'emptied').log).toMatchObject({ logStartOffset: 20, logEndOffset: 20 });
   expect(site.services().replicas.image.nextProducerId).toBeGreaterThan(1e9);
-  expect(`${site.warnings}`).toMatch(/without a name.*deleted topic deleted.*no common moment.*no groups.*erasure or deletion/);
+  expect(`${site.warnings}`).toMatch(
+    /without a name.*deleted topic deleted.*no common moment.*no groups.*erasure or deletion/,
+  );
   await expect(site.restore()).rejects.toThrow('nothing is changed');
   await expect(site.restore({ topic: 'purged' })).rejects.toThrow('has no topic purged');
   await expect(site.restore({ topic: 't', as: 'renamed' })).rejects.toThrow('renamed exists');
@@ -75,7 +86,8 @@ test('the late root of a deposed leader is not taken, though it has the highest 
   await old.fill(20);
   let isOnItsWay = false;
   old.bucket.fateOf = ({ nodeId, operation, name }) => {
-    if (operation === 'remove' || (nodeId !== 1 && name.endsWith('.chunk'))) return name.includes('/0/') ? { loses: 'request' } : undefined;
+    if (operation === 'remove' || (nodeId !== 1 && name.endsWith('.chunk')))
+      return name.includes('/0/') ? { loses: 'request' } : undefined;
     // No sweep ends, so the pointer keeps its revision.
     if (operation === 'list' && name.endsWith('/0/')) return { loses: 'request' };
     if (operation !== 'put' || !name.endsWith('.root')) return undefined;
@@ -95,7 +107,9 @@ test('the late root of a deposed leader is not taken, though it has the highest 
 test('uploaded markers erase the events that the objects still have, and versions go on', async () => {
   const old = await tierWorld({ configs: { 'key.index': 'events', 'segment.ms': '1s' } });
   const append = (world, key, text, expected: unknown = 'any') =>
-    world.run(world.client.eventStore('t', { value: 'string' }).append(key, [padded(text)], { expected }));
+    world.run(
+      world.client.eventStore('t', { value: 'string' }).append(key, [padded(text)], { expected }),
+    );
   await append(old, 'ann', 'SECRET');
   for (let n = 0; n < 30; n++) await append(old, 'bob', n);
   await old.run(old.client.eventStore('t').erase('ann'));
@@ -157,13 +171,18 @@ test('a lost object is named, and costs only its own records if the operator agr
 
 test('a restored backup names the topics of an old bucket, and its readers go on in them', async () => {
   const old = await tierWorld();
-  const read = async ({ client }) => {
-    await using consumer = client.consumer({ topics: ['t'], group: 'g', from: 'earliest', until: 'end' });
-    return await Array.fromAsync(consumer, ({ offset }) => `${offset}`);
+  const read = async ({ client }, last: number) => {
+    await using consumer = client.consumer({ topics: ['t'], group: 'g', from: 'earliest' });
+    const offsets: string[] = [];
+    await consumer.run(({ offset }) => {
+      offsets.push(`${offset}`);
+      if (offset === last) void consumer.close();
+    });
+    return offsets;
   };
   await old.fill(20);
   const early = old.bucket.readOnlyCopy();
-  await old.run(read(old));
+  await old.run(read(old, 19));
   await old.run(old.admin.createQueue('q', { topics: ['t'], from: 'latest' }));
   await old.pass(1_000);
   const archive = new Archive(new MemoryStore());
@@ -176,7 +195,9 @@ test('a restored backup names the topics of an old bucket, and its readers go on
   const { warnings } = await site.restore({ topic: 't', as: 'u', isDryRun: true }, early);
   expect(`${warnings}`).toMatch('topic t was restored with newer records');
   await site.run(site.admin.deleteTopic('t'));
-  expect((await site.restore({ topic: 't' })).queues).toMatchObject([{ progress: 'cluster', jobs: 25 }]);
+  expect((await site.restore({ topic: 't' })).queues).toMatchObject([
+    { progress: 'cluster', jobs: 25 },
+  ]);
   expect(await site.values()).toEqual(numbers(0, 45));
-  expect(await site.run(read(site))).toEqual(numbers(20, 45));
+  expect(await site.run(read(site, 44))).toEqual(numbers(20, 45));
 });

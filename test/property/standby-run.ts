@@ -85,6 +85,8 @@ export class StandbyRun {
     const name = this.#random.pick(Object.keys(choices));
     this.steps.push(name);
     await choices[name]!();
+    // The next step looks into the nodes, so all must know of this one.
+    await this.#sites.original.pass(50);
   }
 
   /** A new client, as topics change their ids. */

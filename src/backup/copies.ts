@@ -4,6 +4,7 @@ import type { Archive } from './archive.ts';
 import type { Cluster } from './cluster.ts';
 import type { CutPartition } from './cut.ts';
 import { firstBadFiles, listData, reuseProblemOf } from './file-check.ts';
+import { keysNeeded } from './keys.ts';
 import {
   type Chunk,
   type ChunkFacts,
@@ -68,6 +69,8 @@ export class Copies {
   readonly byFolder: Map<string, PartitionCopy> = new Map();
   /** Set once no rollback to a version without pages is possible. */
   writesPages = false;
+  /** Empty without encryption. */
+  keys: Pick<Manifest, 'keyIds'> = {};
   readonly #deps: BackupDeps;
   readonly #job: Job;
   readonly #base: Manifest | undefined;
@@ -99,9 +102,11 @@ export class Copies {
     this.#isSaved = saved !== undefined;
     if (writer === 'full' && this.#goesOn(saved))
       warn('this goes on with an earlier --full, so it may have records that were erased since');
+    const base = writer === 'full' ? undefined : this.#base;
+    this.keys = keysNeeded(archive.store, this.#goesOn(saved) ? saved : base);
     const known = this.#goesOn(saved)
       ? Object.entries(saved.copies)
-      : partitionsOf(writer === 'full' ? [] : (this.#base?.topics ?? []));
+      : partitionsOf(base?.topics ?? []);
     for (const [folder, copy] of known) this.byFolder.set(folder, copy);
     if (!isTrusted || series!.suspects.size > 0) await this.#cutAtBadFiles();
   }
@@ -226,7 +231,7 @@ export class Copies {
     await this.#packer?.flush();
     this.#isSaved = true;
     const unfinished = { clusterId, isFull: writer === 'full', base: this.#base?.id ?? '', copies };
-    await this.#deps.archive.saveUnfinished(writer, unfinished);
+    await this.#deps.archive.saveUnfinished(writer, { ...unfinished, ...this.keys });
     // A long list of chunks must not take the time of the records.
     const leastMs = series ? SAVE_CONTINUOUS_MS : SAVE_MS;
     this.#dueMs = beganMs + Math.max(leastMs, 20 * (clock.monotonicMs() - beganMs));

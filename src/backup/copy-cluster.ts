@@ -27,7 +27,7 @@ export async function copyCluster(
 ): Promise<{ readonly cut: Cut; readonly content: Omit<Manifest, 'id'> }> {
   const { cut, partitions } = await copyPartitions(deps, copies, isMerged);
   await copies.pack(partitions);
-  return { cut, content: manifestOf(cut, partitions, deps.excluded) };
+  return { cut, content: { ...manifestOf(cut, partitions, deps.excluded), ...copies.keys } };
 }
 
 /**

@@ -1,7 +1,8 @@
 import type { Timers } from '../env/ports.ts';
-import { AgeKey, type KeyFile } from '../object-store/age-key.ts';
+import { AgeKey, type KeyFile, keyIdOf } from '../object-store/age-key.ts';
 import { AgeStore, undecryptable } from '../object-store/age-store.ts';
 import {
+  DamageError,
   type Expiry,
   type GetOptions,
   type Store,
@@ -16,16 +17,19 @@ import { type KeyNote, seal, unseal } from './manifest.ts';
 /** A version that knows no encryption reads this file before any change, and refuses its format. */
 const NOTE = unfinishedName('create');
 
-/** Encrypts each object but the empty leases, and notes at the destination which key it has. */
+/** Encrypts each object but the empty leases, and notes at the destination which keys it has. */
 export class EncryptedStore implements Store {
   readonly location: string;
+  readonly keyIds: readonly string[];
   readonly #store: Store;
   readonly #encrypted: AgeStore;
   readonly #key: AgeKey;
-  #hasNote = false;
+  /** The hashes in the note. */
+  #noted: readonly string[] = [];
 
   private constructor(store: Store, key: AgeKey, timers: Timers) {
     this.location = store.location;
+    this.keyIds = key.ids;
     this.#store = store;
     this.#encrypted = new AgeStore(store, key, timers);
     this.#key = key;
@@ -37,8 +41,12 @@ export class EncryptedStore implements Store {
 
   async put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
     if (name.startsWith(LEASES)) return await this.#store.put(name, bytes, signal);
-    if (!this.#hasNote) await this.#store.put(NOTE, seal({ keyHash: this.#key.hash }, 2), signal);
-    this.#hasNote = true;
+    const own = this.#key.hashes[0]!;
+    if (this.#noted.at(-1) !== own) {
+      const noted = [...this.#noted.filter((each) => each !== own), own];
+      await this.#store.put(NOTE, seal({ keyHash: noted.join() }, 2), signal);
+      this.#noted = noted;
+    }
     await this.#encrypted.put(name, bytes, signal);
   }
 
@@ -47,7 +55,15 @@ export class EncryptedStore implements Store {
       return await this.#storeOf(name).get(name, options);
     } catch (error) {
       if (!(error instanceof WrongKeyError)) throw error;
-      throw this.#hasNote ? undecryptable(name) : this.#wrongKey();
+      // A writer may have moved on to a new key since the note was read.
+      await this.#checkNote();
+      if (this.#noted.length === 0) throw this.#wrongKey();
+      const absent = this.#noted.filter((each) => !this.#key.hashes.includes(each)).map(keyIdOf);
+      if (absent.length === 0) throw undecryptable(name);
+      throw new DamageError(
+        name,
+        `needs an earlier key that ${this.#key.file} lacks (${absent.join(' or ')}), or is damaged`,
+      );
     }
   }
 
@@ -80,14 +96,15 @@ export class EncryptedStore implements Store {
       .get(NOTE)
       .then((bytes) => bytes && unseal<Partial<KeyNote>>(NOTE, bytes))
       .catch(() => undefined);
-    if (note !== undefined && note.keyHash !== this.#key.hash)
-      throw note.keyHash === undefined ? this.#notEncrypted() : this.#wrongKey();
-    this.#hasNote = note !== undefined;
+    if (note !== undefined && note.keyHash === undefined) throw this.#notEncrypted();
+    const noted = note?.keyHash?.split(',') ?? [];
+    if (noted.length > 0 && !this.#key.hashes.includes(noted.at(-1)!)) throw this.#wrongKey();
+    this.#noted = noted;
   }
 
   #wrongKey(): Error {
     return new MismatchError(
-      `${this.location} is encrypted with another key than that in ${this.#key.file}; give its own key, or give this key a new destination`,
+      `${this.location} is encrypted with another key than that in ${this.#key.file}; add its own key to that file, or give this key a new destination`,
     );
   }
 

@@ -135,6 +135,8 @@ export interface Manifest {
   readonly topics: readonly TopicBackup[];
   /** The topics that the cluster had, and that `--exclude` left out. */
   readonly excluded?: readonly Pick<TopicBackup, 'name' | 'topicId'>[];
+  /** The encryption keys that its files may need. Versions before 0.4 did not record them. */
+  readonly keyIds?: readonly string[];
   /** Set if `--every` made it. Only such a backup is thinned out. */
   readonly isContinuous?: true;
   /** Each `--full` raises it. No backup follows one of a higher generation. */
@@ -147,12 +149,18 @@ export interface Unfinished {
   readonly isFull: boolean;
   /** The id of the backup that it builds on; empty for none. */
   readonly base?: string;
+  /** See `Manifest`. */
+  readonly keyIds?: readonly string[];
   /** By `folderOf`. */
   readonly copies: Readonly<Record<string, PartitionCopy>>;
 }
 
 /** Marks a destination as encrypted. */
 export interface KeyNote {
+  /**
+   * The hashes of all keys that have written here, with commas, the latest last. So after a rotation
+   * a version that knows only one key refuses the destination.
+   */
   readonly keyHash: string;
 }
 

@@ -15,13 +15,22 @@ export interface BackupSummary {
   readonly topics: readonly string[];
   /** Set if `--exclude` left topics out. */
   readonly excluded?: readonly string[];
+  /** See `Manifest`. */
+  readonly keyIds?: readonly string[];
   /** The size of all files of the backup, shared or not. */
   readonly bytes: number;
   /** The offsets of those topics. Compaction and transactions leave fewer records. */
   readonly records: number;
 }
 
-export function summaryOf({ id, timeMs, clusterId, topics, excluded }: Manifest): BackupSummary {
+export function summaryOf({
+  id,
+  timeMs,
+  clusterId,
+  topics,
+  excluded,
+  keyIds,
+}: Manifest): BackupSummary {
   const own = topics.filter(({ name }) => !COORDINATOR_TOPICS.has(name));
   return {
     id,
@@ -29,6 +38,7 @@ export function summaryOf({ id, timeMs, clusterId, topics, excluded }: Manifest)
     clusterId,
     topics: own.map(({ name }) => name),
     ...(excluded && { excluded: excluded.map(({ name }) => name) }),
+    ...(keyIds && { keyIds }),
     bytes: bytesOf(entriesOf(topics).flatMap(([, entries]) => entries)),
     records: own
       .flatMap(({ partitions }) => partitions)

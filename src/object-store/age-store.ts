@@ -26,6 +26,7 @@ const CACHED_HEADERS = 4096;
 /** Keeps each object as `NAME.age` in another store, in the format of age. */
 export class AgeStore implements Store {
   readonly location: string;
+  readonly keyIds: readonly string[];
   readonly #store: Store;
   readonly #key: AgeKey;
   readonly #timers: Timers;
@@ -34,6 +35,7 @@ export class AgeStore implements Store {
 
   constructor(store: Store, key: AgeKey, timers: Timers) {
     this.location = store.location;
+    this.keyIds = key.ids;
     this.#store = store;
     this.#key = key;
     this.#timers = timers;
@@ -68,6 +70,10 @@ export class AgeStore implements Store {
 
   async expiryOf(name: string, signal?: AbortSignal): Promise<Expiry | undefined> {
     return await this.#store.expiryOf?.(storedName(name), signal);
+  }
+
+  async keyIdOf(name: string, signal?: AbortSignal): Promise<string | undefined> {
+    return (this.#headers.get(name) ?? (await this.#fetchHeader(name, { signal })))?.keyId;
   }
 
   /** How this store lists an object of the other one. Undefined if that is not encrypted. */
@@ -137,7 +143,7 @@ export class AgeStore implements Store {
     if (header === 'damaged') throw undecryptable(name);
     if (header !== 'wrong key') return header;
     throw new WrongKeyError(
-      `${name} in ${this.location} is encrypted with another key than that in ${this.#key.file}, or its header is damaged; give the key that it was written with`,
+      `${name} in ${this.location} is encrypted with another key than that in ${this.#key.file}, or its header is damaged; add the key that it was written with to that file`,
     );
   }
 }

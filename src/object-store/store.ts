@@ -25,6 +25,10 @@ export interface ListHints {
 export interface Store {
   /** As the user named it. */
   readonly location: string;
+  /** The ids of its keys, if it encrypts. It writes with the first. */
+  readonly keyIds?: readonly string[];
+  /** The id of the key that an object needs. Undefined if there is no such object. */
+  keyIdOf?(name: string, signal?: AbortSignal): Promise<string | undefined>;
   /** Replaces the object at once, and durably when this resolves. */
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
   /**

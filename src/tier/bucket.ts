@@ -113,6 +113,16 @@ export class Bucket {
     return await this.#request('get', (store, signal) => store.expiryOf!(name, signal));
   }
 
+  get keyIds(): readonly string[] {
+    return this.#store?.keyIds ?? [];
+  }
+
+  /** The encryption key that a readable object needs. */
+  async keyIdOf(name: string): Promise<string | undefined> {
+    if (this.keyIds.length < 2) return this.keyIds[0];
+    return await this.#request('get', (store, signal) => store.keyIdOf!(name, signal));
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const request of this.#running) request.abort(new StoreError('the broker stops'));

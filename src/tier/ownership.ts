@@ -89,6 +89,13 @@ export class Ownership {
     if (verdict.state === 'foreign') throw new StoreError(verdict.reason);
   }
 
+  /** A node that starts must decrypt the claim. While that is unknown, any key may be needed. */
+  async neededKeyIds(): Promise<readonly string[]> {
+    const claim = this.#claim;
+    const keyId = claim && (await this.#bucket.keyIdOf(CLAIMS + claimName(claim)));
+    return keyId === undefined ? this.#bucket.keyIds : [keyId];
+  }
+
   /** Asks the bucket now. @throws StoreError unless this cluster owns it */
   async confirm(): Promise<void> {
     if ((await this.#check()).state !== 'owned') throw new StoreError(NOT_CLAIMED);

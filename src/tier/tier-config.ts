@@ -21,7 +21,7 @@ export const tierSettings: SettingGroup<TierConfig> = {
   keyFile: setting.text({
     key: 'remote.storage.key.file',
     default: '',
-    doc: 'A file of `varve backup keygen`, with which all objects are encrypted. All nodes need the same key, from the first upload on.',
+    doc: 'A file of `varve backup keygen`, with which all objects are encrypted. All nodes need it, from the first upload on. If it has several keys, the first encrypts, and all decrypt.',
   }),
   cacheBytes: setting.bytes({
     key: 'remote.storage.cache.bytes',

@@ -115,9 +115,16 @@ export class Tiers {
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + VERIFYING_MS;
     const objects = new PartitionObjects(id, this.bucket);
-    return this.#verifying.run(() =>
-      verifyObjects(objects, pointer, range, () => clock.monotonicMs() < endMs),
-    );
+    return this.#verifying.run(async () => {
+      const claimKeys = await this.ownership.neededKeyIds();
+      return await verifyObjects(
+        objects,
+        pointer,
+        range,
+        claimKeys,
+        () => clock.monotonicMs() < endMs,
+      );
+    });
   }
 
   /** Call it when the replicas have carried out a change of the metadata. */

@@ -20,16 +20,23 @@ export async function verifyObjects(
   objects: PartitionObjects,
   pointer: TierPointer,
   { fromOffset, quick }: Pick<VerifyTierRequest, 'fromOffset' | 'quick'>,
+  claimKeyIds: readonly string[],
   hasTime: () => boolean,
 ): Promise<VerifyTierResponse> {
   const damaged: DamagedObject[] = [];
   let bytes = 0;
+  const { keyIds } = objects.bucket;
+  const needed = new Set([...keyIds.slice(0, 1), ...claimKeyIds]);
+  const found = () => ({ bytes, damaged, keyIds, neededKeyIds: [...needed] });
   async function ifWhole<T>(
-    { baseOffset, endOffset }: Pick<ChunkEntry, 'baseOffset' | 'endOffset'>,
+    { name, baseOffset, endOffset }: Pick<ChunkEntry, 'name' | 'baseOffset' | 'endOffset'>,
     read: T | Promise<T>,
   ): Promise<T | undefined> {
     try {
-      return await read;
+      const content = await read;
+      const keyId = name && (await objects.bucket.keyIdOf(objects.folder + name));
+      if (keyId) needed.add(keyId);
+      return content;
     } catch (error) {
       if (!(error instanceof DamageError)) throw error;
       damaged.push({ name: error.file, problem: error.problem, fromOffset: baseOffset, endOffset });
@@ -42,16 +49,19 @@ export async function verifyObjects(
     bytes += chunk.bytes;
   }
   const { pages = [] } =
-    (await ifWhole({ ...pointer, baseOffset: pointer.startOffset }, objects.rootOf(pointer))) ?? {};
+    (await ifWhole(
+      { ...pointer, name: pointer.root, baseOffset: pointer.startOffset },
+      objects.rootOf(pointer),
+    )) ?? {};
   for (const page of pages.slice(indexAt(pages, fromOffset))) {
     const chunks = (await ifWhole(page, objects.page(page))) ?? [];
     let at = indexAt(chunks, fromOffset);
     do {
       const some = chunks.slice(at, at + CHUNKS_AT_A_TIME);
       await Promise.all(some.map((chunk) => ifWhole(chunk, check(chunk))));
-      if (!hasTime()) return { nextOffset: (some.at(-1) ?? page).endOffset, bytes, damaged };
+      if (!hasTime()) return { nextOffset: (some.at(-1) ?? page).endOffset, ...found() };
       at += CHUNKS_AT_A_TIME;
     } while (at < chunks.length);
   }
-  return { bytes, damaged };
+  return found();
 }

@@ -67,7 +67,7 @@ export const tierUseCases: UseCaseTable<TierUseCases> = {
         );
       const { topicId } = topic;
       const pointer = pointerOf(image, topicId, partition);
-      if (!pointer?.root) return { bytes: 0, damaged: [] };
+      if (!pointer?.root) return { bytes: 0, damaged: [], keyIds: [], neededKeyIds: [] };
       return await withBucket(context, () =>
         context.tiers.verify({ topicId, partition }, pointer, range),
       );

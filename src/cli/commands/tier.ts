@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { Admin, DamagedObject, TierStatus } from '../../client/main.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
+import { nameList } from '../../model/name-list.ts';
 import { printable } from '../../model/printable.ts';
 import { counted, sizeText, utcText } from '../../model/quantities.ts';
 import { ADOPTION } from '../../operations/tier-impact.ts';
@@ -11,6 +12,7 @@ import { printResult, withAdmin } from '../cluster/with-admin.ts';
 import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatColumns } from '../output/columns.ts';
+import { formatKeyUses } from '../output/key-uses.ts';
 import { successes, throwIfAnyFailed } from '../output/outcomes.ts';
 import { warnOfImpact } from '../warnings/warn-of-impact.ts';
 import { oneTopic, rateOption } from './backup.ts';
@@ -75,17 +77,26 @@ export function addTier(program: Command, context: CommandContext): void {
       const partitions = await partitionsOf(admin, topics);
       const damaged: (DamagedObject & TopicPartition)[] = [];
       let bytes = 0;
+      const topicsByKey = new Map<string, Set<string>>();
       for (const partition of partitions) {
         const found = await admin.verifyTier(partition, { signal, quick: options.quick ?? false });
         for (const each of found.damaged) damaged.push({ ...partition, ...each });
         bytes += found.bytes;
+        for (const { id, isNeeded } of found.keys ?? []) {
+          const own = topicsByKey.get(id) ?? new Set();
+          topicsByKey.set(id, isNeeded ? own.add(partition.topic) : own);
+        }
       }
       const lines = damaged.map(
         (each) =>
           `${partitionName(each)}, offsets ${each.fromOffset} to ${each.endOffset - 1}: ${each.name} ${each.problem}\n`,
       );
       const text = `${lines.join('')}${sizeText(bytes)} of ${counted(partitions.length, 'partition')} are ${options.quick ? 'there' : 'whole'}\n`;
-      await printResult(context, options, { json: { bytes, damaged }, text });
+      const keys = Array.from(topicsByKey, ([id, own]) => ({ id, topics: [...own] }));
+      await printResult(context, options, {
+        json: { bytes, damaged, keys },
+        text: text + keysText(keys),
+      });
       if (damaged.length > 0)
         throw new CommandError(
           ExitCode.failure,
@@ -140,6 +151,14 @@ function addRestore(noun: Command, context: CommandContext): void {
     .addOption(rateOption());
   addAdminOptions(restore).action(async (place, options) =>
     (await import('./lazy/tier-restore.ts')).restore(place, options, context),
+  );
+}
+
+function keysText(keys: readonly { id: string; topics: string[] }[]): string {
+  const needed = keys.filter(({ topics }) => topics.length > 0);
+  return formatKeyUses(
+    keys.map(({ id }) => id),
+    new Map(needed.map(({ id, topics }) => [id, nameList(topics)])),
   );
 }
 

@@ -53,6 +53,7 @@ export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
       wholeNumber('partition', partition, { min: 0 });
       const damaged: DamagedObject[] = [];
       let bytes = 0;
+      const needed = new Map<string, boolean>();
       for (let fromOffset: number | undefined = 0; fromOffset !== undefined; ) {
         const found: VerifyTierResponse = await calls.call(
           adminMethods.verifyTier,
@@ -61,9 +62,13 @@ export function tierMethods(calls: AdminCalls, admin: Admin): TierMethods {
         );
         damaged.push(...found.damaged);
         bytes += found.bytes;
+        for (const id of found.keyIds)
+          needed.set(id, needed.get(id) || found.neededKeyIds.includes(id));
         fromOffset = found.nextOffset;
       }
-      return { bytes, damaged: damaged.sort((a, b) => a.fromOffset - b.fromOffset) };
+      damaged.sort((a, b) => a.fromOffset - b.fromOffset);
+      const keys = Array.from(needed, ([id, isNeeded]) => ({ id, isNeeded }));
+      return { bytes, damaged, ...(keys.length > 0 && { keys }) };
     },
 
     async adoptBucket({ force, ...options } = {}) {

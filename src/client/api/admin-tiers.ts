@@ -55,11 +55,16 @@ export interface TierMethods {
   /**
    * Has a broker read and check all objects of a partition; with `quick` only their indexes. `bytes`
    * is the size of the records in whole objects. `timeoutMs` limits each of its many requests.
+   * With encryption, `keys` lists those of the broker's key file, and whether the partition needs them.
    */
   verifyTier(
     partition: TopicPartition,
     options?: CallOptions & { readonly quick?: boolean },
-  ): Promise<{ readonly bytes: number; readonly damaged: readonly DamagedObject[] }>;
+  ): Promise<{
+    readonly bytes: number;
+    readonly damaged: readonly DamagedObject[];
+    readonly keys?: readonly { readonly id: string; readonly isNeeded: boolean }[];
+  }>;
 
   /**
    * Makes a recovered or moved cluster the owner of the bucket. It then removes the objects of its

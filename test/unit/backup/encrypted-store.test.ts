@@ -1,3 +1,4 @@
+import { generateHybridIdentity } from 'age-encryption';
 import { expect, test } from 'vitest';
 import { Archive } from '../../../src/backup/archive.ts';
 import { EncryptedStore } from '../../../src/backup/encrypted-store.ts';
@@ -44,9 +45,16 @@ test('a wrong key, a missing key and a needless key are each named', async () =>
   await expect(new Archive(wrong).ids()).rejects.toThrow('has backups that are not encrypted');
 });
 
-test('a file without exactly one secret key is refused, and not quoted', async () => {
+test('a file with anything but different secret keys is refused, and not quoted', async () => {
   const key = await newKey();
-  for (const text of ['', 'password', key + key, key.slice(0, -2), /age1\w+/.exec(key)![0]])
+  for (const text of [
+    '',
+    'password',
+    key + key,
+    `${key}password`,
+    key.slice(0, -2),
+    /age1\w+/.exec(key)![0],
+  ])
     await expect(open(new MemoryStore(), text)).rejects.toThrow(
       /^my.key must hold one secret key.*makes one$/,
     );
@@ -56,4 +64,9 @@ test('an object has the expiry of its encrypted file', async () => {
   const expiryOf = async (name: string) => ({ atMs: 1, rule: name });
   const store = await withNewKey(Object.assign(new MemoryStore(), { expiryOf }));
   expect(await store.expiryOf('data/a')).toEqual({ atMs: 1, rule: 'data/a.age' });
+});
+
+test('keys with headers of different lengths are refused', async () => {
+  const text = (await newKey()) + (await generateHybridIdentity());
+  await expect(open(new MemoryStore(), text)).rejects.toThrow('use keys of one type');
 });

@@ -8,7 +8,13 @@ import type { Manifest } from '../../../backup/manifest.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { keeping } from '../../../backup/prune-rules.ts';
 import { Transfer } from '../../../backup/transfer.ts';
-import { type Damage, listBackups, summaryOf, verifyBackups } from '../../../backup/upkeep.ts';
+import {
+  type BackupSummary,
+  type Damage,
+  listBackups,
+  summaryOf,
+  verifyBackups,
+} from '../../../backup/upkeep.ts';
 import { delay } from '../../../env/abortable.ts';
 import { FileError } from '../../../env/ports.ts';
 import { nameList } from '../../../model/name-list.ts';
@@ -20,6 +26,7 @@ import { type CommandResult, printResult } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatColumns } from '../../output/columns.ts';
+import { formatKeyUses } from '../../output/key-uses.ts';
 import { formatAge, formatBar, formatBytes, Progress } from '../../output/progress.ts';
 
 export interface Options {
@@ -146,7 +153,9 @@ export async function list(
   ]);
   await printResult(context, options, {
     json: backups,
-    text: formatColumns(['BACKUP', 'AGE', 'TOPICS', 'RECORDS', 'SIZE'], rows),
+    text:
+      formatColumns(['BACKUP', 'AGE', 'TOPICS', 'RECORDS', 'SIZE'], rows) +
+      keysText(archive.store.keyIds ?? [], backups),
   });
   if (damage.length > 0) throw new CommandError(ExitCode.failure, damage.map(describe).join('; '));
   // A disk that is not mounted looks like this.
@@ -155,6 +164,17 @@ export async function list(
       ExitCode.failure,
       `${place} has no complete backup${topic === undefined ? '' : ` with topic ${topic}`}`,
     );
+}
+
+function keysText(keyIds: readonly string[], backups: readonly BackupSummary[]): string {
+  const uses = backups.flatMap((each) =>
+    (each.keyIds ?? keyIds).map((keyId) => ({ keyId, id: each.id })),
+  );
+  const users = Array.from(
+    Map.groupBy(uses, ({ keyId }) => keyId),
+    ([keyId, own]) => [keyId, `${counted(own.length, 'backup')}, up to ${own.at(-1)!.id}`] as const,
+  );
+  return formatKeyUses(keyIds, new Map(users));
 }
 
 /** `varve backup verify` */

@@ -917,6 +917,8 @@ export interface VerifyTierResponse {
   readonly nextOffset?: number | undefined;
   readonly bytes: number;
   readonly damaged: readonly DamagedObject[];
+  readonly keyIds: readonly string[];
+  readonly neededKeyIds: readonly string[];
 }
 
 export interface DamagedObject {

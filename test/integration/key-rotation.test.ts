@@ -1,0 +1,110 @@
+import { writeFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { newKey } from '../../src/object-store/age-key.ts';
+import { ClusterProcesses, LONG_SESSIONS, until } from '../support/cluster-processes.ts';
+import { command } from '../support/command.ts';
+import { FEW_SHARDS, valuesOf } from '../support/every-feature.ts';
+import { bucketOptions } from '../support/level-6-features.ts';
+import { finished, TemporaryFolder, varveWith } from '../support/processes.ts';
+import { releasedProgram } from '../support/released-program.ts';
+
+const [OLD, NEW] = [await newKey(), await newKey()];
+
+const failure = (text: string) => ({ code: 1, stderr: expect.stringContaining(text) });
+
+test('tiered records stay readable through both rounds, and verify tells when the old key can go', async () => {
+  using folder = new TemporaryFolder();
+  const key = `${folder.path}/key`;
+  writeFileSync(key, OLD);
+  const options = [...bucketOptions(folder.path), '--set', `remote.storage.key.file=${key}`];
+  // The claim is then renewed twice a second.
+  options.push('--set', 'remote.storage.delete.delay.ms=4s');
+  await using cluster = await ClusterProcesses.prepared(
+    [1, 2, 3],
+    ...FEW_SHARDS,
+    ...LONG_SESSIONS,
+    ...options,
+  );
+  await cluster.start(1, 2, 3);
+  await using client = await cluster.connect();
+  const admin = client.admin();
+  const configs = { 'remote.storage.enable': true, 'segment.ms': 50, 'local.retention.ms': 0 };
+  await admin.createTopic({ name: 't', partitionCount: 1, configs });
+  const sent: string[] = [];
+  const upload = async (): Promise<void> => {
+    sent.push(`${sent.length}`);
+    await client.producer().send({ topic: 't', value: sent.at(-1)! });
+    await until(
+      'it is only in the bucket',
+      async () => (await admin.describeTiers()).partitions[0]?.evictedTo === sent.length,
+    );
+  };
+  const roll = async (text: string, from = 0): Promise<void> => {
+    writeFileSync(key, text);
+    for (const id of [1, 2, 3]) {
+      await cluster.node(id).stop();
+      await cluster.start(id);
+      await upload();
+      expect(await valuesOf(client, 't')).toEqual(sent.slice(from));
+    }
+  };
+  const verify = async () => (await cluster.try(1, 'tier', 'verify', '--quick')).stdout;
+  await upload();
+  await roll(OLD + NEW);
+  expect(await verify()).toContain('(number 2 in the key file) is needed by none');
+  await roll(NEW + OLD);
+  expect(await verify()).toContain('(number 2 in the key file) is needed by t\n');
+  await upload();
+  const beforeOffset = sent.length - 1;
+  await admin.deleteRecords([{ topic: 't', partition: 0, beforeOffset }]);
+  await until('the old key is free', async () => (await verify()).includes('is needed by none'));
+  await roll(NEW, beforeOffset);
+}, 180_000);
+
+test('a released destination gets a new key, and needs the old one until a --full and a prune', async () => {
+  await using cluster = ClusterProcesses.alone(...FEW_SHARDS);
+  await cluster.start(1);
+  const { path } = cluster.folder;
+  const brokers = ['--brokers', cluster.node(1).address];
+  const argsWith = (keys: string, verb: string, ...more: string[]): string[] => {
+    writeFileSync(`${path}/key`, keys);
+    return ['backup', verb, `${path}/backups`, '--key-file', `${path}/key`, ...more];
+  };
+  const backup = (...args: Parameters<typeof argsWith>) => command(argsWith(...args));
+  const program = releasedProgram(path, 'd656a34e');
+  const released = (...args: Parameters<typeof argsWith>) =>
+    finished(varveWith({}, argsWith(...args), program));
+  await using client = await cluster.connect();
+  await client.admin().createTopic({ name: 't', partitionCount: 1 });
+  // The first is large, so later backups reuse its file.
+  const values = ['old'.padEnd(300_000), 'new'];
+  const expectRestored = async (keys: string, name: string): Promise<void> => {
+    expect(await backup(keys, 'restore', '--topic', 't', '--as', name, ...brokers)).toMatchObject({
+      code: 0,
+    });
+    expect(await valuesOf(client, name)).toEqual(values);
+  };
+  await client.producer().send({ topic: 't', value: values[0]! });
+  expect(await released(OLD, 'create', ...brokers)).toMatchObject({ code: 0 });
+
+  expect((await backup(OLD + NEW, 'create', ...brokers)).stdout).toContain('copied 0 bytes');
+  expect(await released(OLD, 'verify')).toMatchObject({ code: 0 });
+
+  await client.producer().send({ topic: 't', value: values[1]! });
+  expect((await backup(NEW + OLD, 'create', ...brokers)).stdout).toMatch(/copied \d\d bytes/);
+  await expectRestored(OLD + NEW, 'mixed');
+  expect((await backup(NEW + OLD, 'list')).stdout).toContain(
+    '(number 2 in the key file) is needed by 3 backups',
+  );
+  expect(await backup(OLD, 'create', ...brokers)).toMatchObject(failure('another key'));
+  expect(await backup(NEW, 'create', ...brokers)).toMatchObject(failure('put it back'));
+  expect((await backup(NEW, 'verify')).stdout).toMatch(/\.log needs an earlier key/);
+  for (const keys of [OLD, NEW])
+    expect(await released(keys, 'prune', '--keep', '1')).toMatchObject(failure('another key'));
+
+  await backup(NEW + OLD, 'create', '--full', ...brokers);
+  await backup(NEW + OLD, 'prune', '--keep', '1');
+  expect((await backup(NEW + OLD, 'list')).stdout).toContain('is needed by none');
+  expect(await backup(NEW, 'create', ...brokers)).toMatchObject({ code: 0, stderr: '' });
+  await expectRestored(NEW, 'rotated');
+});

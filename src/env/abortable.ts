@@ -33,3 +33,22 @@ export function orAbort<T>(promise: Promise<T>, signal: AbortSignal | undefined)
     promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
   });
 }
+
+/** The result of the work, or `fallback` after `ms`. The work continues, unless it heeds the signal. */
+export async function withTimeout<T>(
+  ms: number,
+  timers: Timers,
+  work: (late: AbortSignal) => Promise<T>,
+  fallback: T,
+): Promise<T> {
+  const late = new AbortController();
+  const timer = timers.after(ms, () => late.abort());
+  try {
+    return await orAbort(work(late.signal), late.signal);
+  } catch (error) {
+    if (late.signal.aborted) return fallback;
+    throw error;
+  } finally {
+    timer.cancel();
+  }
+}

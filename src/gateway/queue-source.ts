@@ -1,6 +1,7 @@
 import { VarveError } from '../client/errors.ts';
 import { ACCEPTED, type Delivery, errorText, type Outcome } from '../client/queue/delivery.ts';
 import { Worker } from '../client/queue/worker.ts';
+import { withTimeout } from '../env/abortable.ts';
 import { JOB_LEASES_LEVEL } from '../model/features.ts';
 import { AcknowledgeType, MAX_DELAY_MS } from '../rpc/api/queue-service.ts';
 import { recordMethods } from '../rpc/api/record-service.ts';
@@ -64,10 +65,11 @@ async function settle(
     return await settled.catch((error) => Promise.reject(explained(error, queue)));
   // One partition without a leader must not keep the caller from the others, nor outlast the
   // deadline of each retry. The claims go on in the background.
-  const late = Promise.withResolvers<boolean>();
-  const timer = call.node.env.timers.after(SETTLE_WAIT_MS, () => late.resolve(false));
-  return await Promise.race([settled.catch(() => false), late.promise]).finally(() =>
-    timer.cancel(),
+  return await withTimeout(
+    SETTLE_WAIT_MS,
+    call.node.env.timers,
+    () => settled.catch(() => false),
+    false,
   );
 }
 

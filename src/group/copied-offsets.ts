@@ -1,5 +1,5 @@
 import type { MetadataImage, TopicImage } from '../metadata/image.ts';
-import { type CopyLink, lineageOf } from '../metadata/store-copies.ts';
+import { linkOf } from '../metadata/store-copies.ts';
 import { type GroupState, offsetsOf } from './group-state.ts';
 import { readsTopic } from './offset-rules.ts';
 
@@ -19,29 +19,18 @@ export function continuationOf(
   image: MetadataImage,
   topic: TopicImage | undefined,
 ): Continuation | undefined {
-  const isRead = ({ name, topicId }: TopicImage): boolean =>
-    [...offsetsOf(state, groupId).values()].some((one) => one.topicId === topicId) ||
-    readsTopic(state, groupId)(name);
-  return lineageOf(image, topic, isRead).reduceRight<Continuation | undefined>(
-    (inSource, link) => follow(state, groupId, link, inSource),
-    undefined,
-  );
-}
-
-/** @param inSource how the group goes on in the source, if that is a copy itself */
-function follow(
-  state: GroupState,
-  groupId: string,
-  { sourceId, source, cutover }: CopyLink,
-  inSource: Continuation | undefined,
-): Continuation | undefined {
-  const all = [...offsetsOf(state, groupId).values()];
+  const offsetsIn = (id: string | undefined) =>
+    [...offsetsOf(state, groupId).values()].filter(({ topicId }) => topicId === id);
+  const hasMembers = ({ name }: TopicImage): boolean => readsTopic(state, groupId)(name);
+  const link = linkOf(image, topic, (one) => offsetsIn(one.topicId).length > 0 || hasMembers(one));
+  if (link === undefined) return undefined;
+  const { sourceId, source, cutover } = link;
   // The offsets in a restored source come last, and so win over those in the original.
-  const own = [sourceId, source?.topicId].flatMap((id) => all.filter((one) => one.topicId === id));
-  const isRead = source !== undefined && readsTopic(state, groupId)(source.name);
-  if (own.length === 0 && (inSource ? inSource.kind !== 'finished' : !isRead)) return inSource;
+  const own = [sourceId, source?.topicId].flatMap(offsetsIn);
+  const isRead = source !== undefined && hasMembers(source);
+  if (own.length === 0 && !isRead) return undefined;
   if (cutover === undefined) return { kind: 'waiting' };
-  const offsets = inSource?.kind === 'finished' ? [...inSource.offsets] : [];
+  const offsets: number[] = [];
   for (const { partition, offset } of own) offsets[partition.partition] = offset;
   if (cutover.sourceEnds.every((end, at) => (offsets[at] ?? 0) >= end))
     return { kind: 'finished', offsets: cutover.ends };

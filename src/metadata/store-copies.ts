@@ -10,9 +10,6 @@ import { DEPLOYS_LEVEL, METADATA_VERSION } from '../model/features.ts';
 import type { TopicId } from '../model/ids.ts';
 import { liveTopic, type MetadataImage, type TopicImage } from './image.ts';
 
-/** Settings that were written by hand could form a cycle. */
-const MAX_GENERATIONS = 16;
-
 /** How an event store follows the one that it was copied from. */
 export interface CopyLink {
   readonly sourceId: TopicId;
@@ -28,47 +25,50 @@ type IsRead = (topic: TopicImage) => boolean;
 export const hasDeploysLevel = ({ features }: MetadataImage): boolean =>
   (features.get(METADATA_VERSION) ?? 0) >= DEPLOYS_LEVEL;
 
-/** The link of a store to its source, then that of the source, and so on. */
-export function lineageOf(
+/** Undefined for other topics, for imports, and for copies that were finished below level 7. */
+export function cutoverOf(
   image: MetadataImage,
   topic: TopicImage | undefined,
-  isRead?: IsRead,
-): CopyLink[] {
-  const links: CopyLink[] = [];
-  for (let link = linkOf(image, topic, isRead); link; link = linkOf(image, link.source, isRead))
-    if (links.push(link) === MAX_GENERATIONS) break;
-  return links;
+): Cutover | 'copying' | undefined {
+  const id = topic?.configs.get(COPY_SOURCE);
+  if (topic === undefined || !id || id === 'import' || !hasDeploysLevel(image)) return undefined;
+  if (topic.configs.get(COPY_INCOMPLETE) === 'true') return 'copying';
+  const cutover = parseCutover(topic.configs.get(COPY_CUTOVER));
+  return cutover?.ends.length === topic.partitions.length ? cutover : undefined;
 }
 
-/** Undefined for other topics, for imports, and for copies that were finished below level 7. */
+/**
+ * Readers follow only this one link: a copy is not copied again until they have moved to it. If the
+ * source is deleted, this searches all topics for a restored one, so prefer `cutoverOf`.
+ */
 export function linkOf(
   image: MetadataImage,
   topic: TopicImage | undefined,
   isRead: IsRead = () => true,
 ): CopyLink | undefined {
-  const id = topic?.configs.get(COPY_SOURCE) as TopicId | undefined;
-  if (topic === undefined || !id || id === 'import' || !hasDeploysLevel(image)) return undefined;
-  const isRunning = topic.configs.get(COPY_INCOMPLETE) === 'true';
-  const cutover = isRunning ? undefined : parseCutover(topic.configs.get(COPY_CUTOVER));
-  if (!isRunning && cutover?.ends.length !== topic.partitions.length) return undefined;
-  const original = image.topics.get(id);
-  if (original && !original.deletion) return { sourceId: id, source: original, cutover };
-  const originOf = ({ restore }: TopicImage) => restore?.origins.find((one) => one.topicId === id);
-  const restored = [...image.topics.values()].filter((each) => !each.deletion && originOf(each));
-  const source = restored.find(isRead);
-  // One that is not read matters only as the way to an earlier source.
-  if (source === undefined)
-    return { sourceId: id, source: restored.find((one) => one.configs.has(COPY_SOURCE)), cutover };
-  const sourceEnds = clampEnds(cutover?.sourceEnds ?? [], originOf(source)!.ends);
-  return { sourceId: id, source, cutover: cutover && { ...cutover, sourceEnds } };
+  const found = cutoverOf(image, topic);
+  if (found === undefined) return undefined;
+  const cutover = found === 'copying' ? undefined : found;
+  const sourceId = topic!.configs.get(COPY_SOURCE) as TopicId;
+  const original = liveTopic(image, sourceId);
+  if (original) return { sourceId, source: original, cutover };
+  const originOf = ({ restore }: TopicImage) =>
+    restore?.origins.find((one) => one.topicId === sourceId);
+  const source = [...image.topics.values()].find(
+    (one) => !one.deletion && originOf(one) && isRead(one),
+  );
+  const sourceEnds = clampEnds(cutover?.sourceEnds ?? [], source && originOf(source)!.ends);
+  return { sourceId, source, cutover: cutover && { ...cutover, sourceEnds } };
 }
 
-/** The copies of which a source was deleted between two images. */
+/** The copies whose source, original or restored, was deleted between two images. */
 export function orphanedCopies(before: MetadataImage, after: MetadataImage): TopicImage[] {
-  const isGone = ({ topicId }: TopicImage): boolean => liveTopic(after, topicId) === undefined;
+  const gone = new Set<string | undefined>();
+  for (const topic of before.topics.values())
+    if (!topic.deletion && !liveTopic(after, topic.topicId))
+      for (const { topicId } of [topic, ...(topic.restore?.origins ?? [])]) gone.add(topicId);
+  if (gone.size === 0) return [];
   return [...after.topics.values()].filter(
-    (copy) =>
-      !copy.deletion &&
-      lineageOf(before, copy, isGone).some(({ source }) => source && isGone(source)),
+    ({ deletion, configs }) => !deletion && gone.has(configs.get(COPY_SOURCE)),
   );
 }

@@ -26,3 +26,7 @@ export function parseCutover(text = ''): Cutover | undefined {
 /** A restore to an earlier time has fewer events, and gives their offsets to new ones. */
 export const clampEnds = (ends: readonly number[], restored: readonly number[] = []): number[] =>
   ends.map((end, at) => Math.min(end, restored[at] ?? end));
+
+/** Why a copy cannot be copied again yet. */
+export const unmovedText = (reader: string, store: string, advice: string): string =>
+  `${store} is itself a copy, and ${reader} has not finished moving to it, so it could repeat or miss events in the next copy; first ${advice}. If no queue or group is to move to ${store} any more, run "varve topic alter ${store} --unset ${COPY_CUTOVER}"`;

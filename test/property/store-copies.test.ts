@@ -2,12 +2,11 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { VarveError } from '../../src/client/errors.ts';
 import { deletionImpacts } from '../../src/operations/assess-impact.ts';
-import { groupResetImpacts } from '../../src/operations/reader-impact.ts';
 import { copyWorld } from '../support/copy-world.ts';
 import { effort } from '../support/effort.ts';
 
 const STORES = ['a', 'b', 'c', 'd'];
-const STEPS = `append append append copy copy copyOpen declare declare serve serve serve
+const STEPS = `append append append copy copy copyOpen declare declare move move serve serve serve
   reset remove delete undelete purge restart`.split(/\s+/);
 /** The number chooses a key or a store. */
 const sequences = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.nat(11)), {
@@ -16,12 +15,13 @@ const sequences = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.nat(11)), {
   size: 'max',
 });
 
-/** Chains of copies with a gap, and a reset of both stores. */
+/** Attempts at a chain of copies with a gap, a whole chain, and a reset of both stores. */
 const EXAMPLES = [
   'copy append copy purge:1',
   'copy append copy purge purge copy',
   'copy copy declare:8 serve remove:1 reset',
   'copy append declare:8 serve reset',
+  'copy append move append copy append move copy append reset',
 ].map((text) => [
   text
     .split(' ')
@@ -34,11 +34,15 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
   const settings = { 'offsets.topic.num.partitions': '1' };
   const world = await copyWorld({ order: 'key' }, { settings });
   const { admin, client, cluster, run, pass } = world;
+  if (!isQueue) await run(admin.deleteQueue('q'));
   const events: { value: string; store: string; isDue: boolean }[] = [];
   const [live, deleted] = [new Set(['a']), new Set<string>()];
   const history: string[] = [];
   let [head, subscribed, isWarned] = ['a', ['a'], false];
   const stores = () => STORES.filter((name) => live.has(name));
+  /** A service names the newest store, or its source. */
+  const current = () =>
+    stores().filter((name) => STORES.indexOf(stores().at(-1)) - STORES.indexOf(name) < 2);
   const pick = (names: string[], n: number) => names[n % names.length];
   const source = (n: number) =>
     pick(
@@ -54,7 +58,7 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
   async function copy(keepsOpen: boolean) {
     const next = STORES[STORES.indexOf(head) + 1];
     if (!next) return;
-    await world.copy(head, next, keepsOpen);
+    if (!(await unlessRefused(world.copy(head, next, keepsOpen).then(() => true)))) return;
     live.add(next);
     if (!keepsOpen) head = next;
   }
@@ -62,7 +66,7 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
     history.push(`${topics}`);
     subscribed = topics;
     if (isQueue) await world.declare(head, { topics });
-    isWarned ||= world.warnings().some((text) => text.includes('is a copy of'));
+    isWarned ||= isQueue && world.warnings().some((text) => text.includes('is a copy of'));
   }
   async function drop(name: string | undefined, purge: boolean) {
     if (!name) return;
@@ -76,7 +80,7 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
     if (!purge) deleted.add(name);
   }
   async function serve() {
-    const topics = subscribed.filter((name) => live.has(name));
+    const topics = subscribed.filter((name) => current().includes(name));
     if (topics.length === 0) return;
     const reader = isQueue
       ? client.queue('q', { value: 'json' })
@@ -106,12 +110,13 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
   /** Follows the advice of the warnings. */
   async function resetGroup() {
     const { partitions } = await admin.describeGroup('g');
-    const topics = [...new Set(partitions.map(({ topic }) => topic))];
-    const offsets = await admin.resetGroupOffsets(
+    const topics = current().filter((name) => partitions.some(({ topic }) => topic === name));
+    const { length } = world.warnings();
+    await admin.resetGroupOffsets(
       'g',
       topics.map((topic) => ({ topic, to: 'earliest' })),
     );
-    for (const { text } of await groupResetImpacts(admin, 'g', offsets))
+    for (const text of world.warnings().slice(length))
       await admin.deleteGroupOffsets('g', [text.split('--topic ')[1]]);
     return topics;
   }
@@ -119,7 +124,13 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
     serve,
     copy: () => copy(false),
     copyOpen: () => copy(true),
-    declare: (n) => declare(n < 8 ? [pick(stores().reverse(), n)] : stores()),
+    declare: (n) => declare(n < 8 ? [pick(current().reverse(), n)] : current()),
+    async move() {
+      await declare(current());
+      if (isWarned) return;
+      await serve();
+      for (const n of stores().keys()) await steps.remove(n);
+    },
     delete: (n) => drop(source(n), false),
     purge: (n) => drop(source(n), true),
     async append(n) {
@@ -160,7 +171,7 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
   }
   if (stores().at(-1) !== head) await copy(false);
   await steps.append(0);
-  await declare(stores());
+  await declare(current());
   if (isWarned) return;
   await serve();
   expect(

@@ -3,7 +3,7 @@ import type { Clock, Timers } from '../../env/ports.ts';
 import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
 import { type QueueImage, redriveTopicOf } from '../../metadata/queues.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
-import { lineageOf } from '../../metadata/store-copies.ts';
+import { linkOf } from '../../metadata/store-copies.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { ERASED_JOBS_LEVEL } from '../../model/features.ts';
 import { keyHashOf } from '../../queue/busy-key.ts';
@@ -146,7 +146,7 @@ export class JobSearch {
     const topic = topicByName(replicas.image, name);
     if (topic === undefined) return positions;
     const stores = [store.name, ...(store.formerNames ?? [])];
-    const sources = lineageOf(replicas.image, store).map(({ source }) => source?.name);
+    const source = linkOf(replicas.image, store)?.source?.name;
     const request = { queue: this.#queue.name, topic: name, topicId: topic.topicId, key };
     for (const partition of topic.partitions.keys())
       for (let hasMore = true; hasMore && !this.#signal.aborted; ) {
@@ -157,7 +157,7 @@ export class JobSearch {
         for (const job of page.jobs)
           if (stores.includes(job.topic) && job.offset > erasedTo)
             this.#found.set(job.offset, job.state);
-        this.#hasSourceJobs ||= page.jobs.some((job) => sources.includes(job.topic));
+        this.#hasSourceJobs ||= page.jobs.some((job) => job.topic === source);
         positions[partition] = page.next;
         hasMore = page.hasMore;
         if (hasMore) await nextTurn(this.#deps.timers);

@@ -61,7 +61,7 @@ export class CopyOffsets {
 
   /**
    * Stores the offsets in copies whose source was just deleted. Neither clients nor backups see
-   * offsets in a deleted store, and only the image from before has the whole lineage.
+   * offsets in a deleted store, and only the image from before knows a restored source.
    */
   async followDeletion(
     before: MetadataImage,

@@ -1,7 +1,7 @@
 import { delay } from '../../env/abortable.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
+import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
 import { type QueueImage, startIn } from '../../metadata/queues.ts';
-import { lineageOf, linkOf } from '../../metadata/store-copies.ts';
+import { cutoverOf, linkOf } from '../../metadata/store-copies.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { Offer } from './job-records.ts';
 import type { CopiedEnd, PartitionOwner, QueueDeps } from './queue-deps.ts';
@@ -15,8 +15,8 @@ const MAX_JOB_WAIT_MS = 5_000;
 export function copiedEndOf(image: MetadataImage, queue: QueueImage, led: Partition): CopiedEnd {
   const { topic, partition } = led.topicPartition;
   if (!queue.copies?.includes(topic)) return undefined;
-  const link = linkOf(image, image.topics.get(led.topicId));
-  return link && (link.cutover?.ends[partition] ?? 'copying');
+  const cutover = cutoverOf(image, image.topics.get(led.topicId));
+  return cutover === 'copying' ? cutover : cutover?.ends[partition];
 }
 
 /**
@@ -25,7 +25,7 @@ export function copiedEndOf(image: MetadataImage, queue: QueueImage, led: Partit
  */
 export class CopyGate {
   isOpen: boolean;
-  /** Whether `#busyKeys` has the key of every job that is left in the sources. */
+  /** Whether `#busyKeys` has the key of every job that is left in the source. */
   #isComplete: boolean;
   readonly #partition: Partition;
   readonly #owner: PartitionOwner;
@@ -85,26 +85,22 @@ export class CopyGate {
   async #check(): Promise<void> {
     const { image } = this.#deps.replicas;
     const { queueId, topics, ordersKeys } = this.#owner.queue;
-    let areComplete = true;
-    const busyKeys = new Set<number>();
-    const copy = image.topics.get(this.#partition.topicId);
-    const lineage = lineageOf(image, copy, ({ name }) => topics.includes(name));
-    for (const { source, cutover } of lineage) {
-      if (!source || !cutover || !topics.includes(source.name)) continue;
-      const [{ topicId }, ends] = [source, cutover.sourceEnds];
-      const startEpochs = ends.map((_, at) => startIn(this.#owner.queue, topicId, at)?.epoch ?? 0);
-      const request = { queueId, topicId, ends, ordersKeys, startEpochs };
-      const coordinator = await this.#deps.coordinatorOf(queueId);
-      const { isKnown, isComplete, keyHashes } = await coordinator.findBusyKeys(request);
-      if (!isKnown) {
-        this.#waitsFor = `the jobs in ${source.name}, which it was copied from`;
-        return;
-      }
-      areComplete &&= isComplete;
-      for (const hash of keyHashes) busyKeys.add(hash);
-    }
-    [this.isOpen, this.#busyKeys, this.#waitsFor] = [true, busyKeys, ''];
-    this.#isComplete = areComplete;
+    const isRead = ({ name }: TopicImage): boolean => topics.includes(name);
+    const { source, cutover } =
+      linkOf(image, image.topics.get(this.#partition.topicId), isRead) ?? {};
+    if (!source || !cutover || !isRead(source)) return this.#open([], true);
+    const [{ topicId }, ends] = [source, cutover.sourceEnds];
+    const startEpochs = ends.map((_, at) => startIn(this.#owner.queue, topicId, at)?.epoch ?? 0);
+    const request = { queueId, topicId, ends, ordersKeys, startEpochs };
+    const coordinator = await this.#deps.coordinatorOf(queueId);
+    const { isKnown, isComplete, keyHashes } = await coordinator.findBusyKeys(request);
+    if (isKnown) this.#open(keyHashes, isComplete);
+    else this.#waitsFor = `the jobs in ${source.name}, which it was copied from`;
+  }
+
+  #open(busyKeys: readonly number[], isComplete: boolean): void {
+    [this.isOpen, this.#busyKeys, this.#waitsFor] = [true, new Set(busyKeys), ''];
+    this.#isComplete = isComplete;
     this.#owner.wake();
   }
 }

@@ -1,6 +1,6 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { unknownQueue } from '../../controller/queues/queues.ts';
-import { delay, nextTurn } from '../../env/abortable.ts';
+import { delay, nextTurn, withTimeout } from '../../env/abortable.ts';
 import {
   isEventStore,
   type MetadataImage,
@@ -160,11 +160,8 @@ export class Queues implements TopicListener {
 
   /** Comes before a planned stop. A job whose lock is not stored would run again at the next leader. */
   async drain(): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<unknown>();
-    const timer = this.#deps.timers.after(DRAIN_MS, () => resolve(undefined));
     const saves = [...this.#dispatchers.values()].flatMap((dispatcher) => dispatcher.drain());
-    await Promise.race([Promise.allSettled(saves), promise]);
-    timer.cancel();
+    await withTimeout(DRAIN_MS, this.#deps.timers, () => Promise.allSettled(saves), []);
   }
 
   stop(): void {
@@ -264,12 +261,9 @@ export class Queues implements TopicListener {
 
   async #reach(position: number): Promise<void> {
     const { metadata, timers, nodeId } = this.#deps;
-    const late = new AbortController();
-    const detail = `broker ${nodeId} lags behind the controller`;
-    const timer = timers.after(CATCH_UP_MS, () =>
-      late.abort(new ApiError(Errors.REQUEST_TIMED_OUT, detail)),
-    );
-    await metadata.reached(position, late.signal).finally(() => timer.cancel());
+    const reach = (late: AbortSignal) => metadata.reached(position, late).then(() => true);
+    if (await withTimeout(CATCH_UP_MS, timers, reach, false)) return;
+    throw new ApiError(Errors.REQUEST_TIMED_OUT, `broker ${nodeId} lags behind the controller`);
   }
 
   #dispatcherOf(name: string): Dispatcher {

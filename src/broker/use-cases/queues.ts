@@ -22,8 +22,8 @@ import type {
 } from '../../rpc/generated/varve/v1/admin.ts';
 import { mutationQuota, TOPICS_OF_A_QUEUE } from '../access/mutation-quota.ts';
 import type { OpenWorker, WorkerSink } from '../queues/worker-session.ts';
-import { hasNoWaitingJobs, spreadFilter } from './queue-filters.ts';
-import { checkNoJobsIn } from './removed-topics.ts';
+import { spreadFilter } from './queue-filters.ts';
+import { checkNoJobsIn, hasNoWaitingJobs } from './remaining-jobs.ts';
 import { listRetentionHolds } from './retention-holds.ts';
 import { type Needs, onDeadLetters, onGroup, onTopic, onTopicsOfQueue } from './rights.ts';
 import { type UseCaseTable, watchRights } from './use-case.ts';
@@ -78,17 +78,22 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       const known = metadata.image.queues.get(name);
       // Afterwards the queue may have passed over them already.
       const isEmpty =
-        known && filter && !covers(filter, known.filter) && (await hasNoWaitingJobs(context, name));
+        known &&
+        filter &&
+        !covers(filter, known.filter) &&
+        (await hasNoWaitingJobs(context, known));
       const quota = mutationQuota(context, validateOnly || known !== undefined);
       const refusal = quota.take(TOPICS_OF_A_QUEUE);
       if (refusal !== undefined) throw errorOf(refusal);
-      const { queue, warnings } = await quota.settle(
+      const { queue, warnings, hasEarlierFilters } = await quota.settle(
         controller.createQueue(request, caller),
         () => TOPICS_OF_A_QUEUE,
       );
-      if (!validateOnly) await spreadFilter(context, name);
+      // An earlier attempt or another instance may have made the change, so any change ever counts.
+      if (!validateOnly && hasEarlierFilters) await spreadFilter(context, name);
       return {
         queue,
+        hasEarlierFilters,
         warnings: warnings.filter((text) => !isEmpty || text !== narrowingWarning(name)),
       };
     },
@@ -111,7 +116,7 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
       if (refusal !== undefined) throw errorOf(refusal);
       const response = await quota.settle(controller.alterQueue(request, caller), () => 1);
       const setsFilter = request.filter !== undefined || request.unset.includes('filter');
-      if (!validateOnly && setsFilter) await spreadFilter(context, name, true);
+      if (!validateOnly && setsFilter) await spreadFilter(context, name);
       return response;
     },
   },

@@ -29,7 +29,7 @@ export function createAdmin(calls: AdminCalls, queues: QueueAdmin): Admin {
     ...accessMethods(calls, admin),
     ...clusterMethods(calls, admin),
     ...configMethods(calls),
-    ...groupMethods(calls, groups),
+    ...groupMethods(calls, admin, groups),
     ...healthMethods(calls, admin),
     ...jobMethods(calls, admin, queues),
     ...queueMethods(calls, queues),

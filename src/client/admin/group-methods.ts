@@ -1,9 +1,11 @@
+import type { Admin } from '../api/admin.ts';
 import type { GroupMethods } from '../api/admin-groups.ts';
 import { parseTopicChoice } from '../consumer/consumer-options.ts';
 import type { AdminCalls } from './admin-calls.ts';
 import type { GroupAdmin } from './group-admin.ts';
+import { groupResetWarnings } from './reset-warnings.ts';
 
-export function groupMethods(calls: AdminCalls, groups: GroupAdmin): GroupMethods {
+export function groupMethods(calls: AdminCalls, admin: Admin, groups: GroupAdmin): GroupMethods {
   return {
     async listGroups(options = {}) {
       calls.check('listGroups', options);
@@ -25,7 +27,11 @@ export function groupMethods(calls: AdminCalls, groups: GroupAdmin): GroupMethod
           metadata: true,
         });
       }
-      return await groups.resetOffsets(groupId, resets, options);
+      const outcomes = await groups.resetOffsets(groupId, resets, options);
+      const done = outcomes.filter(({ error }) => error === undefined);
+      for (const text of await groupResetWarnings(admin, groupId, done))
+        calls.logger.warn({}, text);
+      return outcomes;
     },
 
     async deleteGroupOffsets(groupId, partitions, options = {}) {

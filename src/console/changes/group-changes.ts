@@ -1,8 +1,8 @@
 import * as v from 'valibot';
+import { groupResetWarnings } from '../../client/admin/reset-warnings.ts';
 import type { Admin } from '../../client/api/admin.ts';
 import { partitionName } from '../../model/ids.ts';
 import { counted } from '../../model/quantities.ts';
-import { groupResetImpacts } from '../../operations/reader-impact.ts';
 import type { GroupChange } from '../api.ts';
 import { group, offsetOrTime, partition, topic } from '../inputs.ts';
 import { Refusal } from '../refusal.ts';
@@ -28,7 +28,8 @@ export const groupChanges: Readonly<Record<GroupChange, Change>> = {
         partitionName(place),
         ...(now < 0 ? ['none', offset, 'starts here'] : [now, offset, effectOf(offset - now)]),
       ]);
-      const impacts = await groupResetImpacts(admin, group, planned);
+      const texts = await groupResetWarnings(admin, group, planned);
+      const impacts = texts.map((text) => ({ text, deletes: false }));
       return {
         ...(impacts.length > 0 && warningsOf(impacts, group)),
         summary: `Sets the offsets of ${group} in ${counted(planned.length, 'partition')}.`,

@@ -43,7 +43,7 @@ import {
   settingNamesOf,
 } from './queue-settings.ts';
 import { askForHolds } from './retention-holds.ts';
-import { checkResetChain, copiesAfter, copiesAfterReset } from './store-copies.ts';
+import { copiesAfter, copiesAfterReset } from './store-copies.ts';
 
 const MAX_QUEUES = 10_000;
 /** Limits the start offsets of a queue, which are part of the queue's record. */
@@ -83,7 +83,9 @@ export function createQueue(
   const warnings = known
     ? [...warningsOfDeclaration(plan.image, known, { filter, left, overruled })]
     : [];
-  return { queue: describeQueue(plan.image, plan.image.queues.get(name)!), warnings };
+  const queue = plan.image.queues.get(name)!;
+  const hasEarlierFilters = queue.filterHistory !== undefined;
+  return { queue: describeQueue(plan.image, queue), warnings, hasEarlierFilters };
 }
 
 /** @throws ApiError if the request needs a level that the cluster lacks */
@@ -153,7 +155,6 @@ export function resetQueue(plan: ChangePlan, request: ResetQueueRequest): ResetQ
   const queue = plan.image.queues.get(request.name);
   if (queue === undefined) throw unknownQueue(request.name);
   const starts = startsOf(plan, queue, request.starts);
-  checkResetChain(plan.image, request.starts);
   const copies = copiesAfterReset(plan.image, queue, request.starts);
   orThrow(plan.add([{ type: 'queue', ...withCopies(queue, copies), starts }]));
   return {};

@@ -1,27 +1,31 @@
 import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
 import { type QueueImage, withCopies } from '../../metadata/queues.ts';
-import { hasDeploysLevel, lineageOf, linkOf } from '../../metadata/store-copies.ts';
-import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE } from '../../model/cutover.ts';
+import { cutoverOf, hasDeploysLevel, linkOf } from '../../metadata/store-copies.ts';
+import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE, unmovedText } from '../../model/cutover.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { TopicId, TopicPartition } from '../../model/ids.ts';
 import type { ChangePlan } from '../change-plan.ts';
 
 // A queue that reads an event store must not get its events again from a copy of that store.
 
-/** A nightly copy under a new name must not grow the record of a queue for ever. */
-const MAX_PURGED_COPIES = 16;
-
 type Reader = Pick<QueueImage, 'topics' | 'copies'>;
 
-function readsSourceOf(image: MetadataImage, queue: Reader, copy: TopicImage | undefined): boolean {
-  const names = [...queue.topics, ...(queue.copies ?? [])];
-  const source = linkOf(image, copy, ({ name }) => names.includes(name))?.source;
-  return source !== undefined && names.includes(source.name);
+/** The source of a copy, if it is one of these topics. */
+function sourceAmong(
+  image: MetadataImage,
+  topics: readonly string[],
+  copy: string,
+): string | undefined {
+  const isRead = ({ name }: TopicImage): boolean => topics.includes(name);
+  const source = linkOf(image, topicByName(image, copy), isRead)?.source;
+  return source && isRead(source) ? source.name : undefined;
 }
 
 /**
  * Notes a copy that begins in the queues of its source. They may read the empty copy already, or add
  * it only when the source is long gone. The note follows a copy that is undeleted under a new name.
+ *
+ * @throws ApiError if the source is itself a copy, to which a queue has yet to move
  */
 export function noteNewCopies(plan: ChangePlan, before: MetadataImage): void {
   if (!hasDeploysLevel(plan.image)) return;
@@ -39,10 +43,31 @@ export function noteNewCopies(plan: ChangePlan, before: MetadataImage): void {
     const { image } = plan;
     const copy = image.topics.get(topicId);
     if (copy?.configs.get(COPY_INCOMPLETE) !== 'true' || copy.restore?.isRunning) continue;
+    const source = linkOf(image, copy)?.source;
+    if (source && hasDeploysLevel(before)) checkQueuesHaveMoved(image, source);
     // It is left from an earlier run, or a released command has inherited it from the source.
     if (copy.configs.has(COPY_CUTOVER))
       plan.addWithoutLimit([{ type: 'topic-config', topicId, key: COPY_CUTOVER, value: null }]);
-    note(plan, copy.name, (queue) => readsSourceOf(image, queue, copy));
+    note(plan, copy.name, ({ topics }) => sourceAmong(image, topics, copy.name) !== undefined);
+  }
+}
+
+/** A queue follows one copy at a time, so no other rule needs to know of chains. */
+function checkQueuesHaveMoved(image: MetadataImage, store: TopicImage): void {
+  const link = linkOf(image, store);
+  if (link === undefined) return;
+  const old = (link.source ?? image.topics.get(link.sourceId)?.deletion)?.name;
+  for (const { name, topics, copies = [] } of image.queues.values()) {
+    const readsOld = old !== store.name && topics.some((topic) => topic === old);
+    const mustAdd = (readsOld || copies.includes(store.name)) && !topics.includes(store.name);
+    if (!readsOld && !mustAdd) continue;
+    const change = mustAdd ? `--add-topic ${store.name}` : `--remove-topic ${old}`;
+    const detail = unmovedText(
+      `queue ${name}`,
+      store.name,
+      `run "varve queue alter ${name} ${change}"`,
+    );
+    throw new ApiError(Errors.POLICY_VIOLATION, detail);
   }
 }
 
@@ -53,12 +78,7 @@ function note(plan: ChangePlan, copy: string, isReader: (queue: Reader) => boole
   for (const queue of queues.values()) {
     const { copies = [] } = queue;
     if (isReader(queue) === copies.includes(copy)) continue;
-    // A queue that has fallen behind must still be warned of the purged copies that it missed.
-    const isBehind = !queue.topics.includes(copies.at(-1) ?? '');
-    const warned = isBehind ? copies.slice(-MAX_PURGED_COPIES) : [];
-    const others = copies.filter(
-      (name) => name !== copy && (warned.includes(name) || names.has(name)),
-    );
+    const others = copies.filter((name) => name !== copy && names.has(name));
     const changed = withCopies(queue, isReader(queue) ? [...others, copy] : others);
     plan.addWithoutLimit([{ type: 'queue', ...changed }]);
   }
@@ -75,11 +95,16 @@ export function copiesAfter(
   topics: readonly string[],
   placed: ReadonlySet<string>,
 ): string[] {
-  const reader = { ...known, topics: [...known.topics, ...topics] };
-  const copies = new Set(known.copies);
+  const all = [...known.topics, ...topics];
+  // The stored state of a finished copy that the queue leaves is past the copied events.
+  const isLeft = (name: string): boolean =>
+    known.topics.includes(name) &&
+    !topics.includes(name) &&
+    typeof cutoverOf(image, topicByName(image, name)) === 'object';
+  const copies = new Set(known.copies?.filter((name) => !isLeft(name)));
   for (const name of topics.filter((each) => !known.topics.includes(each))) {
     if (placed.has(name)) copies.delete(name);
-    else if (readsSourceOf(image, reader, topicByName(image, name))) copies.add(name);
+    else if (sourceAmong(image, all, name)) copies.add(name);
   }
   return [...copies];
 }
@@ -96,22 +121,8 @@ export function copiesAfterReset(
   );
   return [
     ...copies.filter((name) => !reset.has(name)),
-    ...topics.filter((name) => readsSourceOf(image, { topics }, topicByName(image, name))),
+    ...topics.filter((name) => sourceAmong(image, topics, name)),
   ];
-}
-
-/** @throws ApiError if a reset leaves out the middle of a chain, as it would repeat or skip events */
-export function checkResetChain(image: MetadataImage, starts: readonly TopicPartition[]): void {
-  const reset = new Set(starts.map(({ topic }) => topic));
-  for (const name of reset) {
-    const sources = lineageOf(image, topicByName(image, name)).flatMap(
-      ({ source }) => source?.name ?? [],
-    );
-    const earlier = sources.find((source) => reset.has(source));
-    if (earlier === undefined || earlier === sources[0]) continue;
-    const detail = `${name} has the events of ${earlier} by way of ${sources[0]}, which this reset leaves out, so they could run twice; reset only one of ${earlier} and ${name}, or ${sources[0]} too`;
-    throw new ApiError(Errors.POLICY_VIOLATION, detail);
-  }
 }
 
 /** Warns where a queue that gets a copy as a new topic repeats events or leaves some out. */
@@ -123,19 +134,13 @@ export function* warningsOfCopies(
   for (const topic of topics.filter((each) => !before.topics.includes(each))) {
     const copy = topicByName(image, topic);
     const source = image.topics.get((copy?.configs.get(COPY_SOURCE) ?? '') as TopicId);
-    if (source === undefined || source.deletion) {
-      const missed = copies.find(
-        (each) => !before.topics.includes(each) && !topicByName(image, each),
-      );
-      if (missed && copies.includes(topic))
-        yield `${topic} is a copy of a deleted store, and queue ${name} does not read the deleted copy ${missed}, so it may miss the events that were appended there; "varve queue reset" can go back to them in ${topic}`;
-      continue;
-    }
+    if (source === undefined) continue;
     const subject = `${topic} is a copy of ${source.name}`;
-    if (!topics.includes(source.name)) {
-      if (copies.includes(topic))
-        yield `${subject}, which queue ${name} does not read; to handle the events that were appended there, run: varve queue alter ${name} --add-topic ${source.name}`;
-    } else if (linkOf(image, copy) === undefined)
+    const earlier = sourceAmong(image, topics, source.name);
+    if (earlier)
+      yield `${subject}, which is a copy of ${earlier}; queue ${name} follows only one copy at a time, so it may repeat or reorder the events of ${earlier}`;
+    if (!topics.includes(source.name)) continue;
+    if (cutoverOf(image, copy) === undefined)
       yield `${subject} that lacks ${COPY_CUTOVER}, so queue ${name} gets the copied events as jobs again, unless \`from\` or "varve queue reset" places it after them`;
     else if (!copies.includes(topic))
       yield `${subject}, but queue ${name} begins where \`from\` says, so it may repeat or miss events; without \`from\` a queue continues after the copied events`;

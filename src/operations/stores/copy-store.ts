@@ -1,4 +1,3 @@
-import { BRIEFLY, orNothing } from '../../client/admin/briefly.ts';
 import { VarveError } from '../../client/errors.ts';
 import {
   COPY_CUTOVER,
@@ -7,9 +6,11 @@ import {
   closesStore,
   formatCutover,
   parseCutover,
+  unmovedText,
 } from '../../model/cutover.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
+import { groupsThatFollowCopies } from '../reader-impact.ts';
 import { appendsOf } from './appends.ts';
 import {
   checkTarget,
@@ -89,7 +90,8 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
   const { [COPY_SOURCE]: source, [COPY_INCOMPLETE]: isIncomplete } = existing?.topic.configs ?? {};
   const hasFinished = Boolean(source) && isIncomplete !== 'true';
   const hasGrown = hasFinished && existing!.topic.configs[SOURCE_END] !== sumOf(await endsOf(old));
-  if (hasGrown) await checkGroups(deps, from, existing!.topic);
+  if (!hasFinished) await checkGroupsHaveMoved(deps, old.topic);
+  if (hasGrown) await checkGroupsOfGrown(deps, from, existing!.topic);
   return {
     old,
     target,
@@ -100,16 +102,33 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
   };
 }
 
+/** A group follows one copy at a time. The controller checks the same of queues. */
+async function checkGroupsHaveMoved(
+  { client, signal }: StoreDeps,
+  { name, configs }: StoreTopic,
+): Promise<void> {
+  if (!configs[COPY_CUTOVER]) return;
+  const admin = client.admin();
+  const topics = await admin.listTopics({ signal });
+  const old = topics.find(({ topicId }) => topicId === configs[COPY_SOURCE])?.name;
+  if (old === undefined) return;
+  for await (const { groupId, partitions } of groupsThatFollowCopies(admin, { signal })) {
+    const hasMoved = partitions.some(({ topic, offset }) => topic === name && offset >= 0);
+    if (hasMoved || !partitions.some(({ topic }) => topic === old)) continue;
+    const advice = `let it finish ${old} with \`topics: ['${old}', '${name}']\`, or delete the group`;
+    throw refused(unmovedText(`group ${groupId}`, name, advice));
+  }
+}
+
 /** A group that went back to the old store would get its added events from the copy again. */
-async function checkGroups({ client }: StoreDeps, from: string, copy: StoreTopic): Promise<void> {
+async function checkGroupsOfGrown(
+  { client, signal }: StoreDeps,
+  from: string,
+  copy: StoreTopic,
+): Promise<void> {
   const ends = parseCutover(copy.configs[COPY_CUTOVER])?.sourceEnds;
   if (ends === undefined) return;
-  const admin = client.admin();
-  // The operator may lack the right to see groups.
-  for (const { groupId } of (await orNothing(admin.listGroups(BRIEFLY)))?.groups ?? []) {
-    // A projection rebuilds from the copy.
-    if (groupId.endsWith('.projection')) continue;
-    const { partitions = [] } = (await orNothing(admin.describeGroup(groupId, BRIEFLY))) ?? {};
+  for await (const { groupId, partitions } of groupsThatFollowCopies(client.admin(), { signal })) {
     const readsAdded = partitions.some(
       ({ topic, partition, offset, memberId }) =>
         topic === from && (memberId !== '' || offset > ends[partition]!),

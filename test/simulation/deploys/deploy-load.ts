@@ -23,6 +23,7 @@ export const DEPLOY_COUNTS: readonly string[] = [
   'restarts of an old instance',
   'deploys on a copy',
   'deploys during a copy',
+  'copies of a copy',
   'copies with unfinished jobs',
   'groups refused on a copy',
   'jobs left to a newer version',
@@ -121,6 +122,7 @@ export class DeployLoad implements ClusterLoad {
     };
     const partitionCount = random.pick([1, 2, 3]);
     const isEarly = copies && happens(0.3, 'deploys during a copy');
+    if (copies && stores.length > 1) await this.#finishMove(old);
     if (copies) await this.#copy(next, partitionCount, isEarly);
     await this.#replace(first, next);
     if (happens(0.6, 'restarts of an old instance')) await this.#replace(second, old);
@@ -133,6 +135,26 @@ export class DeployLoad implements ClusterLoad {
     company.count('deploys');
     if (company.violations.length > 0) throw new Violated();
     return next;
+  }
+
+  /** A copy can be copied only when the queue and the group have moved to it. */
+  async #finishMove({ stores }: Version): Promise<void> {
+    const company = this.#company;
+    const [old, store] = stores.slice(-2) as [string, string];
+    await company.eventually(() =>
+      company.as('operator', async (client) => {
+        const deps = { client, signal: new AbortController().signal, warn() {} };
+        try {
+          await client.admin().alterQueue('payouts', { removeTopics: [old] });
+          await planCopy(deps, store, { name: 'next' });
+          return [];
+        } catch (error) {
+          passing('POLICY_VIOLATION')(error);
+          return [{ checker: 'readers move to a copy', problem: `${error}` }];
+        }
+      }),
+    );
+    company.count('copies of a copy');
   }
 
   async #copy({ stores }: Version, partitionCount: number, keepsOpen: boolean): Promise<void> {

@@ -63,7 +63,7 @@ export async function serve(client: Client, version: Version, deps: ServiceDeps)
   const consuming = consume([store]).catch((error) => {
     if (error.code !== 'POLICY_VIOLATION') throw error;
     company.count('groups refused on a copy');
-    return consume(stores);
+    return consume(stores.slice(-2));
   });
   const projection = client.databaseProjection(store, {
     name: 'books',

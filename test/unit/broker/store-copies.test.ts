@@ -177,8 +177,10 @@ test('a group repeats nothing when a restored source is purged', async () => {
 });
 
 test('a group repeats nothing when a copy that it has left out is purged', async () => {
-  const { append, copy, read, purge } = await world('group');
+  const { append, copy, read, purge, run, admin } = await world('group');
+  await run(admin.deleteQueue('q'));
   await copy('a', 'b');
+  await purge('a');
   await copy('b', 'c');
   await append('c', 'x2');
   await purge('b');

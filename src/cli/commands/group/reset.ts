@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { Admin, OffsetReset } from '../../../client/main.ts';
 import { printable } from '../../../model/printable.ts';
-import { groupResetImpacts } from '../../../operations/reader-impact.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import {
   addPartitions,
@@ -19,7 +18,6 @@ import type { CommandContext } from '../../command-context.ts';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { formatColumns } from '../../output/columns.ts';
 import { successes } from '../../output/outcomes.ts';
-import { warnOfImpact } from '../../warnings/warn-of-impact.ts';
 
 const RESET_HELP = `
 Stop the members of the group first. Without --topic it is all topics that the group has read.
@@ -67,8 +65,6 @@ export function addReset(noun: Command, context: CommandContext): void {
         offset,
         previousOffset: previousOffset < 0 ? null : previousOffset,
       }));
-      // No member runs yet, so there is nothing to interrupt.
-      await warnOfImpact(await groupResetImpacts(admin, groupId, done), { yes: true }, context);
       const rows = done.map((each) => [
         each.topic,
         each.partition,

@@ -61,15 +61,32 @@ test('a new member waits while an old one finishes the source', async () => {
   expect(await read(['b'])).toEqual(['x2', 'x3', 'x4']);
 });
 
-test('a group may leave out a copy only if nothing was appended to it', async () => {
-  const { append, copy, read } = await world();
+test('a copy is copied only when its groups have moved to it', async () => {
+  const { append, copy, read, run, admin } = await world();
+  await run(admin.deleteQueue('q'));
   await copy('a', 'b');
+  await append('b', 'x2');
+  await expect(copy('b', 'c')).rejects.toThrow('group g has not finished moving');
+  expect(await read(['a', 'b'])).toEqual(['x2']);
   await copy('b', 'c');
-  await append('c', 'x2');
-  await copy('c', 'd');
-  await expect(read(['d'])).rejects.toThrow('has not finished c');
-  expect(await read(['c', 'd'])).toEqual(['x2']);
+  await append('c', 'x3');
+  expect(await read(['c'])).toEqual(['x3']);
 });
+
+test.each(['earliest', 'latest'])(
+  'a reset in both stores warns if it repeats events: %s',
+  async (to) => {
+    const { copy, run, admin, warnings } = await world();
+    await copy('a', 'b');
+    await run(
+      admin.resetGroupOffsets(
+        'g',
+        ['a', 'b'].map((topic) => ({ topic, to })),
+      ),
+    );
+    expect(warnings().join().includes('copied events twice')).toBe(to === 'earliest');
+  },
+);
 
 test('a new group, and one that asks for the earliest event, get the copied events', async () => {
   const { copy, read, warnings } = await world();

@@ -16,15 +16,13 @@ test('a queue finishes the source, and continues after the copied events', async
   expect(seen).toEqual(['x1#1', 'x2#1', 'x3#1', 'x4#1']);
 });
 
-test('a postponed job holds up only its own key, also through two copies and a restart', async () => {
+test('a postponed job holds up only its own key, also through a restart', async () => {
   const { append, copy, declare, work, pass, cluster } = await copyWorld({ order: 'key' });
   const { seen } = work((job) => seen.length === 1 && job.postpone({ delayMs: 60_000 }));
   await append('a', 'x1', 'x2');
   await copy('a', 'b');
   await declare('b');
-  await copy('b', 'c');
-  await declare('c');
-  await append('c', 'x3', 'y1');
+  await append('b', 'x3', 'y1');
   await pass(5_000);
   await cluster.killNode(1);
   await cluster.startNode(1);
@@ -189,4 +187,47 @@ test.each([
   await pass(5_000);
   expect(seen.slice(2)).toEqual(next);
   expect(unfinishedJobs).toHaveLength(order === 'key' ? 0 : 1);
+});
+
+test.each(['kept', 'deleted', 'purged'])(
+  'a copy is copied only when its queues have moved to it (source %s)',
+  async (fate) => {
+    const { append, copy, declare, work, pass, admin, run } = await copyWorld();
+    const { seen } = work();
+    await append('a', 'x1');
+    await copy('a', 'b');
+    await append('b', 'x2');
+    await pass(1_000);
+    if (fate !== 'kept') await run(admin.deleteTopic('a', { purge: fate === 'purged' }));
+    await expect(copy('b', 'c')).rejects.toThrow('varve queue alter q --add-topic b');
+    await run(admin.alterQueue('q', { addTopics: ['b'] }));
+    await run(admin.createEventStore('c', { partitionCount: 3 }));
+    if (fate !== 'purged') await expect(copy('b', 'c')).rejects.toThrow('--remove-topic a');
+    await run(admin.alterQueue('q', { removeTopics: ['a'] }));
+    await copy('b', 'c');
+    await append('c', 'x3');
+    await declare('c');
+    await pass(3_000);
+    expect(seen).toEqual(['x1#1', 'x2#1', 'x3#1']);
+    await run(admin.alterQueue('q', { removeTopics: ['b'] }));
+    await copy('b', 'archive');
+  },
+);
+
+test('a copy that no queue is to follow can be copied without its cutover', async () => {
+  const { copy, admin, run } = await copyWorld();
+  await copy('a', 'b');
+  await expect(copy('b', 'c')).rejects.toThrow('--unset copy.cutover');
+  await run(admin.alterConfigs([{ name: 'b', unset: ['copy.cutover'] }]));
+  await copy('b', 'c');
+});
+
+test('a later queue that skips a generation of copies is warned', async () => {
+  const { copy, declare, admin, run, warnings } = await copyWorld();
+  await run(admin.deleteQueue('q'));
+  await copy('a', 'b');
+  await copy('b', 'c');
+  await declare('a');
+  await declare('c');
+  expect(warnings().join()).toContain('only one copy at a time');
 });

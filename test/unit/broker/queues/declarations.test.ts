@@ -77,3 +77,11 @@ test.each([5, 6, 7])(
     expect(filterHistory).toHaveLength(level === 7 ? 2 : 0);
   },
 );
+
+test('a queue that has had only one filter is declared without waiting for metadata', async () => {
+  const { declare, cluster } = await world(only('charge'));
+  const { service } = cluster.servers.node(1).server.broker.services.queues;
+  using waits = vi.spyOn(service, 'reachMetadata');
+  await declare(only('charge'));
+  expect(waits).not.toHaveBeenCalled();
+});

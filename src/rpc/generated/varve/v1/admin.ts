@@ -734,6 +734,7 @@ export interface ResetQueueResponse {
 export interface CreateQueueResponse {
   readonly queue?: Queue | undefined;
   readonly warnings: readonly string[];
+  readonly hasEarlierFilters: boolean;
 }
 
 export interface Queue {

@@ -1,4 +1,5 @@
 import { describesAll } from '../client/admin/describes-all.ts';
+import type { QueueSettings } from '../client/api/admin-queues.ts';
 import { VarveError } from '../client/errors.ts';
 import { endOfHoldText } from '../client/warnings.ts';
 import { aclText, EVERY_USER } from '../model/acl.ts';
@@ -17,6 +18,7 @@ import {
   impactsOfAlteringQueue,
   impactsOfLiftingLimits,
 } from '../operations/queue-impact.ts';
+import { checkRights } from './check-rights.ts';
 import { ignoringDone } from './concurrent-runs.ts';
 import { lockedOutWorkers } from './locked-out-workers.ts';
 import { lostRights } from './lost-rights.ts';
@@ -47,6 +49,7 @@ export async function prepare(
   const attempt = <T>(step: Step, work: Promise<T>) => unlessDone(step, withLine(step, work));
   const state = await readCluster(asking, wants);
   const plan = planChanges(file, state, prune);
+  await checkRights(asking.admin, plan.steps, state.caller, callOf(asking));
   const warnings = [lockedOutWorkers, lostRights, movedJobs].flatMap((check) =>
     check(plan.steps, state, file),
   );
@@ -101,7 +104,7 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
         !topics.has(step.after.deadLetters)
       )
         await validate();
-      return [];
+      return step.spec.from === undefined ? await oldRecords(asking, step.after, state) : [];
     case 'change-queue':
       return [
         ...(await assessQueue(asking, step, state)),
@@ -163,6 +166,29 @@ async function assessQueue(
       (key) => `this overrides the ${key} that an operator has set with "varve queue alter"`,
     ),
   ].map((text) => `queue ${name}: ${text}`);
+}
+
+/** An earlier run may have deleted the queue that did this work, and nothing remembers that. */
+async function oldRecords(
+  asking: Asking,
+  { name, topics }: QueueSettings,
+  state: ClusterState,
+): Promise<string[]> {
+  const queries = topics.flatMap((topic) =>
+    Array.from({ length: state.topics.get(topic)?.partitionCount ?? 0 }, (_, partition) => ({
+      topic,
+      partition,
+      at: 'latest' as const,
+      countFrom: 0,
+    })),
+  );
+  if (queries.length === 0) return [];
+  const ends = succeeded(await asking.admin.listOffsets(queries, callOf(asking)));
+  const count = ends.reduce((sum, { offset, recordCount = offset }) => sum + recordCount, 0);
+  if (count === 0) return [];
+  return [
+    `the new queue ${name} begins with the ${counted(count, 'record')} already in its topics, so if it replaces another queue, finished jobs run again. Give it "from: earliest" or "from: latest"`,
+  ];
 }
 
 /** Only the controller knows where a queue would begin in the copy of a store. */

@@ -53,6 +53,7 @@ export const WATCHED_KEYS: readonly string[] = [
   settings.durability,
   settings.uncleanLeaderElection,
   settings.retentionIgnoredQueues,
+  settings.maxMessageBytes,
 ].map(({ key }) => key);
 
 const NO_LIMIT = Number.POSITIVE_INFINITY;
@@ -75,6 +76,7 @@ export function promisesOf(texts: Settings): Promises {
     isCompacted: policy.includes('compact'),
     replacedMs: read(settings.minCompactionLagMs),
     tombstonesMs: read(settings.deleteRetentionMs),
+    batchBytes: read(settings.maxMessageBytes),
     minInSync: read(settings.minInsyncReplicas),
     isDurable: read(settings.durability) === 'durable',
     isUnclean: read(settings.uncleanLeaderElection),
@@ -88,6 +90,7 @@ export interface Promises {
   readonly isCompacted: boolean;
   readonly replacedMs: number;
   readonly tombstonesMs: number;
+  readonly batchBytes: number;
   readonly minInSync: number;
   readonly isDurable: boolean;
   readonly isUnclean: boolean;
@@ -146,6 +149,11 @@ const RULES: readonly Rule[] = [
       before.isCompacted &&
       after.tombstonesMs < before.tombstonesMs &&
       `will keep tombstones for ${spanText(after.tombstonesMs)} instead of ${spanText(before.tombstonesMs)}. A reader that is further behind misses deletions`,
+  },
+  {
+    worse: ({ batchBytes: was }, { batchBytes }) =>
+      batchBytes < was &&
+      `will refuse batches over ${sizeText(batchBytes)} instead of ${sizeText(was)}. Programs that still send larger ones fail`,
   },
   {
     worse: ({ minInSync: was }, { minInSync }) =>

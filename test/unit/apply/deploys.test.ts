@@ -146,3 +146,24 @@ test('renaming a queue while it moves to a copy is a warning', async () => {
   const { warnings } = await run(apply(admin, 'queues: { q2: { topics: b } }', false, 0));
   expect(warnings).toEqual([expect.stringContaining('where queue q is in a')]);
 });
+
+test('a queue that is renamed in two runs is warned of the old records, unless it has `from`', async () => {
+  const { run, admin, send } = await queueWorld();
+  await send([1, 2]);
+  await run(apply(admin, 'prefixes: q', true));
+  const warningsOf = async (more: string) =>
+    (await run(apply(admin, `queues: { q2: { topics: t, ${more} } }`, false, 0))).warnings;
+  expect(await warningsOf('')).toEqual([expect.stringContaining('begins with the 2 records')]);
+  expect(await warningsOf('from: earliest')).toEqual([]);
+});
+
+test('a rollback that lowers max.message.bytes is a warning', async () => {
+  const { run, admin } = await queueWorld();
+  const raised = await run(
+    apply(admin, 'topics: { t: { configs: { max.message.bytes: 4194304 } } }'),
+  );
+  expect(raised.warnings).toEqual([]);
+  expect((await run(apply(admin, 'topics: { t: }'))).warnings.join()).toContain(
+    'will refuse batches',
+  );
+});

@@ -103,3 +103,34 @@ test('prune spares a topic that a hidden queue holds, and warns that others may 
   });
   expect((await run(apply(root, 'prefixes: c.', true))).warnings).toEqual([]);
 });
+
+test.each([
+  ['queues: { b.q: { topics: a.t } }', 'AlterConfigs on group "b.q"'],
+  ['queues: { a.q: { topics: a.t, deadLetters: b.dead } }', 'Create on topic "b.dead"'],
+  ['quotas: [{ user: u, producerByteRate: 1000 }]', 'AlterConfigs on the cluster'],
+  ['acls: [{ user: u, group: g, deny: true }]', 'Alter on the cluster'],
+  ['', 'Delete on topic "c.t"'],
+])('a missing right is found before the first change: %s', async (line, right) => {
+  const { run, user, admin: root, failure } = await securedWorld();
+  await run(root.createTopic({ name: 'c.t' }));
+  const team = await user(
+    'team',
+    { operation: 'All', topic: 'a.*', group: 'a.*' },
+    ...['Describe', 'DescribeConfigs'].map((operation) => ({
+      operation,
+      cluster: true,
+      topic: 'c.t',
+    })),
+  );
+  const file = `prefixes: c.\ntopics: { a.t: }\n${line}`;
+  expect((await failure(apply(team.admin(), file, line === ''))).message).toContain(right);
+  expect((await run(root.listTopics())).map(({ name }) => name)).not.toContain('a.t');
+});
+
+test('a right that the file grants to its caller is not missing', async () => {
+  const { run, user } = await securedWorld();
+  const team = await user('team', { operation: 'All', topic: '*', cluster: true });
+  const file =
+    'topics: { t: }\nqueues: { q: { topics: t } }\nacls: [{ user: team, operation: All, group: q }]';
+  expect((await run(apply(team.admin(), file))).steps).toHaveLength(3);
+});

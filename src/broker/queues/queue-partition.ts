@@ -218,6 +218,11 @@ export class QueuePartition {
     this.#changed(onSaved);
   }
 
+  /** The rest of a taken job's lease. Not above 0 if it has none. */
+  leaseLeftMs({ dueMs, waitMs }: Job): number {
+    return Math.min(Math.floor(dueMs - this.#nowMs()), waitMs);
+  }
+
   /** Like `take`, for the job with this lock. Undefined if it has gone on without its worker. */
   reclaim(lockId: number): Job | 'later' | undefined {
     const job = this.#reserved.find(lockId);

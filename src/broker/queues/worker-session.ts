@@ -110,7 +110,7 @@ export class WorkerSession implements Worker {
     if (capacity < 0 || capacity > MAX_CAPACITY)
       throw invalid(`the capacity of a worker must be from 0 to ${MAX_CAPACITY}, not ${capacity}`);
     this.#introduce(request);
-    if (claims !== undefined) this.#claims = claims.partitions;
+    if (claims !== undefined) this.#claim(claims.partitions);
     if (lockMs === this.#host.queue.lockMs) this.#lockMs = lockMs;
     const isSame = capacity === this.#capacity && holdsSuspect === this.#refusesSuspects;
     this.#capacity = capacity;
@@ -257,6 +257,29 @@ export class WorkerSession implements Worker {
     return this.#backlog < this.#toldBacklog && this.#capacity > this.#held.size;
   }
 
+  /** A worker also claims the jobs that it holds on a stream that hangs, as at a paused gateway. */
+  #claim(claims: readonly PartitionClaims[]): void {
+    this.#claims = claims;
+    const lockIds = new Set(claims.flatMap((each) => (this.#host.find(each) ? each.lockIds : [])));
+    for (const other of lockIds.size > 0 ? this.#host.workers : [])
+      if (other !== this && #held in other && other.identity.principal === this.identity.principal)
+        other.#surrender(lockIds);
+  }
+
+  #surrender(lockIds: ReadonlySet<number>): void {
+    // A stream without capacity is only there to report outcomes. Two streams that both yielded
+    // could take a job from each other for ever.
+    if (this.#capacity === 0) return;
+    for (const [id, delivery] of this.#held) {
+      const { partition, job } = delivery;
+      if (job.lockId === 0 || !lockIds.has(job.lockId)) continue;
+      this.#unhold(id, delivery);
+      this.#lost.push(id);
+      partition.reserve([job], () => partition.release(job));
+      this.#host.wake();
+    }
+  }
+
   #respondToClaims(): void {
     // The responses to a worker that does not read would pile up.
     if (!this.#keepsUp) return;
@@ -299,8 +322,11 @@ export class WorkerSession implements Worker {
     const onSaved = (): void => {
       if (this.#unconfirmed.delete(id)) this.#confirmed.push(id);
     };
-    if (type === AcknowledgeType.retry && acknowledgement.crashed)
-      partition.lose(job, acknowledgement.error, crashed, onSaved);
+    const isCrash = type === AcknowledgeType.retry && acknowledgement.crashed;
+    // A gateway that was paused does not know that another has extended the lease.
+    const leaseMs = isCrash ? partition.leaseLeftMs(job) : 0;
+    if (leaseMs > 0) partition.lease(job, leaseMs, onSaved);
+    else if (isCrash) partition.lose(job, acknowledgement.error, crashed, onSaved);
     else if (type === AcknowledgeType.reserve) partition.lease(job, delayMs, onSaved);
     else partition.acknowledge(job, acknowledgement, onSaved);
     if (acknowledgement.skipped) this.#host.skipped();

@@ -27,6 +27,7 @@ export type WorkerIdentity = Omit<QueueWorker, 'running'>;
 /** The queue on this broker, as its workers see it. */
 export interface WorkerHost {
   readonly queue: QueueImage;
+  readonly workers: Iterable<Worker>;
   /** Makes the queue hand out jobs, and call `flush`. */
   wake(): void;
   /** A worker has finished a job without running it. */

@@ -114,14 +114,16 @@ describe.each(['consume', 'take'])('%s', (name) => {
     ]).toEqual(Array(3).fill(name === 'consume'));
   });
 
-  test('what a caller was told it has lost during a pause comes again right after it', async () => {
+  test('records come again right after a pause only if the caller was told it has lost them', async () => {
     const { ask, refusal, drain, cluster, pass } = await filled(1);
     const { cursor } = await ask(name, { node: 3, leaseMs: 600_000 });
     cluster.servers.node(3).machine.pause();
     await pass(4_000);
-    expect(await refusal(name, { node: 1, cursor, extend: true })).toMatch(/come again/);
+    const extend = { node: 1, cursor, extend: true };
+    if (name === 'take') await ask(name, extend);
+    else expect(await refusal(name, extend)).toMatch(/come again/);
     cluster.servers.node(3).machine.resume();
-    expect((await drain(name, { node: 1 })).values).toEqual(['0']);
+    expect((await drain(name, { node: 1 })).values).toEqual(name === 'take' ? [] : ['0']);
   });
 
   test('a successor keeps the length of the lease', async () => {

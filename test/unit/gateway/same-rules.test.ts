@@ -114,6 +114,30 @@ describe.each([
       expect([seen, await queue()]).toMatchObject([['a'], IDLE]);
     });
 
+    test.each([
+      [6_000, 60_000],
+      [40_000, 60_000],
+      [12_000, 8_000],
+    ])(
+      'an extended job runs once although a node is paused for %i ms (lease %i ms)',
+      async (pauseMs, leaseMs) => {
+        const { start, send, pass, seen, noting, sleep, cluster, queue } = await setUp();
+        const busy = await start({ node: 3, extendMs: 1_000, leaseMs });
+        busy.work(noting(() => sleep(2 * pauseMs + 15_000)));
+        await send(['long']);
+        await pass(2_000);
+        (await start()).work(noting());
+        for (const _ of numbers(2)) {
+          cluster.servers.node(3).machine.pause();
+          await pass(pauseMs);
+          cluster.servers.node(3).machine.resume();
+          await pass(5_000);
+        }
+        await pass(10_000);
+        expect([seen, busy.complaints(), await queue()]).toMatchObject([['long'], [], IDLE]);
+      },
+    );
+
     test('a failure counts, also after a restart, and the last one makes a dead letter', async () => {
       const { start, send, pass, seen, noting, sleep, restart, dead } = await setUp(1, {
         attempts: 2,

@@ -298,6 +298,7 @@ class Client implements api.Client {
       topics: [topic].flat(),
       replay: (options, onWaiting) =>
         this.#replay(topic, options, { needsTombstones: true, onWaiting }, isMerged),
+      admin: this.#admin,
       election: (settings) =>
         new Election(settings, this.#env, { channels: this.#channels, admin: this.#admin, logger }),
       requestTimeoutMs: this.#limits.requestTimeoutMs,

@@ -7,6 +7,8 @@ import type { PartitionReader } from './partition-reader.ts';
 
 /** With less, round trips would limit a topic with many partitions. */
 const MIN_SHARE_BYTES = 32 * 1024;
+/** Each share costs a pause and a new fetch, so smaller ones are raised, at most fourfold. */
+const EFFICIENT_SHARE_BYTES = 128 * 1024;
 /** The timestamp of an error, or of anything else that need not wait for other partitions. */
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
@@ -54,7 +56,8 @@ export class TimestampMerge implements ArrivalQueue {
     setPaused: (reader: PartitionReader, isPaused: boolean) => void,
   ) {
     const even = Math.ceil(prefetchBytes / (2 * readers.length));
-    this.shareBytes = Math.max(even, Math.min(MIN_SHARE_BYTES, prefetchBytes));
+    const raised = Math.max(MIN_SHARE_BYTES, Math.min(4 * even, EFFICIENT_SHARE_BYTES));
+    this.shareBytes = Math.max(even, Math.min(raised, prefetchBytes));
     this.#readers = readers;
     this.#setPaused = setPaused;
   }

@@ -1,4 +1,5 @@
 import { delay, orAbort } from '../../env/abortable.ts';
+import { orNothing } from '../admin/briefly.ts';
 import type { NamedProjectionOptions } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
@@ -12,7 +13,7 @@ import {
   type WriterDeps,
 } from './database-feed.ts';
 import { Fenced, FencedStore, isMistake, type Stored, Unreachable } from './fenced-store.ts';
-import { LagReport } from './lag-report.ts';
+import { LagReport, reportUnread } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
 import { checkpointsOf, MissedTombstones } from './replay.ts';
 import { StoredProgress } from './stored-progress.ts';
@@ -116,7 +117,10 @@ export class ElectedWriter implements DatabaseWriter {
   async #start(): Promise<Election> {
     await using replay = this.#deps.open('earliest', () => undefined);
     const places = await orAbort(replay.lastPlaces(), this.#ended);
-    while (!(await this.#tryStore())) await this.#backOff(this.#ended);
+    while (!(await this.#tryStore())) {
+      await orNothing(reportUnread(this.#deps.admin, this.#group, this.#deps.topics, this.#ended));
+      await this.#backOff(this.#ended);
+    }
     const election = this.#join();
     this.#progress.begin(places);
     this.#lag.begin(places);
@@ -148,12 +152,16 @@ export class ElectedWriter implements DatabaseWriter {
     return delay(this.#retries.nextBackoffMs(this.#deps.random), this.#deps.timers, signal);
   }
 
+  /** A consumer group of the same name must not lose partitions to the projection. */
+  get #group(): string {
+    return `${this.#options.name}.projection`;
+  }
+
   #join(): Election {
     const { topics, requestTimeoutMs } = this.#deps;
     this.#ended.throwIfAborted();
     this.#election = this.#deps.election({
-      // A consumer group of the same name must not lose partitions to the projection.
-      group: `${this.#options.name}.projection`,
+      group: this.#group,
       topic: topics[0]!,
       version: this.#options.version,
       sessionTimeoutMs: this.#sessionTimeoutMs,

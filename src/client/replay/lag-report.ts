@@ -1,6 +1,9 @@
 import type { Timer, Timers } from '../../env/ports.ts';
 import type { OffsetCommit } from '../../rpc/generated/varve/v1/group.ts';
+import { BRIEFLY } from '../admin/briefly.ts';
+import type { Admin } from '../api/admin.ts';
 import type { Checkpoint } from '../api/replay.ts';
+import { VarveError } from '../errors.ts';
 import { checkpointsOf, type LastPlace } from './replay.ts';
 
 const INTERVAL_MS = 1_000;
@@ -67,4 +70,25 @@ export class LagReport {
           ),
     );
   }
+}
+
+/**
+ * Shows all records as lag, unless the group has members or offsets. An instance that has never
+ * reached its database does not join, as it could be elected in place of one that works.
+ */
+export async function reportUnread(
+  admin: Admin,
+  group: string,
+  topics: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const call = { ...BRIEFLY, signal };
+  const described = await admin.describeGroup(group, call).catch((error: unknown) => {
+    if (!VarveError.is(error) || error.code !== 'GROUP_ID_NOT_FOUND') throw error;
+  });
+  const resets = topics
+    .filter((topic) => !described?.partitions.some((each) => each.topic === topic))
+    .map((topic) => ({ topic, to: 'earliest' as const }));
+  if (resets.length === 0 || described?.members.length) return;
+  await admin.resetGroupOffsets(group, resets, call);
 }

@@ -3,6 +3,7 @@ import { nextTurn, orAbort } from '../../env/abortable.ts';
 import { currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
+import type { Admin } from '../api/admin.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';
 import type { CheckpointStore, ProjectionOptions, Versioned } from '../api/projection.ts';
@@ -39,6 +40,7 @@ export interface ProjectionDeps {
     options: ReplayOptions<Serialization, Serialization>,
     onWaiting: () => Promise<void> | undefined,
   ) => AnyReplay;
+  readonly admin: Admin;
   readonly election: (settings: ElectionSettings) => Election;
   readonly requestTimeoutMs: number;
   readonly clock: Clock;

@@ -52,15 +52,13 @@ export class Batches {
   #events: SourceEvent[] = [];
   #source = 0;
   #bytes = 0;
-  #hasId = false;
 
   /** Returns about its size. */
   add(source: number, append: Append): number {
     let bytes = 0;
     for (const event of append) bytes += sizeOf(event);
-    const isNamed = beginsAppend(append[0]!);
-    // Behind an id, events without one would count as a part of that append.
-    const fits = this.#bytes + bytes <= BATCH_BYTES && (isNamed || !this.#hasId);
+    // Only its id or the start of a batch tells readers where an append begins.
+    const fits = this.#bytes + bytes <= BATCH_BYTES && beginsAppend(append[0]!);
     // The rest of an append whose first key is erased would also count as a part of the previous
     // one, unless it begins its batch.
     const hasOneKey =
@@ -69,7 +67,6 @@ export class Batches {
     for (const event of append) this.#events.push(event);
     this.#source = source;
     this.#bytes += bytes;
-    this.#hasId ||= isNamed;
     return bytes;
   }
 
@@ -84,6 +81,5 @@ export class Batches {
     if (this.#events.length > 0) this.#full.push(copiedBatch(this.#source, this.#events));
     this.#events = [];
     this.#bytes = 0;
-    this.#hasId = false;
   }
 }

@@ -195,26 +195,49 @@ test('instances of one name on two stores take over from each other, and rebuild
   expect(clears).toEqual(['e', 'copy', 'e']);
 });
 
-test('in the copy of a store, a refused append does not take its neighbours along', async () => {
-  const { client, append, copy, run } = await copyWorld();
-  await append('a', 'x1', 'x2');
-  await run(
-    client.eventStore('a', { value: 'json' }).append('x', ['x3', 'bad'], { expected: 'any' }),
-  );
-  await append('a', 'x4');
-  await copy('a', 'b');
-  const db = new MemoryDatabase();
-  const projection = client.databaseProjection('b', {
-    name: 'books',
-    store: db.store,
-    value: 'json',
-    clear() {},
-    write(records, tx) {
-      tx.rows.push(...records.map(({ value }) => value));
-      if (tx.rows.includes('bad')) throw new Error('refused');
-    },
-    onRefused() {},
-  });
-  await run(projection.caughtUp);
-  expect(db.rows).toEqual(['x1', 'x2', 'x4']);
+test.each(['appends', 'plain records'])(
+  'in a copy, a refused append does not take its neighbours along: %s',
+  async (kind) => {
+    const { client, append, copy, run } = await copyWorld();
+    const store = client.eventStore('a', { value: 'json' });
+    const producer = client.producer({ key: 'string', value: 'json' });
+    if (kind === 'appends') {
+      await append('a', 'x1', 'x2');
+      await run(store.append('x', ['x3', 'bad'], { expected: 'any' }));
+      await append('a', 'x4');
+    } else
+      for (const value of ['x1', 'x2', 'bad', 'x4'])
+        await run(producer.send({ topic: 'a', key: 'x', value }));
+    await copy('a', 'b');
+    const db = new MemoryDatabase();
+    const projection = client.databaseProjection('b', {
+      name: 'books',
+      store: db.store,
+      value: 'json',
+      clear() {},
+      write(records, tx) {
+        tx.rows.push(...records.map(({ value }) => value));
+        if (tx.rows.includes('bad')) throw new Error('refused');
+      },
+      onRefused() {},
+    });
+    await run(projection.caughtUp);
+    expect(db.rows).toEqual(['x1', 'x2', 'x4']);
+  },
+);
+
+test('a projection that has never reached its database shows lag, and undoes no report', async () => {
+  const { client, db, start, run, pass } = await backlog(2);
+  const store = db.storeOf(() => Promise.reject(coded('57P03')));
+  const lagWhileDown = async () => {
+    const projection = start(() => {}, { store });
+    await pass(5_000);
+    await run(projection.close());
+    return (await run(client.admin().describeGroup('totals.projection'))).partitions[0].lag;
+  };
+  expect(await lagWhileDown()).toBe(4);
+  const healthy = start(() => {});
+  await run(healthy.caughtUp);
+  await run(healthy.close());
+  expect(await lagWhileDown()).toBe(0);
 });

@@ -23,7 +23,7 @@ export interface Job {
   blocksOthers: boolean;
   /** With this number its worker can reclaim it from a new leader; 0 if none can. */
   lockId: number;
-  /** Set if an erase marker of its key must wait while it runs. */
+  /** Set if an erase marker of its key must wait while it runs, or in a copy until it is finished. */
   erasableKeyHash: number | undefined;
   /** Whether a worker holds it, or may still reclaim it. This and the rest are not stored. */
   isRunning: boolean;
@@ -138,7 +138,8 @@ function flagsOf(job: Job, { hasErrors }: Details, errorBefore: string): number 
   let flags = job.waitMs > 0 ? Flag.wait : 0;
   if (hasErrors && job.lastError !== '')
     flags |= job.lastError === errorBefore ? Flag.sameError : Flag.error;
-  if (job.lockId > 0) flags |= Flag.lock | (job.erasableKeyHash === undefined ? 0 : Flag.erasable);
+  if (job.lockId > 0) flags |= Flag.lock;
+  if (job.erasableKeyHash !== undefined) flags |= Flag.erasable;
   return flags;
 }
 

@@ -115,12 +115,14 @@ export function findBusyKeys(
   if (stored.some((each, at) => (each?.head?.startEpoch ?? 0) < startEpochs[at]!)) return unknown;
   const keyHashes: number[] = [];
   const chunks = stored.flatMap((each) => [...(each?.chunks ?? [])]);
-  let isComplete = ordersKeys || chunks.length === 0;
-  for (const [index, jobs] of ordersKeys ? chunks : []) {
-    for (const { keyHash } of decodeJobs({ index, jobs }))
+  let isComplete = true;
+  for (const [index, jobs] of chunks) {
+    for (const job of decodeJobs({ index, jobs })) {
+      const keyHash = job.keyHash ?? job.erasableKeyHash;
       if (keyHash === undefined) isComplete = false;
       else keyHashes.push(keyHash);
-    if (keyHashes.length > MAX_LISTED_KEYS) return unknown;
+    }
+    if (keyHashes.length > MAX_LISTED_KEYS) return { ...unknown, isKnown: !ordersKeys };
   }
   return { isKnown: true, isComplete, keyHashes };
 }

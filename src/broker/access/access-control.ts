@@ -122,7 +122,7 @@ export class AccessControl {
     if (this.has(caller, need)) return undefined;
     const source = this.#sourceLacking(caller, need);
     if (source !== undefined) return this.refusal(caller, source);
-    const { operation, resource, name, shownAs } = need;
+    const { operation, resource, name, shownAs, advice } = need;
     const isAudit = this.#mode === 'audit';
     const acl = decidingAcl(this.#deps.metadata.image.access, caller, need);
     const refusal =
@@ -138,7 +138,8 @@ export class AccessControl {
         name: name.slice(0, MAX_TEXT),
         outcome: isAudit ? 'would be denied' : refusal.error.name,
       });
-    return isAudit ? undefined : refusal;
+    if (isAudit) return undefined;
+    return advice ? { ...refusal, detail: `${refusal.detail}; ${advice}` } : refusal;
   }
 
   /** Whether a list shows an item. What it leaves out is not a denial. */

@@ -1,8 +1,10 @@
 import { delay } from '../../env/abortable.ts';
 import { mapLimited } from '../../env/concurrency.ts';
 import { offsetOf, type Pointer, pointerTo } from '../../log/derived/keys/entries.ts';
+import { topicByName } from '../../metadata/image.ts';
 import type { QueueImage } from '../../metadata/queues.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { cutoverOf } from '../../metadata/store-copies.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { ERASED_JOBS_LEVEL } from '../../model/features.ts';
 import { jobCount, unfinishedText } from '../../model/unfinished-jobs.ts';
@@ -38,7 +40,11 @@ export class JobGuard implements AppendGuard {
     this.#deps = deps;
     this.#append = append;
     this.#shows = shows;
-    this.#queues = [...image.queues.values()].filter(({ topics }) => topics.includes(append.topic));
+    const isCopy = cutoverOf(image, topicByName(image, append.topic)) !== undefined;
+    this.#queues = [...image.queues.values()].filter(
+      ({ topics, copies }) =>
+        topics.includes(append.topic) || (isCopy && copies?.includes(append.topic)),
+    );
     // This is the report for a retry whose marker is stored: its jobs can no longer be counted.
     const none = {
       waiting: 0,
@@ -67,7 +73,11 @@ export class JobGuard implements AppendGuard {
     }
     if (!this.#append.ifFinished || this.report.length === 0) return undefined;
     const detail = `nothing was erased, as the key has unfinished jobs: ${unfinishedText(this.report)}. Try again when they are finished, dropped or discarded`;
-    throw new ApiError(Errors.POLICY_VIOLATION, detail);
+    const { topic } = this.#append;
+    const advice = this.#queues.every(({ topics }) => topics.includes(topic))
+      ? ''
+      : `. A queue that has yet to move to this copy cannot be counted; run "varve queue alter" with --add-topic ${topic}`;
+    throw new ApiError(Errors.POLICY_VIOLATION, detail + advice);
   }
 
   async #count(keyed: KeyedPartition, newest: Pointer, timeoutMs: number): Promise<void> {

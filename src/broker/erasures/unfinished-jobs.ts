@@ -72,6 +72,8 @@ export class JobSearch {
 
   /** Retries until the signal aborts, as a new leader needs a moment to load its jobs. */
   async run(events: KeyEvents): Promise<void> {
+    // Until a queue gets the copy of its store, no leader of the copy knows its jobs.
+    if (!this.#queue.topics.includes(events.store.name)) return;
     const signal = this.#signal;
     while (!signal.aborted) {
       try {

@@ -11,7 +11,10 @@ import {
 import { type CopyLink, linkOf } from '../../metadata/store-copies.ts';
 import { COPY_SOURCE } from '../../model/cutover.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
+import { onceEvery } from '../../telemetry/once-every.ts';
 import type { GroupRuntime, GroupShardDeps } from './group-runtime.ts';
+
+const BETWEEN_WARNINGS_MS = 10_000;
 
 /** By partition, where a group without an offset begins; or why it cannot begin yet. */
 export type KafkaStarts = readonly number[] | ProtocolError;
@@ -20,10 +23,12 @@ export type KafkaStarts = readonly number[] | ProtocolError;
 export class CopyOffsets {
   readonly #runtime: GroupRuntime;
   readonly #deps: GroupShardDeps;
+  readonly #mayWarn: () => boolean;
 
   constructor(runtime: GroupRuntime, deps: GroupShardDeps) {
     this.#runtime = runtime;
     this.#deps = deps;
+    this.#mayWarn = onceEvery(BETWEEN_WARNINGS_MS, deps.clock);
   }
 
   /** It counts only for the partitions in which the group has no offset. */
@@ -107,12 +112,12 @@ export class CopyOffsets {
     const offsets = [...offsetsOf(this.#runtime.committed, groupId).values()];
     if (!offsets.some(({ topicId }) => topicId === source?.topicId)) return undefined;
     if (cutover) this.#store(groupId, topic, cutover.ends);
-    else
+    else if (this.#mayWarn())
       this.#deps.logger.warn(
         { groupId, topic },
-        'this Kafka group reads a store and its unfinished copy, so it gets the copied events twice; subscribe to a copy only when it is done',
+        'this Kafka group subscribes to a store and its unfinished copy, so it may read nothing until the copy is done; finish the copy, or unsubscribe from it',
       );
-    return cutover?.ends;
+    return cutover?.ends ?? Errors.UNSTABLE_OFFSET_COMMIT;
   }
 
   /** If this write is lost, the next coordinator derives the same offsets. */

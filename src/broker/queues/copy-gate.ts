@@ -61,7 +61,7 @@ export class CopyGate {
   /** How long to postpone a job; 0 if it may begin. */
   waitMsOf({ job: { keyHash, waitMs }, isMarker }: Offer): number {
     if (keyHash === undefined || !this.mayHaveSourceJobs(keyHash)) return 0;
-    // No event may follow its erase marker, and the keys of unordered jobs are not stored.
+    // No event may follow its erase marker, so a marker also waits for jobs with unknown keys.
     if (!isMarker && !this.#busyKeys.has(keyHash)) return 0;
     return Math.min(2 * waitMs + FIRST_CHECK_MS, MAX_JOB_WAIT_MS);
   }

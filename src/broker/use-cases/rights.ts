@@ -1,6 +1,7 @@
 import { checkedRight, needsExactName } from '../../access/decision.ts';
-import { liveTopic, type MetadataImage } from '../../metadata/image.ts';
+import { liveTopic, type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { CLUSTER_NAME, type Operation, type Right } from '../../model/acl.ts';
+import { closesStore } from '../../model/cutover.ts';
 import type { TopicId } from '../../model/ids.ts';
 
 /** A right that a use case needs. */
@@ -14,6 +15,8 @@ export interface Need extends Right {
    * name.
    */
   readonly shownAs?: string;
+  /** Ends a refusal, if there is another way out than a grant. */
+  readonly advice?: string;
 }
 
 /** A function gives rights on what the request names only by way of the metadata. */
@@ -67,8 +70,13 @@ export const onTopicWithId =
 /** Whoever gets the jobs of a queue, or says where its dead letters go, reads its topics. */
 export const onTopicsOfQueue =
   (queue: string) =>
-  ({ queues }: MetadataImage): Need[] =>
-    (queues.get(queue)?.topics ?? []).map((topic) => onTopic('Read', topic));
+  (image: MetadataImage): Need[] =>
+    (image.queues.get(queue)?.topics ?? []).map((topic) => {
+      const known = topicByName(image, topic);
+      if (known && !closesStore(known.configs.get('allowed.writes'))) return onTopic('Read', topic);
+      const advice = `queue ${queue} needs it until its jobs there are finished, and an operator runs: varve queue alter ${queue} --remove-topic ${topic}`;
+      return { ...onTopic('Read', topic), advice };
+    });
 
 /** The broker creates, sets up and writes this topic on behalf of whoever names it. */
 export const onDeadLetters = (topic: string): Need[] => [

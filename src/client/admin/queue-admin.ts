@@ -29,6 +29,7 @@ import { onlyKnown, text } from '../options.ts';
 import { unknownQueue } from '../queue/queue-directory.ts';
 import { type RedriveClient, redrive } from '../queue/redrive.ts';
 import { Retry } from '../retry.ts';
+import { firstTimes } from '../warnings.ts';
 import type { TopicQueries } from './admin-calls.ts';
 import { offsetsOf, placesOf } from './positions.ts';
 import { requireQueueControls } from './queue-level.ts';
@@ -57,6 +58,8 @@ export class QueueAdmin {
   readonly #channels: BrokerChannels;
   readonly #client: QueueClient;
   readonly #logger: Logger;
+  /** A change that is validated first gets each warning twice. */
+  readonly #isNewWarning = firstTimes();
 
   constructor(
     timeoutMs: number,
@@ -106,11 +109,13 @@ export class QueueAdmin {
       'altering, pausing and resuming a queue need',
     );
     const starts = await this.#startsOfNew(name, request.addTopics, changes.from, call);
-    const { queue } = await this.#channels.callAny(
+    const { queue, warnings } = await this.#channels.callAny(
       adminMethods.alterQueue,
       { ...request, starts, validateOnly },
       this.#limits(options),
     );
+    for (const warning of warnings.filter(this.#isNewWarning))
+      this.#logger.warn({ queue: name }, warning);
     return settingsOf(queue!);
   }
 

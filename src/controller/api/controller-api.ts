@@ -418,7 +418,7 @@ export const operations: {
     run: ({ controller, caller }, request) =>
       controller.plan(
         request.validateOnly,
-        (plan, context) => ({ queue: alterQueue(plan, request, context, caller) }),
+        (plan, context) => alterQueue(plan, request, context, caller),
         askedBy(caller, 'a change of a queue'),
       ),
   },

@@ -4,11 +4,12 @@ import { requireFeature } from '../../metadata/require-feature.ts';
 import { linkOf } from '../../metadata/store-copies.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
-import type { AlterQueueRequest, Queue } from '../../rpc/generated/varve/v1/admin.ts';
+import type { AlterQueueRequest, AlterQueueResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { alteredSettings, checkTopicCount } from './queue-settings.ts';
 import { checkNamedTopics, describeQueue, putQueue, storeQueue, unknownQueue } from './queues.ts';
 import { askForHolds } from './retention-holds.ts';
+import { warningsOfCopies } from './store-copies.ts';
 
 /** @throws ApiError here and below */
 export function checkAlterLevel(image: MetadataImage): void {
@@ -31,7 +32,7 @@ export function alterQueue(
   request: AlterQueueRequest,
   context: DecisionContext,
   caller: Subject,
-): Queue {
+): AlterQueueResponse {
   const { image } = plan;
   const { name, addTopics, removeTopics } = request;
   checkAlterLevel(image);
@@ -63,5 +64,9 @@ export function alterQueue(
     // A pause must also work while a topic of the queue is missing, or cannot be created.
     storeQueue(plan, { ...known, ...settings });
   }
-  return describeQueue(plan.image, plan.image.queues.get(name)!);
+  const after = plan.image.queues.get(name)!;
+  return {
+    queue: describeQueue(plan.image, after),
+    warnings: [...warningsOfCopies(plan.image, known, after)],
+  };
 }

@@ -1,4 +1,5 @@
 import { deepStrictEqual, match, ok, rejects } from 'node:assert/strict';
+import { setTimeout } from 'node:timers/promises';
 import { ClusterProcesses, LONG_SESSIONS } from '../../support/cluster-processes.ts';
 import { command } from '../../support/command.ts';
 import type { Suite } from '../check.ts';
@@ -68,6 +69,18 @@ export const copiedStoreSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       deepStrictEqual(await readAsGroup('finished', 'b'), '3\n');
       await rejects(readAsGroup('behind', 'b'), /Policy violation/);
       deepStrictEqual((await readAsGroup('behind', 'a', 'b')).split('\n').sort(), ['', '2', '3']);
+    },
+    'a librdkafka group on both stores waits for the end of the copy': async (prepared) => {
+      const { cluster, readAsGroup } = prepared;
+      await cluster.ask(1, 'events', 'create', 'c');
+      await cluster.ask(1, 'events', 'append', 'c', 'k', '1', '--expected', 'any');
+      deepStrictEqual(await readAsGroup('early', 'c'), '1\n');
+      await cluster.ask(1, 'events', 'append', 'c', 'k', '2', '--expected', 'any');
+      await cluster.ask(1, 'events', 'copy', 'c', 'd', '--keep-open');
+      const read = readAsGroup('early', 'c', 'd');
+      await Promise.race([read, setTimeout(8_000)]);
+      await cluster.ask(1, 'events', 'copy', 'c', 'd');
+      deepStrictEqual(await read, '2\n');
     },
     'a Kafka producer is refused with allowed.writes=appends': async ({ runKcat }) => {
       const produce = ['-P', '-k', 'k', '-X', 'partitioner=murmur2_random'];

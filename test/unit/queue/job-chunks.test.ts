@@ -46,7 +46,6 @@ test('format 2 keeps jobs and drops, and errors only if it may', () => {
         jobs: jobs.map((each) => ({
           ...each,
           lastError: hasErrors ? each.lastError : '',
-          erasableKeyHash: each.lockId > 0 ? each.erasableKeyHash : undefined,
         })),
       });
     }),

@@ -108,3 +108,14 @@ test('deleting a copied store warns of the queues and groups that have not finis
   await read(['a']);
   expect(await warnings()).not.toContain('finished');
 });
+
+test("Kafka's OffsetFetch makes a group on both stores wait for the end of the copy", async () => {
+  const { copy, join, pass, run, cluster } = await world();
+  await copy('a', 'b', true);
+  join(['a', 'b']);
+  await pass(3_000);
+  const { offsets } = await run(cluster.servers.node(1).server.broker.services.groups.shardOf('g'));
+  expect(offsets.copies.beginForKafka('g', 'b')).toMatchObject({ name: 'UNSTABLE_OFFSET_COMMIT' });
+  await copy('a', 'b');
+  expect(offsets.copies.beginForKafka('g', 'b').toSorted()).toEqual([1e9, 1e9, 1e9 + 1]);
+});

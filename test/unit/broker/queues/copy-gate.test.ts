@@ -1,7 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { QueueCoordinator } from '../../../../src/broker/queues/queue-coordinator.ts';
 import { SavedJobs } from '../../../../src/broker/queues/saved-jobs.ts';
 import { copyWorld } from '../../../support/copy-world.ts';
 import { IDLE, upTo } from '../../../support/queue-world.ts';
+import { securedWorld } from '../../../support/secured-world.ts';
 
 test('a queue finishes the source, and continues after the copied events', async () => {
   const { append, copy, declare, work, pass, counts } = await copyWorld({ concurrency: 1 });
@@ -170,24 +172,30 @@ test('under a rate, a lower priority holds up neither a copy nor its source', as
 });
 
 test.each([
-  ['key', ['null#1', 'y2#1']],
-  ['none', []],
-])('an erasure waits only for source jobs that may have its key: order %s', async (order, next) => {
-  const { append, copy, declare, work, pass, client, run } = await copyWorld({ order });
-  const { seen } = work((job) => job.value === 'x1' && job.postpone({ delayMs: 600_000 }));
-  const erase = (key) => run(client.eventStore('b').erase(key));
-  await append('a', 'x1', 'y1');
-  await pass(1_000);
-  await copy('a', 'b');
-  await declare('b', { order: 'key' });
-  await pass(1_000);
-  expect((await erase('x')).unfinishedJobs).toHaveLength(1);
-  const { unfinishedJobs } = await erase('y');
-  await append('b', 'y2');
-  await pass(5_000);
-  expect(seen.slice(2)).toEqual(next);
-  expect(unfinishedJobs).toHaveLength(order === 'key' ? 0 : 1);
-});
+  ['key', true, ['null#1', 'y2#1']],
+  ['none', true, ['null#1', 'y2#1']],
+  ['none', false, []],
+])(
+  'an erasure waits only for source jobs that may have its key: order %s, keys stored: %s',
+  async (order, hasKeys, next) => {
+    using busyKeys = vi.spyOn(QueueCoordinator.prototype, 'findBusyKeys');
+    if (!hasKeys) busyKeys.mockResolvedValue({ isKnown: true, isComplete: false, keyHashes: [] });
+    const { append, copy, declare, work, pass, client, run } = await copyWorld({ order });
+    const { seen } = work((job) => job.value === 'x1' && job.postpone({ delayMs: 600_000 }));
+    const erase = (key) => run(client.eventStore('b').erase(key));
+    await append('a', 'x1', 'y1');
+    await pass(1_000);
+    await copy('a', 'b');
+    await declare('b');
+    await pass(1_000);
+    expect((await erase('x')).unfinishedJobs).toHaveLength(1);
+    const { unfinishedJobs } = await erase('y');
+    await append('b', 'y2');
+    await pass(5_000);
+    expect(seen.slice(2)).toEqual(next);
+    expect(unfinishedJobs).toHaveLength(hasKeys ? 0 : 1);
+  },
+);
 
 test.each(['kept', 'deleted', 'purged'])(
   'a copy is copied only when its queues have moved to it (source %s)',
@@ -230,4 +238,36 @@ test('a later queue that skips a generation of copies is warned', async () => {
   await declare('a');
   await declare('c');
   expect(warnings().join()).toContain('only one copy at a time');
+});
+
+test('an erasure in the copy knows of a queue that has yet to get the copy', async () => {
+  const { append, copy, client, run } = await copyWorld();
+  await append('a', 'x1');
+  await copy('a', 'b');
+  const erase = (ifFinished) => run(client.eventStore('b').erase('x', { ifFinished }));
+  await expect(erase(true)).rejects.toThrow('--add-topic b');
+  expect((await erase(false)).unfinishedJobs).toMatchObject([{ queue: 'q', isComplete: false }]);
+});
+
+test('alterQueue warns of a `from` in a copy, as createQueue does', async () => {
+  const { copy, admin, run, warnings } = await copyWorld();
+  await copy('a', 'b');
+  await run(admin.alterQueue('q', { addTopics: ['b'], from: 'earliest' }));
+  expect(warnings().join()).toContain('begins where `from` says');
+});
+
+test('a worker that may not read a closed store learns how the queue leaves it', async () => {
+  const { run, root, admin, user, failure, pass } = await securedWorld();
+  for (const name of 'ab') await run(admin.createEventStore(name));
+  await run(admin.createQueue('q', { topics: ['a', 'b'] }));
+  await run(admin.alterConfigs([{ name: 'a', set: { 'allowed.writes': 'none' } }]));
+  const client = await user('w', { consumer: 'b', group: 'q' });
+  const handler = vi.fn();
+  const { message } = await failure(client.queue('q').run(handler));
+  expect(message).toMatch(/acl grant w --consumer a.*queue alter q --remove-topic a/);
+  await run(admin.alterQueue('q', { removeTopics: ['a'] }));
+  await run(root.eventStore('b').append('k', ['v'], { expected: 'any' }));
+  void client.queue('q').run(handler);
+  await pass(1_000);
+  expect(handler).toHaveBeenCalledOnce();
 });

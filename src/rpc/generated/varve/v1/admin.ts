@@ -704,6 +704,7 @@ export interface AlterQueueRequest {
 
 export interface AlterQueueResponse {
   readonly queue?: Queue | undefined;
+  readonly warnings: readonly string[];
 }
 
 export interface QueueFilter {

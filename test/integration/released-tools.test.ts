@@ -57,6 +57,8 @@ test('the last release keeps topic kinds, and its readers continue in a copy', a
   const letters = ['--topic', 'q.dead-letters', '--as', 'letters'];
   await released(first, 'backup', 'restore', `${folder.path}/backups`, ...letters);
   expect(await settings(client, 'letters')).toEqual(await settings(client, 'q.dead-letters'));
+  await expect(released(first, 'events', 'copy', 'b', 'c')).rejects.toThrow('--remove-topic a');
+  await released(first, 'queue', 'alter', 'q', '--remove-topic', 'a', '--drop-jobs');
   await released(first, 'events', 'copy', 'b', 'c');
   expect(await settings(client, 'c')).toEqual(await settings(restored, 'b'));
 }, 120_000);

@@ -9,7 +9,7 @@ import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import { SimulatedMachine } from '../env/simulated-env.ts';
-import { Company, passwordOf, readTopic, Violated } from '../whole/company.ts';
+import { Company, passing, passwordOf, readTopic, Violated } from '../whole/company.ts';
 import { OrderHistory } from './order-history.ts';
 import { serve, type Version } from './service.ts';
 

@@ -1,5 +1,6 @@
 import { filterOf } from '../client/admin/queue-spec.ts';
 import type { QueueSettings } from '../client/api/admin-queues.ts';
+import { sourcesAmong } from '../model/cutover.ts';
 import { nameList } from '../model/name-list.ts';
 import { covers } from '../model/queue-filter.ts';
 import { type ClusterState, type Declarations, scopeOf } from './resources.ts';
@@ -22,8 +23,9 @@ export function movedJobs(
     if (spec === undefined) return file.prefixes.length === 0 || owned.name(name);
     return !spec.topics.includes(topic) || !covers(filterOf(spec.filter ?? {}), filterOf(filter));
   };
-  const names = new Map(Array.from(state.topics.values(), ({ topicId, name }) => [topicId, name]));
-  const sourceOf = (topic: string) => names.get(state.topics.get(topic)?.copySource ?? '') ?? [];
+  const all = [...state.topics.values()];
+  const sourceOf = (topic: string) =>
+    sourcesAmong(all, state.topics.get(topic)?.copySource).map(({ name }) => name);
   return steps.flatMap((step) => {
     if (step.action !== 'create-queue' && step.action !== 'change-queue') return [];
     const added = step.action === 'create-queue' ? step.after.topics : addedTopics(step);

@@ -97,7 +97,10 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
       return textsOf(await moveImpacts(asking, succeeded(moves)));
     }
     case 'delete-topic':
-      return textsOf(await deletionImpacts(asking, [name], false));
+      return [
+        ...textsOf(await deletionImpacts(asking, [name], false)),
+        ...(step.type === 'store' ? [] : await prunedRecords(asking, name, state)),
+      ];
     case 'create-queue':
       if (
         step.spec.topics.every((topic) => topics.has(topic)) &&
@@ -109,6 +112,7 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
       return [
         ...(await assessQueue(asking, step, state)),
         ...(await addedCopies(asking, step, state)),
+        ...(await skippedRecords(asking, step, state)),
       ];
     case 'delete-queue':
       return [
@@ -168,12 +172,11 @@ async function assessQueue(
   ].map((text) => `queue ${name}: ${text}`);
 }
 
-/** An earlier run may have deleted the queue that did this work, and nothing remembers that. */
-async function oldRecords(
+async function countRecords(
   asking: Asking,
-  { name, topics }: QueueSettings,
+  topics: readonly string[],
   state: ClusterState,
-): Promise<string[]> {
+): Promise<number> {
   const queries = topics.flatMap((topic) =>
     Array.from({ length: state.topics.get(topic)?.partitionCount ?? 0 }, (_, partition) => ({
       topic,
@@ -182,12 +185,45 @@ async function oldRecords(
       countFrom: 0,
     })),
   );
-  if (queries.length === 0) return [];
+  if (queries.length === 0) return 0;
   const ends = succeeded(await asking.admin.listOffsets(queries, callOf(asking)));
-  const count = ends.reduce((sum, { offset, recordCount = offset }) => sum + recordCount, 0);
+  return ends.reduce((sum, { offset, recordCount = offset }) => sum + recordCount, 0);
+}
+
+/** Unlike "varve topic delete", a file deletes by leaving a name out, which may be a slip. */
+async function prunedRecords(asking: Asking, name: string, state: ClusterState): Promise<string[]> {
+  const count = await countRecords(asking, [name], state);
   if (count === 0) return [];
   return [
-    `the new queue ${name} begins with the ${counted(count, 'record')} already in its topics, so if it replaces another queue, finished jobs run again. Give it "from: earliest" or "from: latest"`,
+    `${name} has up to ${counted(count, 'record')}, and programs that still use it will fail`,
+  ];
+}
+
+/** A `from` that was meant for the queue's creation stays in the file. */
+async function skippedRecords(
+  asking: Asking,
+  step: QueueChange,
+  state: ClusterState,
+): Promise<string[]> {
+  if (step.spec.from !== 'latest') return [];
+  const topics = addedTopics(step);
+  const count = await countRecords(asking, topics, state);
+  if (count === 0) return [];
+  return [
+    `queue ${step.name}: "from: latest" skips the ${counted(count, 'record')} already in ${nameList(topics)}. Remove it if they are jobs`,
+  ];
+}
+
+/** An earlier run may have deleted the queue that did this work, and nothing remembers that. */
+async function oldRecords(
+  asking: Asking,
+  { name, topics }: QueueSettings,
+  state: ClusterState,
+): Promise<string[]> {
+  const count = await countRecords(asking, topics, state);
+  if (count === 0) return [];
+  return [
+    `the new queue ${name} begins with the ${counted(count, 'record')} already in its topics, so if it replaces another queue, finished jobs run again. Confirm with --yes, or give it "from: earliest" or "from: latest" for this run only, as that also counts for topics added later`,
   ];
 }
 

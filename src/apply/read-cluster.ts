@@ -73,6 +73,7 @@ function topicOf(
   const factors = partitions.map((each) => each.replicaIds.length - each.removingIds.length);
   return {
     topicId,
+    restore,
     name,
     type: kind === 'events' ? 'store' : (kind ?? 'topic'),
     partitionCount: partitions.length,

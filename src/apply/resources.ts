@@ -1,6 +1,7 @@
 import { requestOf, settingsOf } from '../client/admin/queue-spec.ts';
 import type { Quota, QuotaEntity } from '../client/api/admin-access.ts';
 import type { QueueSettings, QueueSpec } from '../client/api/admin-queues.ts';
+import type { TopicDescription } from '../client/api/admin-topics.ts';
 import { declaredSettings, publicSettingsOf } from '../controller/queues/queue-settings.ts';
 import { TopicConfigRules } from '../controller/topics/topic-configs.ts';
 import { inertTopicSettings } from '../log/inert-settings.ts';
@@ -51,6 +52,7 @@ export interface Declarations extends Located {
 
 export interface ExistingTopic {
   readonly topicId: string;
+  readonly restore: TopicDescription['restore'];
   readonly name: string;
   readonly type: TopicType;
   readonly partitionCount: number;

@@ -27,6 +27,22 @@ export function parseCutover(text = ''): Cutover | undefined {
 export const clampEnds = (ends: readonly number[], restored: readonly number[] = []): number[] =>
   ends.map((end, at) => Math.min(end, restored[at] ?? end));
 
+interface Identity {
+  readonly topicId: string;
+  readonly restore?: { readonly origins: readonly { readonly topicId: string }[] } | undefined;
+}
+
+/** The topics that a `copy.source` stands for: the original, or else those restored from it. */
+export function sourcesAmong<T extends Identity>(
+  topics: readonly T[],
+  id: string | undefined,
+): T[] {
+  if (!id) return [];
+  const original = topics.find(({ topicId }) => topicId === id);
+  if (original) return [original];
+  return topics.filter(({ restore }) => restore?.origins.some(({ topicId }) => topicId === id));
+}
+
 /** Why a copy cannot be copied again yet. */
 export const unmovedText = (reader: string, store: string, advice: string): string =>
   `${store} is itself a copy, and ${reader} has not finished moving to it, so it could repeat or miss events in the next copy; first ${advice}. If no queue or group is to move to ${store} any more, run "varve topic alter ${store} --unset ${COPY_CUTOVER}"`;

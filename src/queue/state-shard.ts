@@ -57,7 +57,7 @@ const placeOf = ({ queueId, topicId, partition }: Omit<QueueLeader, 'leaderEpoch
 
 /**
  * Raises the state epoch, so that no earlier writer can save any more. A newer start replaces the
- * state.
+ * state, and any start counts if there is none.
  *
  * @throws ApiError FENCED_LEADER_EPOCH here and below
  */
@@ -70,7 +70,7 @@ export function loadState(
   const { leaderEpoch } = leader!;
   if (leaderEpoch < before.leaderEpoch) throw fenced();
   const head = { ...before, leaderEpoch, stateEpoch: before.stateEpoch + 1, serial: 0 };
-  if (start !== undefined && startEpoch > before.startEpoch) {
+  if (start !== undefined && (before === FIRST || startEpoch > before.startEpoch)) {
     const { nextOffset, epochs } = start;
     const removed = Array.from(chunks.keys(), (index) => ({ place, index, jobs: null }));
     return {

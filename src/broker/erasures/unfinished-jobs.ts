@@ -148,7 +148,14 @@ export class JobSearch {
     const topic = topicByName(replicas.image, name);
     if (topic === undefined) return positions;
     const stores = [store.name, ...(store.formerNames ?? [])];
-    const source = linkOf(replicas.image, store)?.source?.name;
+    const link = linkOf(replicas.image, store);
+    // Dead letters outlive their store, so any topic that the queue has left may have been a source.
+    const mayBeSource = (origin: string): boolean =>
+      link !== undefined &&
+      !stores.includes(origin) &&
+      (origin === link.source?.name ||
+        !this.#queue.topics.includes(origin) ||
+        !topicByName(replicas.image, origin));
     const request = { queue: this.#queue.name, topic: name, topicId: topic.topicId, key };
     for (const partition of topic.partitions.keys())
       for (let hasMore = true; hasMore && !this.#signal.aborted; ) {
@@ -159,7 +166,7 @@ export class JobSearch {
         for (const job of page.jobs)
           if (stores.includes(job.topic) && job.offset > erasedTo)
             this.#found.set(job.offset, job.state);
-        this.#hasSourceJobs ||= page.jobs.some((job) => job.topic === source);
+        this.#hasSourceJobs ||= page.jobs.some((job) => mayBeSource(job.topic));
         positions[partition] = page.next;
         hasMore = page.hasMore;
         if (hasMore) await nextTurn(this.#deps.timers);

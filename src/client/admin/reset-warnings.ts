@@ -1,4 +1,4 @@
-import { COPY_CUTOVER, COPY_SOURCE, parseCutover } from '../../model/cutover.ts';
+import { COPY_CUTOVER, COPY_SOURCE, parseCutover, sourcesAmong } from '../../model/cutover.ts';
 import type { Admin } from '../api/admin.ts';
 import type { ResetOffset } from '../api/admin-groups.ts';
 import { BRIEFLY, orNothing } from './briefly.ts';
@@ -21,7 +21,7 @@ export async function groupResetWarnings(
   const settings = (await orNothing(admin.describeConfigs(stores, { ...BRIEFLY, keys }))) ?? [];
   return settings.flatMap(({ name, entries }) => {
     const [sourceId, cutover] = keys.map((key) => entries.find((one) => one.name === key)?.value);
-    const source = sourceId && topics.find(({ topicId }) => topicId === sourceId)?.name;
+    const source = sourcesAmong(topics, sourceId)[0]?.name;
     const ends = parseCutover(cutover)?.ends;
     const isAfterCopied =
       ends && reset.get(name)!.every(({ partition, offset }) => offset >= ends[partition]!);

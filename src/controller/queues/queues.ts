@@ -43,7 +43,7 @@ import {
   settingNamesOf,
 } from './queue-settings.ts';
 import { askForHolds } from './retention-holds.ts';
-import { copiesAfter, copiesAfterReset } from './store-copies.ts';
+import { copiesAfter, copiesAfterReset, startsInSources } from './store-copies.ts';
 
 const MAX_QUEUES = 10_000;
 /** Limits the start offsets of a queue, which are part of the queue's record. */
@@ -117,7 +117,9 @@ export function putQueue(
   const ofNewTopics = (from.starts ?? []).filter(({ topic }) => !known?.topics.includes(topic));
   const placed = from.fromEarliest ? settings.topics : ofNewTopics.map(({ topic }) => topic);
   const copies = copiesAfter(image, known, settings.topics, new Set(placed));
-  const starts = startsOf(plan, { ...settings, starts: known?.starts ?? [] }, ofNewTopics);
+  const unplaced = settings.topics.filter((topic) => !placed.includes(topic));
+  const given = known ? [...known.starts, ...startsInSources(image, known, unplaced)] : [];
+  const starts = startsOf(plan, { ...settings, starts: given }, ofNewTopics);
   ensureQueueTopics(plan, settings, context);
   const queueId = known?.queueId ?? plan.position;
   storeQueue(plan, withCopies({ ...known, ...settings, queueId, starts }, copies));

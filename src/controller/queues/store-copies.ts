@@ -1,5 +1,6 @@
 import { type MetadataImage, type TopicImage, topicByName } from '../../metadata/image.ts';
-import { type QueueImage, withCopies } from '../../metadata/queues.ts';
+import type { QueueStart } from '../../metadata/metadata-records.ts';
+import { type QueueImage, startIn, withCopies } from '../../metadata/queues.ts';
 import { cutoverOf, hasDeploysLevel, linkOf } from '../../metadata/store-copies.ts';
 import { COPY_CUTOVER, COPY_INCOMPLETE, COPY_SOURCE, unmovedText } from '../../model/cutover.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -109,6 +110,29 @@ export function copiesAfter(
   return [...copies];
 }
 
+/**
+ * Where a queue that reads a finished copy begins in its source, if that is new among these topics.
+ * The epoch does not rise, so any stored progress wins. A restore has none for a removed topic.
+ */
+export function startsInSources(
+  image: MetadataImage,
+  known: QueueImage,
+  topics: readonly string[],
+): QueueStart[] {
+  const added = topics.filter((name) => !known.topics.includes(name));
+  if (added.length === 0) return [];
+  const isAdded = ({ name }: TopicImage): boolean => added.includes(name);
+  return known.topics.flatMap((copy) => {
+    const { source, cutover } = linkOf(image, topicByName(image, copy), isAdded) ?? {};
+    if (!source || !cutover || !isAdded(source)) return [];
+    const { topicId } = source;
+    return cutover.sourceEnds.map((offset, partition) => {
+      const epoch = startIn(known, topicId, partition)?.epoch ?? 0;
+      return { topicId, partition, offset, epoch };
+    });
+  });
+}
+
 /** A reset goes back among the copied events, unless it takes them from the whole source. */
 export function copiesAfterReset(
   image: MetadataImage,
@@ -125,15 +149,19 @@ export function copiesAfterReset(
   ];
 }
 
-/** Warns where a queue that gets a copy as a new topic repeats events or leaves some out. */
+/** Warns where a queue that gets a copy or a source as a new topic repeats events or leaves some out. */
 export function* warningsOfCopies(
   image: MetadataImage,
   before: QueueImage,
   { name, topics, copies = [] }: QueueImage,
 ): Generator<string> {
   for (const topic of topics.filter((each) => !before.topics.includes(each))) {
+    if (startsInSources(image, before, [topic]).length > 0)
+      yield `queue ${name} already reads a copy of ${topic}, so without \`from\` or earlier progress there it skips the copied events in ${topic}`;
     const copy = topicByName(image, topic);
-    const source = image.topics.get((copy?.configs.get(COPY_SOURCE) ?? '') as TopicId);
+    const source =
+      linkOf(image, copy, (one) => topics.includes(one.name))?.source ??
+      image.topics.get((copy?.configs.get(COPY_SOURCE) ?? '') as TopicId);
     if (source === undefined) continue;
     const subject = `${topic} is a copy of ${source.name}`;
     const earlier = sourceAmong(image, topics, source.name);

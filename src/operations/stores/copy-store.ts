@@ -1,3 +1,5 @@
+import { topicPages } from '../../client/admin/topic-pages.ts';
+import type { TopicDescription } from '../../client/api/admin-topics.ts';
 import { VarveError } from '../../client/errors.ts';
 import {
   COPY_CUTOVER,
@@ -6,6 +8,7 @@ import {
   closesStore,
   formatCutover,
   parseCutover,
+  sourcesAmong,
   unmovedText,
 } from '../../model/cutover.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
@@ -91,7 +94,7 @@ export async function planCopy(deps: StoreDeps, from: string, to: Target): Promi
   const hasFinished = Boolean(source) && isIncomplete !== 'true';
   const hasGrown = hasFinished && existing!.topic.configs[SOURCE_END] !== sumOf(await endsOf(old));
   if (!hasFinished) await checkGroupsHaveMoved(deps, old.topic);
-  if (hasGrown) await checkGroupsOfGrown(deps, from, existing!.topic);
+  if (existing && (hasGrown || !source)) await checkGroupsInBoth(deps, from, existing.topic);
   return {
     old,
     target,
@@ -109,33 +112,38 @@ async function checkGroupsHaveMoved(
 ): Promise<void> {
   if (!configs[COPY_CUTOVER]) return;
   const admin = client.admin();
-  const topics = await admin.listTopics({ signal });
-  const old = topics.find(({ topicId }) => topicId === configs[COPY_SOURCE])?.name;
-  if (old === undefined) return;
+  const stores: TopicDescription[] = [];
+  for await (const page of topicPages(admin, { signal }))
+    stores.push(...page.filter(({ keyIndex }) => keyIndex === 'events'));
+  const sources = sourcesAmong(stores, configs[COPY_SOURCE]).map((each) => each.name);
+  if (sources.length === 0) return;
   for await (const { groupId, partitions } of groupsThatFollowCopies(admin, { signal })) {
     const hasMoved = partitions.some(({ topic, offset }) => topic === name && offset >= 0);
-    if (hasMoved || !partitions.some(({ topic }) => topic === old)) continue;
+    const old = partitions.find(({ topic }) => sources.includes(topic))?.topic;
+    if (hasMoved || old === undefined) continue;
     const advice = `let it finish ${old} with \`topics: ['${old}', '${name}']\`, or delete the group`;
     throw refused(unmovedText(`group ${groupId}`, name, advice));
   }
 }
 
-/** A group that went back to the old store would get its added events from the copy again. */
-async function checkGroupsOfGrown(
+/** A group goes on from its offsets in the target, so it would get from both what is copied now. */
+async function checkGroupsInBoth(
   { client, signal }: StoreDeps,
   from: string,
   copy: StoreTopic,
 ): Promise<void> {
-  const ends = parseCutover(copy.configs[COPY_CUTOVER])?.sourceEnds;
+  const ends = copy.configs[COPY_SOURCE]
+    ? parseCutover(copy.configs[COPY_CUTOVER])?.sourceEnds
+    : [];
   if (ends === undefined) return;
   for await (const { groupId, partitions } of groupsThatFollowCopies(client.admin(), { signal })) {
     const readsAdded = partitions.some(
       ({ topic, partition, offset, memberId }) =>
-        topic === from && (memberId !== '' || offset > ends[partition]!),
+        topic === from && (memberId !== '' || offset > (ends[partition] ?? -1)),
     );
     if (readsAdded && partitions.some(({ topic, offset }) => topic === copy.name && offset >= 0))
       throw refused(
-        `group ${groupId} has offsets in ${copy.name}, so it would get the new events of ${from} twice; stop its members that read ${copy.name} until the copy is done, and run: varve group delete-offsets ${groupId} --topic ${copy.name}`,
+        `group ${groupId} has offsets in ${copy.name}, so it would get events of ${from} twice; stop its members that read ${copy.name} until the copy is done, and run: varve group delete-offsets ${groupId} --topic ${copy.name}`,
       );
   }
 }

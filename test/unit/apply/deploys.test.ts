@@ -167,3 +167,25 @@ test('a rollback that lowers max.message.bytes is a warning', async () => {
     'will refuse batches',
   );
 });
+
+test('a `from: latest` that skips records in an added topic is a warning', async () => {
+  const { run, admin, send } = await queueWorld();
+  await run(apply(admin, 'topics: { n: }'));
+  const warningsOf = async (more: string) =>
+    (await run(apply(admin, `queues: { q: { topics: [t, n], ${more} } }`, false, 0))).warnings;
+  await send([1]);
+  expect(await warningsOf('from: latest')).toEqual([]);
+  await send([1, 2], { topic: 'n' });
+  expect(await warningsOf('from: latest')).toEqual([
+    expect.stringContaining('skips the 2 records'),
+  ]);
+  expect(await warningsOf('')).toEqual([]);
+});
+
+test.each(['topics', 'tables'])('pruning %s with records is a warning', async (section) => {
+  const { run, admin, send } = await queueWorld();
+  await run(apply(admin, `${section}: { s.full: , s.empty: }`));
+  await send([1], { topic: 's.full', key: 'k' });
+  const { warnings } = await run(apply(admin, 'prefixes: s.', true, 0));
+  expect(warnings).toEqual([expect.stringContaining('s.full has up to 1 record')]);
+});

@@ -8,6 +8,7 @@ import { planCopy, StoreCopy } from '../../../src/operations/stores/copy-store.t
 import { copyWorld } from '../../support/copy-world.ts';
 import { atLevel, upgrade } from '../../support/older-level.ts';
 import { padded, TIERED, tierWorld } from '../../support/tier-world.ts';
+import { apply } from '../apply/applying.ts';
 import { backupWorld, MemoryStore } from '../backup/backup-world.ts';
 
 type Kind = 'queue' | 'group' | 'pipeline';
@@ -228,4 +229,50 @@ test.each([false, true])('a restored source warns if it lacks copied events: %s'
   await purge('a');
   await restore({ topic: 'a' });
   expect(restoreWarnings.join().includes('a will lack events that were copied to b')).toBe(lacks);
+});
+
+describe('after a restore gives the source a new id', () => {
+  async function restored(kind: Kind) {
+    const all = await world(kind);
+    await all.copy('a', 'b');
+    await all.backUp();
+    await all.purge('a');
+    await all.restore({ topic: 'a' });
+    return all;
+  }
+
+  test('a second copy still waits for its groups', async () => {
+    const { run, admin, read, copy } = await restored('group');
+    await run(admin.deleteQueue('q'));
+    await read(['a'], { group: 'late' });
+    await expect(copy('b', 'c')).rejects.toThrow('group late has not finished moving');
+  });
+
+  test('a reset of a group in both stores still warns', async () => {
+    const { run, admin, warnings } = await restored('group');
+    const resets = ['a', 'b'].map((topic) => ({ topic, to: 'earliest' }));
+    await run(admin.resetGroupOffsets('g', resets));
+    expect(warnings().join()).toContain('copied events twice');
+  });
+
+  test.each([
+    ['q: { topics: b, from: earliest }', 'may repeat or miss'],
+    ['q2: { topics: b, from: earliest }', 'where queue q is in a'],
+  ])('apply still warns of %s', async (queue, warning) => {
+    const { run, admin } = await restored('queue');
+    const { warnings } = await run(apply(admin, `queues: { ${queue} }`, false, 0));
+    expect(warnings.join()).toContain(warning);
+  });
+
+  test('a rollback that gives it back to a queue repeats nothing', async () => {
+    const { run, admin, read, copy, backUp, purge, restore, warnings } = await world('queue');
+    await copy('a', 'b');
+    await read(['b']);
+    await run(admin.alterQueue('q', { removeTopics: ['a'] }));
+    await backUp();
+    await purge('a');
+    await restore({ topic: 'a' });
+    expect(await read(['a'])).toEqual([]);
+    expect(warnings().join()).toContain('skips the copied events in a');
+  });
 });

@@ -119,3 +119,15 @@ test("Kafka's OffsetFetch makes a group on both stores wait for the end of the c
   await copy('a', 'b');
   expect(offsets.copies.beginForKafka('g', 'b').toSorted()).toEqual([1e9, 1e9, 1e9 + 1]);
 });
+
+test('a copy is refused while a group of the source has offsets in the empty target', async () => {
+  const { append, copy, read, run, admin } = await world();
+  await run(admin.createEventStore('b', { partitionCount: 3 }));
+  await read(['a', 'b']);
+  await expect(copy('a', 'b')).rejects.toThrow('varve group delete-offsets g --topic b');
+  const partitions = [0, 1, 2].map((partition) => ({ topic: 'b', partition }));
+  await run(admin.deleteGroupOffsets('g', partitions));
+  await copy('a', 'b');
+  await append('b', 'x2');
+  expect(await read(['a', 'b'])).toEqual(['x2']);
+});

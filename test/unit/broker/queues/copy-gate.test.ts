@@ -271,3 +271,57 @@ test('a worker that may not read a closed store learns how the queue leaves it',
   await pass(1_000);
   expect(handler).toHaveBeenCalledOnce();
 });
+
+test.each([
+  [{}, ['x1#1']],
+  [{ from: 'earliest' }, ['x1#1', 'x1#1']],
+])('a queue that began in the copy gets the source with %o', async (from, jobs) => {
+  const { append, copy, declare, work, pass, admin, run } = await copyWorld();
+  await run(admin.deleteQueue('q'));
+  await append('a', 'x1');
+  await copy('a', 'b');
+  await declare('b');
+  const { seen } = work();
+  await declare('a', from);
+  await pass(3_000);
+  expect(seen).toEqual(jobs);
+});
+
+test('a queue that gets the source back runs the jobs that it left there', async () => {
+  const { append, copy, declare, work, pass, admin, run } = await copyWorld();
+  await append('a', 'x1');
+  await copy('a', 'b');
+  await declare('b');
+  await pass(1_000);
+  await run(admin.alterQueue('q', { removeTopics: ['a'], dropJobs: true }));
+  await declare('a');
+  const { seen } = work();
+  await pass(3_000);
+  expect(seen).toEqual(['x1#1']);
+});
+
+test.each(['purged', 'copied twice'])(
+  'an erasure knows of the dead letters from a source that is %s',
+  async (fate) => {
+    const world = await copyWorld({ attempts: 1 });
+    const { append, copy, declare, work, pass, admin, client, run, purge } = world;
+    work(() => Promise.reject(new Error('boom')));
+    await append('a', 'x1');
+    await copy('a', 'b');
+    await declare('b');
+    await pass(3_000);
+    const store = fate === 'purged' ? 'b' : 'c';
+    if (fate === 'purged') await purge('a');
+    else {
+      await run(admin.alterQueue('q', { removeTopics: ['a'] }));
+      await copy('b', 'c');
+      await declare('c');
+    }
+    await pass(3_000);
+    const erase = () => run(client.eventStore(store).erase('x', { ifFinished: true }));
+    await expect(erase()).rejects.toThrow('unfinished jobs');
+    const { letters } = await run(admin.listDeadLetters('q'));
+    await run(admin.discardDeadLetters('q', { ids: letters.map(({ id }) => id) }));
+    expect((await erase()).unfinishedJobs).toEqual([]);
+  },
+);

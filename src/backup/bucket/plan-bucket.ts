@@ -5,7 +5,7 @@ import { keepsName } from '../restore/options.ts';
 import type { Decision, Plan } from '../restore/plan.ts';
 import { NO_ACCESS_STEP } from '../restore/plan-access.ts';
 import { planGroups } from '../restore/plan-groups.ts';
-import { planQueues } from '../restore/plan-queues.ts';
+import { planQueues, queuePlansOf } from '../restore/plan-queues.ts';
 import { planTopic } from '../restore/plan-topics.ts';
 
 const LIMITS = [
@@ -50,7 +50,7 @@ export function planStep(facts: Facts): Step {
     asOfMs: selection.manifest.timeMs,
     topics: [topicPlan],
     groups: facts.live.groups.size > 0 ? planGroups(facts, warn) : [],
-    queues: queues.map(({ partitions: _, ...queue }) => queue),
+    queues: queuePlansOf(queues),
     schedules: [],
     users: [],
     rights: [],

@@ -90,8 +90,12 @@ export async function inspect(
   const data = topics.map(({ backup, histories }) => ({ ...backup, partitions: histories }));
   if (readsHistory) await checkFiles(archive, [...data, ...state]);
 
+  // Any queue may have progress from a time when it read the topic.
   const isQueued =
-    as !== undefined && [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(as));
+    as !== undefined &&
+    [...image.queues.values()].some(
+      (queue) => hasState(options) || jobTopicsOf(queue).includes(as),
+    );
   const unread = new UnreadFiles(archive, manifest.id);
   // Unreadable state must not stand between the operator and the records.
   const unlessNeeded = async (error: unknown): Promise<undefined> => {

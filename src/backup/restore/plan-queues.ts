@@ -27,9 +27,14 @@ export interface QueuePlan {
 
 export interface QueueStep extends QueuePlan {
   readonly partitions: readonly Jobs[];
+  /** The queue no longer reads the topic, so the plan does not show this. */
+  readonly isFormer: boolean;
 }
 
-type Choice = Omit<QueueStep, 'queue' | 'topic'>;
+type Choice = Omit<QueueStep, 'queue' | 'topic' | 'isFormer'>;
+
+export const queuePlansOf = (steps: readonly QueueStep[]): QueuePlan[] =>
+  steps.flatMap(({ partitions: _, isFormer, ...plan }) => (isFormer ? [] : plan));
 
 export function planQueues(facts: Facts, warn: Warn): QueueStep[] {
   const { options, metadata, cluster, selection } = facts;
@@ -43,17 +48,46 @@ export function planQueues(facts: Facts, warn: Warn): QueueStep[] {
       warn(
         `queue ${original.name} is not in the cluster, so its progress is left out; if it is created again, it begins anew`,
       );
-  return [...queues.values()].flatMap((queue) =>
-    jobTopicsOf(queue)
+  const [savedIds, liveIds] = [topicIdsOf(facts.saved?.queues), topicIdsOf(facts.live.queues)];
+  const names = new Map<string, string>();
+  for (const topic of hasState(options) ? selection.topics : []) {
+    const relatives = options.topic === undefined ? [] : relativesOf(cluster.image, topic);
+    const deleted = relatives.filter((each) => each.topic.deletion?.name === topic.name);
+    for (const { topicId } of [topic.backup, ...deleted.map((each) => each.topic)])
+      names.set(topicId, topic.name);
+  }
+  // A rollback may add a removed topic again, and the queue then goes on where it was.
+  const withFormer = (queue: QueueImage, ids: readonly string[]): QueueImage => ({
+    ...queue,
+    topics: [...queue.topics, ...ids.flatMap((id) => names.get(id) ?? [])],
+  });
+  return [...queues.values()].flatMap((current) => {
+    const saved = originals.get(current.name);
+    const inBackup = saved?.queueId === current.queueId ? savedIds(saved) : [];
+    const original = saved && withFormer(saved, inBackup);
+    const inCluster = current === saved ? [] : liveIds(current);
+    const queue = withFormer(current, [...inBackup, ...inCluster]);
+    return [...new Set(jobTopicsOf(queue))]
       .flatMap((name) => topics.get(name) ?? [])
       .map((topic) => {
-        const choice = choose(facts, queue, originals.get(queue.name), topic, warn);
+        const isFormer = !jobTopicsOf(current).includes(topic.name);
+        const choice = choose(facts, queue, original, topic, isFormer ? () => {} : warn);
         const partitions = choice.partitions.map((jobs, at) =>
           replacing(facts, queue.name, topic.name, at, jobs),
         );
-        return { queue: queue.name, topic: topic.name, ...choice, partitions };
-      }),
-  );
+        return { queue: queue.name, topic: topic.name, ...choice, partitions, isFormer };
+      });
+  });
+}
+
+/** Looks up the topics in which a queue has progress. */
+function topicIdsOf(states: QueueStates | undefined): (queue: QueueImage) => string[] {
+  const places = Array.from(states?.keys() ?? [], (place) => place.split('/'));
+  const byQueue = Map.groupBy(places, ([queueId]) => Number(queueId));
+  return ({ queueId, starts }) => [
+    ...(byQueue.get(queueId) ?? []).map(([, topicId]) => topicId!),
+    ...starts.map(({ topicId }) => topicId),
+  ];
 }
 
 function choose(
@@ -252,7 +286,7 @@ const jobsIn = (
     const { head, chunks = [] } = states.get(`${queue.queueId}/${topicId}/${partition}`) ?? {};
     const start = startIn(queue, topicId, partition);
     // No leader had carried out the last reset yet.
-    if (start !== undefined && start.epoch > (head?.startEpoch ?? 0))
+    if (start !== undefined && start.epoch > (head?.startEpoch ?? -1))
       return { nextOffset: Math.min(start.offset, end), chunks: [] };
     return {
       nextOffset: Math.min(head?.nextOffset ?? 0, end),

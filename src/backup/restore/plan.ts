@@ -10,7 +10,7 @@ import { lossWarnings } from './lost-earlier.ts';
 import { hasState, keepsName } from './options.ts';
 import { type AccessPlan, type AccessStep, NO_ACCESS_STEP, planAccess } from './plan-access.ts';
 import { type GroupPlan, planGroups } from './plan-groups.ts';
-import { planQueues, type QueuePlan, type QueueStep } from './plan-queues.ts';
+import { planQueues, type QueuePlan, type QueueStep, queuePlansOf } from './plan-queues.ts';
 import { planTopic, type TopicPlan } from './plan-topics.ts';
 import { topicNamed } from './selection.ts';
 
@@ -86,7 +86,7 @@ export function planRestore(facts: Facts): Decision {
     asOfMs: Math.min(manifest.timeMs, options.untilMs ?? manifest.timeMs),
     topics,
     groups,
-    queues: queues.map(({ partitions: _, ...queue }) => queue),
+    queues: queuePlansOf(queues),
     schedules: planSchedules(facts, warn),
     users: access.users,
     rights: access.rights,

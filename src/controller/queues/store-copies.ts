@@ -112,7 +112,7 @@ export function copiesAfter(
 
 /**
  * Where a queue that reads a finished copy begins in its source, if that is new among these topics.
- * The epoch does not rise, so any stored progress wins. A restore has none for a removed topic.
+ * The epoch does not rise, so any stored progress wins.
  */
 export function startsInSources(
   image: MetadataImage,

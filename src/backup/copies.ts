@@ -34,6 +34,8 @@ export interface BackupDeps {
   readonly transfer: Transfer;
   /** The names of the topics that a new backup leaves out. */
   readonly excluded?: readonly string[] | undefined;
+  /** Lets a restore go on while the brokers are behind with their uploads. */
+  readonly skipsUploadWait?: boolean;
   warn(text: string): void;
 }
 

@@ -1,5 +1,6 @@
 import { Retry } from '../../client/retry.ts';
-import { liveTopic } from '../../metadata/image.ts';
+import { mapLimited } from '../../env/concurrency.ts';
+import { liveTopic, type TopicImage } from '../../metadata/image.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { backupMethods } from '../../rpc/api/services.ts';
 import type { RestoreBatchesResponse } from '../../rpc/generated/varve/v1/backup.ts';
@@ -8,6 +9,7 @@ import type { BackupDeps } from '../create.ts';
 import { findErasures } from '../erasures.ts';
 import { BackupError } from '../errors.ts';
 import { bytesOf, type Entry } from '../manifest.ts';
+import { AT_A_TIME } from '../transfer.ts';
 import { allChunksOf, batchesOf, chunksWithin } from './history.ts';
 import { restoredBatch } from './restored-batches.ts';
 import type { SelectedTopic } from './selection.ts';
@@ -53,6 +55,9 @@ export async function logEndOf(
   return (await append(cluster, topic, partition, request)).endOffset;
 }
 
+export const logEndsOf = (cluster: Cluster, topic: TopicImage): Promise<number[]> =>
+  mapLimited([...topic.partitions.keys()], 2 * AT_A_TIME, (at) => logEndOf(cluster, topic, at));
+
 /**
  * Fills a partition from wherever its log ends, and then deletes what lies before the start of the
  * original. The same backup always gives the same batches, so it goes on after an interruption or a
@@ -68,7 +73,7 @@ export async function restorePartition(
   const { end } = target.limits[index]!;
   const start = Math.min(target.histories[index]!.start, end);
   const send = (piece: Omit<Piece, 'to'>, startOffset = 0) =>
-    appendPaced(cluster, target, index, { ...piece, startOffset });
+    appendPaced(deps, target, index, { ...piece, startOffset });
   const findEnd = () => send({ batches: NOTHING, unchecked: false }, start);
   for (let at = await findEnd(); at !== end; at = await findEnd()) {
     for await (const piece of piecesFrom(deps, target, index, at, pieceBytes)) {
@@ -80,14 +85,14 @@ export async function restorePartition(
 
 /** Returns the log end once the broker can take more. It waits as long as the bucket is away. */
 async function appendPaced(
-  cluster: Cluster,
+  { cluster, skipsUploadWait }: BackupDeps,
   target: Target,
   partition: number,
   request: Omit<Piece, 'to'> & { readonly startOffset: number },
 ): Promise<number> {
   let response = await append(cluster, target, partition, request);
   const retry = new Retry(cluster.env, { signal: cluster.signal }, BETWEEN_POLLS);
-  while (response.awaitsUploads) {
+  while (response.awaitsUploads && !skipsUploadWait) {
     if (retry.waitedMs >= SILENCE_MS)
       cluster.warnOnce(
         `the restore of ${target.name} waits for uploads to the bucket, so that the disks do not fill; see "varve tier status"`,

@@ -1,12 +1,14 @@
+import { mapLimited } from '../../env/concurrency.ts';
 import type { Archive } from '../archive.ts';
 import { StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../copies.ts';
 import type { Manifest } from '../manifest.ts';
 import { writeRecords } from '../restore/carry-out.ts';
-import type { Target } from '../restore/fill-partition.ts';
+import { logEndsOf, type Target } from '../restore/fill-partition.ts';
+import { AT_A_TIME } from '../transfer.ts';
 import { copiesIn, extentOf } from './copy.ts';
 import { type Match, matchCopies, type WantedTopic } from './match.ts';
-import { prefetch } from './prefetch.ts';
+import { prefetch, type Rest } from './prefetch.ts';
 import type { StandbyWriter } from './standby-writer.ts';
 import { commitSteps, prepareSteps } from './steps.ts';
 
@@ -20,12 +22,15 @@ export interface Advanced {
 /**
  * Moves a standby to a backup, after which the caller appends the rest of its records. There is no
  * way back. So all that may take long or fail comes first, while the last backup can be promoted.
+ *
+ * @param isFilled the caller knows that the logs reach their extents, which saves a request for each
  */
 export async function advance(
   deps: BackupDeps,
   writer: StandbyWriter,
   manifest: Manifest,
   topics: readonly WantedTopic[],
+  isFilled = false,
 ): Promise<Advanced> {
   const isPromotion = writer.state.promotion !== '';
   let snapshot = await writer.snapshot();
@@ -49,10 +54,16 @@ export async function advance(
     writer,
     matches.filter(({ copy }) => !copy.isCurrent),
   );
-  const rests = matches.flatMap(({ wanted, copy }) =>
-    wanted.histories.map((history, at) => ({ history, from: copy.extents[at]?.end ?? 0 })),
-  );
-  const archive = await prefetch(deps, rests);
+  const rests = await mapLimited(matches, AT_A_TIME, async ({ wanted, copy }): Promise<Rest[]> => {
+    const ends = isFilled
+      ? copy.extents.map(({ end }) => end)
+      : await logEndsOf(deps.cluster, copy.topic);
+    return wanted.histories.map((history, at) => ({
+      history,
+      isWanted: ({ to }) => to > (ends[at] ?? 0),
+    }));
+  });
+  const archive = await prefetch(deps, rests.flat());
   const commit = commitSteps(snapshot.image, manifest, matches, isPromotion);
   await writer.change({ backup: manifest.id }, commit);
   await writer.snapshot();

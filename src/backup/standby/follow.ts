@@ -1,13 +1,12 @@
 import { delay } from '../../env/abortable.ts';
-import { COORDINATOR_TOPICS, type MetadataImage } from '../../metadata/image.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { STANDBY_LEVEL } from '../../model/features.ts';
 import { isRefusal, withoutRepeats } from '../continuous.ts';
 import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, MismatchError } from '../errors.ts';
-import { type Manifest, partitionsOf } from '../manifest.ts';
-import { historiesOf } from '../restore/history.ts';
+import type { Manifest } from '../manifest.ts';
 import { findLosses, lossWarnings } from '../restore/lost-earlier.ts';
 import type { RestoreOptions } from '../restore/options.ts';
 import { selectNewest } from '../restore/selection.ts';
@@ -16,7 +15,8 @@ import { advance, fillCopies } from './advance.ts';
 import { extentOf } from './copy.ts';
 import { type Match, wantedTopics } from './match.ts';
 import { MovingLease } from './moving-lease.ts';
-import { prefetch, type Rest } from './prefetch.ts';
+import { NextBackup } from './next-backup.ts';
+import { checkState } from './prefetch.ts';
 import { checkEnforced, checkOriginal, maxAgeOf } from './rules.ts';
 import { StandbyWriter } from './standby-writer.ts';
 
@@ -39,15 +39,21 @@ export async function followBackups(
   const { image } = await deps.cluster.snapshot();
   requireFeature(image, STANDBY_LEVEL, 'a standby needs', 'UNSUPPORTED_VERSION');
   const lease = new MovingLease(leaseDeps(deps), `follower of ${image.cluster!.clusterId}`);
+  const choice = new NextBackup();
   let applied: Manifest | undefined;
   try {
     while (!signal?.aborted) {
-      const next = await poll(deps, options, lease, applied).catch((error: Error): undefined => {
-        if (signal?.aborted) return;
-        if (applied === undefined && (isRefusal(error) || error instanceof MismatchError))
-          throw error;
-        deps.warn(`the standby is not up to date, and the command keeps trying: ${error.message}`);
-      });
+      const next = await poll(deps, options, lease, choice, applied).catch(
+        (error: Error): undefined => {
+          if (signal?.aborted) return;
+          if (applied === undefined && (isRefusal(error) || error instanceof MismatchError))
+            throw error;
+          choice.noteFailure(error);
+          deps.warn(
+            `the standby is not up to date, and the command keeps trying: ${error.message}`,
+          );
+        },
+      );
       if (next === 'promoted') return await lease.moveTo([]).then(() => next);
       if (next !== undefined && next !== applied) await onApplied(next);
       else await delay(POLL_MS, env.timers, signal).catch(() => {});
@@ -64,13 +70,15 @@ async function poll(
   deps: BackupDeps,
   options: FollowOptions,
   lease: MovingLease,
+  choice: NextBackup,
   applied: Manifest | undefined,
 ): Promise<Manifest | 'promoted'> {
   const { archive, cluster, warn } = deps;
   if (await isPromoted(deps)) return 'promoted';
   const ids = await archive.someIds();
-  if (applied !== undefined && applied.id === ids.at(-1)) return applied;
-  const selection = await selectNewest(archive, ids, {});
+  const chosen = choice.choose(ids, cluster.env.clock.monotonicMs());
+  if (applied?.id === chosen) return applied;
+  const selection = await selectNewest(archive, [chosen], {});
   const { manifest } = selection;
   const snapshot = await cluster.snapshot();
   const { image } = snapshot;
@@ -89,15 +97,16 @@ async function poll(
   const last = ids.filter((id) => id === standby.backup);
   await lease.moveTo([...last, manifest.id]);
   // The promotion will need these files, and cannot go back to an older backup.
-  await prefetch(deps, newState(manifest, applied));
+  await checkState(deps, manifest, applied);
   const losses = await findLosses(last, manifest, undefined, new UnreadFiles(archive, manifest.id));
   for (const text of lossWarnings(losses.filter(({ isUsual }) => !isUsual))) warn(text);
   for (const { name } of manifest.excluded ?? [])
     warn(`the backups exclude topic ${name}, so a promotion would lack it`);
 
   const wanted = wantedTopics(selection, snapshot, options);
-  const { matches, archive: cached } = await advance(deps, writer, manifest, wanted);
-  const due = applied?.id === standby.backup ? matches.filter(hasMoved) : matches;
+  const isFilled = applied?.id === standby.backup;
+  const { matches, archive: cached } = await advance(deps, writer, manifest, wanted, isFilled);
+  const due = isFilled ? matches.filter(hasMoved) : matches;
   await fillCopies({ ...deps, archive: cached }, writer, due);
   await writer.change({ appliedMs: manifest.timeMs, maxAgeMs });
   await lease.moveTo([manifest.id]);
@@ -110,16 +119,6 @@ async function isPromoted({ cluster }: BackupDeps): Promise<boolean> {
   const { client, signal } = cluster;
   const { standby } = await client.admin().describeCluster(signal && { signal });
   return standby?.isPromoting ?? Boolean((await cluster.snapshot()).image.standby?.promotion);
-}
-
-/** What a backup adds to the logs of groups, queues and schedules. */
-function newState({ topics }: Manifest, applied: Manifest | undefined): Rest[] {
-  const known = partitionsOf(applied?.topics ?? []);
-  const state = topics.filter(({ name }) => COORDINATOR_TOPICS.has(name));
-  return state.flatMap(historiesOf).map((history) => {
-    const before = known.get(history.folder);
-    return { history, from: before && before.begunMs === history.begunMs ? before.stable : 0 };
-  });
 }
 
 const hasMoved = ({ wanted, copy: { extents } }: Required<Match>): boolean =>

@@ -1,17 +1,19 @@
 import { forEachLimited } from '../../env/concurrency.ts';
-import { Archive } from '../archive.ts';
+import { COORDINATOR_TOPICS } from '../../metadata/image.ts';
+import { Archive, type EntryFilter } from '../archive.ts';
 import type { BackupDeps } from '../copies.ts';
-import { type Chunk, chunksOf } from '../manifest.ts';
-import type { History } from '../restore/history.ts';
+import { walkFiles } from '../file-walk.ts';
+import { type Chunk, chunksOf, entriesOf, fileName, type Manifest } from '../manifest.ts';
+import { type History, historiesOf } from '../restore/history.ts';
 import { AT_A_TIME, Transfer } from '../transfer.ts';
 
 /** What a backup adds beyond this is downloaded twice. */
 const CACHED_BYTES = 256 * 1024 * 1024;
 
-/** The part of a partition from an offset on. */
+/** The part of a partition that is to be read. */
 export interface Rest {
   readonly history: History;
-  readonly from: number;
+  readonly isWanted: EntryFilter;
 }
 
 /**
@@ -26,12 +28,42 @@ export async function prefetch(
   const cached = new CachingArchive(archive.store);
   // The bytes count as copied only when the brokers have them.
   const throttle = new Transfer(cluster.env, transfer.bytesPerSecond);
-  await forEachLimited(rests, AT_A_TIME, async ({ history, from }) => {
-    const reads = cached.readChunks(history.folder, chunksOf(history), ({ to }) => to > from);
+  await forEachLimited(rests, AT_A_TIME, async ({ history, isWanted }) => {
+    const reads = cached.readChunks(history.folder, chunksOf(history), isWanted);
     for await (const { length } of reads) await throttle.moved(length, cluster.signal);
   });
   return cached;
 }
+
+/**
+ * Checks the files of groups, queues and schedules that the last applied backup did not name. Merges
+ * put old records into new files, so offsets cannot tell which these are.
+ *
+ * @throws DamageError
+ */
+export async function checkState(
+  deps: BackupDeps,
+  manifest: Manifest,
+  applied: Manifest | undefined,
+): Promise<void> {
+  const checked = new Set<string>();
+  await walkFiles(deps.archive, entriesOf(applied ? stateOf(applied) : []), {
+    visit(files) {
+      for (const { name } of files) checked.add(name);
+    },
+  });
+  const rests = stateOf(manifest)
+    .flatMap(historiesOf)
+    .map(
+      (history): Rest => ({
+        history,
+        isWanted: (entry) => !checked.has(fileName(history.folder, entry)),
+      }),
+    );
+  await prefetch(deps, rests);
+}
+
+const stateOf = ({ topics }: Manifest) => topics.filter(({ name }) => COORDINATOR_TOPICS.has(name));
 
 class CachingArchive extends Archive {
   readonly #chunks = new Map<string, Uint8Array>();

@@ -1,6 +1,7 @@
 import { VarveError } from '../../client/errors.ts';
 import { mapLimited } from '../../env/concurrency.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import type { Standby } from '../../metadata/standby.ts';
 import { nameList } from '../../model/name-list.ts';
 import { DamageError } from '../../object-store/store.ts';
 import type { Cluster } from '../cluster.ts';
@@ -9,7 +10,7 @@ import { leaseDeps } from '../create.ts';
 import { BackupError } from '../errors.ts';
 import type { Manifest } from '../manifest.ts';
 import { fillTopics, openTopics } from '../restore/carry-out.ts';
-import { bytesLeft, logEndOf } from '../restore/fill-partition.ts';
+import { bytesLeft, logEndsOf } from '../restore/fill-partition.ts';
 import { splitAt } from '../restore/history.ts';
 import { inspect } from '../restore/inspect-target.ts';
 import { backupIn, type RestoreOptions } from '../restore/options.ts';
@@ -28,6 +29,8 @@ import { absentFrom } from './steps.ts';
 
 /** The follower may apply a newer backup while the plan is made. */
 const MAX_ATTEMPTS = 5;
+/** With so little left to copy, the service does not stay down for the sake of uploads. */
+const UNPACED_BYTES = 256 * 1024 * 1024;
 
 interface Promoted {
   readonly manifest: Manifest;
@@ -68,8 +71,7 @@ async function attemptPromotion(
   const snapshot = await cluster.snapshot();
   const { image } = snapshot;
   const standby = image.standby!;
-  const id = backupToPromote(standby, (await archive.someIds()).at(-1)!, options.backup);
-  if (!options.isDryRun) await lease.moveTo([id]).then(() => lease.confirm(id));
+  const id = await chooseBackup(deps, standby, options, lease);
   const all = await selectNewest(archive, await archive.someIds(id), {});
   const { manifest } = all;
   checkOriginal(standby, manifest);
@@ -89,20 +91,37 @@ async function attemptPromotion(
   if (options.isDryRun) return { manifest, plan };
 
   const current = (await cluster.snapshot()).image.standby!;
-  if (current.backup > id || current.promotion !== standby.promotion) throw new OvertakenError();
+  if (current.promotion !== standby.promotion) throw new OvertakenError();
   const writer = new StandbyWriter(cluster, current);
-  let source = archive;
+  const filling = { ...deps, skipsUploadWait: bytes <= UNPACED_BYTES };
   if (!current.isPromoted) {
-    await writer.change({ promotion: id });
+    // This stops the follower even if it has passed the plan, or it might pass the next one, too.
+    const promotion = current.backup > id ? await chooseBackup(deps, current, options, lease) : id;
+    await writer.change({ promotion });
+    if (promotion !== id) throw new OvertakenError();
     const taken = withoutCopies((await writer.snapshot()).image);
     const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));
-    source = (await advance(deps, writer, manifest, left)).archive;
+    filling.archive = (await advance(filling, writer, manifest, left)).archive;
   }
-  const targets = await fillTopics({ ...deps, archive: source }, facts, decision);
+  const targets = await fillTopics(filling, facts, decision);
   if (!current.isPromoted) await writer.change({ isPromoted: true });
   await openTopics(cluster, targets);
   await lease.moveTo([]);
   return { manifest, plan };
+}
+
+/** It also leases the standby's own backup, to fall back on when the follower has let go of it. */
+async function chooseBackup(
+  { archive }: BackupDeps,
+  standby: Standby,
+  { backup, isDryRun }: RestoreOptions,
+  lease: MovingLease,
+): Promise<string> {
+  const id = backupToPromote(standby, (await archive.someIds()).at(-1)!, backup);
+  if (isDryRun) return id;
+  await lease.moveTo([standby.backup || id, id]);
+  await lease.confirm(id);
+  return id;
 }
 
 function checkUnfinished({ standby, topics }: MetadataImage): void {
@@ -125,11 +144,7 @@ async function withProgress(
 ): Promise<SelectedTopic> {
   const topic = copy?.topic ?? topicByName(begun, wanted.name);
   if (!topic?.restore?.isRunning) return wanted;
-  const ends = copy?.isCurrent
-    ? copy.extents.map(({ end }) => end)
-    : await mapLimited([...topic.partitions.keys()], AT_A_TIME, (at) =>
-        logEndOf(cluster, topic, at),
-      );
+  const ends = await logEndsOf(cluster, topic);
   // The plan counts the bytes from there on.
   const histories = await mapLimited([...wanted.histories.entries()], AT_A_TIME, ([at, history]) =>
     splitAt(archive, history, ends[at] ?? 0),

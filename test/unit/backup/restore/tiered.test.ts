@@ -3,6 +3,7 @@ import { Archive } from '../../../../src/backup/archive.ts';
 import { Cluster } from '../../../../src/backup/cluster.ts';
 import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { followBackups } from '../../../../src/backup/standby/follow.ts';
 import { Transfer } from '../../../../src/backup/transfer.ts';
 import { tierImpacts } from '../../../../src/operations/assess-impact.ts';
 import { numbers, tierWorld } from '../../../support/tier-world.ts';
@@ -35,6 +36,28 @@ test('a restore onto a short disk waits for its uploads, however long, and says 
   bucket.fateOf = () => undefined;
   await run(restored);
   expect(await run(replay('old'))).toEqual(numbers(0, 100));
+});
+
+test('a promotion with little to copy does not wait for a bucket that is away', async () => {
+  const { deps: original, warnings } = await backedUp();
+  const { client, servers, admin, bucket, services, run, pass, replay } = await tierWorld({
+    seed: 3,
+  });
+  await run(admin.deleteTopic('t'));
+  services().logs.bytesToEvict = async () => 1e6;
+  bucket.fateOf = ({ name }) => (name.endsWith('.chunk') ? { loses: 'request' } : undefined);
+  const { env } = servers.clients;
+  const deps = () => ({
+    ...original,
+    cluster: new Cluster(client, env, undefined, original.warn),
+    transfer: new Transfer(env, 20_000),
+  });
+  const followed = followBackups(deps(), {}, async () => {});
+  await pass(40_000);
+  expect(`${warnings}`).toContain('waits for uploads');
+  await run(restoreBackup(deps(), {}));
+  expect(await run(replay('t'))).toEqual(numbers(0, 100));
+  expect(await run(followed)).toBe('promoted');
 });
 
 test('the plan for a new cluster says that the old bucket may have newer records', async () => {

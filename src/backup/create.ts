@@ -236,7 +236,7 @@ async function catchUp(
       throw otherCluster(deps.archive, job.clusterId, copied.content.clusterId);
     // A continuous backup saves these requests while it is alone in the destination.
     if (job.series === undefined || before !== base) {
-      await copies.save();
+      if (deps.transfer.doneBytes > 0) await copies.save();
       const { topics } = copied.content;
       // With a listing of a long history in each round, no backup would ever catch up.
       if (!deps.archive.isLong(entriesOf(topics))) await checkFiles(deps.archive, topics);

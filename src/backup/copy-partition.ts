@@ -50,7 +50,14 @@ export function resume(
   const copiedTo = endOf(known);
   // A tombstone in the compacted part deletes nothing that is still there.
   const tombstonesSeenTo = Math.max(tombstonesFrom, log.compactedTo);
-  const fresh = { chunks: [], leaderEpoch, tombstonesSeenTo, compactedTo: 0, uncheckedBefore };
+  const fresh = {
+    chunks: [],
+    leaderEpoch,
+    tombstonesSeenTo,
+    tombstonesFrom,
+    compactedTo: 0,
+    uncheckedBefore,
+  };
   if (known === undefined || copiedTo <= startOffset) return { copy: fresh };
   const chunks = known.chunks.filter(({ to }) => to > startOffset);
   const last = chunks.at(-1)!;
@@ -72,6 +79,7 @@ export function resume(
     copy: {
       leaderEpoch,
       tombstonesSeenTo: seenTo,
+      tombstonesFrom: known.tombstonesFrom,
       compactedTo: known.compactedTo,
       chunks: isReadAgain ? chunks.slice(0, -1) : chunks,
       uncheckedBefore: Math.max(uncheckedBefore, known.uncheckedBefore),
@@ -113,6 +121,10 @@ export async function copyPartition(
       compactingTo = read.compactingTo;
       const compactedTo = Math.max(log.compactedTo, compactingTo);
       if (compactedTo > from) copy = { ...copy, compactedTo };
+      // A log that is no longer compacted does not tell which tombstones it has dropped.
+      const tombstonesFrom = log.compacted ? read.tombstonesFrom : compactedTo;
+      if (copy.tombstonesFrom !== undefined && tombstonesFrom > Math.max(from, copy.tombstonesFrom))
+        copy = { ...copy, tombstonesFrom };
       const chunk = await store(log, read, deps);
       await add(chunk);
       from = chunk.to;

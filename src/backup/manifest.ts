@@ -80,6 +80,8 @@ export interface PartitionCopy {
   readonly leaderEpoch: number;
   /** The chunks need no tombstone before this offset that they lack. */
   readonly tombstonesSeenTo: number;
+  /** The chunks have every tombstone from this offset on. Missing if an older version began them. */
+  readonly tombstonesFrom?: number | undefined;
   /**
    * The chunks may lack records that compaction had removed in favour of records before this
    * offset.

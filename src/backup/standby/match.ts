@@ -85,7 +85,8 @@ async function conflictOfLog(
     return diverged;
   // Backups that build on each other have all tombstones. A store never drops its last markers.
   const isSameCopy = begunMs !== undefined && begunMs === history.begunMs;
-  const completeFrom = Math.max(history.compactedTo, history.tombstonesSeenTo);
+  const completeFrom =
+    history.tombstonesFrom ?? Math.max(history.compactedTo, history.tombstonesSeenTo);
   if (isSameCopy || configs['key.index'] === 'events' || completeFrom <= history.start)
     return undefined;
   if (completeFrom <= (await logEndOf(cluster, topic, partition))) return undefined;

@@ -1,10 +1,13 @@
 import { expect, test } from 'vitest';
 import { idOf } from '../../../../src/backup/archive.ts';
+import { createBackup } from '../../../../src/backup/create.ts';
+import { bytesOf } from '../../../../src/backup/manifest.ts';
 import { maxAgeOf } from '../../../../src/backup/standby/rules.ts';
+import { delay } from '../../../../src/env/abortable.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { filesWith } from '../../../support/files-with.ts';
 import { type BackupWorld, large, strings } from '../backup-world.ts';
-import { COMPACTED, imageOf, startFollower, topicsOf, twoSites } from './two-sites.ts';
+import { beforeCalls, COMPACTED, imageOf, startFollower, topicsOf, twoSites } from './two-sites.ts';
 
 const DAY_MS = 86_400_000;
 const namesIn = (world: BackupWorld) => topicsOf(world).map(({ name }) => name);
@@ -67,6 +70,43 @@ test('a table is copied anew if the follower has slept through the life of a tom
   await sync();
   expect(`${standby.warnings}`).toMatch(/t is copied anew: .* tombstones/);
   expect((await promote()).records).toEqual({ t: ['1:stays=1', '4:other=2'] });
+});
+
+test('a table is copied anew if a tombstone is dropped while a full backup runs', async () => {
+  const { original, sync, promote } = await twoSites();
+  await original.run(
+    original.admin.createTopic({ name: 't', partitionCount: 1, configs: COMPACTED }),
+  );
+  await original.send('t', ['gone=1']);
+  await sync();
+  await original.send('t', ['gone', 'k=1']);
+  original.log('t').roll();
+  await original.pass(3_000);
+  const deps = original.depsOf(original.client);
+  await original.send('t', ['k=2']);
+  beforeCalls(deps.cluster, async ({ path }) => {
+    if (!path.endsWith('ReadBatches')) return;
+    original.log('t').roll();
+    await delay(3_000, original.env.timers);
+  });
+  await original.run(createBackup(deps, true));
+  expect(original.log('t').tombstonesFrom).toBe(2);
+  expect((await promote()).records).toEqual({ t: ['3:k=2'] });
+});
+
+test('a standby goes on when a backup copies a topic anew that compaction has shrunk', async () => {
+  const { original, standby, sync, promote } = await twoSites();
+  const configs = { ...COMPACTED, 'delete.retention.ms': `${DAY_MS}` };
+  await original.run(original.admin.createTopic({ name: 't', partitionCount: 1, configs }));
+  await original.send('t', ['gone=1', ...Array(10).fill(`k=${'x'.repeat(900_000)}`)]);
+  await sync();
+  await original.send('t', ['gone', 'k=1', 'k=2']);
+  original.log('t').roll();
+  await original.pass(3_000);
+  const { topics } = await original.archive.manifest((await sync()).id);
+  expect(bytesOf(topics.at(-1)!.partitions[0]!.chunks)).toBeLessThan(2_000);
+  expect(standby.warnings).toEqual([]);
+  expect((await promote()).records).toEqual({ t: ['13:k=2'] });
 });
 
 test('records that only the standby has compacted come back when compaction is switched off', async () => {

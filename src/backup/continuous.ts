@@ -1,7 +1,6 @@
-import { VarveError } from '../client/errors.ts';
 import { delay } from '../env/abortable.ts';
-import { FileError, type Timer } from '../env/ports.ts';
-import { DamageError, RefusedError } from '../object-store/store.ts';
+import type { Timer } from '../env/ports.ts';
+import { DamageError } from '../object-store/store.ts';
 import type { Series } from './copies.ts';
 import { type BackupDeps, continueSeries, leaseDeps } from './create.ts';
 import { MismatchError } from './errors.ts';
@@ -9,6 +8,7 @@ import type { BadFile } from './file-walk.ts';
 import { entriesOf, type Manifest } from './manifest.ts';
 import { isOutOfSpace, pruneBackups } from './prune.ts';
 import { thinning } from './prune-rules.ts';
+import { isRefusal, withoutRepeats } from './unattended.ts';
 
 export const RETRY_MS = 5_000;
 /**
@@ -28,8 +28,6 @@ const TRUSTING_MS = 60_000;
  */
 const NO_SPACE_FACTOR = 4;
 const MAX_RETRY_MS = 10 * 60_000;
-/** A warning that keeps coming is repeated so often. */
-const REPEAT_MS = 10 * 60_000;
 /** A backup that is this late is reported, and then again at this interval. */
 const OVERDUE_MS = 5 * 60_000;
 
@@ -106,22 +104,4 @@ export async function backUpContinuously(
     overdue?.cancel();
     await upkeep;
   }
-}
-
-export const isRefusal = (error: Error): boolean =>
-  error instanceof RefusedError ||
-  (error instanceof FileError && ['EACCES', 'EPERM', 'EROFS', 'ENOTDIR'].includes(error.code)) ||
-  (VarveError.is(error) && !error.retriable);
-
-export function withoutRepeats({ cluster, warn }: BackupDeps): (text: string) => void {
-  const toldMs = new Map<string, number>();
-  return (text) => {
-    const nowMs = cluster.env.clock.monotonicMs();
-    for (const [each, ms] of toldMs) if (nowMs - ms >= REPEAT_MS) toldMs.delete(each);
-    // Each attempt gives its files other names.
-    const kind = text.replace(/((leases|packs)\/\S+|\S+\.page\S*)(?=.*: )/, '');
-    if (toldMs.has(kind)) return;
-    toldMs.set(kind, nowMs);
-    warn(text);
-  };
 }

@@ -1,6 +1,6 @@
 import { delay } from '../env/abortable.ts';
 import { forEachLimited } from '../env/concurrency.ts';
-import { DamageError, type StoredObject } from '../object-store/store.ts';
+import { DamageError, orDamage, type StoredObject } from '../object-store/store.ts';
 import { type Archive, manifestName, problemOf, unfinishedName } from './archive.ts';
 import { BackupError } from './errors.ts';
 import { firstBadFiles, reuseProblemOf } from './file-check.ts';
@@ -199,7 +199,7 @@ async function plan(archive: Archive, leases: Leases, survey: Survey, options: P
   const givenUp = [];
   for (const writer of WRITERS) {
     const name = unfinishedName(writer);
-    const unfinished = await archive.unfinished(writer).catch(orDamage);
+    const unfinished = await orDamage(archive.unfinished(writer));
     if (unfinished === undefined || unfinished instanceof DamageError) continue;
     const isOld = (lists.get(name)?.modifiedMs ?? leases.nowMs) < leases.nowMs - STRAY_MS;
     const isStale =
@@ -278,7 +278,7 @@ async function sortBackups(
 ) {
   const ids = (await archive.someIds()).toReversed();
   const read = (id: string | undefined) =>
-    id === undefined ? undefined : archive.manifest(id).catch(orDamage);
+    id === undefined ? undefined : orDamage(archive.manifest(id));
   const whole = (found?: Manifest | DamageError) =>
     found instanceof DamageError ? undefined : found;
   const removed: string[] = [];
@@ -298,9 +298,4 @@ async function sortBackups(
     await visit(found!, isKept);
   }
   return { removed, kept, lost: before.beyond(after) };
-}
-
-function orDamage(error: unknown): DamageError {
-  if (error instanceof DamageError) return error;
-  throw error;
 }

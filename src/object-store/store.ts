@@ -84,6 +84,16 @@ export class DamageError extends StoreError {
   }
 }
 
+/** Returns a `DamageError` instead of throwing it. */
+export async function orDamage<T>(read: T | Promise<T>): Promise<T | DamageError> {
+  try {
+    return await read;
+  } catch (error) {
+    if (error instanceof DamageError) return error;
+    throw error;
+  }
+}
+
 /** An object is encrypted with another key. Damage to its header can look the same. */
 export class WrongKeyError extends StoreError {
   override readonly name = 'WrongKeyError';

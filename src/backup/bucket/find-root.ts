@@ -1,5 +1,5 @@
 import { forEachLimited, mapLimited } from '../../env/concurrency.ts';
-import { DamageError } from '../../object-store/store.ts';
+import { DamageError, orDamage } from '../../object-store/store.ts';
 import { type Entry, emptyRoot, endOf, type Root } from '../../tier/format/manifest.ts';
 import type { PartitionDescription } from '../../tier/format/topic-description.ts';
 import type { PartitionObjects } from '../../tier/partition-objects.ts';
@@ -13,16 +13,6 @@ export interface FoundRoot {
   readonly root: Root;
   /** Why a newer root could not be used. */
   readonly damage?: DamageError | undefined;
-}
-
-/** Returns a `DamageError` instead of throwing it. */
-export async function orDamage<T>(read: T | Promise<T>): Promise<T | DamageError> {
-  try {
-    return await read;
-  } catch (error) {
-    if (error instanceof DamageError) return error;
-    throw error;
-  }
 }
 
 /**

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { mapLimited } from '../../env/concurrency.ts';
 import { counted } from '../../model/quantities.ts';
-import { DamageError } from '../../object-store/store.ts';
+import { DamageError, orDamage } from '../../object-store/store.ts';
 import { endOf } from '../../tier/format/manifest.ts';
 import { stampIn } from '../../tier/format/object-names.ts';
 import type { PartitionObjects } from '../../tier/partition-objects.ts';
@@ -15,7 +15,7 @@ import type { Selection } from '../restore/selection.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import type { BucketArchive } from './bucket-archive.ts';
 import type { ChosenTopic } from './choose-topics.ts';
-import { type FoundRoot, findRoot, orDamage } from './find-root.ts';
+import { type FoundRoot, findRoot } from './find-root.ts';
 import { partitionCountOf } from './stored-topics.ts';
 
 const DEFAULT_REPLICAS = 3;

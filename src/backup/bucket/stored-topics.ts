@@ -1,6 +1,6 @@
 import { mapLimited } from '../../env/concurrency.ts';
 import type { TopicId } from '../../model/ids.ts';
-import { DamageError, ENCRYPTED } from '../../object-store/store.ts';
+import { DamageError, ENCRYPTED, orDamage } from '../../object-store/store.ts';
 import { descriptionFolder, isKind, TOP } from '../../tier/format/object-names.ts';
 import {
   compareDescriptions,
@@ -11,7 +11,6 @@ import { BackupError, MismatchError } from '../errors.ts';
 import type { Warn } from '../restore/inspect-target.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import type { BucketArchive } from './bucket-archive.ts';
-import { orDamage } from './find-root.ts';
 
 const PATH = /^([\w-]{22})\/(\d{1,6}|about)\/([^/]+)$/;
 

@@ -71,7 +71,7 @@ export function planQueues(facts: Facts, warn: Warn): QueueStep[] {
       .flatMap((name) => topics.get(name) ?? [])
       .map((topic) => {
         const isFormer = !jobTopicsOf(current).includes(topic.name);
-        const choice = choose(facts, queue, original, topic, isFormer ? () => {} : warn);
+        const choice = (isFormer ? chooseFormer : choose)(facts, queue, original, topic, warn);
         const partitions = choice.partitions.map((jobs, at) =>
           replacing(facts, queue.name, topic.name, at, jobs),
         );
@@ -89,6 +89,14 @@ function topicIdsOf(states: QueueStates | undefined): (queue: QueueImage) => str
     ...starts.map(({ topicId }) => topicId),
   ];
 }
+
+/** The plan does not list a queue that has left the topic, so nobody expects it to be rewound. */
+const chooseFormer: typeof choose = (facts, queue, original, topic, warn): Choice => {
+  const options = { ...facts.options, keepsProgress: true };
+  return choose({ ...facts, options }, queue, original, topic, (text) =>
+    warn(`only if you add ${topic.name} to queue ${queue.name} again: ${text}`),
+  );
+};
 
 function choose(
   facts: Facts,

@@ -2,12 +2,18 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { VarveError } from '../../src/client/errors.ts';
 import { deletionImpacts } from '../../src/operations/assess-impact.ts';
-import { copyWorld } from '../support/copy-world.ts';
+import { anotherClient } from '../support/client-world.ts';
+import { storeActions } from '../support/copy-world.ts';
 import { effort } from '../support/effort.ts';
+import { type LogLine, recordingLogger } from '../support/recording-logger.ts';
+import { backupWorld, MemoryStore } from '../unit/backup/backup-world.ts';
+import { startFollower } from '../unit/backup/standby/two-sites.ts';
 
 const STORES = ['a', 'b', 'c', 'd'];
 const STEPS = `append append append copy copy copyOpen declare declare move move serve serve serve
-  reset remove delete undelete purge restart`.split(/\s+/);
+  reset remove delete undelete purge restart rollback failOver failOver follow recover`.split(
+  /\s+/,
+);
 /** The number chooses a key or a store. */
 const sequences = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.nat(11)), {
   minLength: 8,
@@ -15,13 +21,15 @@ const sequences = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.nat(11)), {
   size: 'max',
 });
 
-/** Attempts at a chain of copies with a gap, a whole chain, and a reset of both stores. */
+/** Attempts at a chain of copies with a gap, a whole chain, resets, and restores. */
 const EXAMPLES = [
   'copy append copy purge:1',
   'copy append copy purge purge copy',
   'copy copy declare:8 serve remove:1 reset',
   'copy append declare:8 serve reset',
   'copy append move append copy append move copy append reset',
+  'copyOpen follow append copy append move failOver rollback',
+  'copyOpen declare:8 append failOver copy',
 ].map((text) => [
   text
     .split(' ')
@@ -29,16 +37,28 @@ const EXAMPLES = [
     .map(([name, n = 0]) => [name, Number(n)]),
 ]);
 
+/** An empty cluster. Its seed gives its topics their own ids. */
+async function newSite(seed: number, backups: MemoryStore) {
+  const settings = { 'offsets.topic.num.partitions': '1' };
+  const world = await backupWorld({ seed, settings }, backups);
+  const lines: LogLine[] = [];
+  const client = await anotherClient(world, { logger: recordingLogger(lines) });
+  const logged = () => lines.filter(({ level }) => level === 'warn').map(({ message }) => message);
+  return { ...world, ...storeActions({ ...world, client }), client, admin: client.admin(), logged };
+}
+
 /** Plays the steps up to the first warning of lost or repeated events, which ends all promises. */
 async function play(isQueue: boolean, sequence: [string, number][]): Promise<void> {
-  const settings = { 'offsets.topic.num.partitions': '1' };
-  const world = await copyWorld({ order: 'key' }, { settings });
-  const { admin, client, cluster, run, pass } = world;
-  if (!isQueue) await run(admin.deleteQueue('q'));
+  let seed = 1;
+  let world = await newSite(seed, new MemoryStore());
+  let standby: typeof world | undefined;
+  let { admin, client, cluster, run, pass } = world;
+  await run(admin.createEventStore('a', { partitionCount: 2 }));
   const events: { value: string; store: string; isDue: boolean }[] = [];
   const [live, deleted] = [new Set(['a']), new Set<string>()];
   const history: string[] = [];
   let [head, subscribed, isWarned] = ['a', ['a'], false];
+  let isHeadRestored = false;
   const stores = () => STORES.filter((name) => live.has(name));
   /** A service names the newest store, or its source. */
   const current = () =>
@@ -58,6 +78,9 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
   async function copy(keepsOpen: boolean) {
     const next = STORES[STORES.indexOf(head) + 1];
     if (!next) return;
+    // A copy does not resume from a restored source.
+    if (isHeadRestored && live.delete(next)) await run(admin.deleteTopic(next));
+    isHeadRestored = false;
     if (!(await unlessRefused(world.copy(head, next, keepsOpen).then(() => true)))) return;
     live.add(next);
     if (!keepsOpen) head = next;
@@ -65,8 +88,8 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
   async function declare(topics: string[]) {
     history.push(`${topics}`);
     subscribed = topics;
-    if (isQueue) await world.declare(head, { topics });
-    isWarned ||= isQueue && world.warnings().some((text) => text.includes('is a copy of'));
+    if (isQueue) await run(admin.createQueue('q', { topics, order: 'key' }));
+    isWarned ||= isQueue && world.logged().some((text) => text.includes('is a copy of'));
   }
   async function drop(name: string | undefined, purge: boolean) {
     if (!name) return;
@@ -89,7 +112,7 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
     const ended = unlessRefused(
       reader.run({ concurrency: 4 }, async ({ topic, value }) => {
         // Later stores are faster, so their events overtake if nothing stops them.
-        await world.sleep(40 - 10 * STORES.indexOf(topic));
+        await new Promise((done) => world.env.timers.after(40 - 10 * STORES.indexOf(topic), done));
         seen.push(value);
       }),
     );
@@ -111,14 +134,19 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
   async function resetGroup() {
     const { partitions } = await admin.describeGroup('g');
     const topics = current().filter((name) => partitions.some(({ topic }) => topic === name));
-    const { length } = world.warnings();
+    const { length } = world.logged();
     await admin.resetGroupOffsets(
       'g',
       topics.map((topic) => ({ topic, to: 'earliest' })),
     );
-    for (const text of world.warnings().slice(length))
+    for (const text of world.logged().slice(length))
       await admin.deleteGroupOffsets('g', [text.split('--topic ')[1]]);
     return topics;
+  }
+  async function backUp() {
+    await world.backUp();
+    standby ??= await newSite(++seed, world.store);
+    await standby.pass(Math.max(0, world.env.clock.wallMs() - standby.env.clock.wallMs()));
   }
   const steps = {
     serve,
@@ -156,6 +184,37 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
       await run(admin.undeleteTopic(name));
       live.add(name);
     },
+    async rollback() {
+      await declare([current()[0]]);
+      if (!isWarned) await serve();
+    },
+    async follow() {
+      await backUp();
+      const follower = startFollower(standby, standby.client);
+      await follower.next();
+      follower.abort();
+      await standby.run(follower.ended);
+    },
+    /** A promotion if the other site has followed, and otherwise a plain restore. */
+    async failOver() {
+      await backUp();
+      await standby.restore();
+      [world, standby] = [standby, undefined];
+      ({ admin, client, cluster, run, pass } = world);
+      deleted.clear();
+      isHeadRestored = true;
+      // Each cluster needs an empty destination for its backups.
+      world.store.objects.clear();
+    },
+    /** Replaces one store with its backup. */
+    async recover(n) {
+      const topic = pick(stores(), n);
+      history.push(topic);
+      await world.backUp();
+      await run(admin.deleteTopic(topic, { purge: n > 5 }));
+      await world.restore({ topic });
+      isHeadRestored ||= topic === head;
+    },
     async restart() {
       await cluster.killNode(1);
       await cluster.startNode(1);
@@ -163,13 +222,14 @@ async function play(isQueue: boolean, sequence: [string, number][]): Promise<voi
     },
   };
 
-  for (const [step, n] of [['append', 0], ['serve', 0], ...sequence]) {
+  for (const [step, n] of [['declare', 0], ['append', 0], ['serve', 0], ...sequence]) {
     history.push(`; ${step}`);
     await steps[step](n);
     await pass(100);
     if (isWarned) return;
   }
   if (stores().at(-1) !== head) await copy(false);
+  expect(head, history.join(' ')).toBe(stores().at(-1));
   await steps.append(0);
   await declare(current());
   if (isWarned) return;

@@ -1,19 +1,22 @@
 import { planCopy, StoreCopy } from '../../src/operations/stores/copy-store.ts';
+import type { ClientWorld } from './client-world.ts';
 import { queueWorld } from './queue-world.ts';
 
 /** Brokers on virtual time with the event store `a`, which the queue `q` reads. */
 export async function copyWorld(spec = {}, options = {}) {
   const world = await queueWorld({}, options);
-  const { client, admin, run } = world;
+  const { admin, run } = world;
   const declare = (topic: string, more = {}) =>
     run(admin.createQueue('q', { topics: [topic], ...spec, ...more }));
   await run(admin.createEventStore('a', { partitionCount: 2 }));
   await declare('a');
+  return { ...world, declare, ...storeActions(world) };
+}
+
+export function storeActions({ client, run }: ClientWorld) {
   const copyWarnings: string[] = [];
   const warn = (text: string) => void copyWarnings.push(text);
   return {
-    ...world,
-    declare,
     copyWarnings,
     /** The first letter of each event is its key. */
     async append(store: string, ...events: string[]) {
@@ -29,6 +32,6 @@ export async function copyWorld(spec = {}, options = {}) {
       const plan = await run(planCopy(deps, from, { name, partitionCount: 3 }));
       await run(new StoreCopy(deps, plan).run({ keepsOpen }));
     },
-    purge: (name: string) => run(admin.deleteTopic(name, { purge: true })),
+    purge: (name: string) => run(client.admin().deleteTopic(name, { purge: true })),
   };
 }

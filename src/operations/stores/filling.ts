@@ -37,7 +37,9 @@ export async function createTarget(
 export function checkTarget({ topic }: Store, target: Target, sourceId: string): void {
   const { name, partitionCount, configs } = topic;
   if ((configs[COPY_SOURCE] || sourceId) !== sourceId)
-    throw refused(`${name} was filled from another source; choose a new name, or delete it`);
+    throw refused(
+      `${name} was filled from another source, or before its source was restored; choose a new name, or delete it`,
+    );
   if ((target.partitionCount ?? partitionCount) !== partitionCount)
     throw refused(
       `${name} exists with ${partitionCount} partitions, not ${target.partitionCount}; choose a new name, or delete it`,

@@ -67,7 +67,10 @@ export async function fillTopics(
   return targets;
 }
 
-export async function openTopics(cluster: Cluster, targets: readonly Target[]): Promise<void> {
+export async function openTopics(
+  cluster: Cluster,
+  targets: readonly Pick<Target, 'topicId'>[],
+): Promise<void> {
   for (const some of partsOf(targets))
     await cluster.callAny(backupMethods.finishRestore, {
       topicIds: some.map(({ topicId }) => topicId),

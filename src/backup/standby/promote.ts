@@ -20,12 +20,12 @@ import { type SelectedTopic, selectNewest } from '../restore/selection.ts';
 import { validate } from '../restore/validate.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { advance, refillWarnings } from './advance.ts';
-import { withoutCopies } from './copy.ts';
+import { copiesIn, withoutCopies } from './copy.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
 import { MovingLease } from './moving-lease.ts';
 import { backupToPromote, checkOriginal } from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
-import { absentFrom } from './steps.ts';
+import { absentFrom, asideName, isExcluded } from './steps.ts';
 
 /** The follower may apply a newer backup while the plan is made. */
 const MAX_ATTEMPTS = 5;
@@ -105,7 +105,8 @@ async function attemptPromotion(
   }
   const targets = await fillTopics(filling, facts, decision);
   if (!current.isPromoted) await writer.change({ isPromoted: true });
-  await openTopics(cluster, targets);
+  const excluded = copiesIn((await cluster.snapshot()).image).map(({ topic }) => topic);
+  await openTopics(cluster, [...targets, ...excluded]);
   await lease.moveTo([]);
   return { manifest, plan };
 }
@@ -165,7 +166,13 @@ function* promotionWarnings(
   const advice =
     backup && backup < manifest.id ? `; --backup ${backup} is older, and may be quicker` : '';
   for (const text of refillWarnings(matches)) yield text + advice;
-  const absent = absentFrom(manifest, image).map(({ topic }) => topic.name);
+  const absent: string[] = [];
+  for (const copy of absentFrom(manifest, image)) {
+    const { name, topicId } = copy.topic;
+    if (!isExcluded(copy, manifest)) absent.push(name);
+    else
+      yield `topic ${asideName(name, topicId)} opens with the records that the standby had before the exclusion, without groups, queues or schedules`;
+  }
   if (absent.length > 0)
     yield `the promotion removes ${nameList(absent)}, which this backup lacks; --topic then restores such a topic from the last backup that has it`;
 }

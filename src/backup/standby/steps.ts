@@ -15,7 +15,7 @@ const ABSENT_MS = 24 * 3_600_000;
 const ASIDE = /\.standby-[\w-]{22}$/;
 const MAX_PREFIX = 218;
 
-const asideName = (name: string, id: string): string =>
+export const asideName = (name: string, id: string): string =>
   ASIDE.test(name) ? name : `${name.slice(0, MAX_PREFIX)}.standby-${id}`;
 
 /** Gives each topic without a current copy one to fill, and leaves the current ones as they are. */
@@ -38,7 +38,7 @@ export function prepareSteps(
 
 /**
  * Makes the matched copies the current ones. A promotion makes them the topics of an ordinary
- * restore that was interrupted, and removes all others.
+ * restore that was interrupted.
  */
 export function commitSteps(
   image: MetadataImage,
@@ -55,7 +55,7 @@ export function commitSteps(
       : followRequest(wanted, true);
   return [
     ...replacedBy(matches, image).map(remove),
-    ...absent.flatMap((copy) => (isPromotion ? remove(copy) : keepAbsent(copy, manifest))),
+    ...absent.flatMap((copy) => (isPromotion ? endAbsent : keepAbsent)(copy, manifest)),
     ...renamed.flatMap(({ copy: { topic } }) => moveAside(topic, topic.restore!.source)),
     ...matches.flatMap(({ wanted, copy }) => update(copy.topic, requestOf(wanted))),
   ];
@@ -76,11 +76,26 @@ function replacedBy(matches: readonly Match[], image: MetadataImage): Copy[] {
 }
 
 /** A topic that is undeleted, or no longer excluded, need not be copied again. */
-function keepAbsent(copy: Copy, { timeMs, excluded = [] }: Manifest): StandbyStep[] {
-  const { topic, originalId, extents, absentSinceMs = timeMs } = copy;
-  const isExcluded = excluded.some(({ topicId }) => topicId === originalId);
-  if (!isExcluded && timeMs - absentSinceMs > ABSENT_MS) return [remove(copy)];
+function keepAbsent(copy: Copy, manifest: Manifest): StandbyStep[] {
+  const { timeMs } = manifest;
+  const { topic, extents, absentSinceMs = timeMs } = copy;
+  if (!isExcluded(copy, manifest) && timeMs - absentSinceMs > ABSENT_MS) return [remove(copy)];
   return moveAside(topic, sourceOf({ isCurrent: false, extents, absentSinceMs }));
+}
+
+export const isExcluded = ({ originalId }: Copy, { excluded = [] }: Manifest): boolean =>
+  excluded.some(({ topicId }) => topicId === originalId);
+
+/** No backup may be left of an excluded topic, so a promotion opens its copy under another name. */
+function endAbsent(copy: Copy, manifest: Manifest): StandbyStep[] {
+  if (!isExcluded(copy, manifest)) return [remove(copy)];
+  const { topic, extents } = copy;
+  const origins = topic.restore!.origins.map(({ topicId, ends }) => ({
+    topicId,
+    ends: ends.map((end, at) => Math.min(end, extents[at]!.end)),
+  }));
+  const request = asideRequest(topic, sourceOf({ isCurrent: false, extents }));
+  return [{ topicId: topic.topicId, topic: { ...request, origins } }];
 }
 
 function followRequest(wanted: WantedTopic, isCurrent: boolean): BeginRestoreRequest {
@@ -94,15 +109,17 @@ function followRequest(wanted: WantedTopic, isCurrent: boolean): BeginRestoreReq
 const remove = ({ topic }: Copy): StandbyStep => ({ topicId: topic.topicId, topic: undefined });
 
 const moveAside = (topic: TopicImage, source: string): StandbyStep[] =>
-  update(topic, {
-    name: asideName(topic.name, topic.topicId),
-    source,
-    partitionCount: topic.partitions.length,
-    replicationFactor: 0,
-    configs: Object.fromEntries(topic.configs),
-    origins: topic.restore!.origins,
-    leaderEpoch: 0,
-  });
+  update(topic, asideRequest(topic, source));
+
+const asideRequest = (topic: TopicImage, source: string): BeginRestoreRequest => ({
+  name: asideName(topic.name, topic.topicId),
+  source,
+  partitionCount: topic.partitions.length,
+  replicationFactor: 0,
+  configs: Object.fromEntries(topic.configs),
+  origins: topic.restore!.origins,
+  leaderEpoch: 0,
+});
 
 function update(topic: TopicImage, request: BeginRestoreRequest): StandbyStep[] {
   const isSame =

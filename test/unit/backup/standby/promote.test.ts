@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { createBackup } from '../../../../src/backup/create.ts';
 import { large, strings } from '../backup-world.ts';
 import { drain } from '../restore/readers.ts';
 import { imageOf, startFollower, type TwoSites, twoSites } from './two-sites.ts';
@@ -163,4 +164,17 @@ test('a promotion that is killed at any call keeps its backup, though the old si
   }
   expect((await promote()).plan.backup).toBe(second);
   await expect(standby.restore()).rejects.toThrow(/promoted .* already/);
+});
+
+test('a promotion keeps the copy of an excluded topic, which may be the last one', async () => {
+  const { original, standby, follow, kill } = await followed();
+  for (const _ of [1, 2]) {
+    original.cluster.servers.scheduler.skippedMs += 2 * 86_400_000;
+    await original.run(createBackup({ ...original.depsOf(original.client), excluded: ['t'] }));
+    await follow();
+  }
+  await kill(Number.POSITIVE_INFINITY);
+  const { plan } = await standby.restore();
+  const [, name] = /topic (t\.standby-\S+) opens/.exec(`${plan.warnings}`)!;
+  expect(await standby.read(name!)).toEqual(['0:k=1']);
 });

@@ -1,16 +1,14 @@
 import { forEachLimited } from '../env/concurrency.ts';
 import { DamageError } from '../object-store/store.ts';
 import type { Archive } from './archive.ts';
+import { ChunkWriter } from './chunk-writer.ts';
 import type { Cluster } from './cluster.ts';
 import type { CutPartition } from './cut.ts';
 import { firstBadFiles, listData, reuseProblemOf } from './file-check.ts';
 import { keysNeeded } from './keys.ts';
 import {
-  type Chunk,
-  type ChunkFacts,
   type Entry,
   entriesIn,
-  factsOf,
   inlineChunks,
   isPage,
   type Manifest,
@@ -20,7 +18,6 @@ import {
   type Unfinished,
   type Writer,
 } from './manifest.ts';
-import { isMergeable, merge, mergesOf, Packer, runsOf } from './packs.ts';
 import { Pager } from './pager.ts';
 import { AT_A_TIME, type Transfer } from './transfer.ts';
 
@@ -73,23 +70,20 @@ export class Copies {
   writesPages = false;
   /** Empty without encryption. */
   keys: Pick<Manifest, 'keyIds'> = {};
+  readonly chunks: ChunkWriter;
   readonly #deps: BackupDeps;
   readonly #job: Job;
   readonly #base: Manifest | undefined;
-  readonly #packer: Packer | undefined;
-  readonly #beganMs: number;
-  readonly #written = new WeakSet<Chunk>();
   #dueMs: number;
   #isSaved = false;
 
   constructor(deps: BackupDeps, job: Job, base: Manifest | undefined) {
-    const { clock, random } = deps.cluster.env;
+    const { clock } = deps.cluster.env;
     const { series } = job;
     this.#deps = deps;
     this.#job = job;
     this.#base = base;
-    this.#beganMs = clock.wallMs();
-    this.#packer = series && new Packer(deps.archive.store, random, this.#beganMs, series.everyMs);
+    this.chunks = new ChunkWriter(deps, series?.everyMs);
     this.#dueMs = clock.monotonicMs() + (series ? SAVE_CONTINUOUS_MS : 0);
   }
 
@@ -157,13 +151,6 @@ export class Copies {
     if (failure !== undefined) throw failure;
   }
 
-  async write(folder: string, facts: ChunkFacts, batches: Uint8Array): Promise<Chunk> {
-    if (!this.#packer) return await this.#deps.archive.writeChunk(folder, facts, batches);
-    const chunk = await this.#packer.add(facts, batches);
-    this.#written.add(chunk);
-    return chunk;
-  }
-
   /** Returns the copy, of which some chunks may have moved into pages. */
   async set(folder: string, copy: PartitionCopy): Promise<PartitionCopy> {
     this.byFolder.set(folder, copy);
@@ -178,45 +165,13 @@ export class Copies {
     least: number = this.#deps.archive.paging.minMoved,
   ): Promise<readonly Entry[]> {
     const copy = this.byFolder.get(folder)!;
-    const settled = this.writesPages ? this.#settled(inlineChunks(copy.chunks)) : [];
+    const settled = this.writesPages ? this.chunks.settled(inlineChunks(copy.chunks)) : [];
     if (settled.length < least) return copy.chunks;
     const chunks = await this.#pager(folder).append(
       copy.chunks,
-      await this.#unshared(folder, settled),
+      await this.chunks.unshared(folder, settled),
     );
     this.byFolder.set(folder, { ...copy, chunks });
-    return chunks;
-  }
-
-  /** The last chunk may be read again, and the small ones at the end may be merged. */
-  #settled(inline: readonly Chunk[]): Chunk[] {
-    // A pack that no manifest has ever named would outlast the next prune.
-    const isNew = (chunk: Chunk): boolean => chunk.shared !== undefined && this.#written.has(chunk);
-    const firstNew = inline.findIndex(isNew);
-    const older = inline.slice(0, firstNew < 0 ? inline.length - 1 : firstNew);
-    const count = older.findLastIndex((chunk) => !isMergeable(chunk)) + 1;
-    return inline.slice(0, Math.max(count, inline.length - this.#deps.archive.paging.maxInline));
-  }
-
-  /** In a page, a chunk would keep a shared pack for good, with the deleted records of others. */
-  async #unshared(folder: string, settled: readonly Chunk[]): Promise<Chunk[]> {
-    const { archive, warn } = this.#deps;
-    const chunks = [...settled];
-    for (const run of runsOf(settled, ({ shared }) => shared !== undefined)) {
-      if (run.some((chunk) => this.#written.has(chunk))) await this.#packer?.flush();
-      try {
-        const parts = [];
-        for await (const bytes of archive.readChunks(folder, run)) parts.push(bytes);
-        const [facts, batches] = [factsOf(run), Buffer.concat(parts)];
-        const alone = await (this.#packer?.addAlone(facts, batches) ??
-          archive.writeChunk(folder, facts, batches));
-        chunks.splice(chunks.indexOf(run[0]!), run.length, alone);
-      } catch (error) {
-        // Only a continuous run remembers the damage, and copies those records again.
-        if (this.#job.series !== undefined || !(error instanceof DamageError)) throw error;
-        warn(`${error.message}, and this backup needs it; run "varve backup create --full"`);
-      }
-    }
     return chunks;
   }
 
@@ -230,7 +185,7 @@ export class Copies {
     const beganMs = clock.monotonicMs();
     this.#dueMs = Number.POSITIVE_INFINITY;
     const copies = Object.fromEntries(this.byFolder);
-    await this.#packer?.flush();
+    await this.chunks.flush();
     this.#isSaved = true;
     const unfinished = { clusterId, isFull: writer === 'full', base: this.#base?.id ?? '', copies };
     await this.#deps.archive.saveUnfinished(writer, { ...unfinished, ...this.keys });
@@ -241,25 +196,16 @@ export class Copies {
 
   /** Merges small chunks for a third of the interval, and stores all packs. The rest can wait. */
   async pack(partitions: Map<string, PartitionBackup>): Promise<void> {
-    const { archive, cluster, transfer } = this.#deps;
+    const { cluster } = this.#deps;
     const { series } = this.#job;
-    const packer = this.#packer;
-    if (series === undefined || packer === undefined) return;
+    if (series === undefined) return;
     const endMs = cluster.env.clock.monotonicMs() + series.everyMs / 3;
     await forEachLimited([...partitions], AT_A_TIME, async ([folder, partition]) => {
-      const chunks = [...partition.chunks];
-      // A file that no manifest has ever named would outlast the next prune.
-      const older = inlineChunks(chunks).filter((chunk) => !this.#written.has(chunk));
-      for (const run of mergesOf(older, this.#beganMs)) {
-        if (cluster.env.clock.monotonicMs() > endMs) break;
-        const merged = await merge(run, archive.readChunks(folder, run), packer);
-        chunks.splice(chunks.indexOf(run[0]!), run.length, merged);
-        await transfer.moved(merged.bytes, cluster.signal);
-      }
+      const chunks = await this.chunks.merged(folder, partition.chunks, endMs);
       partitions.set(folder, { ...partition, chunks });
       this.byFolder.set(folder, { ...this.byFolder.get(folder)!, chunks });
     });
-    await packer.flush();
+    await this.chunks.flush();
   }
 
   async forget(): Promise<void> {

@@ -60,7 +60,9 @@ async function copyPartitions(deps: BackupDeps, copies: Copies, isMerged: boolea
       const { folder } = log;
       const onCopied = (copy: PartitionCopy) => copies.set(folder, copy);
       const write: CopyDeps['write'] = (facts, batches) =>
-        failure === undefined ? copies.write(folder, facts, batches) : Promise.reject(failure);
+        failure === undefined
+          ? copies.chunks.write(folder, facts, batches)
+          : Promise.reject(failure);
       if (failure !== undefined) return;
       try {
         const begun = copies.byFolder.get(folder)!;

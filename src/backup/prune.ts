@@ -1,23 +1,14 @@
 import { delay } from '../env/abortable.ts';
 import { forEachLimited } from '../env/concurrency.ts';
-import { DamageError, orDamage, type StoredObject } from '../object-store/store.ts';
-import { type Archive, manifestName, problemOf, unfinishedName } from './archive.ts';
+import { DamageError, orDamage } from '../object-store/store.ts';
+import { type Archive, manifestName, unfinishedName } from './archive.ts';
 import { BackupError } from './errors.ts';
-import { firstBadFiles, reuseProblemOf } from './file-check.ts';
-import { FileTable } from './file-table.ts';
-import { type BadFile, type NamedFile, walkFiles } from './file-walk.ts';
+import type { BadFile } from './file-walk.ts';
 import { type Claim, FREEING_SPACE, isPrune, Lease, type LeaseDeps, type Leases } from './lease.ts';
-import { Coverage, type TopicLoss } from './losses.ts';
-import {
-  type EntryLists,
-  entriesIn,
-  entriesOf,
-  type Manifest,
-  PACKS,
-  PAGE_SUFFIX,
-  WRITERS,
-} from './manifest.ts';
+import type { TopicLoss } from './losses.ts';
+import { entriesIn, entriesOf, PACKS, PAGE_SUFFIX, WRITERS } from './manifest.ts';
 import type { Rule } from './prune-rules.ts';
+import { type Survey, sortBackups, surveyFiles, Uses } from './prune-survey.ts';
 import { AT_A_TIME } from './transfer.ts';
 
 /** A younger file that no manifest names may belong to a backup that is running. */
@@ -52,7 +43,7 @@ export async function pruneBackups(deps: LeaseDeps, options: PruneOptions): Prom
 
 async function tryPrune(deps: LeaseDeps, options: PruneOptions): Promise<Pruned | undefined> {
   const { archive } = deps;
-  const survey = await surveyFiles(deps, options);
+  const survey = await surveyFiles(deps, options.stays, options.onBadFile);
   const claim: Claim = options.freesSpace ? FREEING_SPACE : { kind: 'prune' };
   const lease = options.isDryRun ? new Lease(deps, claim) : await soleLease(deps, claim);
   try {
@@ -100,89 +91,6 @@ async function soleLease(deps: LeaseDeps, claim: Claim): Promise<Lease> {
 export function isOutOfSpace(error: unknown): boolean {
   const { code = '', message = '' } = error as { code?: string; message?: string };
   return ['ENOSPC', 'EDQUOT'].includes(code) || /QuotaExceeded|StorageFull/.test(message);
-}
-
-/** The slow part of a prune. It runs without a lease, so that no backup or restore waits for it. */
-interface Survey {
-  /** A backup whose lease comes too late to be seen builds on this one, or on a newer one. */
-  readonly newest: string;
-  /** Set if that backup is not whole. */
-  readonly damage: BadFile | undefined;
-  /** The backups that the rule keeps. Leases may keep more. */
-  readonly kept: ReadonlySet<string>;
-  /** The ids of their pages. */
-  readonly walked: Set<string>;
-  /** The data files that those do not need, by name. A prune removes no other. */
-  readonly candidates: Map<string, StoredObject>;
-}
-
-async function surveyFiles(
-  { archive, signal }: LeaseDeps,
-  { stays, onBadFile }: PruneOptions,
-): Promise<Survey> {
-  const newest = (await archive.someIds()).at(-1)!;
-  const needed = new FileTable();
-  const walked = new Set<string>();
-  const visit = (files: readonly NamedFile[]): void => {
-    signal?.throwIfAborted();
-    for (const { name } of files) needed.set(name);
-  };
-  let lists: EntryLists = [];
-  const { kept } = await sortBackups(
-    archive,
-    (each) => stays(each) || each.id >= newest,
-    async (found, isKept) => {
-      // Another prune may be removing it. Real damage shows again under the lease.
-      if (!isKept || found instanceof DamageError) return;
-      if (found.id === newest) lists = entriesOf(found.topics);
-      await walkFiles(archive, entriesOf(found.topics), { visit, walked });
-    },
-  );
-  const candidates = new Map<string, StoredObject>();
-  let hasTemporary = false;
-  for await (const object of archive.store.list('data/')) {
-    signal?.throwIfAborted();
-    hasTemporary ||= object.isTemporary === true;
-    (needed.has(object.name) ? needed : candidates).set(object.name, object);
-  }
-  const check = (judge: typeof reuseProblemOf) =>
-    firstBadFiles(archive, lists, ({ name, entry }) => {
-      signal?.throwIfAborted();
-      return judge(needed.get(name), entry);
-    });
-  const bad = await check(problemOf);
-  if (onBadFile !== undefined)
-    for (const file of hasTemporary ? await check(reuseProblemOf) : bad) onBadFile(file);
-  return { newest, damage: bad[0], kept: new Set(kept), walked, candidates };
-}
-
-/** Narrows the candidates of a survey. It reads only the pages that the survey has not. */
-class Uses {
-  /** The candidates that a removed backup has named. */
-  readonly released = new Set<string>();
-  readonly #archive: Archive;
-  readonly #survey: Survey;
-  readonly #releasedPages: Set<string>;
-
-  constructor(archive: Archive, survey: Survey) {
-    this.#archive = archive;
-    this.#survey = survey;
-    this.#releasedPages = new Set(survey.walked);
-  }
-
-  /** Returns a damaged page, if these files stay and have one. */
-  async add(lists: EntryLists, stays: boolean): Promise<BadFile | undefined> {
-    const { candidates, walked } = this.#survey;
-    const [damage] = await walkFiles(this.#archive, lists, {
-      walked: stays ? walked : this.#releasedPages,
-      visit: (files) => {
-        for (const { name } of files)
-          if (stays) candidates.delete(name);
-          else if (candidates.has(name)) this.released.add(candidates.get(name)!.name);
-      },
-    });
-    return stays ? damage : undefined;
-  }
 }
 
 async function plan(archive: Archive, leases: Leases, survey: Survey, options: PruneOptions) {
@@ -269,33 +177,3 @@ async function plan(archive: Archive, leases: Leases, survey: Survey, options: P
  */
 const needs = ({ kind, backup = '' }: Claim, id: string): boolean =>
   kind === 'read' || backup === id || (kind === 'continuous' && backup < id);
-
-/** Reads each manifest once, and has three of them in memory. */
-async function sortBackups(
-  archive: Archive,
-  stays: Rule,
-  visit: (found: Manifest | DamageError, isKept: boolean) => Promise<void>,
-) {
-  const ids = (await archive.someIds()).toReversed();
-  const read = (id: string | undefined) =>
-    id === undefined ? undefined : orDamage(archive.manifest(id));
-  const whole = (found?: Manifest | DamageError) =>
-    found instanceof DamageError ? undefined : found;
-  const removed: string[] = [];
-  const kept: string[] = [];
-  const [before, after] = [new Coverage(), new Coverage()];
-  let newer: Manifest | undefined;
-  let next = await read(ids[0]);
-  for (const [at, id] of ids.entries()) {
-    const found = next;
-    next = await read(ids[at + 1]);
-    const manifest = whole(found);
-    const isKept = stays({ id, manifest, older: whole(next), newer });
-    if (isKept) newer = manifest;
-    before.add(manifest);
-    if (isKept) after.add(manifest);
-    (isKept ? kept : removed).unshift(id);
-    await visit(found!, isKept);
-  }
-  return { removed, kept, lost: before.beyond(after) };
-}

@@ -34,7 +34,7 @@ export async function validate(cluster: Cluster, plan: Plan): Promise<void> {
   const busy = groups.filter(({ groupId, state }) => wanted.has(groupId) && state !== 'Empty');
   if (busy.length > 0)
     throw new BackupError(
-      `group ${nameList(busy.map(({ groupId }) => groupId))} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only`,
+      `group ${nameList(busy.map(({ groupId }) => groupId))} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only to give up all offsets, queue progress and scheduled records`,
     );
 }
 

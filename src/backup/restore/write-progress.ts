@@ -66,7 +66,7 @@ async function commit(cluster: Cluster, request: ResetOffsetsRequest): Promise<v
   } catch (error) {
     if (!VarveError.is(error) || error.code !== 'NON_EMPTY_GROUP') throw error;
     throw new BackupError(
-      `group ${groupId} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only. Until then the restored topic keeps its name and refuses all clients`,
+      `group ${groupId} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only to give up all offsets, queue progress and scheduled records. Until then the restored topic keeps its name and refuses all clients`,
     );
   }
 }

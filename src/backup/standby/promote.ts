@@ -82,7 +82,10 @@ async function attemptPromotion(
   const warnings = [...promotionWarnings(image, manifest, matches)];
   const selection = { manifest, topics, warnings };
   const facts = await inspect(deps, options, { selection, withoutCopies });
-  const decision = planRestore(facts);
+  const planned = planRestore(facts);
+  // An earlier run has stored the offsets, and members may have joined since.
+  const groups = standby.isPromoted ? [] : planned.plan.groups;
+  const decision = { ...planned, plan: { ...planned.plan, groups } };
   const bytes = facts.selection.topics.reduce((sum, topic) => sum + bytesLeft(topic), 0);
   const plan = { ...decision.plan, promotion: { bytes } };
   checkRights(facts, decision);

@@ -21,6 +21,7 @@ import type { HeartbeatResponse } from '../../group/modern-heartbeat.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import {
+  activeStandby,
   GROUPS_TOPIC,
   type MetadataImage,
   TRANSACTIONS_TOPIC,
@@ -151,6 +152,7 @@ export class GroupCoordinator implements TopicListener {
    * @throws ApiError here and below: NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS
    */
   async join(groupId: string, asked: Omit<JoinRequest, 'newMemberId'>): Promise<JoinGroupResult> {
+    this.#checkNoStandby();
     const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#config;
     const { sessionTimeoutMs, memberId, instanceId, clientId } = asked;
     if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs) {
@@ -171,6 +173,7 @@ export class GroupCoordinator implements TopicListener {
 
   /** A heartbeat by the newer protocol (KIP-848); see `GroupShard.heartbeatModern`. */
   async heartbeatModern(request: HeartbeatRequest): Promise<HeartbeatResponse> {
+    this.#checkNoStandby();
     const memberId = request.memberId || this.#newMemberId(request.clientId);
     const shard = await this.#shardToBegin(request.groupId, Errors.GROUP_ID_NOT_FOUND);
     return await this.#slices.run(() => shard.heartbeatModern({ ...request, memberId }));
@@ -182,6 +185,7 @@ export class GroupCoordinator implements TopicListener {
    * @param membership the member id is empty for a new member
    */
   async member(membership: Membership, sink: MemberSink): Promise<GroupMember> {
+    this.#checkNoStandby();
     const { minSessionTimeoutMs: min, maxSessionTimeoutMs: max } = this.#config;
     const { groupId, clientId, sessionTimeoutMs } = membership;
     if (sessionTimeoutMs !== undefined && (sessionTimeoutMs < min || sessionTimeoutMs > max)) {
@@ -225,6 +229,7 @@ export class GroupCoordinator implements TopicListener {
    * committed at the new one.
    */
   async stableOffsets(groupId: string, asker?: OffsetsAsker): Promise<readonly StableOffset[]> {
+    this.#checkNoStandby();
     const shard = await this.shardOf(groupId);
     if (topicByName(this.#deps.image(), TRANSACTIONS_TOPIC) !== undefined) {
       const isCurrent = await this.#deps.partition(this.partitionOf(groupId))?.isCurrent();
@@ -236,6 +241,7 @@ export class GroupCoordinator implements TopicListener {
   }
 
   async offsets(groupId: string, asker?: OffsetsAsker): Promise<readonly PartitionOffset[]> {
+    this.#checkNoStandby();
     const { offsets } = await this.shardOf(groupId);
     if (offsets.list(groupId, asker).length === 0) await offsets.copies.reveal(groupId);
     return offsets.list(groupId, asker);
@@ -295,6 +301,18 @@ export class GroupCoordinator implements TopicListener {
     if (!this.#deps.image().queues.has(groupId) || shard.knows(groupId)) return shard;
     const detail = `${groupId} is a queue or share group, not a consumer group; choose another name`;
     throw new ApiError(error, detail);
+  }
+
+  /**
+   * Groups get their offsets with the promotion. A member would block that, and a consumer that
+   * found no offsets would skip or repeat records. Clients retry this error.
+   */
+  #checkNoStandby(): void {
+    if (activeStandby(this.#deps.image()) === undefined) return;
+    throw new ApiError(
+      Errors.COORDINATOR_LOAD_IN_PROGRESS,
+      'this cluster is a standby, so it serves no groups; connect to the active cluster, or promote this one with "varve backup restore"',
+    );
   }
 
   #newMemberId(name: string): string {

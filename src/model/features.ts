@@ -110,6 +110,9 @@ export const DEPLOYS_LEVEL = 7;
 /** From this level on, the manifests of backups share pages. */
 export const BACKUP_PAGES_LEVEL = 7;
 
+/** From this level on, no rollback leads to a version that accepts only one encryption key. */
+export const KEY_ROTATION_LEVEL = 7;
+
 /** From this level on, every leader reserves a job for a lease, and every gateway can claim it. */
 export const JOB_LEASES_LEVEL = 7;
 

@@ -61,6 +61,31 @@ test('tiered records stay readable through both rounds, and verify tells when th
   await roll(NEW, beforeOffset);
 }, 180_000);
 
+test('health and backups warn of a second key for as long as a rollback is possible', async () => {
+  using folder = new TemporaryFolder();
+  const key = `${folder.path}/key`;
+  writeFileSync(key, OLD);
+  const options = [...bucketOptions(folder.path), '--set', `remote.storage.key.file=${key}`];
+  await using cluster = ClusterProcesses.alone(...options);
+  const node = cluster.node(1);
+  node.program = releasedProgram(folder.path, 'd656a34e');
+  await cluster.start(1);
+  await node.stop();
+  node.program = undefined;
+  writeFileSync(key, OLD + NEW);
+  await cluster.start(1);
+  const expectWarnings = async (warns: boolean): Promise<void> => {
+    const backUp = ['backup', 'create', `${folder.path}/backups`, '--key-file', key];
+    for (const args of [['cluster', 'health'], backUp]) {
+      const { code, stdout, stderr } = await cluster.try(1, ...args);
+      expect([code, (stdout + stderr).includes('cannot roll back')], args[0]).toEqual([0, warns]);
+    }
+  };
+  await expectWarnings(true);
+  await cluster.try(1, 'cluster', 'upgrade');
+  await expectWarnings(false);
+});
+
 test('a released destination gets a new key, and needs the old one until a --full and a prune', async () => {
   await using cluster = ClusterProcesses.alone(...FEW_SHARDS);
   await cluster.start(1);

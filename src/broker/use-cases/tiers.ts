@@ -1,4 +1,5 @@
 import { type TopicImage, topicByName, topicsByName } from '../../metadata/image.ts';
+import { earlyRotationWarning } from '../../metadata/key-rotation.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { hasRemoteRecords, isTiered, pointerOf } from '../../metadata/tiers.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
@@ -40,10 +41,11 @@ export const tierUseCases: UseCaseTable<TierUseCases> = {
         request.topics.length === 0
           ? topicsByName(image)
           : [...new Set(request.topics)].flatMap((name) => topicByName(image, name) ?? []);
+      const problem = tiers.problem ?? earlyRotationWarning(image, tiers.bucket.keyIds);
       return {
         hasUrl: remoteStore !== undefined,
         url: (seesAll && remoteStore?.location) || '',
-        problem: tiers.problem === undefined ? '' : shown(tiers.problem),
+        problem: problem === undefined ? '' : shown(problem),
         purgedTopics: seesAll ? image.tiers.purged.size : 0,
         replicas: topics
           .filter((topic) => isTiered(topic) || hasRemoteRecords(image, topic.topicId))

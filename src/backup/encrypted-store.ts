@@ -10,7 +10,7 @@ import {
   WrongKeyError,
 } from '../object-store/store.ts';
 import { unfinishedName } from './archive.ts';
-import { MismatchError } from './errors.ts';
+import { MismatchError, RotatedKeyError } from './errors.ts';
 import { LEASES } from './lease.ts';
 import { type KeyNote, seal, unseal } from './manifest.ts';
 
@@ -24,19 +24,27 @@ export class EncryptedStore implements Store {
   readonly #store: Store;
   readonly #encrypted: AgeStore;
   readonly #key: AgeKey;
+  readonly #acceptsOldKey: boolean;
   /** The hashes in the note. */
   #noted: readonly string[] = [];
 
-  private constructor(store: Store, key: AgeKey, timers: Timers) {
+  private constructor(store: Store, key: AgeKey, timers: Timers, acceptsOldKey: boolean) {
     this.location = store.location;
     this.keyIds = key.ids;
     this.#store = store;
     this.#encrypted = new AgeStore(store, key, timers);
     this.#key = key;
+    this.#acceptsOldKey = acceptsOldKey;
   }
 
-  static async open(store: Store, key: KeyFile, timers: Timers): Promise<EncryptedStore> {
-    return new EncryptedStore(store, await AgeKey.parse(key), timers);
+  /** @param acceptsOldKey for reading one chosen backup, as a newer key may be lost with its site */
+  static async open(
+    store: Store,
+    key: KeyFile,
+    timers: Timers,
+    acceptsOldKey = false,
+  ): Promise<EncryptedStore> {
+    return new EncryptedStore(store, await AgeKey.parse(key), timers, acceptsOldKey);
   }
 
   async put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
@@ -60,9 +68,10 @@ export class EncryptedStore implements Store {
       if (this.#noted.length === 0) throw this.#wrongKey();
       const absent = this.#noted.filter((each) => !this.#key.hashes.includes(each)).map(keyIdOf);
       if (absent.length === 0) throw undecryptable(name);
+      const which = this.#key.hashes.includes(this.#noted.at(-1)!) ? 'an earlier' : 'a';
       throw new DamageError(
         name,
-        `needs an earlier key that ${this.#key.file} lacks (${absent.join(' or ')}), or is damaged`,
+        `needs ${which} key that ${this.#key.file} lacks (${absent.join(' or ')}), or is damaged`,
       );
     }
   }
@@ -98,7 +107,12 @@ export class EncryptedStore implements Store {
       .catch(() => undefined);
     if (note !== undefined && note.keyHash === undefined) throw this.#notEncrypted();
     const noted = note?.keyHash?.split(',') ?? [];
-    if (noted.length > 0 && !this.#key.hashes.includes(noted.at(-1)!)) throw this.#wrongKey();
+    const known = noted.filter((each) => this.#key.hashes.includes(each));
+    if (noted.length > 0 && known.length === 0) throw this.#wrongKey();
+    if (known.at(-1) !== noted.at(-1) && !this.#acceptsOldKey)
+      throw new RotatedKeyError(
+        `${this.location} is now encrypted with another key than that in ${this.#key.file}; add key ${keyIdOf(noted.at(-1)!)} to that file, and restart the command. Without it, only a --backup from before the rotation can be restored`,
+      );
     this.#noted = noted;
   }
 

@@ -7,3 +7,6 @@ export class BackupError extends Error {
 export class MismatchError extends BackupError {
   override readonly name = 'MismatchError';
 }
+
+/** The key file fits the older backups of a destination, but lacks the key of the newest. */
+export class RotatedKeyError extends MismatchError {}

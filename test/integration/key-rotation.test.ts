@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { newKey } from '../../src/object-store/age-key.ts';
@@ -84,6 +85,36 @@ test('health and backups warn of a second key for as long as a rollback is possi
   await expectWarnings(true);
   await cluster.try(1, 'cluster', 'upgrade');
   await expectWarnings(false);
+});
+
+test('a standby whose site never got the new key is promoted with its last backup', async () => {
+  await using original = ClusterProcesses.alone(...FEW_SHARDS);
+  await using standby = ClusterProcesses.alone(...FEW_SHARDS);
+  await Promise.all([original.start(1), standby.start(1)]);
+  const { path } = original.folder;
+  writeFileSync(`${path}/old`, OLD);
+  writeFileSync(`${path}/both`, NEW + OLD);
+  const source = (key: string) => [`${path}/backups`, '--key-file', `${path}/${key}`];
+  await using client = await original.connect();
+  await client.admin().createTopic({ name: 't', partitionCount: 1 });
+  const backUp = async (key: string): Promise<string> => {
+    await client.producer().send({ topic: 't', value: key });
+    const { stdout } = await original.try(1, 'backup', 'create', ...source(key), '--json');
+    return JSON.parse(stdout).id;
+  };
+  const id = await backUp('old');
+  const restore = ['backup', 'restore', ...source('old'), '--brokers', standby.node(1).address];
+  const follower = varveWith({}, [...restore, '--follow']);
+  await once(follower.stdout!, 'data');
+  follower.kill();
+  await finished(follower);
+  const newer = await backUp('both');
+
+  expect(await command(restore)).toMatchObject(failure(`--backup ${id} promotes`));
+  expect(await command([...restore, '--backup', newer])).toMatchObject(failure('needs a key'));
+  expect(await command([...restore, '--backup', id])).toMatchObject({ code: 0 });
+  await using reader = await standby.connect();
+  expect(await valuesOf(reader, 't')).toEqual(['old']);
 });
 
 test('a released destination gets a new key, and needs the old one until a --full and a prune', async () => {

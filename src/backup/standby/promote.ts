@@ -7,7 +7,7 @@ import { DamageError } from '../../object-store/store.ts';
 import type { Cluster } from '../cluster.ts';
 import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
-import { BackupError } from '../errors.ts';
+import { BackupError, RotatedKeyError } from '../errors.ts';
 import type { Manifest } from '../manifest.ts';
 import { fillTopics, openTopics } from '../restore/carry-out.ts';
 import { bytesLeft, logEndsOf } from '../restore/fill-partition.ts';
@@ -51,7 +51,8 @@ export async function promote(
       try {
         return await attemptPromotion(deps, options, lease, onPlan);
       } catch (error) {
-        if (error instanceof DamageError) throw await withWayOut(deps.cluster, error, options);
+        if (error instanceof DamageError || error instanceof RotatedKeyError)
+          throw await withWayOut(deps.cluster, error, options);
         if (!(error instanceof OvertakenError) || attempt === MAX_ATTEMPTS) throw error;
         deps.warn('the standby has changed meanwhile, so the plan is made again');
       }
@@ -194,12 +195,8 @@ function validatedTopics(
   });
 }
 
-/** The last files of a lost site may not have reached a replicated destination. */
-async function withWayOut(
-  cluster: Cluster,
-  error: DamageError,
-  options: RestoreOptions,
-): Promise<Error> {
+/** The last files of a lost site, or its newest key, may not have reached the second site. */
+async function withWayOut(cluster: Cluster, error: Error, options: RestoreOptions): Promise<Error> {
   const { backup, promotion } = (await cluster.snapshot()).image.standby!;
   if (['', promotion, options.backup].includes(backup)) return error;
   return new BackupError(

@@ -244,7 +244,11 @@ export const warningsTo =
   (text: string): void =>
     errors.tell(`${errors.isTerminal ? '\r\u001b[K' : ''}warning: ${printable(text)}\n`);
 
-async function open(place: string, options: Options, context: CommandContext): Promise<LeaseDeps> {
+async function open(
+  place: string,
+  options: Options & { readonly backup?: string },
+  context: CommandContext,
+): Promise<LeaseDeps> {
   const { env, errors, signal, variables } = context;
   const { keyFile = variables['VARVE_BACKUP_KEY_FILE'] || undefined } = options;
   const warn = warningsTo(errors);
@@ -255,7 +259,12 @@ async function open(place: string, options: Options, context: CommandContext): P
   if (keyFile !== undefined) {
     const text = new TextDecoder().decode(await env.files.readFile(keyFile));
     const { EncryptedStore } = await import('../../../backup/encrypted-store.ts');
-    store = await EncryptedStore.open(store, { file: keyFile, text }, env.timers);
+    store = await EncryptedStore.open(
+      store,
+      { file: keyFile, text },
+      env.timers,
+      options.backup !== undefined,
+    );
   }
   return { archive: new Archive(store), env, signal, warn };
 }

@@ -2,7 +2,7 @@ import { useNativeCrc32c } from '../codec/crc32c.ts';
 import { NodeClock } from '../env/node-clock.ts';
 import { NodeRandom } from '../env/node-random.ts';
 import { NodeTimers } from '../env/node-timers.ts';
-import type { Timers } from '../env/ports.ts';
+import type { Clock, Timers } from '../env/ports.ts';
 import { warnProcess } from '../env/process-warning.ts';
 import { loadHttp2PastFakes } from '../env/real-time.ts';
 import { uncaughtErrors } from '../env/uncaught-errors.ts';
@@ -37,11 +37,15 @@ const names = {
  * @throws VarveError NETWORK_EXCEPTION if no broker answers, or INVALID_ARGUMENT for a wrong option
  */
 export function connect(options: ConnectOptions): Promise<Client> {
-  return connectWith(options, new NodeTimers({ keepProcess: true }));
+  return connectWith(options, new NodeTimers({ keepProcess: true }), new NodeClock());
 }
 
 /** Like `connect`. The timers decide whether the client keeps the process alive. */
-export async function connectWith(options: ConnectOptions, timers: Timers): Promise<Client> {
+export async function connectWith(
+  options: ConnectOptions,
+  timers: Timers,
+  clock: Clock,
+): Promise<Client> {
   onlyKnown('`connect`', options, names);
   loadHttp2PastFakes();
   // Half of a reader's time goes into checksums without it.
@@ -49,7 +53,7 @@ export async function connectWith(options: ConnectOptions, timers: Timers): Prom
   const logger = unfailingLogger(options.logger ?? warningLogger(warnProcess));
   const tls = await clientTls(options, timers, logger);
   const tracing = options.tracing === false ? undefined : await loadTracing();
-  const env = { clock: new NodeClock(), timers, random: new NodeRandom(), tracing, uncaughtErrors };
+  const env = { clock, timers, random: new NodeRandom(), tracing, uncaughtErrors };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const transport = new GrpcTransport({ onUnexpectedError }, env);
   return openClient({ ...options, logger }, { env, transport, tls });

@@ -27,6 +27,23 @@ export interface Clock {
   monotonicMs(): number;
   /** Whole milliseconds since 1970, which may jump. For timestamps of records and for people. */
   wallMs(): number;
+  /** Only in the test kit, where jumps of the wall clock are intended and count at once. */
+  readonly test?: TestTime;
+}
+
+/** Says what a skip still waits for; undefined if nothing. It is polled. */
+export type SkipCondition = () => string | undefined;
+
+/** Lets a test skip wall time. */
+export interface TestTime {
+  /** How much of `wallMs` was skipped. */
+  skippedMs(): number;
+  /** The wall clock for due times. It keeps running while a fake `Date` stands still. */
+  runningMs(): number;
+  /** Use `afterOrSkip`. */
+  after(timers: Timers, ms: number, check: () => unknown): Timer;
+  /** Calls `listener` before or after the clock moves. Returns the function that removes it. */
+  onSkip(when: 'before' | 'after', listener: () => SkipCondition): () => void;
 }
 
 export interface Timers {

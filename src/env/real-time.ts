@@ -27,6 +27,10 @@ const isFake = (fn: { readonly name: string }): boolean =>
 export const areTimersFake = (): boolean =>
   [setTimeout, setInterval, setImmediate, queueMicrotask, process.nextTick].some(isFake);
 
+/** Bound functions and proxies print as native code, too, but without a name. */
+export const isDateFake = (): boolean =>
+  !/^function now\(\) \{\s*\[native code\]/.test(`${Date.now}`);
+
 /**
  * Whether this code runs in a test of vitest, jest or node:test, which may fake the timers at any
  * time.

@@ -1,5 +1,6 @@
 import { delay } from '../env/abortable.ts';
 import type { Clock, Timer, Timers } from '../env/ports.ts';
+import { unskippedMs } from '../env/test-time.ts';
 import { type Login, LoginError, type Origin } from '../login/login.ts';
 import { type Logins, NO_LOGIN, type SaslExchange } from '../login/logins.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
@@ -66,7 +67,7 @@ export class ConnectionLogin {
   get leftMs(): number {
     const expiresMs = this.#login?.expiresMs ?? Number.POSITIVE_INFINITY;
     if (expiresMs === Number.POSITIVE_INFINITY) return expiresMs;
-    return Math.max(0, expiresMs - this.#deps.clock.wallMs());
+    return Math.max(0, expiresMs - unskippedMs(this.#deps.clock));
   }
 
   /** After SaslHandshake 0, the SASL messages are frames without a header. */
@@ -168,7 +169,7 @@ export class ConnectionLogin {
     const { clock, config } = this.#deps;
     if (login.principal !== (this.principal ?? login.principal))
       throw new LoginError('a connection cannot log in again as another user');
-    const nowMs = clock.wallMs();
+    const nowMs = unskippedMs(clock);
     const longestMs = config.maxReauthMs || Number.POSITIVE_INFINITY;
     const expiresMs = Math.min(login.expiresMs, nowMs + longestMs);
     this.#exchange = undefined;

@@ -544,7 +544,11 @@ export class Log {
     const isOut = this.#refusal(Errors.KAFKA_STORAGE_ERROR) !== null || this.isDamaged;
     const { config } = this.#state;
     if (isOut || !(isCompacted(config) || config.keyIndex === 'events')) return null;
-    if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) this.roll();
+    if (isActiveSegmentDue(this.#state, this.#state.config, nowMs)) {
+      this.roll();
+      // A segment is compacted only once it is flushed, and a test's skip gives only one pass.
+      if (this.#shared.clock.test) await this.writer.run(() => this.writer.flushDurably());
+    }
     return await findDirtyPart(this.#state, this.#state.config, nowMs, this.#shared.readers);
   }
 

@@ -1,5 +1,6 @@
 import { isScram, SCRAM_MECHANISMS, type ScramMechanism } from '../codec/scram.ts';
 import type { Timer } from '../env/ports.ts';
+import { unskippedMs } from '../env/test-time.ts';
 import { ANONYMOUS } from '../model/caller.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { isLoopback } from '../model/hosts.ts';
@@ -147,7 +148,7 @@ export class Logins {
       return new LoginError(`user ${JSON.stringify(user.name)} has been deleted`, login.principal);
     if (storedKey && Buffer.compare(storedKey, present!.verifiers[0]!.storedKey) !== 0)
       return new LoginError('the password has changed', login.principal);
-    if (clock.wallMs() >= expiresMs) return new ApiError(Errors.LOGIN_EXPIRED);
+    if (unskippedMs(clock) >= expiresMs) return new ApiError(Errors.LOGIN_EXPIRED);
     return access.staleness;
   }
 
@@ -163,7 +164,7 @@ export class Logins {
       unlisten();
     };
     const arm = (): void => {
-      const restMs = this.whyEnded(login, isNeeded) ? 0 : login.expiresMs - clock.wallMs();
+      const restMs = this.whyEnded(login, isNeeded) ? 0 : login.expiresMs - unskippedMs(clock);
       if (Number.isFinite(restMs)) timer = timers.after(restMs, look);
     };
     const look = (): void => {

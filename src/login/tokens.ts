@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { JWTPayload } from 'jose';
+import { unskippedMs } from '../env/test-time.ts';
 import { ApiError } from '../model/errors.ts';
 import { RecentMap } from '../model/recent-map.ts';
 import type { CheckQueue } from './check-queue.ts';
@@ -55,7 +56,7 @@ export class Tokens {
       throw new LoginError(`a token has at most ${MAX_TOKEN} characters`);
     const hash = createHash('sha256').update(token).digest('base64');
     const known = this.#passed.get(hash);
-    if (known !== undefined && this.#deps.clock.wallMs() < known.untilMs) return known.login;
+    if (known !== undefined && unskippedMs(this.#deps.clock) < known.untilMs) return known.login;
     const jose = await import('jose');
     const passed = await this.#verify(host, hash, token, jose).catch((error: unknown) => {
       throw refusalFor(error, jose);
@@ -113,14 +114,14 @@ export class Tokens {
       throw new LoginError(`a token must be signed with one of ${algorithms.join(', ')}`);
     // Outside the queue, where a provider that is slow would hold up passwords, too.
     const publicKey = await found.keys.keyFor(typeof kid === 'string' ? { alg, kid } : { alg });
-    const recheckMs = clock.wallMs() + found.keys.trustMs;
+    const recheckMs = unskippedMs(clock) + found.keys.trustMs;
     const claims = await this.#queue.run(host, hash, async () => {
       const { payload } = await jose.jwtVerify(token, publicKey, {
         issuer,
         algorithms: [...algorithms],
         clockTolerance: clockSkewSeconds,
         requiredClaims: ['exp'],
-        currentDate: new Date(clock.wallMs()),
+        currentDate: new Date(unskippedMs(clock)),
       });
       // The access tokens of Amazon Cognito have no audience, and name their client instead.
       const claim = !('aud' in payload) && 'client_id' in payload ? 'client_id' : 'aud';

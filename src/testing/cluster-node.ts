@@ -5,9 +5,11 @@ import type { CheckedAccess } from '../server/security/access-file.ts';
 import { Server } from '../server/server.ts';
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
 import { noMetrics } from '../telemetry/no-metrics.ts';
+import type { KafkaReaders } from './kafka-readers.ts';
 import { NodeLife } from './node-life.ts';
 import { type PeerNetwork, peerAddress } from './peer-network.ts';
 import { PortForward } from './port-forward.ts';
+import type { TestClock } from './test-clock.ts';
 
 /** What the nodes of a cluster share. */
 export interface ClusterDeps {
@@ -16,6 +18,9 @@ export interface ClusterDeps {
   readonly settings: Readonly<Record<string, string>>;
   readonly firstAccess: CheckedAccess | undefined;
   readonly logger: Logger;
+  readonly clock: TestClock;
+  readonly readers: KafkaReaders;
+  isInMajority(node: ClusterNode): boolean;
 }
 
 /** The settings that give a node its place in the cluster. */
@@ -113,9 +118,11 @@ export class ClusterNode {
   }
 
   async #start(run: Run): Promise<void> {
-    const { env, killed } = run.life;
+    const { killed } = run.life;
     await this.#unlocked;
     if (killed.aborted) return;
+    const clock = this.#cluster.clock.join(() => this.#cluster.isInMajority(this), killed);
+    const env = { ...run.life.env, clock };
     const logger = untilKilled(this.#cluster.logger, killed, { nodeId: this.id });
     const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
     // Not on the timers of the node: its listener needs timers to close.
@@ -135,6 +142,7 @@ export class ClusterNode {
       { env, transport, logger, metrics: noMetrics, onFatal },
     );
     if (killed.aborted) return;
+    if (run.server.broker) run.server.broker.services.meters.observer = this.#cluster.readers;
     this.grpc.forwardTo(run.server.grpcAddress);
     this.kafka.forwardTo(run.server.kafkaAddresses[0]!);
     this.httpApi?.forwardTo(new URL(run.server.httpApiUrl).host);

@@ -9,8 +9,10 @@ import { Server } from '../server/server.ts';
 import { noMetrics } from '../telemetry/no-metrics.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
+import { KafkaReaders } from './kafka-readers.ts';
 import { adminAuthOf, testAccess } from './test-access.ts';
 import { TestClients } from './test-clients.ts';
+import { TestClock } from './test-clock.ts';
 import { testLogger } from './test-logger.ts';
 import {
   type AdminAuth,
@@ -44,10 +46,21 @@ interface RunningServer {
 export class TestBroker implements AsyncDisposable {
   readonly #server: RunningServer;
   readonly #adminAuth: AdminAuth | undefined;
-  readonly #clients = new TestClients();
+  readonly #clients: TestClients;
+  readonly #clock: TestClock;
+  readonly #readers: KafkaReaders;
+  #isClosed = false;
 
   /** @internal Use `startBroker`. */
-  constructor(server: RunningServer, adminAuth?: AdminAuth) {
+  constructor(
+    server: RunningServer,
+    clock: TestClock,
+    readers: KafkaReaders,
+    adminAuth?: AdminAuth,
+  ) {
+    this.#clock = clock;
+    this.#readers = readers;
+    this.#clients = new TestClients(clock.join());
     this.#server = server;
     this.#adminAuth = adminAuth;
   }
@@ -82,11 +95,27 @@ export class TestBroker implements AsyncDisposable {
 
   /** Resolves when a group has committed all records that its topics have now, or a queue has no job. */
   caughtUp(group: string, options: CaughtUpOptions = {}): Promise<void> {
-    return caughtUp(adminTarget([this.address], this.#adminAuth), group, options);
+    return caughtUp(adminTarget([this.address], this.#adminAuth), this.#readers, group, options);
+  }
+
+  /**
+   * Moves the clock forward, also for the clients from `connect`. Delays, retries, cron and retention
+   * become due, while sessions and locks stay. It does not wait for handlers: use `caughtUp` next.
+   */
+  async skip(ms: number): Promise<void> {
+    if (this.#isClosed) throw new Error('the broker is closed');
+    await this.#clock.skip(ms);
+  }
+
+  /** `Date.now()` plus all skips. */
+  now(): number {
+    return this.#clock.now();
   }
 
   /** Stops the broker; resolves when its port and its folder are free again. */
   close(): Promise<void> {
+    this.#isClosed = true;
+    this.#clock.close();
     return this.#server.close().finally(() => this.#clients.release());
   }
 
@@ -123,7 +152,9 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
   const topics = topicSpecs(options.topics);
   const access = testAccess(options);
   const { kafka = '' } = options;
-  const env: Env = options.dataDir === undefined ? memoryEnv() : nodeEnv();
+  const clock = new TestClock();
+  const machine = options.dataDir === undefined ? memoryEnv() : nodeEnv();
+  const env: Env = { ...machine, clock: clock.join() };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const settings = {
     ...testSettings,
@@ -148,11 +179,13 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
       onFatal: () => {},
     },
   );
+  const readers = new KafkaReaders();
+  if (server.broker) server.broker.services.meters.observer = readers;
   try {
     await createResources(adminTarget([server.grpcAddress], access?.adminAuth), topics, options);
   } catch (error) {
     await server.close();
     throw error;
   }
-  return new TestBroker(server, access?.adminAuth);
+  return new TestBroker(server, clock, readers, access?.adminAuth);
 }

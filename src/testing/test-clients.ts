@@ -1,7 +1,7 @@
 import type { Client, ConnectOptions } from '../client/api/client.ts';
 import { connectWith } from '../client/connect.ts';
 import { NodeTimers } from '../env/node-timers.ts';
-import type { Timer, Timers } from '../env/ports.ts';
+import type { Clock, Timer, Timers } from '../env/ports.ts';
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER;
 
@@ -18,10 +18,15 @@ export class TestClients implements Timers {
   readonly #timers = new NodeTimers({ keepProcess: true });
   /** The timers that keep the process alive. */
   readonly #pending = new Set<Timer>();
+  readonly #clock: Clock;
   #isReleased = false;
 
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
   async connect(options: ConnectOptions): Promise<Client> {
-    const client = await this.#keepProcess(connectWith(options, this));
+    const client = await this.#keepProcess(connectWith(options, this, this.#clock));
     for (const name of ['producer', 'consumer', 'projection', 'databaseProjection'] as const) {
       const make = client[name].bind(client) as (...args: unknown[]) => Closable;
       Object.assign(client, { [name]: (...args: unknown[]) => this.#guardClose(make(...args)) });

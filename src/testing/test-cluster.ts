@@ -7,9 +7,11 @@ import { nodeId } from '../model/ids.ts';
 import { unfailingLogger } from '../telemetry/unfailing-logger.ts';
 import { type CaughtUpOptions, caughtUp } from './caught-up.ts';
 import { ClusterNode, PLACE_SETTINGS } from './cluster-node.ts';
+import { KafkaReaders } from './kafka-readers.ts';
 import { PeerNetwork } from './peer-network.ts';
 import { adminAuthOf, testAccess } from './test-access.ts';
 import { TestClients } from './test-clients.ts';
+import { TestClock } from './test-clock.ts';
 import { testLogger } from './test-logger.ts';
 import {
   type AdminAuth,
@@ -65,6 +67,13 @@ export interface TestCluster extends AsyncDisposable {
   leaderOf(topic: string, partition: number): Promise<number>;
   /** Resolves when a group has committed all records that its topics have now, or a queue has no job. */
   caughtUp(group: string, options?: CaughtUpOptions): Promise<void>;
+  /**
+   * Moves the clock forward, also for the clients from `connect`. Delays, retries, cron and retention
+   * become due, while sessions and locks stay. It does not wait for handlers: use `caughtUp` next.
+   */
+  skip(ms: number): Promise<void>;
+  /** `Date.now()` plus all skips. */
+  now(): number;
   /** Ends all nodes, and drops their data. */
   close(): Promise<void>;
 }
@@ -132,7 +141,9 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
 class Cluster implements TestCluster {
   readonly #nodes: ClusterNode[] = [];
   readonly #network = new PeerNetwork();
-  readonly #clients = new TestClients();
+  readonly #clock = new TestClock();
+  readonly #readers = new KafkaReaders();
+  readonly #clients = new TestClients(this.#clock.join(() => this.#majority().length > 0));
   #adminAuth: AdminAuth | undefined;
   #hasFaults = false;
   #closing: Promise<void> | undefined;
@@ -143,6 +154,9 @@ class Cluster implements TestCluster {
     const deps = {
       size,
       network: this.#network,
+      clock: this.#clock,
+      readers: this.#readers,
+      isInMajority: (node: ClusterNode) => this.#majority().includes(node),
       firstAccess: access?.firstAccess,
       settings: {
         ...testSettings,
@@ -228,7 +242,23 @@ class Cluster implements TestCluster {
   async caughtUp(group: string, options: CaughtUpOptions = {}): Promise<void> {
     this.#checkOpen();
     const brokers = this.#majority().map(({ grpc }) => grpc.address);
-    await caughtUp(this.asAdmin(brokers.length > 0 ? brokers : this.addresses), group, options);
+    await caughtUp(
+      this.asAdmin(brokers.length > 0 ? brokers : this.addresses),
+      this.#readers,
+      group,
+      options,
+    );
+  }
+
+  async skip(ms: number): Promise<void> {
+    this.#checkOpen();
+    // During a failover, some due records have no leader to wait for.
+    await this.settle();
+    await this.#clock.skip(ms);
+  }
+
+  now(): number {
+    return this.#clock.now();
   }
 
   close(): Promise<void> {

@@ -1,5 +1,6 @@
 import { MAX_TIMEOUT_FACTOR } from '../env/pause-watch.ts';
 import { randomId } from '../env/random-id.ts';
+import { unskippedMs } from '../env/test-time.ts';
 import { type BrokerImage, listedBrokers, sortedBrokers } from '../metadata/image.ts';
 import type { BucketClaim } from '../metadata/tiers.ts';
 import { ApiError, Errors } from '../model/errors.ts';
@@ -112,7 +113,7 @@ export class Ownership {
     const claim = this.#claim;
     if (judge(claim, this.#claimant, claims.keys()).state !== 'foreign') return false;
     const [newest] = newestClaims(claims.keys());
-    const quietMs = this.#deps.clock.wallMs() - (claims.get(newest ?? '')?.modifiedMs ?? 0);
+    const quietMs = unskippedMs(this.#deps.clock) - (claims.get(newest ?? '')?.modifiedMs ?? 0);
     const waitMs = QUIET_PERIODS * this.#periodMs - quietMs;
     if (!force && newest === undefined)
       throw new ApiError(

@@ -1,5 +1,6 @@
 import { Semaphore } from '../env/concurrency.ts';
 import type { Timer } from '../env/ports.ts';
+import { afterOrSkip } from '../env/test-time.ts';
 import { TimeSlices } from '../env/time-slices.ts';
 import type { RemoteLogs } from '../log/remote-logs.ts';
 import { emptyImage, type MetadataImage } from '../metadata/image.ts';
@@ -197,11 +198,11 @@ export class Tiers {
   }
 
   #tickLater(): void {
-    const { timers, tierConfig, background } = this.#deps;
+    const { tierConfig, background } = this.#deps;
     const isUsed =
       this.#enabled.size > 0 || this.#replicas.size > 0 || this.#image.tiers.claim !== undefined;
     if (this.#timer !== undefined || this.#isStopped || !(isUsed || this.#mustProbe)) return;
-    this.#timer = timers.after(tierConfig.taskIntervalMs, () => {
+    this.#timer = afterOrSkip(this.#deps, tierConfig.taskIntervalMs, () => {
       const ticked = this.#tick().finally(() => {
         this.#timer = undefined;
         this.#tickLater();

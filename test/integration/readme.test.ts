@@ -357,6 +357,10 @@ test.concurrent('the programs of the guides on records run in their order', asyn
   );
 });
 
+test.concurrent('the test of a three-day reminder passes', async () => {
+  expect(await run(example('src/manual/guides/test.md', 'Skip time'))).toMatch(/pass 1\n/);
+});
+
 test.concurrent('the examples of tests pass, and leave nothing that keeps the process', async () => {
   expect(
     await run(example('src/manual/guides/test-a-race.md', 'Test a race of two commands')),

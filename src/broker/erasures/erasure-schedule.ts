@@ -1,4 +1,5 @@
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { afterOrSkip } from '../../env/test-time.ts';
 import type { Log } from '../../log/log.ts';
 import type { LogDirectory } from '../../log/log-directory.ts';
 import { type TopicLogConfig, topicLogConfig } from '../../log/topic-config.ts';
@@ -45,7 +46,7 @@ export class ErasureSchedule {
   readonly #stopping = new AbortController();
   #attempts = new WeakMap<Log, Attempt>();
   #timer: Timer | undefined;
-  #isChecking = false;
+  #checking: Promise<void> | undefined;
 
   constructor(deps: ErasureScheduleDeps, work: ErasureWork) {
     this.#deps = deps;
@@ -54,11 +55,11 @@ export class ErasureSchedule {
 
   start(): void {
     if (this.#timer !== undefined || this.#stopping.signal.aborted) return;
-    const { timers, logs } = this.#deps;
-    this.#timer = timers.after(logs.cleaner.backoffMs, () => {
+    this.#timer = afterOrSkip(this.#deps, this.#deps.logs.cleaner.backoffMs, () => {
       this.#timer = undefined;
       this.start();
       this.beginCheck();
+      return Promise.allSettled([this.#checking]);
     });
     this.#timer.unref();
   }
@@ -74,12 +75,11 @@ export class ErasureSchedule {
   }
 
   beginCheck(): void {
-    if (this.#isChecking) return;
-    this.#isChecking = true;
-    const checked = this.#check().finally(() => {
-      this.#isChecking = false;
+    if (this.#checking !== undefined) return;
+    this.#checking = this.#check().finally(() => {
+      this.#checking = undefined;
     });
-    this.#deps.background(`erase ${this.#work.name}`, checked);
+    this.#deps.background(`erase ${this.#work.name}`, this.#checking);
   }
 
   async #check(): Promise<void> {

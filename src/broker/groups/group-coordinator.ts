@@ -3,6 +3,7 @@ import type { NewTopic } from '../../controller/topics/create-topics.ts';
 import { ShardHost, type ShardKind } from '../../coordinator/shard-host.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
+import { afterOrSkip } from '../../env/test-time.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import {
   type DescribedGroup,
@@ -345,7 +346,7 @@ export class GroupCoordinator implements TopicListener {
   }
 
   #sweepLater(): void {
-    this.#sweep = this.#deps.timers.after(this.#config.retentionCheckMs, () => {
+    this.#sweep = afterOrSkip(this.#deps, this.#config.retentionCheckMs, () => {
       const { loaded, nextTurn } = this.#host;
       const expired = Promise.all(loaded.map(({ offsets }) => offsets.expire(nextTurn)));
       this.#deps.background(
@@ -356,6 +357,7 @@ export class GroupCoordinator implements TopicListener {
         }),
       );
       this.#sweepLater();
+      return Promise.allSettled([expired]);
     });
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
+import type { Caller } from '../../model/caller.ts';
 import { Errors } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { countRecords } from '../../records/batch-view.ts';
@@ -7,8 +8,16 @@ import type { AppendResult } from '../keys/append-to-keys.ts';
 import type { ProduceItem, ProduceResult } from '../produce/produce.ts';
 import type { PartitionMeters } from './partition-meters.ts';
 
+/** Lets the test kit see how consumers read. */
+export interface ReadObserver {
+  foundEnd(caller: Caller, place: TopicPartition, offset: number): void;
+  /** Only for Kafka's Fetch. */
+  fetching(caller: Caller, place: TopicPartition, offset: number, readsAborted: boolean): void;
+}
+
 /** The metrics that a broker records as it serves requests. */
 export class BrokerMeters {
+  observer: ReadObserver | undefined;
   readonly #clock: Clock;
   readonly #partitions: PartitionMeters;
   readonly #produceSeconds: Histogram;

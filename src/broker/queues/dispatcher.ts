@@ -1,4 +1,5 @@
 import type { Timer } from '../../env/ports.ts';
+import { afterOrSkip } from '../../env/test-time.ts';
 import { topicByName } from '../../metadata/image.ts';
 import {
   controlsOf,
@@ -349,7 +350,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #wakeAt(dueMs: number, nowMs: number): void {
     if (dueMs >= (this.#dueTimer?.dueMs ?? Number.POSITIVE_INFINITY)) return;
     this.#dueTimer?.timer.cancel();
-    const timer = this.#deps.timers.after(Math.min(dueMs - nowMs, LONGEST_SLEEP_MS), () => {
+    const timer = afterOrSkip(this.#deps, Math.min(dueMs - nowMs, LONGEST_SLEEP_MS), () => {
       this.#dueTimer = undefined;
       this.wake();
     });

@@ -226,6 +226,7 @@ export class Queues implements TopicListener {
 
   /** See `QueueDeps.nowMs`. After a jump, one of the steady clock's two times is the old one. */
   nowMs(): number {
+    if (this.#deps.clock.test) return this.#deps.clock.test.runningMs();
     const wallMs = this.#deps.clock.wallMs();
     const { earliestMs, latestMs } = this.#steady.now(wallMs, this.#deps.clock.monotonicMs());
     return earliestMs === wallMs ? latestMs : earliestMs;

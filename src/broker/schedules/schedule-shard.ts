@@ -1,5 +1,5 @@
 import type { SerialQueue } from '../../env/concurrency.ts';
-import type { Random, Timer } from '../../env/ports.ts';
+import type { Random, SkipCondition, Timer } from '../../env/ports.ts';
 import type { TimeSlices } from '../../env/time-slices.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { REUSED_ID, sequenceOf } from '../../model/fingerprints.ts';
@@ -87,6 +87,7 @@ export class ScheduleShard {
   readonly #log: ScheduleLog;
   readonly #ending = new AbortController();
   readonly #beganMs: number;
+  readonly #unlisten: (() => void) | undefined;
   /** Null until the scan has ended. */
   #window: Window | null = null;
   /** The window that the scan fills. */
@@ -112,6 +113,7 @@ export class ScheduleShard {
       offsetsMoved: () => {},
       ended: () => this.end(),
     });
+    this.#unlisten = deps.clock.test?.onSkip('after', () => this.#deliverDue());
     this.#scan();
     this.#renewProducer();
   }
@@ -140,6 +142,7 @@ export class ScheduleShard {
 
   end(): void {
     this.#ending.abort(new ApiError(Errors.NOT_COORDINATOR));
+    this.#unlisten?.();
     this.#wake?.timer.cancel();
     this.#window = null;
     this.#scanned = null;
@@ -218,6 +221,30 @@ export class ScheduleShard {
     const freeCapacity =
       this.#window?.live.totals.capacityFor(topic?.prefix ?? '', maxWeight) ?? maxWeight;
     return { freeCapacity, full: refuse('SCHEDULES_FULL', detail) };
+  }
+
+  /** After a test's skip. It does not wait for partitions that cannot take records. */
+  #deliverDue(): SkipCondition {
+    const { targets, now } = this.#deps;
+    // A delay is rounded up by a millisecond.
+    const untilMs = now().latestMs + 1;
+    const isOwed = (target: Target, dueMs: number): boolean =>
+      dueMs <= untilMs &&
+      !(targets.isSuspended(target) || targets.lacksLeader(target) || targets.isRestoring(target));
+    this.#wakeIn(0);
+    return () => {
+      const window = this.#window;
+      const isBehind =
+        window === null ||
+        window.horizonMs <= untilMs ||
+        [...window.heads()].some(({ target, dueMs }) => isOwed(target, dueMs)) ||
+        [...window.outboxes].some(
+          ([target, { dueMs }]) => !this.#arrived.has(target) && isOwed(target, dueMs),
+        );
+      return isBehind && !this.isEnded
+        ? `${this.#name} has not delivered all due records`
+        : undefined;
+    };
   }
 
   #wakeIn(ms: number): void {

@@ -139,7 +139,11 @@ export class Schedules implements TopicListener {
       },
     );
     const steady = new SteadyClock(clock.wallMs(), clock.monotonicMs());
-    const now = (): Now => steady.now(clock.wallMs(), clock.monotonicMs());
+    const now = (): Now => {
+      if (clock.test === undefined) return steady.now(clock.wallMs(), clock.monotonicMs());
+      const nowMs = clock.test.runningMs();
+      return { earliestMs: nowMs, latestMs: nowMs };
+    };
     // A jump is doubted for a while after it is noticed, so a broker must notice it before it leads
     // a shard.
     const watchClock = (): void => {

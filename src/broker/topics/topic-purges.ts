@@ -1,5 +1,6 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { afterOrSkip } from '../../env/test-time.ts';
 import type { LogDirectory } from '../../log/log-directory.ts';
 import {
   type DeletedTopicImage,
@@ -48,9 +49,13 @@ export class TopicPurges {
 
   /** Checks regularly while there are deleted topics. */
   follow(): void {
-    const { timers, background, image } = this.#deps;
+    const { background, image } = this.#deps;
     if (this.#timer !== undefined || this.#isStopped || !hasDeletedTopics(image())) return;
-    this.#timer = timers.after(CHECK_MS, () => background('purge deleted topics', this.#check()));
+    this.#timer = afterOrSkip(this.#deps, CHECK_MS, () => {
+      const checked = this.#check();
+      background('purge deleted topics', checked);
+      return Promise.allSettled([checked]);
+    });
   }
 
   stop(): void {

@@ -4,6 +4,7 @@ import type { PartitionedShard } from '../../coordinator/partition-shard.ts';
 import { coordinatorError, rethrow } from '../../coordinator/shard-errors.ts';
 import { delay } from '../../env/abortable.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { ProducerId } from '../../model/ids.ts';
 import type { EnlistResponse } from '../../rpc/generated/varve/internal/v1/transaction_peer.ts';
@@ -211,7 +212,7 @@ export class TransactionShard {
     try {
       const written = await this.#runtime.write((state, offset) => {
         const known = state.get(transactionalId);
-        const next = decide(known, { nowMs: clock.wallMs(), spareId, uncleanEpoch });
+        const next = decide(known, { nowMs: unskippedMs(clock), spareId, uncleanEpoch });
         const records = next === known ? [] : [{ transactionalId, transaction: next }];
         return { records, response: { next, offset, isStored: next !== known } };
       });
@@ -251,7 +252,7 @@ export class TransactionShard {
     if (now.status !== 'Ongoing') return;
     const { clock, timers } = this.#deps;
     const timeOut = () => this.#run('abort a transaction', () => this.#timeOut(id, now));
-    this.#timeouts.set(id, timers.after(timeLeftMs(now, clock.wallMs()), timeOut));
+    this.#timeouts.set(id, timers.after(timeLeftMs(now, unskippedMs(clock)), timeOut));
   }
 
   async #complete(transactionalId: string, ending: StoredTransaction): Promise<void> {
@@ -263,7 +264,7 @@ export class TransactionShard {
     // Nothing else changes an id while it is ending. The requests that wait need no commit of this:
     // theirs covers it.
     await this.#persevere(async () => {
-      const transaction = completeTransaction(ending, clock.wallMs());
+      const transaction = completeTransaction(ending, unskippedMs(clock));
       this.#runtime.append([{ transactionalId, transaction }]);
     });
     this.#wake(transactionalId);
@@ -299,7 +300,8 @@ export class TransactionShard {
   #isExpired(id: string): boolean {
     const known = this.#runtime.latest.get(id);
     return (
-      known !== undefined && isExpired(known, this.#deps.idExpirationMs, this.#deps.clock.wallMs())
+      known !== undefined &&
+      isExpired(known, this.#deps.idExpirationMs, unskippedMs(this.#deps.clock))
     );
   }
 

@@ -2,6 +2,7 @@ import { ExpressionError, linearExpression } from '../../codec/linear-expression
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import { ShardHost } from '../../coordinator/shard-host.ts';
 import type { Clock, Random, Timers } from '../../env/ports.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import {
   canTransact,
   GROUPS_TOPIC,
@@ -224,7 +225,7 @@ export class Transactions implements TopicListener {
     { pattern, olderThanMs = -Infinity }: TransactionFilter = {},
   ): Promise<TransactionDescription[]> {
     const matches = pattern === undefined ? undefined : matcherOf(pattern);
-    const beforeMs = this.#deps.clock.wallMs() - olderThanMs;
+    const beforeMs = unskippedMs(this.#deps.clock) - olderThanMs;
     const found: TransactionDescription[] = [];
     let cost = 0;
     for (const { committed } of await this.#host.all()) {

@@ -111,6 +111,7 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     needs: EACH_ITEM,
     run(context, requests, terms) {
       const { timers, clock, replicas, meters, refusals } = context;
+      observeFetch(context, requests, terms);
       const fetch = new FetchOnce(
         timers,
         clock,
@@ -167,8 +168,18 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   listOffset: {
     needs: (topic) => [onTopic('Describe', topic)],
     refused: ({ error, detail }) => refusedOffset(error, detail),
-    run: ({ lookup, logger }, topic, partition, spec, known = {}) =>
-      orRefused(logger, 'list an offset', listOffset(lookup, topic, partition, spec, known)),
+    run({ lookup, logger, caller, meters: { observer } }, topic, partition, spec, known = {}) {
+      const found = orRefused(
+        logger,
+        'list an offset',
+        listOffset(lookup, topic, partition, spec, known),
+      );
+      if (observer === undefined || spec !== 'latest') return found;
+      return found.then((result) => {
+        observer.foundEnd(caller, { topic, partition }, result.offset);
+        return result;
+      });
+    },
   },
   offsetForLeaderEpoch: {
     isSync: true,
@@ -224,6 +235,20 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     },
   },
 };
+
+function observeFetch(
+  { meters: { observer }, replicas, caller }: Context,
+  requests: readonly PartitionFetchRequest[],
+  { isolation }: FetchTerms,
+): void {
+  if (observer === undefined) return;
+  for (const { topic: name, topicId, partition, offset } of requests) {
+    const id = Buffer.from(topicId).toString('base64url') as TopicId;
+    const topic = name || replicas.image.topics.get(id)?.name;
+    if (topic)
+      observer.fetching(caller, { topic, partition }, offset, isolation === 'read_uncommitted');
+  }
+}
 
 /** A request names the partitions of a topic one after the other, so they share one check. */
 function byTopic<Item extends { readonly topic: string }>(

@@ -1,3 +1,4 @@
+import { unskippedMs } from '../../env/test-time.ts';
 import { isWarning, problem } from '../../model/problems.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type { Admin } from '../api/admin.ts';
@@ -15,7 +16,9 @@ export function healthMethods(calls: AdminCalls, admin: Admin): HealthMethods {
     async checkHealth(options = {}) {
       calls.check('checkHealth', options);
       const isPartial = !(await seesWholeCluster(admin, options));
-      const problems = findProblems(await gatherFacts(admin, calls.env.clock.wallMs(), options));
+      const problems = findProblems(
+        await gatherFacts(admin, unskippedMs(calls.env.clock), options),
+      );
       return { isHealthy: problems.every(isWarning), isPartial, problems };
     },
 

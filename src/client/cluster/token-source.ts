@@ -1,4 +1,5 @@
 import type { Timer } from '../../env/ports.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import { Errors } from '../../model/errors.ts';
 import { rpcStatusOfError } from '../../rpc/error-message.ts';
 import { RpcError } from '../../rpc/transport.ts';
@@ -88,7 +89,7 @@ export class TokenSource {
     this.#hasWarned = false;
     const before = this.#current;
     if (before?.text === text && before.isUsable) return;
-    const expiresMs = this.#env.clock.monotonicMs() + lifeOf(text, this.#env.clock.wallMs());
+    const expiresMs = this.#env.clock.monotonicMs() + lifeOf(text, unskippedMs(this.#env.clock));
     this.#current = new Token(text, expiresMs, before?.isUsable === false ? 'doubted' : 'good');
     for (const listener of this.#listeners) listener();
   }

@@ -50,6 +50,10 @@ export class Claims {
     return this.#byLock.values().some(({ delivery }) => delivery.type !== AcknowledgeType.release);
   }
 
+  get deliveries(): Iterable<Delivery> {
+    return this.#byLock.values().map(({ delivery }) => delivery);
+  }
+
   list(): PartitionClaims[] {
     return Array.from(Map.groupBy(this.#byLock.values(), partitionName).values(), (claims) => ({
       topic: claims[0]!.topic,

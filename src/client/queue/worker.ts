@@ -1,5 +1,5 @@
 import { currentScopes } from '../../env/async-scopes.ts';
-import type { Timer } from '../../env/ports.ts';
+import type { SkipCondition, Timer } from '../../env/ports.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import { closedError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
@@ -58,6 +58,7 @@ export class Worker {
   /** What the last suspect has allowed, until the process has capacity for another like it. */
   #maxSuspects: number | undefined;
   readonly #unwatch: (() => void) | undefined;
+  readonly #unlisten: (() => void) | undefined;
   #startedJobs = 0;
   #tick: Timer;
   #tickMs = TICK_MS;
@@ -72,6 +73,7 @@ export class Worker {
     this.#suspects = suspects;
     this.#onError = limits.onError;
     this.#unwatch = deps.env.uncaughtErrors?.watch((error) => this.#blame(error));
+    this.#unlisten = deps.env.clock.test?.onSkip('before', () => this.#outcomesStored());
     this.closed = this.#closed.promise;
     this.#concurrency = concurrency;
     this.#timeoutMs = timeoutMs;
@@ -189,6 +191,20 @@ export class Worker {
     return new Promise((resolve) => {
       this.#wake = resolve;
     });
+  }
+
+  /** A retry that reached its broker after a test's skip would wait for its whole backoff. */
+  #outcomesStored(): SkipCondition {
+    const { streams, claims } = this.#leaders;
+    const unconfirmed = (): Delivery[] =>
+      [...streams, claims]
+        .flatMap(({ deliveries }) => [...deliveries])
+        .filter(({ outcome, isEnded }) => outcome !== undefined && !isEnded);
+    const awaited = new Set(unconfirmed());
+    return () => {
+      const delivery = unconfirmed().find((each) => awaited.has(each));
+      return delivery && `the outcome of ${delivery.name} is not stored`;
+    };
   }
 
   #onJobs(deliveries: readonly Delivery[]): void {
@@ -336,6 +352,7 @@ export class Worker {
     if (streams.length > 0) return;
     this.#state = 'closed';
     this.#unwatch?.();
+    this.#unlisten?.();
     this.#limit?.cancel();
     this.#tick.cancel();
     this.#closed.resolve();

@@ -1,4 +1,5 @@
 import { orAbort } from '../../env/abortable.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import type { CloseOptions } from '../api/calls.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type * as api from '../api/requester.ts';
@@ -100,7 +101,7 @@ export class Requester<
     signal?.throwIfAborted();
     const { clock, timers } = this.#env;
     const id = `${this.#idPrefix}.${this.#count++}`;
-    const deadlineMs = expires ? Math.ceil(clock.wallMs() + timeoutMs) : undefined;
+    const deadlineMs = expires ? Math.ceil(unskippedMs(clock) + timeoutMs) : undefined;
     const deadline = new Deadline(`the request to queue ${this.#queue}`, timeoutMs, timers, signal);
     const { promise: replied, resolve: onReply } = Promise.withResolvers<AnyReply>();
     this.#pending.set(id, { deadline, onReply });

@@ -1,4 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import { onceEvery } from '../../telemetry/once-every.ts';
@@ -63,7 +64,7 @@ export class Responder {
   }
 
   isExpired({ deadlineMs }: Request): boolean {
-    return this.#deps.env.clock.wallMs() > deadlineMs;
+    return unskippedMs(this.#deps.env.clock) > deadlineMs;
   }
 
   async sendResult(request: Request, result: unknown): Promise<void> {
@@ -86,7 +87,7 @@ export class Responder {
 
   /** The caller still waits if this clock is ahead of its own, and must learn why nothing runs. */
   #skip(delivery: Delivery, request: Request): void {
-    const lateMs = this.#deps.env.clock.wallMs() - request.deadlineMs;
+    const lateMs = unskippedMs(this.#deps.env.clock) - request.deadlineMs;
     delivery.acknowledge(AcknowledgeType.accept, '', undefined, 'skipped');
     this.warn({ lateMs }, 'a worker skips requests whose deadline has passed');
     this.#send(request, null, { [ReplyHeader.expired]: `${lateMs}` }).catch(() => {});

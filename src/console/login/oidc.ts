@@ -3,6 +3,7 @@ import type { ClientAuth, Configuration } from 'openid-client';
 import type { ClientEnv } from '../../client/client-env.ts';
 import { randomId } from '../../env/random-id.ts';
 import { Renewable } from '../../env/renewable.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import { LoginError } from '../../login/login.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { ConsoleConfig } from '../console-config.ts';
@@ -51,7 +52,7 @@ export class Oidc {
   /** Returns where the browser must go, and the value of the cookie that it must bring back. */
   async begin(redirectUrl: string): Promise<{ url: string; flow: string }> {
     const { clock, random } = this.#deps.env;
-    const flow = `${clock.wallMs() + FLOW_MS}_${randomId(random)}`;
+    const flow = `${unskippedMs(clock) + FLOW_MS}_${randomId(random)}`;
     const [library, provider] = await Promise.all([import('openid-client'), this.#discovered()]);
     const url = library.buildAuthorizationUrl(provider, {
       redirect_uri: redirectUrl,
@@ -74,7 +75,7 @@ export class Oidc {
     const url = new URL(redirectUrl);
     url.search = query;
     const expectedState = this.#derive('state', flow);
-    const isInTime = this.#deps.env.clock.wallMs() < Number.parseInt(flow, 10);
+    const isInTime = unskippedMs(this.#deps.env.clock) < Number.parseInt(flow, 10);
     if (!isInTime || url.searchParams.get('state') !== expectedState)
       throw new LoginError('this browser has not begun that login, or too long ago; try again');
     if (url.searchParams.has('error')) throw new LoginError('the provider has refused the login');

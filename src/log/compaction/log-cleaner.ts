@@ -1,6 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { delay } from '../../env/abortable.ts';
-import { type Clock, FileError, type Random, type Timers } from '../../env/ports.ts';
+import { type Clock, FileError, type Random, type Timer, type Timers } from '../../env/ports.ts';
+import { afterOrSkip } from '../../env/test-time.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { Counter, Metrics } from '../../telemetry/metrics.ts';
 import { LogCorruptError, StorageError } from '../disk/disk-health.ts';
@@ -62,6 +63,7 @@ export class LogCleaner<Log extends Cleanable> {
   #maxDirtyRatio = 0;
   #lastLook: { readonly wallMs: number; readonly monotonicMs: number };
   #running: Promise<void> = Promise.resolve();
+  #backoff: Timer | undefined;
   readonly #stopping = new AbortController();
   /** The passes under way. A log has one at a time. */
   readonly #underWay = new Map<Log, Promise<void>>();
@@ -96,12 +98,17 @@ export class LogCleaner<Log extends Cleanable> {
   }
 
   start(): void {
-    this.#running = this.#run();
+    if (this.#isStopped) return;
+    this.#backoff = afterOrSkip(this.#ports, this.backoffMs, () => {
+      this.#running = this.#run();
+      return this.#running;
+    });
   }
 
   /** Resolves when no log is being compacted any more. */
   async stop(): Promise<void> {
     this.#stopping.abort();
+    this.#backoff?.cancel();
     await this.#running;
     await Promise.allSettled(this.#underWay.values());
   }
@@ -153,11 +160,9 @@ export class LogCleaner<Log extends Cleanable> {
   }
 
   async #run(): Promise<void> {
-    let isBusy = false;
-    while (!this.#isStopped) {
-      if (!isBusy) await this.#pause(this.#settings.cleanerBackoffMs);
-      isBusy = await this.#cleanDirtiest();
-    }
+    let isBusy = true;
+    while (isBusy && !this.#isStopped) isBusy = await this.#cleanDirtiest();
+    this.start();
   }
 
   /** Returns whether a log was compacted, and there may be more to do at once. */
@@ -173,7 +178,8 @@ export class LogCleaner<Log extends Cleanable> {
     const { log, dirty } = found;
     const partition = partitionName(log.topicPartition);
     let isDone = false;
-    await this.#pass(log, hasClockJumped(elapsed) ? -1 : now.wallMs, async (context) => {
+    const hasJumped = this.#ports.clock.test === undefined && hasClockJumped(elapsed);
+    await this.#pass(log, hasJumped ? -1 : now.wallMs, async (context) => {
       const result = await log.compact(dirty, context);
       ({ isDone } = result);
       if (isDone) this.#passes.add(1);

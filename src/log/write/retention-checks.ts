@@ -1,4 +1,5 @@
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { afterOrSkip } from '../../env/test-time.ts';
 import type { LogReporter } from '../log-reporter.ts';
 import { hasClockJumped } from './retention.ts';
 
@@ -68,8 +69,8 @@ export class RetentionChecks {
   }
 
   #checkAfter(delayMs: number): void {
-    const { clock, timers } = this.#deps;
-    const timer = timers.after(delayMs, () => void this.#check());
+    const { clock } = this.#deps;
+    const timer = afterOrSkip(this.#deps, delayMs, () => this.#check());
     this.#next = { timer, atMs: clock.monotonicMs() + delayMs };
   }
 
@@ -80,7 +81,7 @@ export class RetentionChecks {
     const { wallMs, monotonicMs } = this.#last;
     const elapsed = { wallMs: now.wallMs - wallMs, monotonicMs: now.monotonicMs - monotonicMs };
     this.#last = now;
-    this.#hasJumped = hasClockJumped(elapsed);
+    this.#hasJumped = clock.test === undefined && hasClockJumped(elapsed);
     if (this.#hasJumped)
       reporter.warn(elapsed, 'the clock has jumped, nothing is deleted by time this once');
     const goesOn = await check(this.#hasJumped ? null : now.wallMs);

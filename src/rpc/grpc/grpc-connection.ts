@@ -13,6 +13,7 @@ import type {
 import { totalLength } from '../../codec/pieces.ts';
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
 import { realTime } from '../../env/real-time.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import { Errors } from '../../model/errors.ts';
 import { isLoopback } from '../../model/hosts.ts';
 import { type Address, formatAddress, parseAddress } from '../address.ts';
@@ -74,7 +75,7 @@ export interface ConnectionEnv {
 /** One HTTP/2 connection of a `GrpcChannel`. It reconnects after a failure. */
 export class GrpcConnection implements Channel {
   readonly #grpc = checkedGrpcLibrary();
-  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #clock: Pick<Clock, 'wallMs' | 'test'>;
   readonly #timers: Timers;
   readonly #reportUnexpected: (error: unknown) => void;
   readonly #client: Client;
@@ -125,7 +126,7 @@ export class GrpcConnection implements Channel {
     const result = Promise.withResolvers<Uint8Array>();
     const done = Promise.withResolvers<void>();
     let failure: RpcStatus | undefined;
-    const deadline = this.#clock.wallMs() + timeoutMs;
+    const deadline = unskippedMs(this.#clock) + timeoutMs;
     const call = this.#client.makeUnaryRequest(
       path,
       toBuffer,

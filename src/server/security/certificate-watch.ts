@@ -1,4 +1,5 @@
 import type { Clock, Timer, Timers } from '../../env/ports.ts';
+import { unskippedMs } from '../../env/test-time.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Gauge, Metrics } from '../../telemetry/metrics.ts';
 import type { Certificates } from './tls-files.ts';
@@ -89,7 +90,7 @@ export class CertificateWatch {
   #tellOfExpiry(watched: Watched): void {
     const { expiresMs, settings } = watched.certificates;
     watched.expiry.set(expiresMs / 1000);
-    const nowMs = this.#deps.clock.wallMs();
+    const nowMs = unskippedMs(this.#deps.clock);
     const leftMs = expiresMs - nowMs;
     if (leftMs > WARNING_DAYS * DAY_MS || nowMs - watched.warnedMs < DAY_MS) return;
     watched.warnedMs = nowMs;

@@ -82,7 +82,9 @@ const encodeUtf8 = (text: string): Uint8Array => Buffer.from(text, 'utf8');
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 const decodeUtf8 = (bytes: Uint8Array): string => utf8.decode(bytes);
-const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(utf8.decode(bytes));
+/** Drops a byte order mark, which `JSON.parse` refuses. */
+const unmarkedUtf8 = new TextDecoder();
+const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(unmarkedUtf8.decode(bytes));
 
 /** Applications that are not type-checked may give anything. */
 function isSerializer(

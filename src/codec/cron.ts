@@ -16,6 +16,8 @@ let Library: typeof Cron | undefined;
  * @param timeZone empty for UTC
  */
 export function nextCronTime(cron: string, timeZone: string, afterMs: number): number | string {
+  if (/[^\S ]/.test(cron))
+    return 'cron has a tab or other white space; separate its fields with spaces';
   if (cron.length > MAX_LENGTH || !EXPRESSION.test(cron))
     return `cron ${JSON.stringify(cron.slice(0, MAX_LENGTH))} is not an expression of up to ${MAX_LENGTH} characters, such as "30 2 * * *"`;
   if (timeZone !== '' && !isKnown(timeZone))

@@ -2,6 +2,7 @@ import { ProducerBatch } from '../client/producer/producer-batch.ts';
 import { REMEMBERED_BATCHES } from '../client/producer/producer-options.ts';
 import { Compression } from '../codec/compression.ts';
 import { partitionForKey } from '../codec/murmur2.ts';
+import { secondsMistake } from '../codec/schedule-input.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { BatchBuilder } from '../records/batch-builder.ts';
 import { BATCH_HEADER_BYTES } from '../records/batch-view.ts';
@@ -73,6 +74,9 @@ export function planSend({ topic, records }: messages.SendRequest, terms: SendTe
     const { partition = key === null ? keyless : partitionForKey(key, partitionCount) } = record;
     const position = { partition, offset: -1 };
     if (delayMs !== 0 || atMs !== 0 || scheduleId !== '') {
+      // Before any record of the request is stored.
+      const mistake = secondsMistake('at_ms', atMs, nowMs);
+      if (mistake !== undefined) throw invalid(mistake);
       delayed.push(entryOf(record, partition, scheduleId || `${terms.namePrefix}.${index}`));
       return position;
     }

@@ -22,7 +22,9 @@ type Steps<T> = Generator<number, T, void>;
 /** Reads a request from JSON. Each step may throw `CorruptError`. */
 export function* parseRequest(schema: Schema, body: Buffer, format: Format): Steps<Message> {
   if (!isUtf8(body)) throw new CorruptError('the JSON is not in UTF-8');
-  const reader = new JsonReader(body);
+  // Some Windows tools write a byte order mark.
+  const hasMark = body[0] === 0xef && body[1] === 0xbb && body[2] === 0xbf;
+  const reader = new JsonReader(hasMark ? body.subarray(3) : body);
   const message = yield* new RequestParser(reader, format).message(schema, '');
   reader.end();
   return message;

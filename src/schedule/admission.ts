@@ -1,4 +1,5 @@
 import { partitionForKey } from '../codec/murmur2.ts';
+import { secondsMistake } from '../codec/schedule-input.ts';
 import { ByteWriter } from '../codec/writer.ts';
 import { keyHash } from '../log/format/key-hash.ts';
 import { hasVersions, isCompacted, type TopicLogConfig } from '../log/topic-config.ts';
@@ -204,6 +205,8 @@ function checkEntry(entry: ScheduleEntry, nowMs: number): Refusal | null {
   const idBytes = Buffer.byteLength(id);
   if (idBytes === 0 || idBytes > MAX_ID_BYTES)
     return refuse('INVALID_REQUEST', `an id has 1 to ${MAX_ID_BYTES} bytes, not ${idBytes}`);
+  const mistake = cancel ? undefined : secondsMistake('at_ms', atMs, nowMs);
+  if (mistake !== undefined) return refuse('INVALID_TIMESTAMP', mistake);
   const waitMs = delayMs < 0 ? delayMs : Math.max(delayMs, atMs - nowMs);
   if (cancel || repeats(entry) || (waitMs >= 0 && waitMs <= MAX_SCHEDULE_MS)) return null;
   const detail = `the record would wait ${waitMs} ms; it may wait from 0 to ${MAX_SCHEDULE_MS} ms, which is 366 days`;

@@ -1,4 +1,5 @@
 import { nextCronTime } from '../codec/cron.ts';
+import { ruleMistake } from '../codec/schedule-input.ts';
 import { ID_HEADER, LATEST_HEADER, TICK_HEADER } from '../records/tick-headers.ts';
 import { MAX_SCHEDULE_MS, MIN_EVERY_MS, repeatDelayMs } from '../rpc/api/schedule-service.ts';
 import type { Repeat, ScheduleEntry } from '../rpc/generated/varve/v1/schedule.ts';
@@ -36,7 +37,10 @@ export function firstTick(
   nowMs: number,
 ): number | string {
   const repeat = entry.repeat!;
-  const nextMs = faultOf(entry, repeat) ?? nextTick(repeat, nowMs, nowMs);
+  // A program may declare its stored rule again, and a restore brings one with its next tick.
+  const isNew = entry.atMs === 0 && standing?.rule !== ruleOf(repeat);
+  const mistake = isNew ? ruleMistake(repeat) : undefined;
+  const nextMs = faultOf(entry, repeat) ?? mistake ?? nextTick(repeat, nowMs, nowMs);
   if (typeof nextMs === 'string') return nextMs;
   const freshMs = entry.atMs || nextMs;
   if (standing === undefined) return freshMs;

@@ -34,7 +34,7 @@ const requestTarget = (format: Format): Target => ({
     const call = CALLS[(bytes[0] ?? 0) % CALLS.length]!;
     const body = Buffer.from(bytes.subarray(1));
     const message = parsed(call, body, format);
-    const plain = JSON.stringify(JSON.parse(`${body}`));
+    const plain = JSON.stringify(JSON.parse(new TextDecoder().decode(body)));
     if (format !== 'json') deepStrictEqual(parsed(call, plain, format), message);
     const codec = jsonMethod(call).method.request;
     deepStrictEqual(comparable(codec.decode(codec.encode(message))), comparable(message));

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { passwordIn } from '../../codec/password-text.ts';
 import { principalOf } from '../../model/acl.ts';
 import { printable } from '../../model/printable.ts';
 import { addAdminOptions, addNoun } from '../arguments/declare.ts';
@@ -105,7 +106,7 @@ async function readPassword({ input, signal }: CommandContext): Promise<string> 
     if (bytes.length > MAX_INPUT_BYTES) break;
   }
   signal.throwIfAborted();
-  const password = new TextDecoder().decode(bytes).replace(/\r?\n?$/, '');
+  const password = passwordIn(new TextDecoder().decode(bytes));
   if (/^[^\r\n\ufffd]+$/.test(password) && bytes.length <= MAX_INPUT_BYTES) return password;
   throw usage('standard input must have one line of UTF-8: the password');
 }

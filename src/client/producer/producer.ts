@@ -1,4 +1,6 @@
+import { ruleWarnings } from '../../codec/schedule-input.ts';
 import { orAbort } from '../../env/abortable.ts';
+import type { Clock } from '../../env/ports.ts';
 import type { ScheduleEntry } from '../../rpc/generated/varve/v1/schedule.ts';
 import type * as api from '../api/producer.ts';
 import type {
@@ -14,6 +16,7 @@ import type { ClientEnv, Tracing } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { onlyKnown, topicName, type UnknownOptions } from '../options.ts';
+import { readBackWarnings } from '../warnings.ts';
 import { Outbox, type ProducerDeps } from './outbox.ts';
 import { producerSettings } from './producer-options.ts';
 import { ScheduleSender } from './schedule-sender.ts';
@@ -25,6 +28,8 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
 {
   readonly #tracing: Tracing | undefined;
   readonly #unknown: UnknownOptions;
+  readonly #clock: Clock;
+  readonly #warn: (text: string, topic: string) => void;
   readonly #outbox: Outbox;
   readonly #schedules: ScheduleSender;
   readonly #stops: readonly (() => void)[];
@@ -34,6 +39,8 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     const settings = producerSettings(options, deps.limits);
     const { partitioner } = options;
     this.#tracing = env.tracing;
+    this.#clock = env.clock;
+    this.#warn = readBackWarnings(deps.logger);
     this.#unknown = deps.unknown;
     this.#outbox = new Outbox(options, settings, env, deps);
     this.#schedules = new ScheduleSender({ ...settings, partitioner }, env, deps);
@@ -62,6 +69,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
       this.#change('`schedule`', record, options, (topic) =>
         entryOf(
           record,
+          this.#clock.wallMs(),
           () => this.#schedules.newId(),
           (plain) => this.#outbox.recordOf(topic, plain),
         ),
@@ -112,7 +120,14 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
       const signal = options?.signal;
       signal?.throwIfAborted();
       const topic = topicName(given?.topic);
-      return orAbort(this.#schedules.send(topic, entryFor(topic), signal), signal);
+      const entry = entryFor(topic);
+      const stored = orAbort(this.#schedules.send(topic, entry, signal), signal);
+      const warnings = entry.repeat === undefined ? [] : [...ruleWarnings(entry.repeat)];
+      if (warnings.length === 0) return stored;
+      return stored.then((scheduled) => {
+        for (const warning of warnings) this.#warn(warning, topic);
+        return scheduled;
+      });
     } catch (error) {
       return Promise.reject(error);
     }

@@ -1,4 +1,5 @@
 import { types } from 'node:util';
+import { secondsMistake } from '../../codec/schedule-input.ts';
 import type { NewRecord } from '../../records/record.ts';
 import {
   MAX_ID_BYTES,
@@ -33,6 +34,7 @@ const fieldsOfRead = { ...fields, timestampMs: true, offset: true, attempt: true
 /** @param encode turns a record into bytes as `send` does */
 export function entryOf<K, V>(
   given: ScheduledRecord<K, V> | RepeatingRecord<K, V>,
+  nowMs: number,
   newId: () => string,
   encode: (record: ProducerRecord<K, V>) => NewRecord,
 ): ScheduleEntry {
@@ -48,6 +50,9 @@ export function entryOf<K, V>(
     throw argumentError(
       `delayMs is ${delayMs}; a record may wait ${MAX_SCHEDULE_MS} ms, which is 366 days`,
     );
+  const atMs = types.isDate(at) ? at.getTime() : at === undefined ? 0 : at;
+  const mistake = typeof atMs === 'number' && secondsMistake('`at`', atMs, nowMs);
+  if (mistake) throw argumentError(mistake);
   const record = encode(
     headers === undefined ? { topic, key, value } : { topic, key, value, headers },
   );
@@ -56,9 +61,7 @@ export function entryOf<K, V>(
   return {
     id: id === undefined ? newId() : idOf(id),
     cancel: false,
-    atMs: wholeNumber('`at`', types.isDate(at) ? at.getTime() : at === undefined ? 0 : at, {
-      min: 0,
-    }),
+    atMs: wholeNumber('`at`', atMs, { min: 0 }),
     delayMs: repeat === undefined ? Math.ceil(delayMs ?? 0) : repeatDelayMs(repeat),
     partition: partition === undefined ? undefined : partitionIndex(partition, topic),
     key: copyOf(record.key),
@@ -102,7 +105,8 @@ function repeatOf(
   if (cron === '' || timeZone === '')
     throw argumentError(`\`${cron === '' ? 'cron' : 'timeZone'}\` must not be empty`);
   return {
-    cron: text('`cron`', cron as string),
+    // A crontab has tabs, and brokers take only spaces.
+    cron: text('`cron`', cron as string).replace(/\s/g, ' '),
     timeZone: timeZone === undefined ? '' : text('`timeZone`', timeZone as string),
     everyMs: 0,
     latestOnly,

@@ -1,5 +1,6 @@
 import { dirname, resolve } from 'node:path';
 import { accessSettings } from '../../access/access-config.ts';
+import { passwordIn } from '../../codec/password-text.ts';
 import { SettingError } from '../../config/setting.ts';
 import { readYaml } from '../../config/settings-file.ts';
 import { checkAcl } from '../../controller/access/acls.ts';
@@ -46,10 +47,7 @@ export async function readAccessFile(path: string, files: FileSystem): Promise<C
     const users: Record<string, unknown> = isMap(given?.users) ? given.users : {};
     for (const [name, user] of Object.entries(users)) {
       if (!isMap(user) || typeof user['passwordFile'] !== 'string') continue;
-      users[name] = (await read(resolve(dirname(path), user['passwordFile']))).replace(
-        /\r?\n?$/,
-        '',
-      );
+      users[name] = passwordIn(await read(resolve(dirname(path), user['passwordFile'])));
     }
     return checkFirstAccess(
       given ?? {},

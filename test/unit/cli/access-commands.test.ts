@@ -218,3 +218,8 @@ test('a prefix of transactional ids is granted, and shows only its transactions'
   expect((await till('transaction abort till-1')).code).toBe(0);
   expect((await till('transaction abort other')).code).toBe(4);
 });
+
+test('blank lines around a piped password are ignored', async () => {
+  await admin('user create blank --password-stdin', '\nsecret\n\n');
+  expect((await asUser('blank', 'secret')('topic list')).code).toBe(0);
+});

@@ -46,3 +46,22 @@ test.each([
   const { code, stderr } = await run(['schedule', 'create', 'wrong', 'id', ...args]);
   expect([code > 0, stderr]).toEqual([true, expect.stringContaining(reason)]);
 });
+
+test('rules from other schedulers work, warn, or are refused with the cause', async () => {
+  await run(['topic', 'create', 'foreign']);
+  const create = (cron: string, zone = 'UTC') =>
+    run(['schedule', 'create', 'foreign', 'id', '--cron', cron, '--time-zone', zone]);
+  expect((await create('30\t2\t* * *')).stdout).toContain('T02:30:00Z');
+  expect(await create('30 2 * * ? *')).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining('EventBridge'),
+  });
+  expect(await create('30 2 * * *', 'BST')).toMatchObject({
+    stdout: '',
+    stderr: expect.stringContaining('Europe/London'),
+  });
+  expect(await create('30 2 * * *', 'IST')).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining('Asia/Kolkata'),
+  });
+});

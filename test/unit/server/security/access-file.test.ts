@@ -3,15 +3,26 @@ import { memoryEnv } from '../../../../src/env/memory-env.ts';
 import { readAccessFile } from '../../../../src/server/security/access-file.ts';
 import { AuditFile } from '../../../../src/server/security/audit-file.ts';
 
-async function read(text: string) {
+async function read(text: string, password = 'from a file\n') {
   const { files } = memoryEnv();
   for (const [path, content] of [
     ['/access.yaml', text],
-    ['/ann', 'from a file\n'],
+    ['/ann', password],
   ])
     await (await files.open(path, 'create')).write(0, [Buffer.from(content)]);
   return await readAccessFile('/access.yaml', files);
 }
+
+test.each([
+  ['secret\n\n', 'secret'],
+  ['\ufeff\r\nsecret\r\n \r\n', 'secret'],
+  [' with spaces \n', ' with spaces '],
+  ['two\nlines\n', 'two\nlines'],
+])('the password in the file %j is %j', async (text, password) => {
+  expect((await read('users: { ann: { passwordFile: ann } }', text)).users).toEqual([
+    ['ann', password],
+  ]);
+});
 
 test('a file has users, with their passwords or the files of those, and grants', async () => {
   const text =

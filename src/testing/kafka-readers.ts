@@ -1,4 +1,3 @@
-import type { ReadObserver } from '../broker/monitoring/broker-meters.ts';
 import type { Caller } from '../model/caller.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 
@@ -15,8 +14,10 @@ const keyOf = (clientId: string, place: TopicPartition): string =>
 /**
  * Notes how Kafka clients read. Some commit only after a record, so their group's offsets do not
  * show that they have started at the end. A fetch names its client id, but not its group.
+ *
+ * It is a `ReadObserver`. Importing that would put the broker's types into `varve/testing`.
  */
-export class KafkaReaders implements ReadObserver {
+export class KafkaReaders {
   readonly #ends = new Map<string, Set<number>>();
   readonly #connections = new Map<AbortSignal, Map<string, KafkaReader>>();
 

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Plan } from '../../../src/backup/restore.ts';
 import { type Client, json } from '../../../src/client/main.ts';
 import type { Destination } from '../../support/backup-drill.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-processes.ts';
 import { finished, TemporaryFolder, varveWith } from '../../support/processes.ts';
+import { MissingToolchainError } from '../check.ts';
 import { checkHistory, writeHistory } from './history.ts';
 
 const FILE = new URL('../../../node_modules/vega-datasets/data/flights-200k.json', import.meta.url);
@@ -36,6 +37,10 @@ export async function lostSiteDrill(
   const rows: Flight[] = JSON.parse(readFileSync(FILE, 'utf8'));
   const flights = rows.map((row, number) => ({ ...row, number }));
   using folder = new TemporaryFolder();
+  const { bavail, bsize } = statfsSync(folder.path);
+  const neededGb = 3.5 * (historyGb ?? 0);
+  if (bavail * bsize < neededGb * 1e9)
+    throw new MissingToolchainError(`both sites and the backup need ${neededGb} GB of disk`);
   const key = `${folder.path}/key`;
   await succeeded(varveWith({}, ['backup', 'keygen', key]));
   const backup = (verb: string, cluster: ClusterProcesses, ...more: string[]) => {

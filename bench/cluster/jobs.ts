@@ -3,6 +3,7 @@ import { type Client, connect } from '../../src/client/main.ts';
 import { sleep, timedPart } from '../load/clock.ts';
 import { cpuSecondsOf } from '../run/cpu-watch.ts';
 import type { ClusterNodes } from './nodes.ts';
+import { tenants } from './tenants.ts';
 
 const LONG_JOBS = 50;
 const LONG_JOB_MS = 60_000;
@@ -16,7 +17,7 @@ const SETTLE_MS = 20_000;
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, n) => n);
 
-type Part = (nodes: ClusterNodes, client: Client) => Promise<boolean>;
+type Part = (nodes: ClusterNodes, client: Client, scale: number) => Promise<boolean>;
 
 const parts: Readonly<Record<string, Part>> = {
   async long(nodes, client) {
@@ -80,6 +81,8 @@ const parts: Readonly<Record<string, Part>> = {
     return isHeld;
   },
 
+  tenants,
+
   async idle(nodes, client) {
     const pids = [process.pid, ...nodes.ids.map((id) => nodes.pid(id))];
     const cpu = (): number[] =>
@@ -106,14 +109,18 @@ const parts: Readonly<Record<string, Part>> = {
   },
 };
 
-/** Long jobs through faults, a rate, and the cost of idle queues. Returns the exit code. */
-export async function runJobs(nodes: ClusterNodes, names: readonly string[]): Promise<number> {
+/** Long jobs through faults, a rate, tenants, and the cost of idle queues. Returns the exit code. */
+export async function runJobs(
+  nodes: ClusterNodes,
+  names: readonly string[],
+  scale: number,
+): Promise<number> {
   const unknown = names.find((name) => !Object.hasOwn(parts, name));
   if (unknown !== undefined)
     throw new Error(`there is no part ${unknown}; give ${Object.keys(parts).join(', ')}`);
   await using client = await connect({ brokers: nodes.ids.map((id) => nodes.address(id)) });
   let isRight = true;
   for (const name of names.length > 0 ? names : Object.keys(parts))
-    isRight = (await parts[name]!(nodes, client)) && isRight;
+    isRight = (await parts[name]!(nodes, client, scale)) && isRight;
   return isRight ? 0 : 1;
 }

@@ -112,7 +112,9 @@ const unquoted = (text: string): unknown =>
 function queueEntry(queue: QueueSettings): object {
   const { name, topics, paused } = queue;
   const chosen = differences({ ...resolveQueue(name, { topics }), paused }, queue);
-  return { topics, ...Object.fromEntries(chosen.map((key) => [key, queue[key]])) };
+  const limits = Object.entries(queue.perKey ?? {}).filter(([, limit]) => limit !== null);
+  const values = { ...queue, perKey: Object.fromEntries(limits) };
+  return { topics, ...Object.fromEntries(chosen.map((key) => [key, values[key]])) };
 }
 
 /** One grant for the ACLs that differ only in their operation. */

@@ -137,6 +137,15 @@ function configOf(entry: Value, type: TopicType): string {
   return value;
 }
 
+function rateOf(value: Value) {
+  const { jobs = value.fail('a rate needs jobs'), ...rest } = value.fields({
+    jobs: count,
+    perMs: duration,
+    burst: count,
+  });
+  return { jobs, ...rest };
+}
+
 function queueOf(value: Value): DeclaredQueue {
   const { name, at } = value;
   const fields = value.fields({
@@ -149,14 +158,9 @@ function queueOf(value: Value): DeclaredQueue {
     deadLetters: (each) => topicName(each, each.text()),
     lockMs: duration,
     holdRetention: flag,
-    rate(each) {
-      const { jobs = each.fail('a rate needs jobs'), ...rest } = each.fields({
-        jobs: count,
-        perMs: duration,
-      });
-      return { jobs, ...rest };
-    },
+    rate: rateOf,
     concurrency: count,
+    perKey: (each) => each.fields({ concurrency: count, rate: rateOf }),
     priorities: (each) => each.record((priority) => priority.number(0)),
   });
   const spec = { topics: [], ...fields };

@@ -94,7 +94,7 @@ export function overrides(
     .map((topic) => [topic, after.priorities[topic] ?? null]);
   const others = differences(before, after).filter((key) => altered.includes(key));
   return {
-    ...Object.fromEntries(others.map((key) => [key, after[key]])),
+    ...Object.fromEntries(others.map((key) => [key, after[key] ?? null])),
     ...(priorities.length > 0 && { priorities: Object.fromEntries(priorities) }),
   };
 }

@@ -39,7 +39,7 @@ export type QueueChange = Extract<Step, { action: 'change-queue' }>;
 
 /** The names of the settings in which two versions of a queue differ. */
 export const differences = (before: QueueSettings, after: QueueSettings): (keyof QueueSettings)[] =>
-  (Object.keys(after) as (keyof QueueSettings)[]).filter(
+  (Object.keys({ ...after, ...before }) as (keyof QueueSettings)[]).filter(
     (key) => !isDeepStrictEqual(before[key], after[key]),
   );
 

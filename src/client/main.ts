@@ -84,6 +84,8 @@ export type {
   DeadLetterListOptions,
   DeadLetterPage,
   JobFilter,
+  KeyBacklog,
+  KeyLimits,
   QueueChanges,
   QueueDescription,
   QueueMethods,

@@ -134,7 +134,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
 const releasedVersions: ReadonlyMap<number, readonly [oldest: number, newest: number]> = new Map([
   [typeNumbers['register-broker'], [2, 3]],
   [typeNumbers.partition, [1, 4]],
-  [typeNumbers.queue, [1, 4]],
+  [typeNumbers.queue, [1, 5]],
   [typeNumbers['partition-change'], [1, 3]],
 ]);
 
@@ -237,7 +237,10 @@ let shared = new ByteWriter(SHARED_BYTES);
  *                         altered settings count int32, and of each text |
  *                         the checkpoint's topic id, leader epoch int32, offset int64, settled ranges
  *                         count int32, and of each topic id, partition int32, leader epoch int32,
- *                         from int64, to int64
+ *                         from int64, to int64;
+ *                         in version 4 also filter hashes count int32, and of each int64 | copies count
+ *                         int32, and of each text; in version 5 also burst int32 | had limits per key int8 |
+ *                         has them int8, and then rate's jobs, rate's ms, burst and concurrency, each int32
  *     16 remove-queue     name text
  *     17 acl              principal text | host text | name text | resource int8 | pattern int8 (0 literal,
  *                         1 prefixed) | operation int8 | permission int8 (0 allow, 1 deny)

@@ -261,6 +261,20 @@ export interface QueueControls {
   readonly concurrency: number;
   /** From 0 to 100, and higher goes first. A topic that is not named has 0. */
   readonly priorities: ReadonlyArray<{ readonly topic: string; readonly priority: number }>;
+  /** How many jobs the rate lets start at once after an idle time. Missing if 1. */
+  readonly burst?: number;
+  /** Set if keys take turns. */
+  readonly perKey?: KeyLimits;
+  /** Set if `perKey` was lifted from a queue without order. The records that it blocked have none. */
+  readonly hadPerKey?: true;
+}
+
+/** The limits of each key in a partition, named as in `QueueControls`. */
+export interface KeyLimits {
+  readonly rateJobs: number;
+  readonly ratePerMs: number;
+  readonly burst: number;
+  readonly concurrency: number;
 }
 
 /** What rights have done to a queue's hold on the retention of its topics. */

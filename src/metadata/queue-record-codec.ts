@@ -6,6 +6,7 @@ import type {
   QueueRecord,
   SettledDeadLetters,
 } from './metadata-records.ts';
+import { controlsOf } from './queues.ts';
 import {
   readCount,
   readFlag,
@@ -18,6 +19,7 @@ import {
 
 export function queueVersion(queue: QueueRecord): number {
   const { holds, controls, altered, settled, filterHistory, copies } = queue;
+  if (controls?.burst || controls?.perKey || controls?.hadPerKey) return 5;
   if (filterHistory || copies) return 4;
   if (controls || altered || settled) return 3;
   return holds ? 2 : 1;
@@ -26,7 +28,12 @@ export function queueVersion(queue: QueueRecord): number {
 /** The record as `metadata.version` 6 has it. */
 export function thirdVersionOf(record: QueueRecord): QueueRecord {
   const { filterHistory: _, copies: __, ...queue } = record;
-  return queue;
+  if (queue.controls === undefined) return queue;
+  const { isPaused, rateJobs, ratePerMs, concurrency, priorities } = queue.controls;
+  const { altered: names = [], ...rest } = queue;
+  const altered = names.filter((name) => name !== 'perKey');
+  const controls = { isPaused, rateJobs, ratePerMs, concurrency, priorities };
+  return { ...rest, controls, ...(altered.length > 0 && { altered }) };
 }
 
 /** The record as `metadata.version` 5 has it. */
@@ -72,6 +79,15 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
   out.int32(filterHistory.length);
   for (const hash of filterHistory) out.int64(hash);
   writeTexts(out, copies);
+  if (queueVersion(queue) > 4) writeKeyControls(out, controls!);
+}
+
+function writeKeyControls(out: ByteWriter, { burst = 1, perKey, hadPerKey }: QueueControls): void {
+  out.int32(burst);
+  for (const part of [hadPerKey, perKey]) out.int8(Number(part !== undefined));
+  if (perKey === undefined) return;
+  for (const count of [perKey.rateJobs, perKey.ratePerMs, perKey.burst, perKey.concurrency])
+    out.int32(count);
 }
 
 function writeSettled(out: ByteWriter, { checkpoint, ranges }: SettledDeadLetters): void {
@@ -104,7 +120,29 @@ function writeTexts(out: ByteWriter, texts: readonly string[]): void {
   for (const text of texts) writeText(out, text);
 }
 
-export const readQueue = (reader: ByteReader, version: number): QueueRecord => ({
+export function readQueue(reader: ByteReader, version: number): QueueRecord {
+  const queue = readUpToVersion4(reader, version);
+  if (version < 5) return queue;
+  return { ...queue, controls: { ...controlsOf(queue), ...readKeyControls(reader) } };
+}
+
+function readKeyControls(reader: ByteReader): Partial<QueueControls> {
+  const burst = readCount(reader);
+  return {
+    ...(burst > 1 && { burst }),
+    ...(readFlag(reader) && { hadPerKey: true }),
+    ...(readFlag(reader) && {
+      perKey: {
+        rateJobs: readCount(reader),
+        ratePerMs: readCount(reader),
+        burst: readCount(reader),
+        concurrency: readCount(reader),
+      },
+    }),
+  };
+}
+
+const readUpToVersion4 = (reader: ByteReader, version: number): QueueRecord => ({
   type: 'queue',
   name: readText(reader),
   queueId: readLong(reader),

@@ -77,6 +77,9 @@ export const FINGERPRINT_LEVEL = 6;
 /** From this level on, every broker obeys the pause, limits and priorities of a queue. */
 export const QUEUE_CONTROLS_LEVEL = 6;
 
+/** From this level on, every broker obeys a queue's limits per key, and the burst of a rate. */
+export const KEY_LIMITS_LEVEL = 7;
+
 /** From this level on, every broker that may lead `__scheduled` repeats and lists its records. */
 export const REPEAT_LEVEL = 6;
 

@@ -2,6 +2,8 @@
 export interface QueueLimits {
   readonly rateJobs: number;
   readonly ratePerMs: number;
+  /** How many jobs may start at once after an idle time; 1 if it is missing. */
+  readonly burst?: number;
   readonly concurrency: number;
 }
 
@@ -51,7 +53,7 @@ const READY_MS = 5_000;
 const SHORTEST_WAIT_MS = 50;
 const LONGEST_WAIT_MS = ALLOWANCE_MS / 2;
 /** Tokens pile up for so long. It must outlast the wait between two demands of a busy leader. */
-const BURST_MS = 80;
+export const BURST_MS = 80;
 /** Slots that do not divide among the leaders move on so long after their first use. */
 const SLICE_MS = 250;
 
@@ -84,6 +86,8 @@ export class Allowances {
   readonly #beganMs: number;
   #isReady = false;
   #tokens = 1;
+  /** The largest burst so far. A larger one is available at once. */
+  #largestBurst = 1;
   #filledMs: number;
   #activeMs: number;
 
@@ -161,7 +165,10 @@ export class Allowances {
     return Math.max(0, Math.min(share, facts.concurrency - taken - this.#orphans.slots));
   }
 
-  #deal(unused: number, { rateJobs, ratePerMs, concurrency }: QueueLimits, nowMs: number): void {
+  #deal(unused: number, limits: QueueLimits, nowMs: number): void {
+    const { rateJobs, ratePerMs, burst = 1, concurrency } = limits;
+    this.#tokens += Math.max(0, burst - this.#largestBurst);
+    this.#largestBurst = Math.max(burst, this.#largestBurst);
     const leaders = [...this.#leaders.values()];
     const perMs = rateJobs / ratePerMs;
     this.#tokens += unused + (nowMs - this.#filledMs) * perMs;
@@ -170,7 +177,7 @@ export class Allowances {
     const wantedBy = ({ granted, demand: { running, begun, wanted } }: Leader): number =>
       concurrency === 0 || granted > running || (granted > 0 && begun > running) ? wanted : 0;
     // Credit of a higher rate would be a debt that the lower one takes long to pay off.
-    if (sum(leaders, ({ credit }) => credit) > 1 + BURST_MS * perMs)
+    if (sum(leaders, ({ credit }) => credit) > burst + BURST_MS * perMs)
       for (const leader of leaders) leader.credit = 0;
     for (const leader of leaders) {
       const surplus = Math.max(0, leader.credit - wantedBy(leader));
@@ -179,7 +186,7 @@ export class Allowances {
     }
     // Credit counts as in the bucket, or the leaders could save up for a burst.
     const credit = sum(leaders, (leader) => leader.credit);
-    this.#tokens = Math.min(this.#tokens, 1 + BURST_MS * perMs - credit);
+    this.#tokens = Math.min(this.#tokens, burst + BURST_MS * perMs - credit);
     const needOf = (leader: Leader): number => wantedBy(leader) - leader.credit;
     const shares = divide(Math.floor(this.#tokens), leaders, needOf);
     const least = Math.min(...shares.values());

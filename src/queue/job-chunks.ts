@@ -23,8 +23,11 @@ export interface Job {
   blocksOthers: boolean;
   /** With this number its worker can reclaim it from a new leader; 0 if none can. */
   lockId: number;
-  /** Set if an erase marker of its key must wait while it runs, or in a copy until it is finished. */
-  erasableKeyHash: number | undefined;
+  /**
+   * Set at its start if it counts towards `perKey`, or if an erase marker of its key must wait while
+   * it runs, or in a copy until it is finished.
+   */
+  startedKeyHash: number | undefined;
   /** Whether a worker holds it, or may still reclaim it. This and the rest are not stored. */
   isRunning: boolean;
   /** The timestamp of its record, once it has been read. */
@@ -68,7 +71,7 @@ export const newJob = (offset: number, keyHash: number | undefined): Job => ({
   keyHash,
   blocksOthers: false,
   lockId: 0,
-  erasableKeyHash: undefined,
+  startedKeyHash: undefined,
   isRunning: false,
   timestampMs: 0,
   losses: 0,
@@ -79,7 +82,7 @@ export const CHUNK_OFFSETS = 256;
 
 export const chunkOf = (offset: number): number => Math.floor(offset / CHUNK_OFFSETS);
 
-const Flag = { order: 3, wait: 4, error: 8, sameError: 16, lock: 32, erasable: 64 } as const;
+const Flag = { order: 3, wait: 4, error: 8, sameError: 16, lock: 32, started: 64 } as const;
 const NO_JOBS = new Uint8Array(0);
 const writer = new ByteWriter();
 
@@ -96,7 +99,7 @@ const writer = new ByteWriter();
  *         8: length of the last error uvarint | its UTF-8
  *         16: nothing, as its last error is the one that was written last
  *         32: lock id, minus the one that was written last, varlong
- *         64: hash of an erasable key int64
+ *         64: key hash of a started job int64
  */
 export function encodeJobs(jobs: readonly (Job | undefined)[], details?: Details): Uint8Array {
   writer.clear();
@@ -129,7 +132,7 @@ export function encodeJobs(jobs: readonly (Job | undefined)[], details?: Details
       writer.varlong(job.lockId - lockId);
       lockId = job.lockId;
     }
-    if (flags & Flag.erasable) writer.int64(job.erasableKeyHash!);
+    if (flags & Flag.started) writer.int64(job.startedKeyHash!);
   }
   return writer.length === emptyLength ? NO_JOBS : writer.toBytes().slice();
 }
@@ -139,7 +142,7 @@ function flagsOf(job: Job, { hasErrors }: Details, errorBefore: string): number 
   if (hasErrors && job.lastError !== '')
     flags |= job.lastError === errorBefore ? Flag.sameError : Flag.error;
   if (job.lockId > 0) flags |= Flag.lock;
-  if (job.erasableKeyHash !== undefined) flags |= Flag.erasable;
+  if (job.startedKeyHash !== undefined) flags |= Flag.started;
   return flags;
 }
 
@@ -180,7 +183,7 @@ export function decodeChunk({ index, jobs: bytes }: Chunk): { jobs: Job[]; drops
     if (flags & Flag.error) error = reader.utf8(reader.uvarint());
     if (flags & (Flag.error | Flag.sameError)) job.lastError = error;
     if (flags & Flag.lock) job.lockId = lockId += reader.varlong();
-    if (flags & Flag.erasable) job.erasableKeyHash = reader.int64();
+    if (flags & Flag.started) job.startedKeyHash = reader.int64();
     jobs.push(job);
   }
   return { jobs, drops };

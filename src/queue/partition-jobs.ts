@@ -1,3 +1,4 @@
+import type { KeyLimits } from '../metadata/metadata-records.ts';
 import { assert } from '../model/assert.ts';
 import { BusyKey } from './busy-key.ts';
 import { endOfError } from './dead-letters.ts';
@@ -12,8 +13,11 @@ import {
   type Job,
   newJob,
 } from './job-chunks.ts';
+import { KeyThrottle } from './key-throttle.ts';
 import { WaitingJobs } from './waiting-jobs.ts';
 
+/** With this many unfinished jobs, a partition makes no more of its records. */
+export const MAX_UNFINISHED = 100_000;
 /** Beyond this many bytes of last errors, a partition keeps only the end of each further one. */
 const MAX_ERROR_BYTES = 2 * 1024 * 1024;
 /** With each lost worker, suspects run in groups that are this many times smaller. */
@@ -58,6 +62,8 @@ export class PartitionJobs {
   blockedCount = 0;
   /** The jobs that were loaded with a lock. They count as taken. */
   readonly locked: Job[] = [];
+  /** Set under `perKey`. The jobs that it holds count as taken. */
+  throttle: KeyThrottle | undefined;
   readonly #chunks = new Map<number, OpenChunk>();
   /** The lowest index of a chunk; undefined if it has to be searched. */
   #firstChunk: number | undefined;
@@ -221,6 +227,47 @@ export class PartitionJobs {
     this.#free(key);
   }
 
+  /**
+   * The next record of a taken job's key becomes its cursor, and may start at once. No save need
+   * come between them, as they have no order, and any save has both changes or neither.
+   */
+  passCursor(job: Job): void {
+    const key = this.#keys.get(job.keyHash!)!;
+    assert(this.hasSuccessor(job), 'a job starts only when its successor is known');
+    [job.keyHash, job.blocksOthers] = [undefined, false];
+    this.#touch(job);
+    if (key.size === 0) {
+      this.#keys.delete(key.hash);
+      return;
+    }
+    this.blockedCount--;
+    this.#succeed(key, key.shift()!);
+    this.#admit(key.job!, key);
+  }
+
+  /** Sets, changes or lifts the limits of each key. The time is monotonic. */
+  limitKeys(limits: KeyLimits | undefined, nowMs: number): void {
+    if (limits === undefined) {
+      for (const job of this.throttle?.takeAll(() => true) ?? []) this.release(job);
+      this.throttle = undefined;
+    } else if (this.throttle === undefined) {
+      this.throttle = new KeyThrottle(limits);
+      for (const job of this.jobsFrom(0)) {
+        const hash = job.startedKeyHash;
+        if (hash !== undefined) this.throttle.adopt(job, hash, nowMs);
+      }
+    } else this.throttle.setLimits(limits, nowMs);
+  }
+
+  /** The keys with the most blocked records, the largest first. */
+  largestKeys(limit: number): BusyKey[] {
+    let largest: BusyKey[] = [];
+    for (const key of this.#keys.values())
+      if (key.size > (largest[limit - 1]?.size ?? 0))
+        largest = [...largest, key].sort((a, b) => b.size - a.size).slice(0, limit);
+    return largest;
+  }
+
   /** Forgets records before an offset that a job blocks, and returns their number. */
   dropBlocked({ keyHash }: Job, before: number): number {
     const key = keyHash === undefined ? undefined : this.#keys.get(keyHash);
@@ -292,6 +339,7 @@ export class PartitionJobs {
       if (index === this.#firstChunk) this.#firstChunk = undefined;
     }
     this.size--;
+    this.throttle?.finish(job);
     this.#setError(job, '');
     if (this.#drops.size > 0) this.removeDrop(job);
     if (job.fatalError !== undefined) this.dyingCount--;

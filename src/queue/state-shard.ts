@@ -118,7 +118,7 @@ export function findBusyKeys(
   let isComplete = true;
   for (const [index, jobs] of chunks) {
     for (const job of decodeJobs({ index, jobs })) {
-      const keyHash = job.keyHash ?? job.erasableKeyHash;
+      const keyHash = job.keyHash ?? job.startedKeyHash;
       if (keyHash === undefined) isComplete = false;
       else keyHashes.push(keyHash);
     }

@@ -13,6 +13,8 @@ export class WaitingJobs {
   #byDue = newHeap();
   /** Unblocked jobs have no due time, and would starve retries in the heap. */
   readonly #unblocked = new Set<Job>();
+  /** Unblocked jobs that have missed their turn. */
+  readonly #overdue = new Set<Job>();
   #suspects: Job[] = [];
 
   /** When the next job is due; infinite if none waits for that. */
@@ -26,7 +28,9 @@ export class WaitingJobs {
 
   /** The most jobs that `takeDue` and `takeUnblocked` could give. */
   mostDue(nowMs: number): number {
-    return this.#unblocked.size + (this.nextDueMs <= nowMs ? this.#byDue.size : 0);
+    return (
+      this.#unblocked.size + this.#overdue.size + (this.nextDueMs <= nowMs ? this.#byDue.size : 0)
+    );
   }
 
   /** A suspect is due at once. */
@@ -36,6 +40,14 @@ export class WaitingJobs {
     else this.#byDue.push(job);
   }
 
+  /**
+   * Takes back an unblocked job that has missed its turn. No others are taken with such jobs, as a
+   * read prefers low offsets, and would leave the same ones out again.
+   */
+  addOverdue(job: Job): void {
+    this.#overdue.add(job);
+  }
+
   takeDue(nowMs: number, limit: number): Job[] {
     const due: Job[] = [];
     while (due.length < limit && this.nextDueMs <= nowMs) due.push(this.#byDue.pop()!);
@@ -43,8 +55,9 @@ export class WaitingJobs {
   }
 
   takeUnblocked(limit: number): Job[] {
-    const jobs = this.#unblocked.values().take(limit).toArray();
-    for (const job of jobs) this.#unblocked.delete(job);
+    const from = this.#overdue.size > 0 ? this.#overdue : this.#unblocked;
+    const jobs = from.values().take(limit).toArray();
+    for (const job of jobs) from.delete(job);
     return jobs;
   }
 
@@ -60,7 +73,8 @@ export class WaitingJobs {
     this.#byDue = newHeap();
     for (const job of others) this.#byDue.push(job);
     this.#suspects = this.#suspects.filter(stays);
-    for (const job of this.#unblocked) if (!stays(job)) this.#unblocked.delete(job);
+    for (const jobs of [this.#overdue, this.#unblocked])
+      for (const job of jobs) if (!stays(job)) jobs.delete(job);
     return chosen;
   }
 }

@@ -290,6 +290,9 @@ sent at attempt 2
   expect(await run(example('src/manual/guides/limit-jobs.md', 'Limit and prioritise jobs'))).toBe(
     '4711 at attempt 1\nsale at attempt 1\n',
   );
+  expect(await run(example('src/manual/guides/limit-jobs.md', 'Limit each customer'))).toBe(
+    'small is served\n',
+  );
 });
 
 test.concurrent('the program of the page on requests runs', async () => {

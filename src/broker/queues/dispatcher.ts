@@ -11,7 +11,11 @@ import {
 import type { ApiError } from '../../model/errors.ts';
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import type { Partition } from '../../replication/partition.ts';
-import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import type {
+  QueuePartition as Description,
+  KeyBacklog,
+} from '../../rpc/generated/varve/v1/admin.ts';
+import { largestBacklogs } from './key-backlogs.ts';
 import { Limiter, type Wanted } from './limiter.ts';
 import { type LeadEvents, PartitionLead } from './partition-lead.ts';
 import { PartitionRing } from './partition-ring.ts';
@@ -84,6 +88,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#hasOtherLeaders = led.size < counts.reduce((a, b) => a + b);
     this.#followLimits(queue !== before);
     if (queue === before) return;
+    for (const { reader } of this.#partitions.values()) reader.keys.follow();
     this.#rings = undefined;
     this.wake();
   }
@@ -149,6 +154,10 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     return described;
   }
 
+  backlogs(): Promise<KeyBacklog[]> {
+    return largestBacklogs([...this.#partitions.values()]);
+  }
+
   /** Brings the gauges up to date. */
   async measure(): Promise<void> {
     this.isMeasured = true;
@@ -159,6 +168,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   }
 
   opened(partition: QueuePartition): void {
+    partition.reader.keys.follow();
     this.#partitions.set(partitionName(partition.source.topicPartition), partition);
     this.#rings = undefined;
     this.#isScanning ||= partition.reader.mayScan;
@@ -241,12 +251,14 @@ export class Dispatcher implements LeadEvents, WorkerHost {
   #dispatch(): void {
     if (this.#isEnded) return;
     const nowMs = this.#deps.nowMs();
+    this.#releaseKeys();
     const count = this.#handOut(
       Math.min(JOBS_PER_TURN, this.#limiter?.freeCapacity ?? Infinity),
       nowMs,
     );
     if (count === JOBS_PER_TURN) this.wake();
     this.#limiter?.began(count);
+    if (count > 0) this.#releaseKeys();
     if (
       this.#limiter !== undefined &&
       this.#workers.values().some(({ freeCapacity }) => freeCapacity > 0)
@@ -263,10 +275,20 @@ export class Dispatcher implements LeadEvents, WorkerHost {
     this.#limiter?.update();
   }
 
+  get #limitsKeys(): boolean {
+    return controlsOf(this.queue).perKey !== undefined;
+  }
+
+  #releaseKeys(): void {
+    if (this.#limitsKeys)
+      for (const { reader } of this.#partitions.values()) reader.keys.releaseReady();
+  }
+
   /** Gives the workers one batch each, round after round. Returns the number of jobs. */
   #handOut(limit: number, nowMs: number): number {
     let count = 0;
     const rings = this.#openRings;
+    const isLimited = this.#limiter !== undefined || this.#limitsKeys;
     const drained = new Set<QueuePartition>();
     const served = new Set<Worker>();
     const giveOne = (worker: Worker): boolean => {
@@ -283,7 +305,7 @@ export class Dispatcher implements LeadEvents, WorkerHost {
       for (const worker of round) {
         if (count === limit || drained.size === this.#partitions.size) break;
         // A job that waits behind the others of its batch would waste its share of a limit.
-        const batchSize = this.#limiter === undefined ? worker.batchSize : 1;
+        const batchSize = isLimited ? 1 : worker.batchSize;
         const [before, end] = [count, Math.min(limit, count + batchSize)];
         while (count < end && worker.freeCapacity > 0 && giveOne(worker)) count++;
         if (count === before) continue;

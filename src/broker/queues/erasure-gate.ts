@@ -58,7 +58,7 @@ export class ErasureGate {
   constructor(partition: Partition, jobs: PartitionJobs, owner: PartitionOwner, deps: QueueDeps) {
     this.#partition = partition;
     this.#jobs = jobs;
-    this.#running = new Set(jobs.locked.filter((job) => job.erasableKeyHash !== undefined));
+    this.#running = new Set(jobs.locked.filter((job) => job.startedKeyHash !== undefined));
     this.#owner = owner;
     this.#deps = deps;
     this.#retrier = new QueueRetrier(
@@ -117,7 +117,7 @@ export class ErasureGate {
       this.#jobs.release(job);
       return false;
     }
-    job.erasableKeyHash = keyHash;
+    job.startedKeyHash = keyHash;
     this.#running.add(job);
     return true;
   }
@@ -132,7 +132,7 @@ export class ErasureGate {
     if (this.#recalled.size > MAX_RECALLED) this.recallAll();
     this.#recalls++;
     for (const keyHash of keyHashes) this.#recalled.set(keyHash, this.#recalls);
-    const running = new Set(Array.from(this.#running, (job) => job.erasableKeyHash));
+    const running = new Set(Array.from(this.#running, (job) => job.startedKeyHash));
     return keyHashes.filter((keyHash) => running.has(keyHash));
   }
 

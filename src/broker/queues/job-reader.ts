@@ -1,9 +1,10 @@
+import { controlsOf } from '../../metadata/queues.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { QueueFilter } from '../../model/queue-filter.ts';
-import { keyHashOf } from '../../queue/busy-key.ts';
+import { KEYLESS, keyHashOf } from '../../queue/busy-key.ts';
 import { isSuspect, type Job } from '../../queue/job-chunks.ts';
 import { type Matcher, matcherOf } from '../../queue/job-filter.ts';
-import type { PartitionJobs } from '../../queue/partition-jobs.ts';
+import { MAX_UNFINISHED, type PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
 import type { Partition } from '../../replication/partition.ts';
 import { MAX_HEADERS } from '../../rpc/api/plain-record-codec.ts';
@@ -11,22 +12,23 @@ import type { Counter } from '../../telemetry/metrics.ts';
 import { type ErasureCheck, type ErasureGate, UNCHECKED } from './erasure-gate.ts';
 import { AT_A_TIME, EvictedJobs, KINDS, type Kind, kindOf } from './evicted-jobs.ts';
 import { JobRecords, type Offer } from './job-records.ts';
+import { KeyGate } from './key-gate.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
 import { QueueRetrier } from './queue-retrier.ts';
 import type { RecordWalk } from './record-walk.ts';
 import type { SavedJobs } from './saved-jobs.ts';
 import { TickScan } from './tick-scan.ts';
 
-/**
- * With this many jobs that run, wait for a retry or are dying, a partition hands out no new record.
- */
-const MAX_UNFINISHED = 100_000;
 /** With this many records waiting for a job of their key, a partition hands out no new record. */
 const MAX_BLOCKED = 1_000_000;
+/** The same under `perKey`, where whole backlogs are blocked. */
+const MAX_BLOCKED_PER_KEY = 8_000_000;
 /** A partition passes over this many filtered or blocked records in one turn of the event loop. */
 const PASSED_PER_TURN = 1_000;
 
 const NO_KEY = { keyHash: undefined };
+
+const hashOf = (key: Uint8Array | null): number => (key === null ? KEYLESS : keyHashOf(key));
 
 /** What a reader tells its partition. */
 export interface ReaderEvents {
@@ -50,6 +52,7 @@ interface CheckedOffer {
 
 /** Keeps the next jobs of a partition at hand, with their records. */
 export class JobReader {
+  readonly keys: KeyGate;
   readonly #partition: Partition;
   readonly #jobs: PartitionJobs;
   readonly #records: JobRecords;
@@ -88,6 +91,7 @@ export class JobReader {
     this.#partition = partition;
     this.#jobs = jobs;
     this.#gate = gate;
+    this.keys = new KeyGate(jobs, owner, deps);
     this.#countedTo = isNew ? partition.log.compactedTo : 0;
     this.#records = new JobRecords(owner.queue.name, partition);
     this.#owner = owner;
@@ -121,9 +125,11 @@ export class JobReader {
   get obstacle(): string {
     const failure = this.#retrier.obstacle || this.#evicted.obstacle;
     if (failure !== '' || this.#mayBegin) return failure;
+    if (this.#hasTooManyKeys)
+      return `it tracks the limits of ${MAX_UNFINISHED} keys, so it reads no further`;
     return this.#jobs.size >= MAX_UNFINISHED
       ? `it has ${MAX_UNFINISHED} unfinished jobs, and begins no more`
-      : `${MAX_BLOCKED} records wait for earlier jobs of their keys, so it reads no further`;
+      : `${this.#maxBlocked} records wait for earlier jobs of their keys, so it reads no further`;
   }
 
   /**
@@ -131,7 +137,7 @@ export class JobReader {
    * for them than for new ones, so that it can find all.
    */
   get mayScan(): boolean {
-    return this.#jobs.scanOffset !== undefined && this.#jobs.blockedCount < 2 * MAX_BLOCKED;
+    return this.#jobs.scanOffset !== undefined && this.#jobs.blockedCount < 2 * this.#maxBlocked;
   }
 
   get suspectCount(): number {
@@ -163,7 +169,7 @@ export class JobReader {
   putBack(): void {
     this.#fresh = undefined;
     for (const offers of Object.values(this.#atHand))
-      for (const { offer } of offers.splice(0).reverse()) this.#jobs.release(offer.job);
+      for (const { offer } of offers.splice(0).reverse()) this.#giveBack(offer.job);
     for (const job of this.#evicted.takeAll()) this.#jobs.release(job);
   }
 
@@ -191,11 +197,14 @@ export class JobReader {
 
   /** Goes on to the next new record that can begin. That needs no capacity under a limit. */
   passOver(): void {
-    this.#takeFresh(false);
+    // Under `perKey` that makes jobs, which `readAhead` does within the size of a save.
+    if (!this.keys.applies) this.#takeFresh(false);
   }
 
   /** Begins to read records that `take` lacks, if there are any. Call it once in a turn. */
   readAhead(nowMs: number): void {
+    // Also while all workers are busy, as the next record may be the first of its key.
+    if (this.keys.applies) this.#takeFresh(false);
     if (this.#passed >= PASSED_PER_TURN) this.#owner.wake();
     this.#passed = 0;
     if (this.#isReading || !this.#partition.knowsSafeRecords) return;
@@ -216,7 +225,17 @@ export class JobReader {
   }
 
   get #mayBegin(): boolean {
-    return this.#jobs.size < MAX_UNFINISHED && this.#jobs.blockedCount < MAX_BLOCKED;
+    const { size, blockedCount } = this.#jobs;
+    return size < MAX_UNFINISHED && blockedCount < this.#maxBlocked && !this.#hasTooManyKeys;
+  }
+
+  get #maxBlocked(): number {
+    const { perKey, hadPerKey } = controlsOf(this.#owner.queue);
+    return perKey || hadPerKey ? MAX_BLOCKED_PER_KEY : MAX_BLOCKED;
+  }
+
+  get #hasTooManyKeys(): boolean {
+    return (this.#jobs.throttle?.size ?? 0) >= MAX_UNFINISHED;
   }
 
   get #isEnded(): boolean {
@@ -230,12 +249,27 @@ export class JobReader {
     let taken: Job[];
     if (kind === 'retries') taken = waiting.takeDue(nowMs, limit);
     else taken = kind === 'suspects' ? waiting.takeSuspects(limit) : waiting.takeUnblocked(limit);
+    if (this.keys.applies) taken = taken.filter((job) => !this.#isHeld(job));
     const isEvicted = ({ offset }: Job): boolean => this.#partition.log.isEvicted(offset);
     if (!taken.some(isEvicted)) return taken;
     for (const job of taken.filter(isEvicted)) this.#evicted.add(job);
     // Local ones may wait behind them.
     this.#owner.wake();
     return taken.filter((job) => !isEvicted(job));
+  }
+
+  #isHeld(job: Job, key?: Uint8Array): boolean {
+    if (!this.keys.applies || this.#jobs.drops.has(job.offset)) return false;
+    const isHeld = this.keys.holds(job, key);
+    // Other jobs and lower priorities may wait behind it.
+    if (isHeld) this.#owner.wake();
+    return isHeld;
+  }
+
+  /** Under `perKey`, the job keeps its turn. */
+  #giveBack(job: Job): void {
+    if (this.keys.applies && kindOf(job) === 'unblocked') this.#jobs.waiting.addOverdue(job);
+    else this.#jobs.release(job);
   }
 
   #endsDropped(job: Job): boolean {
@@ -260,6 +294,7 @@ export class JobReader {
         this.#events.changed();
         continue;
       }
+      if (this.#isHeld(job, record.key)) continue;
       if (!this.#gate.admit(next.offer, next.check)) continue;
       this.#endOrder(next.offer);
       return next.offer;
@@ -318,21 +353,28 @@ export class JobReader {
     // A worker deletes what it has of a key at its marker, so later events must not overtake that.
     const ordersKeys = this.#owner.queue.ordersKeys || this.#records.isMarker(cursor);
     // Keys that are busy stay in order, also if the queue no longer asks for that.
-    const key = ordersKeys || jobs.hasBusyKeys ? cursor.key : null;
-    if (key === null) return NO_KEY;
-    const keyHash = keyHashOf(key);
+    if (!ordersKeys && !jobs.hasBusyKeys && !this.keys.applies) return NO_KEY;
+    const { key } = cursor;
+    const keyHash = hashOf(key);
     if (jobs.block(offset, keyHash)) return void this.#noteBlocked(cursor);
-    return ordersKeys ? { keyHash } : NO_KEY;
+    if (!this.keys.applies) return ordersKeys && key !== null ? { keyHash } : NO_KEY;
+    // It lines up behind the other keys, and counts towards the size of the next save.
+    jobs.release(jobs.begin(offset, keyHash));
+    return void this.#events.changed();
   }
 
   #noteBlocked(cursor: RecordCursor): void {
     if (this.#records.isMarker(cursor)) this.#blockedMarkers.add(cursor.offset);
   }
 
-  /** Events that have only waited for a marker must not wait for each other. */
+  /** Records that have only waited for a marker, or for a lifted `perKey`, must not wait for each other. */
   #endOrder({ job, isMarker }: Offer): void {
-    if (job.keyHash === undefined || isMarker || this.#owner.queue.ordersKeys) return;
-    if (this.#partition.log.config.keyIndex !== 'events') return;
+    if (job.keyHash === undefined || isMarker || this.keys.applies) return;
+    const { queue } = this.#owner;
+    if (queue.ordersKeys && job.keyHash !== KEYLESS) return;
+    const wasLimited = job.keyHash === KEYLESS || controlsOf(queue).hadPerKey;
+    const isStore = this.#partition.log.config.keyIndex === 'events';
+    if (wasLimited ? this.#jobs.size >= MAX_UNFINISHED : !isStore) return;
     this.#jobs.unblock(job, AT_A_TIME.unblocked, (offset) => this.#blockedMarkers.has(offset));
     this.#events.changed();
   }
@@ -373,7 +415,7 @@ export class JobReader {
       if (check.erased.has(offer.job.offset)) this.#events.erased([offer.job], 0);
       else this.#atHand[kindOf(offer.job)].push({ offer, check });
     }
-    for (const job of unread) this.#jobs.release(job);
+    for (const job of unread) this.#giveBack(job);
     this.#events.deleted(gone, 0);
   }
 
@@ -411,8 +453,7 @@ export class JobReader {
         this.#scan = undefined;
         break;
       }
-      const key = this.isJob(cursor) ? cursor.key : null;
-      if (key !== null) jobs.found(cursor.offset, keyHashOf(key));
+      if (this.isJob(cursor)) jobs.found(cursor.offset, hashOf(cursor.key));
       this.#noteBlocked(cursor);
       jobs.scanTo(cursor.offset + 1);
     }

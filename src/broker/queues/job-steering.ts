@@ -55,9 +55,9 @@ export async function dropJobs(
   // The queue may have gone on meanwhile, so only now are the jobs looked at.
   partition.demandBlocked();
   partition.reader.putBack();
-  const waiting = new Set<Job | undefined>(
-    jobs.waiting.takeAll(({ offset }) => chosen.has(offset)),
-  );
+  const isChosen = ({ offset }: Job): boolean => chosen.has(offset);
+  const held = jobs.throttle?.takeAll(isChosen) ?? [];
+  const waiting = new Set<Job | undefined>([...jobs.waiting.takeAll(isChosen), ...held]);
   const blocked = new Set<number>();
   for (const ofKey of jobs.blocked())
     for (const offset of ofKey) if (chosen.has(offset)) blocked.add(offset);

@@ -182,6 +182,7 @@ export class QueuePartition {
       else if (offer.headerCount > MAX_HEADERS) return this.#refuse(offer);
       else {
         this.#count(offer.job, 1);
+        this.reader.keys.start(offer);
         return offer;
       }
     }
@@ -257,6 +258,7 @@ export class QueuePartition {
 
   /** No handler has got the job. */
   release(job: Job): void {
+    this.reader.keys.refund(job);
     this.#unhold(job);
     this.#owner.released();
   }
@@ -305,6 +307,7 @@ export class QueuePartition {
     job.isRunning = running > 0;
     if (running < 0) this.gate.returned(job);
     if (running < 0) this.#reserved.returned(job);
+    if (running < 0) this.jobs.throttle?.stop(job);
     if (job.failures > 0) this.#runningAgain += running;
   }
 

@@ -27,7 +27,10 @@ import type {
   RecallJobsRequest,
   RecallJobsResponse,
 } from '../../rpc/generated/varve/internal/v1/queue_state.ts';
-import type { QueuePartition as Description } from '../../rpc/generated/varve/v1/admin.ts';
+import type {
+  QueuePartition as Description,
+  KeyBacklog,
+} from '../../rpc/generated/varve/v1/admin.ts';
 import type { JobPartition } from '../../rpc/generated/varve/v1/job.ts';
 import { SteadyClock } from '../../schedule/steady-clock.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
@@ -99,6 +102,7 @@ export class Queues implements TopicListener {
       describeLedQueue: async ({ name }) => ({
         hasWorkers: this.workersOf(name).some((each) => each instanceof WorkerSession),
         partitions: await this.describe(name),
+        backlogs: [],
       }),
       allowJobs: (request) => this.coordinator.allow(request),
       findBusyKeys: (request) => this.coordinator.findBusyKeys(request),
@@ -238,6 +242,10 @@ export class Queues implements TopicListener {
 
   describe(name: string): Promise<Description[]> {
     return this.#dispatcherOf(name).describe();
+  }
+
+  backlogs(name: string): Promise<KeyBacklog[]> {
+    return this.#dispatcherOf(name).backlogs();
   }
 
   /** The age of a job takes a read, which a scrape cannot wait for. */

@@ -186,7 +186,7 @@ export class WorkerSession implements Worker {
       maxSuspects: suspect ? job.maxSuspects : 0,
       lockId: job.lockId,
       redrivePartition: from.records.isRedrive ? from.source.topicPartition.partition : undefined,
-      holdsKey: job.keyHash !== undefined || job.erasableKeyHash !== undefined,
+      holdsKey: job.keyHash !== undefined || job.startedKeyHash !== undefined,
     });
     this.#newsBytes += bytesOf(record) + topic.length;
     if (this.#newsBytes >= MESSAGE_BYTES) this.flush();
@@ -325,6 +325,7 @@ export class WorkerSession implements Worker {
     const isCrash = type === AcknowledgeType.retry && acknowledgement.crashed;
     // A gateway that was paused does not know that another has extended the lease.
     const leaseMs = isCrash ? partition.leaseLeftMs(job) : 0;
+    if (acknowledgement.skipped) partition.reader.keys.refund(job);
     if (leaseMs > 0) partition.lease(job, leaseMs, onSaved);
     else if (isCrash) partition.lose(job, acknowledgement.error, crashed, onSaved);
     else if (type === AcknowledgeType.reserve) partition.lease(job, delayMs, onSaved);

@@ -66,10 +66,26 @@ const given = (fields: object): object =>
 export const queueUseCases: UseCaseTable<QueueUseCases> = {
   createQueue: {
     needs: ({ name, topics, deadLetters }) => toSetUp(name, topics, deadLetters),
-    changes: ({ name, topics, deadLetters, validateOnly, rate, concurrency, priorities }) =>
+    changes: ({
+      name,
+      topics,
+      deadLetters,
+      validateOnly,
+      rate,
+      concurrency,
+      perKey,
+      priorities,
+    }) =>
       validateOnly
         ? []
-        : [{ queue: name, topics, deadLetters, ...given({ rate, concurrency, priorities }) }],
+        : [
+            {
+              queue: name,
+              topics,
+              deadLetters,
+              ...given({ rate, concurrency, perKey, priorities }),
+            },
+          ],
     async run(context, request) {
       const { controller, caller, metadata } = context;
       // A released controller would ignore them.
@@ -108,7 +124,7 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
     async run(context, request) {
       const { controller, caller, metadata } = context;
       const { name, removeTopics, dropJobs, deadLetters, validateOnly } = request;
-      checkAlterLevel(metadata.image);
+      checkAlterLevel(metadata.image, request);
       if (removeTopics.length > 0 && !dropJobs) await checkNoJobsIn(context, name, removeTopics);
       const createsTopic = !!deadLetters && !topicByName(metadata.image, deadLetters);
       const quota = mutationQuota(context, validateOnly || !createsTopic);
@@ -148,7 +164,16 @@ export const queueUseCases: UseCaseTable<QueueUseCases> = {
   },
   describeQueue: {
     needs: ({ name }) => [onGroup('Describe', name)],
-    run: async ({ queues }, { name }) => ({ partitions: await queues.describe(name) }),
+    async run({ queues, access, caller, metadata: { image } }, { name }) {
+      // Keys are part of the records.
+      const showsKeys =
+        image.queues.get(name)?.controls?.perKey !== undefined &&
+        [onGroup('Read', name), ...onTopicsOfQueue(name)(image)].every((need) =>
+          access.shows(caller, need),
+        );
+      const partitions = await queues.describe(name);
+      return { partitions, backlogs: showsKeys ? await queues.backlogs(name) : [] };
+    },
   },
   listRetentionHolds: {
     isSync: true,

@@ -58,14 +58,16 @@ const UNSETTABLE = [
   'filter',
   'rate',
   'concurrency',
+  'perKey',
   'priorities',
 ];
 
 const ALTER_HELP = `
-What this command sets holds against "create" until --unset names it. --unset takes ${UNSETTABLE.join(', ')} or priorities.TOPIC. --key and --header replace the whole filter.
+What this command sets holds against "create" until --unset names it. --unset takes ${UNSETTABLE.join(', ')} or priorities.TOPIC. --key and --header replace the whole filter, and the --per-key options all limits per key.
 
 Examples:
   varve queue alter mailers --rate 100/1s --concurrency 20 --priority urgent=2
+  varve queue alter mailers --per-key-concurrency 3 --per-key-rate 1000/1d,burst=50
   varve queue alter mailers --unset rate`;
 
 /** The commands that make, change and list queues. */
@@ -195,8 +197,15 @@ function addSettings<Options extends Record<string, unknown>>(
     .option('--max-backoff <T>', `longest wait before a retry${or('10m')}`, durationOrZero)
     .option('--lock <T>', `how long a worker may be silent${or('30s')}`, duration)
     .option('--dead-letters <TOPIC>', `where they go${or('NAME.dead-letters')}`, someText)
-    .option('--rate <N[/T]>', 'most jobs that begin, as 100 (a second) or 500/1m', rate)
+    .option(
+      '--rate <N[/T]>',
+      'most jobs that begin, as 100 (a second), 500/1m or 500/1m,burst=20',
+      rate,
+    )
     .option('--concurrency <N>', 'most jobs that run at a time in all workers', wholeNumber(1))
+    .option('--per-key', 'keys take turns; the next two options imply it')
+    .option('--per-key-rate <N[/T]>', 'like --rate, for each key', rate)
+    .option('--per-key-concurrency <N>', 'like --concurrency, for each key', wholeNumber(1))
     .option(
       '--priority <TOPIC=N>',
       'from 0 to 100, higher goes first; may be repeated',
@@ -210,11 +219,13 @@ type SettingOptions = ReturnType<ReturnType<typeof addSettings<Record<never, nev
 function settingsIn(options: SettingOptions) {
   const { order, key, header: headers, attempts, deadLetters, rate, concurrency } = options;
   const backoff = defined({ firstMs: options.backoff, maxMs: options.maxBackoff });
+  const perKey = defined({ rate: options.perKeyRate, concurrency: options.perKeyConcurrency });
   return defined({
     ...{ order, attempts, deadLetters, rate, concurrency },
     filter: (key ?? headers) && defined({ key, headers }),
     backoff: Object.keys(backoff).length === 0 ? undefined : backoff,
     lockMs: options.lock,
+    perKey: options.perKey || Object.keys(perKey).length > 0 ? perKey : undefined,
     priorities: options.priority,
   });
 }
@@ -244,9 +255,16 @@ function addUnset(text: string, before: readonly string[] | undefined): readonly
 }
 
 function rate(text: string): QueueRate {
-  const [, jobs, per = '1s'] = /^(\d+)(?:\/(.+))?$/.exec(text) ?? [];
-  if (jobs === undefined) throw new InvalidArgumentError('it must be a rate such as 100 or 500/1m');
-  return { jobs: wholeNumber(1)(jobs), perMs: duration(/^\d/.test(per) ? per : `1${per}`) };
+  const [, jobs, per = '1s', burst] = /^(\d+)(?:\/([^,]+))?(?:,burst=(\d+))?$/.exec(text) ?? [];
+  if (jobs === undefined)
+    throw new InvalidArgumentError(
+      'it must be a rate such as 100 or 500/1m, or with a burst 500/1m,burst=20',
+    );
+  return {
+    jobs: wholeNumber(1)(jobs),
+    perMs: duration(/^\d/.test(per) ? per : `1${per}`),
+    ...(burst && { burst: wholeNumber(1)(burst) }),
+  };
 }
 
 type Priorities = Readonly<Record<string, number>>;

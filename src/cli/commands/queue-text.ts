@@ -14,8 +14,10 @@ export const durationText = (ms: number): string =>
 export const backoffText = ({ backoff }: QueueSettings): string =>
   `${durationText(backoff.firstMs)}-${durationText(backoff.maxMs)}`;
 
-export const rateText = ({ rate }: QueueSettings): string =>
-  rate === null ? '-' : `${rate.jobs}/${durationText(rate.perMs)}`;
+export const rateText = ({ rate }: Pick<QueueSettings, 'rate'>): string =>
+  rate === null
+    ? '-'
+    : `${rate.jobs}/${durationText(rate.perMs)}${rate.burst ? `,burst=${rate.burst}` : ''}`;
 
 export const prioritiesText = ({ priorities }: QueueSettings): string =>
   Object.entries(priorities)
@@ -32,6 +34,9 @@ export const settingsText = (queue: QueueSettings): string =>
       : []),
     ...(queue.rate === null ? [] : [`rate: ${rateText(queue)}`]),
     ...(queue.concurrency === null ? [] : [`concurrency: ${queue.concurrency}`]),
+    ...(queue.perKey ? ['keys take turns'] : []),
+    ...(queue.perKey?.rate ? [`rate per key: ${rateText(queue.perKey)}`] : []),
+    ...(queue.perKey?.concurrency ? [`concurrency per key: ${queue.perKey.concurrency}`] : []),
     ...(prioritiesText(queue) === '-' ? [] : [`priorities: ${prioritiesText(queue)}`]),
     `attempts: ${queue.attempts}`,
     `back-off: ${backoffText(queue)}`,

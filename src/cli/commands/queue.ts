@@ -108,6 +108,17 @@ const partitionsOf = ({ partitions }: QueueDescription) =>
     obstacle: rest.obstacle === '' ? null : rest.obstacle,
   }));
 
+function backlogsText({ backlogs }: QueueDescription): string {
+  if (backlogs === undefined) return '';
+  const rows = backlogs.map(({ key, topic, partition, waiting }) => [
+    key === null ? '-' : printable(key),
+    topic,
+    partition,
+    waiting,
+  ]);
+  return `largest backlogs:\n${formatColumns(['KEY', 'TOPIC', 'PARTITION', 'WAITING'], rows)}`;
+}
+
 function queueText(queue: QueueDescription): string {
   // The counts lack the partitions that no leader has told, which an obstacle then names.
   const least = queue.obstacles.length > 0 ? 'at least ' : '';
@@ -131,6 +142,7 @@ function queueText(queue: QueueDescription): string {
     queue.heldTopics.length === 0 ? '' : `holds back the retention of: ${queue.heldTopics}\n`,
     queue.unheldTopics ? `retention does not wait for its jobs in: ${queue.unheldTopics}\n` : '',
     formatColumns(PARTITIONS_HEAD, rows),
+    backlogsText(queue),
     ...queue.deniedTopics.map(({ message }) => `not counted: ${printable(message)}\n`),
     ...queue.obstacles.map((obstacle) => `obstacle: ${printable(obstacle)}\n`),
   ].join('');

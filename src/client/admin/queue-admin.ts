@@ -1,10 +1,10 @@
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
-import { hasControls } from '../../rpc/api/queue-controls.ts';
+import { hasControls, hasKeyLimitsOrBurst, MAX_BACKLOGS } from '../../rpc/api/queue-controls.ts';
 import { adminMethods } from '../../rpc/api/services.ts';
 import type {
   CountDeadLettersResponse,
+  DescribeQueueResponse,
   Queue,
-  QueuePartition,
   QueueStart,
 } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -32,7 +32,7 @@ import { Retry } from '../retry.ts';
 import { firstTimes } from '../warnings.ts';
 import type { TopicQueries } from './admin-calls.ts';
 import { offsetsOf, placesOf } from './positions.ts';
-import { requireQueueControls } from './queue-level.ts';
+import { requireKeyLimits, requireQueueControls } from './queue-level.ts';
 import { alterRequestOf, requestOf, settingsOf } from './queue-spec.ts';
 
 type QueueClient = { admin(): TopicQueries } & RedriveClient;
@@ -80,7 +80,8 @@ export class QueueAdmin {
     const { validateOnly = false, onWarning = log, ...call } = options;
     if (typeof onWarning !== 'function') throw argumentError('`onWarning` must be a function');
     const settings = requestOf(name, spec);
-    if (hasControls(settings))
+    if (hasKeyLimitsOrBurst(settings)) await requireKeyLimits(this.#channels, this.#limits(call));
+    else if (hasControls(settings))
       await requireQueueControls(
         this.#channels,
         this.#limits(call),
@@ -103,6 +104,7 @@ export class QueueAdmin {
   ): Promise<QueueSettings> {
     const { validateOnly = false, ...call } = options;
     const request = alterRequestOf(name, changes);
+    if (hasKeyLimitsOrBurst(request)) await requireKeyLimits(this.#channels, this.#limits(call));
     await requireQueueControls(
       this.#channels,
       this.#limits(call),
@@ -214,9 +216,15 @@ export class QueueAdmin {
     const [ofDead, ...ofJobs] = topics.map(({ name: topic, partitions }) =>
       partitions.map((_, partition) => ({ topic, partition })),
     );
-    const told = (
-      await Promise.all(queue.leaderIds.map((id) => this.#partitionsAt(id, name, options)))
-    ).flat();
+    const responses = await Promise.all(
+      queue.leaderIds.map((id) => this.#describeAt(id, name, options)),
+    );
+    const told = responses.flatMap((each) => each?.partitions ?? []);
+    const backlogs = responses
+      .flatMap((each) => each?.backlogs ?? [])
+      .sort((a, b) => b.waiting - a.waiting)
+      .slice(0, MAX_BACKLOGS)
+      .map((each) => ({ ...each, key: each.key ?? null }));
     const byName = new Map(told.map((each) => [partitionName(each), each]));
     const names = ofJobs.flat().map(partitionName);
     const partitions = names.flatMap((each) => byName.get(each) ?? []);
@@ -265,6 +273,7 @@ export class QueueAdmin {
         heldTopics,
         ...(queue.unheldTopics.length > 0 && { unheldTopics: queue.unheldTopics }),
         ...(queue.altered.length > 0 && { altered: queue.altered }),
+        ...(backlogs.length > 0 && { backlogs }),
         obstacles,
         deniedTopics: denied.map(({ name: topic, error }) => ({ topic, message: error!.message })),
         partitions,
@@ -305,19 +314,19 @@ export class QueueAdmin {
     );
   }
 
-  /** None if the broker does not respond. */
-  async #partitionsAt(
+  /** Undefined if the broker does not respond. */
+  async #describeAt(
     nodeId: number,
     name: string,
     { signal }: CallOptions,
-  ): Promise<readonly QueuePartition[]> {
-    if (this.#channels.channelOf(nodeId) === undefined) return [];
+  ): Promise<DescribeQueueResponse | undefined> {
+    if (this.#channels.channelOf(nodeId) === undefined) return undefined;
     const limits = { timeoutMs: READ_ATTEMPT_MS, signal };
     try {
-      return (await this.#channels.callNode(nodeId, adminMethods.describeQueue, { name }, limits))
-        .partitions;
+      return await this.#channels.callNode(nodeId, adminMethods.describeQueue, { name }, limits);
     } catch (error) {
-      if (VarveError.is(error) && (error.retriable || error.code === 'UNKNOWN_QUEUE')) return [];
+      if (VarveError.is(error) && (error.retriable || error.code === 'UNKNOWN_QUEUE'))
+        return undefined;
       throw error;
     }
   }

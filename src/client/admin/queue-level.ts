@@ -1,4 +1,5 @@
-import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
+import { KEY_LIMITS_LEVEL, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
+import { KEY_LIMITS_NEED } from '../../rpc/api/queue-controls.ts';
 import type { BrokerCallOptions, BrokerChannels } from '../cluster/broker-channels.ts';
 import { levelError, metadataLevel } from '../cluster/metadata-level.ts';
 
@@ -22,4 +23,13 @@ export async function requireQueueControls(
 ): Promise<void> {
   if (await hasQueueControls(channels, limits)) return;
   throw levelError(needs, QUEUE_CONTROLS_LEVEL);
+}
+
+/** Likewise for `perKey` and `burst`. */
+export async function requireKeyLimits(
+  channels: BrokerChannels,
+  limits: BrokerCallOptions,
+): Promise<void> {
+  if ((await metadataLevel(channels, limits)) < KEY_LIMITS_LEVEL)
+    throw levelError(KEY_LIMITS_NEED, KEY_LIMITS_LEVEL);
 }

@@ -1,10 +1,17 @@
 import type {
   AlterQueueRequest,
   CreateQueueRequest,
+  KeyLimits,
   Queue,
   QueueFilter,
 } from '../../rpc/generated/varve/v1/admin.ts';
-import type { JobFilter, QueueChanges, QueueSettings, QueueSpec } from '../api/admin-queues.ts';
+import type {
+  JobFilter,
+  QueueChanges,
+  QueueRate,
+  QueueSettings,
+  QueueSpec,
+} from '../api/admin-queues.ts';
 import { argumentError } from '../errors.ts';
 import { oneOf, onlyKnown, text, topicName, wholeNumber } from '../options.ts';
 
@@ -18,6 +25,7 @@ const settingNames = {
   holdRetention: true,
   rate: true,
   concurrency: true,
+  perKey: true,
   priorities: true,
 };
 const specNames = { topics: true, from: true, force: true, ...settingNames, paused: true };
@@ -40,6 +48,7 @@ export function requestOf(name: string, spec: QueueSpec): Unplaced<CreateQueueRe
   const fields = fieldsOf({
     ...spec,
     rate: rate ?? undefined,
+    perKey: spec.perKey ?? undefined,
     concurrency: concurrency ?? undefined,
   });
   return {
@@ -92,15 +101,13 @@ type Settings = {
 
 /** The fields that both requests have. The controller checks the ranges. */
 function fieldsOf(settings: Settings) {
-  const { order, filter, backoff = {}, deadLetters, rate, priorities = {} } = settings;
+  const { order, filter, backoff = {}, deadLetters, perKey, priorities = {} } = settings;
   onlyKnown('`backoff`', backoff, { firstMs: true, maxMs: true });
-  if (rate !== undefined)
-    onlyKnown('`rate`', plain('rate', rate, '{ jobs: 100, perMs: 1000 }'), {
-      jobs: true,
-      perMs: true,
+  if (perKey !== undefined)
+    onlyKnown('`perKey`', plain('perKey', perKey, '{ concurrency: 3 }'), {
+      concurrency: true,
+      rate: true,
     });
-  const number = (what: string, value: number | undefined, max = Number.MAX_SAFE_INTEGER) =>
-    value === undefined ? undefined : wholeNumber(what, value, { min: 0, max });
   return {
     ordersKeys: order === undefined ? undefined : oneOf('order', order, ['key', 'none']) === 'key',
     filter: filter === undefined ? undefined : filterOf(filter),
@@ -111,15 +118,34 @@ function fieldsOf(settings: Settings) {
     deadLetters: deadLetters === undefined ? undefined : topicName(deadLetters),
     holdRetention: flag('holdRetention', settings.holdRetention),
     paused: flag('paused', settings.paused),
-    rate: rate && {
-      jobs: wholeNumber('rate.jobs', rate.jobs, { min: 1, max: INT32_MAX }),
-      perMs: number('rate.perMs', rate.perMs, INT32_MAX),
-    },
-    concurrency: number('concurrency', settings.concurrency, INT32_MAX),
+    ...limitsOf('', settings.rate, settings.concurrency),
+    perKey:
+      perKey && limitsOf('perKey.', perKey.rate ?? undefined, perKey.concurrency ?? undefined),
     priorities: Object.entries(plainPriorities(priorities)).map(([topic, priority]) => ({
       topic,
       priority: wholeNumber(`priorities.${topic}`, priority, { min: 0, max: 100 }),
     })),
+  };
+}
+
+const number = (what: string, value: number | undefined, max = Number.MAX_SAFE_INTEGER) =>
+  value === undefined ? undefined : wholeNumber(what, value, { min: 0, max });
+
+function limitsOf(prefix: string, rate?: QueueRate, concurrency?: number): KeyLimits {
+  const name = `${prefix}rate`;
+  if (rate !== undefined)
+    onlyKnown(`\`${name}\``, plain(name, rate, '{ jobs: 100, perMs: 1000 }'), {
+      jobs: true,
+      perMs: true,
+      burst: true,
+    });
+  return {
+    rate: rate && {
+      jobs: wholeNumber(`${name}.jobs`, rate.jobs, { min: 1, max: INT32_MAX }),
+      perMs: number(`${name}.perMs`, rate.perMs, INT32_MAX),
+      burst: number(`${name}.burst`, rate.burst, INT32_MAX),
+    },
+    concurrency: number(`${prefix}concurrency`, concurrency, INT32_MAX),
   };
 }
 
@@ -172,6 +198,13 @@ type QueueStatus =
   | 'redriveFence'
   | 'hasSettledLetters';
 
+const limitsIn = ({ rate, concurrency }: KeyLimits): NonNullable<QueueSettings['perKey']> => ({
+  rate: rate
+    ? { jobs: rate.jobs, perMs: rate.perMs!, ...(rate.burst && { burst: rate.burst }) }
+    : null,
+  concurrency: concurrency ?? null,
+});
+
 export function settingsOf(queue: Omit<Queue, QueueStatus>): QueueSettings {
   return {
     name: queue.name,
@@ -183,8 +216,8 @@ export function settingsOf(queue: Omit<Queue, QueueStatus>): QueueSettings {
     deadLetters: queue.deadLetters,
     lockMs: queue.lockMs,
     holdRetention: queue.holdRetention,
-    rate: queue.rate === undefined ? null : { jobs: queue.rate.jobs, perMs: queue.rate.perMs! },
-    concurrency: queue.concurrency ?? null,
+    ...limitsIn(queue),
+    ...(queue.perKey && { perKey: limitsIn(queue.perKey) }),
     priorities: Object.fromEntries(
       queue.priorities.map(({ topic, priority }) => [topic, priority]),
     ),

@@ -48,6 +48,8 @@ export interface QueueSpec {
   readonly rate?: QueueRate | null;
   /** The most jobs that run at a time, in all workers together. There is no limit by default. */
   readonly concurrency?: number | null;
+  /** Makes keys take turns, each within these limits. `{}` gives turns without limits. */
+  readonly perKey?: KeyLimits | null;
   /** By topic, from 0 (the default) to 100. The jobs of a higher priority go first. */
   readonly priorities?: Readonly<Record<string, number>>;
   /** Whether a new queue begins paused. It neither pauses nor resumes one that exists. */
@@ -66,6 +68,28 @@ export interface QueueRate {
   readonly jobs: number;
   /** In this time; 1,000 by default, and a day at most. */
   readonly perMs?: number;
+  /** How many may begin at once after an idle time; 1 by default, and 1,000,000 at most. */
+  readonly burst?: number;
+}
+
+/** The limits of each key in a partition. Records without a key have none. */
+export interface KeyLimits {
+  /** The most jobs of a key that run at a time. There is no limit by default. */
+  readonly concurrency?: number | null;
+  /** How many jobs of a key may begin. There is no limit by default. */
+  readonly rate?: QueueRate | null;
+}
+
+/** The waiting jobs of one key in one partition. */
+export interface KeyBacklog {
+  /** Name of the topic. */
+  readonly topic: string;
+  /** Index of the partition. */
+  readonly partition: number;
+  /** Its first 200 bytes as text, or as `0x` and hex digits if it is not UTF-8; null for no key. */
+  readonly key: string | null;
+  /** Jobs that wait for their first attempt, among the records that the queue has read. */
+  readonly waiting: number;
 }
 
 /**
@@ -99,6 +123,8 @@ export interface QueueChanges {
   readonly rate?: QueueRate | null;
   /** The most jobs that run at a time. */
   readonly concurrency?: number | null;
+  /** Replaces all limits per key. */
+  readonly perKey?: KeyLimits | null;
   /** The topics that are left out keep theirs. */
   readonly priorities?: Readonly<Record<string, number | null>> | null;
   /** True pauses the queue, and false resumes it. */
@@ -106,7 +132,7 @@ export interface QueueChanges {
 }
 
 /** A queue with all its settings. */
-export interface QueueSettings extends Required<Omit<QueueSpec, 'from' | 'force'>> {
+export interface QueueSettings extends Required<Omit<QueueSpec, 'from' | 'force' | 'perKey'>> {
   /** The name of the queue. */
   readonly name: string;
   /** The wait before a retry doubles from `firstMs` up to `maxMs`. */
@@ -117,7 +143,9 @@ export interface QueueSettings extends Required<Omit<QueueSpec, 'from' | 'force'
     readonly headers?: Readonly<Record<string, readonly string[]>>;
   };
   /** How many jobs may begin; null without a limit. */
-  readonly rate: Required<QueueRate> | null;
+  readonly rate: (QueueRate & { readonly perMs: number }) | null;
+  /** The limits of each key. Absent unless keys take turns. */
+  readonly perKey?: Pick<QueueSettings, 'rate' | 'concurrency'>;
   /** True while no job begins. */
   readonly paused: boolean;
 }
@@ -182,6 +210,11 @@ export interface QueueDescription extends QueueSettings {
   readonly unheldTopics?: readonly string[];
   /** The settings that `alterQueue` has set and `createQueue` leaves alone, if there are any. */
   readonly altered?: readonly string[];
+  /**
+   * Up to 10 keys with the most waiting jobs, the largest first. Absent if there are none, if the
+   * queue has no `perKey`, or if the caller may not work on it.
+   */
+  readonly backlogs?: readonly KeyBacklog[];
   /** Why partitions make no progress. The counts may lack the jobs of such a partition. */
   readonly obstacles: readonly string[];
   /**

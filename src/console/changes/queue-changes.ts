@@ -19,6 +19,8 @@ const fields = <Entries extends v.ObjectEntries>(entries: Entries) =>
 const anyObject = <T>(): Schema<T> =>
   v.custom<T>((value) => typeof value === 'object', 'must be an object');
 
+const rate = fields({ jobs: whole(1), perMs: whole(1), burst: v.exactOptional(whole(1)) });
+
 /** The controller checks the ranges. */
 const changes: Schema<QueueChanges> = fields({
   addTopics: v.exactOptional(list(topic, 100)),
@@ -31,7 +33,8 @@ const changes: Schema<QueueChanges> = fields({
   deadLetters: setting(topic),
   lockMs: setting(ms),
   holdRetention: setting(v.boolean('must be true or false')),
-  rate: setting(fields({ jobs: whole(1), perMs: whole(1) })),
+  rate: setting(rate),
+  perKey: setting(fields({ rate: setting(rate), concurrency: setting(whole(1)) })),
   concurrency: setting(whole(1)),
   priorities: setting(anyObject<Record<string, number | null>>()),
 });

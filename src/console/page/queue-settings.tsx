@@ -34,16 +34,22 @@ const Duration = ({ ms, ...field }: { label: string; name: string; ms: number })
   <Field {...field} initial={duration(ms)} />
 );
 
+const RateFields = ({ rate }: Pick<QueueView, 'rate'>): VNode => (
+  <>
+    <Field label="Jobs" name="jobs" type="number" initial={rate?.jobs} blank="No limit" />
+    <Duration label="In this time" name="per" ms={rate?.perMs ?? 1_000} />
+    <Field label="Burst" name="burst" type="number" initial={rate?.burst} blank="1" />
+  </>
+);
+
+const rateOf = ({ jobs, per, burst }: Params): QueueView['rate'] =>
+  jobs ? { jobs: Number(jobs), perMs: msOf(per), ...(burst && { burst: Number(burst) }) } : null;
+
 const SETTINGS: Readonly<Record<Exclude<QueueSettingName, 'topics'>, Setting>> = {
   rate: {
     meaning: 'How many jobs may begin, in all workers together.',
-    form: ({ rate }) => (
-      <>
-        <Field label="Jobs" name="jobs" type="number" initial={rate?.jobs} blank="No limit" />
-        <Duration label="In this time" name="per" ms={rate?.perMs ?? 1_000} />
-      </>
-    ),
-    value: ({ jobs, per }) => (jobs ? { jobs: Number(jobs), perMs: msOf(per) } : null),
+    form: ({ rate }) => <RateFields rate={rate} />,
+    value: rateOf,
   },
   concurrency: {
     meaning: 'The most jobs that run at a time, in all workers together.',
@@ -51,6 +57,28 @@ const SETTINGS: Readonly<Record<Exclude<QueueSettingName, 'topics'>, Setting>> =
       <Field label="Jobs" name="jobs" type="number" initial={concurrency ?? ''} blank="No limit" />
     ),
     value: ({ jobs }) => numberOf(jobs) ?? null,
+  },
+  perKey: {
+    meaning: 'Keys take turns, each within these limits.',
+    form: ({ perKey }) => (
+      <>
+        <Choice
+          label="Keys"
+          name="turns"
+          options={Object.entries({ on: 'Take turns', off: 'Have neither turns nor limits' })}
+        />
+        <Field
+          label="Running at a time"
+          name="running"
+          type="number"
+          initial={perKey?.concurrency ?? ''}
+          blank="No limit"
+        />
+        <RateFields rate={perKey?.rate ?? null} />
+      </>
+    ),
+    value: ({ turns, running, ...rate }) =>
+      turns === 'off' ? null : { concurrency: numberOf(running) ?? null, rate: rateOf(rate) },
   },
   priorities: {
     meaning: 'From 0 to 100. The jobs of a topic with a higher one go first.',

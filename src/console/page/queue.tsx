@@ -1,6 +1,6 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
-import type { QueueDescription } from '../../client/api/admin-queues.ts';
+import type { KeyBacklog, QueueDescription } from '../../client/api/admin-queues.ts';
 import type { QueueView } from '../api.ts';
 import { deadOf, isHeldUp } from '../views/obstacles.ts';
 import { settingTexts } from '../views/queue-settings.ts';
@@ -86,9 +86,20 @@ function Queue({ queue, chosen }: { queue: QueueView; chosen: string }): VNode {
           'Oldest job': oldestMs === null ? UNKNOWN : age(Date.now() - oldestMs),
           Workers: atLeast(count(workerCount), { missing: Number(workers.data?.hasMore) }),
           ...(queue.rate !== null && { 'Rate limit': texts.rate }),
+          ...(queue.perKey && { 'Per key': texts.perKey }),
         }}
       />
       <Tabs page="queue" name={name} tabs={TABS} current={tab} />
+      {tab === 'waiting' && queue.backlogs && (
+        <Card title="Largest backlogs">
+          <Table
+            rows={queue.backlogs}
+            columns={backlogColumns}
+            id={(row) => JSON.stringify([row.topic, row.partition, row.key])}
+            empty="No key has a backlog."
+          />
+        </Card>
+      )}
       {(tab === 'waiting' || tab === 'running' || tab === 'retrying') && (
         <Jobs key={tab} queue={queue} state={tab} />
       )}
@@ -108,6 +119,13 @@ function Queue({ queue, chosen }: { queue: QueueView; chosen: string }): VNode {
     </>
   );
 }
+
+const backlogColumns: readonly Column<KeyBacklog>[] = [
+  { name: 'Key', kind: 'name', value: (row) => row.key ?? '(no key)' },
+  wide({ name: 'Topic', value: (row) => row.topic, cell: (row) => <TopicLink name={row.topic} /> }),
+  wide({ name: 'Partition', value: (row) => row.partition }),
+  numbers('Waiting', (row) => row.waiting),
+];
 
 const partitionColumns: readonly Column<QueueDescription['partitions'][number]>[] = [
   {

@@ -11,17 +11,26 @@ const PERIODS: Readonly<Record<number, string>> = {
 
 const duration = (ms: number): string => describeQuantity(ms, timeUnits);
 
+function rateText({ jobs, perMs, burst }: NonNullable<QueueSettings['rate']>): string {
+  const text = `${jobs.toLocaleString('en')} per ${PERIODS[perMs] ?? duration(perMs)}`;
+  return burst ? `${text}, burst ${burst.toLocaleString('en')}` : text;
+}
+
+const perKeyText = ({ rate, concurrency }: NonNullable<QueueSettings['perKey']>): string =>
+  [
+    ...(concurrency ? [`${concurrency.toLocaleString('en')} at a time`] : []),
+    ...(rate ? [rateText(rate)] : []),
+  ].join(', ') || 'turns without limits';
+
 /** By their names in `createQueue`. The page and the previews show the same words. */
 export const settingTexts = ({
   rate,
   backoff,
   ...queue
 }: QueueSettings): Record<QueueSettingName, string> => ({
-  rate:
-    rate === null
-      ? 'no limit'
-      : `${rate.jobs.toLocaleString('en')} per ${PERIODS[rate.perMs] ?? duration(rate.perMs)}`,
+  rate: rate === null ? 'no limit' : rateText(rate),
   concurrency: queue.concurrency?.toLocaleString('en') ?? 'no limit',
+  perKey: queue.perKey ? perKeyText(queue.perKey) : 'off',
   priorities:
     Object.entries(queue.priorities)
       .map((pair) => pair.join(': '))

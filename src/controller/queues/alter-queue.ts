@@ -7,12 +7,20 @@ import { QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
 import type { AlterQueueRequest, AlterQueueResponse } from '../../rpc/generated/varve/v1/admin.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
 import { alteredSettings, checkTopicCount } from './queue-settings.ts';
-import { checkNamedTopics, describeQueue, putQueue, storeQueue, unknownQueue } from './queues.ts';
+import {
+  checkLimitsLevel,
+  checkNamedTopics,
+  describeQueue,
+  putQueue,
+  storeQueue,
+  unknownQueue,
+} from './queues.ts';
 import { askForHolds } from './retention-holds.ts';
 import { warningsOfCopies } from './store-copies.ts';
 
 /** @throws ApiError here and below */
-export function checkAlterLevel(image: MetadataImage): void {
+export function checkAlterLevel(image: MetadataImage, request: AlterQueueRequest): void {
+  checkLimitsLevel(image, request);
   requireFeature(image, QUEUE_CONTROLS_LEVEL, 'altering, pausing and resuming a queue need');
 }
 
@@ -35,7 +43,7 @@ export function alterQueue(
 ): AlterQueueResponse {
   const { image } = plan;
   const { name, addTopics, removeTopics } = request;
-  checkAlterLevel(image);
+  checkAlterLevel(image, request);
   const known = image.queues.get(name);
   if (known === undefined) throw unknownQueue(name);
   // A repeat of the call finds the topic removed.

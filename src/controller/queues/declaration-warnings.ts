@@ -40,7 +40,7 @@ export function* warningsOfDeclaration(
 }
 
 function limitsOf(queue: QueueImage): string[] {
-  const { rateJobs: rate, concurrency } = controlsOf(queue);
-  const limits = { rate, concurrency, order: queue.ordersKeys };
+  const { rateJobs: rate, concurrency, perKey } = controlsOf(queue);
+  const limits = { rate, concurrency, perKey, order: queue.ordersKeys };
   return Object.entries(limits).flatMap(([name, value]) => (value ? name : []));
 }

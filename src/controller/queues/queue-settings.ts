@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import type { KeyLimits } from '../../metadata/metadata-records.ts';
 import { controlsOf, NO_CONTROLS, type QueueImage } from '../../metadata/queues.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import type { QueueFilter } from '../../model/queue-filter.ts';
@@ -6,6 +7,7 @@ import { MAX_DELAY_MS } from '../../rpc/api/queue-service.ts';
 import type {
   AlterQueueRequest,
   CreateQueueRequest,
+  KeyLimits as PublicLimits,
   Queue,
 } from '../../rpc/generated/varve/v1/admin.ts';
 
@@ -30,6 +32,7 @@ const FIELDS = {
   filter: ['filter'],
   rate: ['rate'],
   concurrency: ['concurrency'],
+  perKey: ['perKey'],
 } as const;
 
 type Field = (typeof FIELDS)[keyof typeof FIELDS][number];
@@ -70,12 +73,20 @@ const withValues = (base: Wanted, names: readonly string[], from: Partial<Wanted
 export function publicSettingsOf(queue: QueueSettings): Pick<Queue, keyof Wanted> {
   const { name, topics, attempts, firstBackoffMs, maxBackoffMs, lockMs } = queue;
   const { deadLetters, holdRetention, ordersKeys, filter } = queue;
-  const { isPaused, rateJobs, ratePerMs, concurrency, priorities } = controlsOf(queue);
+  const { isPaused, priorities, perKey, ...limits } = controlsOf(queue);
   return {
     ...{ name, topics, attempts, firstBackoffMs, maxBackoffMs, lockMs },
     ...{ deadLetters, holdRetention, ordersKeys, filter, priorities },
     paused: isPaused,
-    rate: rateJobs === 0 ? undefined : { jobs: rateJobs, perMs: ratePerMs },
+    ...publicLimitsOf({ burst: 1, ...limits }),
+    perKey: perKey && publicLimitsOf(perKey),
+  };
+}
+
+function publicLimitsOf({ rateJobs, ratePerMs, burst, concurrency }: KeyLimits): PublicLimits {
+  const rate = { jobs: rateJobs, perMs: ratePerMs, burst: burst > 1 ? burst : undefined };
+  return {
+    rate: rateJobs === 0 ? undefined : rate,
     concurrency: concurrency === 0 ? undefined : concurrency,
   };
 }
@@ -154,12 +165,14 @@ export function alteredSettings(
 }
 
 function settingsOf(wanted: Wanted, known: QueueImage | undefined): QueueSettings {
-  const { name, attempts = 5, lockMs = 30_000, holdRetention = true, rate, concurrency } = wanted;
+  const { name, attempts = 5, lockMs = 30_000, holdRetention = true, perKey } = wanted;
   const within = withinOf(name);
   // The default of one back-off gives way to a value of the other.
   const { firstBackoffMs = Math.min(1_000, wanted.maxBackoffMs ?? MAX_DELAY_MS) } = wanted;
   const { maxBackoffMs = Math.max(600_000, firstBackoffMs) } = wanted;
   checkPriorities(wanted);
+  const { burst, ...limits } = limitsOf(name, wanted, '');
+  const hadPerKey = known?.controls?.perKey ?? known?.controls?.hadPerKey;
   return {
     name,
     topics: [...new Set(wanted.topics)].sort(),
@@ -175,14 +188,26 @@ function settingsOf(wanted: Wanted, known: QueueImage | undefined): QueueSetting
     filter: filterOf(wanted),
     controls: {
       isPaused: wanted.paused ?? false,
-      rateJobs: rate === undefined ? 0 : within('the jobs of the rate', rate.jobs, 1, 1e9),
-      ratePerMs: within('the ms of the rate', rate?.perMs ?? NO_CONTROLS.ratePerMs, 1, DAY_MS),
-      concurrency: concurrency === undefined ? 0 : within('the concurrency', concurrency, 1, 1e6),
+      ...limits,
+      ...(burst > 1 && { burst }),
+      ...(perKey && { perKey: limitsOf(name, perKey, ' per key') }),
+      ...(hadPerKey && !perKey && !wanted.ordersKeys && { hadPerKey: true }),
       priorities: wanted.priorities
         .filter(({ priority }) => priority > 0)
         .map(({ topic, priority }) => ({ topic, priority }))
         .sort((a, b) => (a.topic < b.topic ? -1 : 1)),
     },
+  };
+}
+
+function limitsOf(queue: string, { rate, concurrency }: PublicLimits, scope: string): KeyLimits {
+  const upTo = (what: string, value: number, max: number): number =>
+    withinOf(queue)(what + scope, value, 1, max);
+  return {
+    rateJobs: rate === undefined ? 0 : upTo('the jobs of the rate', rate.jobs, 1e9),
+    ratePerMs: upTo('the ms of the rate', rate?.perMs ?? NO_CONTROLS.ratePerMs, DAY_MS),
+    burst: upTo('the burst of the rate', rate?.burst ?? 1, 1e6),
+    concurrency: concurrency === undefined ? 0 : upTo('the concurrency', concurrency, 1e6),
   };
 }
 

@@ -14,9 +14,18 @@ import { requireFeature } from '../../metadata/require-feature.ts';
 import { hasDeploysLevel } from '../../metadata/store-copies.ts';
 import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
 import { ApiError, type ErrorName, Errors } from '../../model/errors.ts';
-import { KAFKA_SETTINGS_LEVEL, QUEUE_CONTROLS_LEVEL } from '../../model/features.ts';
+import {
+  KAFKA_SETTINGS_LEVEL,
+  KEY_LIMITS_LEVEL,
+  QUEUE_CONTROLS_LEVEL,
+} from '../../model/features.ts';
 import { orThrow } from '../../model/refusal.ts';
-import { hasControls } from '../../rpc/api/queue-controls.ts';
+import {
+  hasControls,
+  hasKeyLimitsOrBurst,
+  KEY_LIMITS_NEED,
+  type LimitFields,
+} from '../../rpc/api/queue-controls.ts';
 import type {
   CreateQueueRequest,
   CreateQueueResponse,
@@ -90,8 +99,14 @@ export function createQueue(
 
 /** @throws ApiError if the request needs a level that the cluster lacks */
 export function checkControlsLevel(image: MetadataImage, request: CreateQueueRequest): void {
+  checkLimitsLevel(image, request);
   if (hasControls(request))
     requireFeature(image, QUEUE_CONTROLS_LEVEL, 'a pause, limits and priorities of a queue need');
+}
+
+/** @throws ApiError likewise */
+export function checkLimitsLevel(image: MetadataImage, request: LimitFields): void {
+  if (hasKeyLimitsOrBurst(request)) requireFeature(image, KEY_LIMITS_LEVEL, KEY_LIMITS_NEED);
 }
 
 /**

@@ -34,7 +34,9 @@ export const CONTROL_CHECKERS: Readonly<Record<string, Checker>> = {
     deliveries.filter(({ isCrowded }) => isCrowded).map(nameOf),
   'a paused queue hands out no job': ({ deliveries }) =>
     deliveries.filter(({ isPaused }) => isPaused).map(nameOf),
-  'the concurrency holds': concurrencyHolds,
+  'the concurrency holds': ({ deliveries, rules }) =>
+    concurrencyHolds(deliveries, rules.concurrency),
+  'the limits per key hold': keyLimitsHold,
   'the rate holds': rateHolds,
   'a higher priority goes first': higherPriorityGoesFirst,
   'a dropped job does not begin': droppedJobsDoNotBegin,
@@ -67,8 +69,10 @@ function* leadersKeepRunningJobs(history: QueueHistory): Iterable<string> {
 }
 
 /** A stored outcome shows that the queue has waited for it since the job was sent. */
-function* concurrencyHolds({ deliveries, rules }: QueueHistory): Iterable<string> {
-  const { concurrency } = rules;
+function* concurrencyHolds(
+  deliveries: readonly Delivery[],
+  concurrency?: number,
+): Iterable<string> {
   if (concurrency === undefined) return;
   // A worker may tell two leaders, and its job has ended when the first of them hears of it.
   const answered = deliveries.filter(({ outcome }) => outcome !== undefined);
@@ -87,6 +91,27 @@ function* concurrencyHolds({ deliveries, rules }: QueueHistory): Iterable<string
     );
     if (held.push(span) > concurrency)
       yield `at ${atMs} ms workers hold ${held.map(({ first }) => nameOf(first)).join(', ')}`;
+  }
+}
+
+/** They hold under each leader of a partition. A skipped or released job does not count. */
+function* keyLimitsHold({ deliveries, rules: { perKey } }: QueueHistory): Iterable<string> {
+  if (perKey === undefined) return;
+  const { rate, concurrency } = perKey;
+  const keyed = deliveries.filter(({ key, lockId, reclaims }) => key && lockId > 0 && !reclaims);
+  for (const own of Map.groupBy(keyed, (each) => `${tenureOf(each)} ${each.key}`).values()) {
+    yield* concurrencyHolds(own, concurrency ?? undefined);
+    if (rate === null) continue;
+    const begun = own.filter((each) => isStored(each) && !each.outcome!.skipped);
+    // One more, as the clocks of the brokers drift.
+    const most = (ms: number): number => 1 + rate.burst! + (ms * rate.jobs) / rate.perMs;
+    for (const [at, last] of begun.entries())
+      if (
+        begun
+          .slice(0, at)
+          .some(({ sent }, from) => at + 1 - from > most(last.sent.atMs - sent.atMs))
+      )
+        yield `${nameOf(last)} exceeds the rate of ${last.key}`;
   }
 }
 
@@ -111,7 +136,7 @@ function* rateHolds({ deliveries, rules: { rate } }: QueueHistory): Iterable<str
 /** A leader sends no redriven job while it has a stored job that it has never sent. */
 function* higherPriorityGoesFirst(history: QueueHistory): Iterable<string> {
   const { rules, jobs } = history;
-  if (rules.priorities === undefined || rules.order === 'key') return;
+  if (rules.priorities === undefined || rules.order === 'key' || rules.perKey) return;
   const locked = history.deliveries.filter(({ lockId, reclaims }) => lockId > 0 && !reclaims);
   const tenures = Map.groupBy(locked, tenureOf);
   const lower = locked.filter(({ isRedriven }) => isRedriven);

@@ -31,13 +31,14 @@ export async function steerJobs(scene: Scene, admin: Admin, history: QueueHistor
 /** Pauses the queue and alters its settings. Its limits never exceed those of the rules. */
 export async function alterQueue(scene: Scene, admin: Admin, history: QueueHistory): Promise<void> {
   const random = scene.random.fork('alterations');
-  const { rate, concurrency } = history.rules;
+  const { rate, concurrency, perKey } = history.rules;
   const alter = async (): Promise<void> => {
     const divisor = random.pick([1, 2]);
     const changes = {
       lockMs: random.pick([1_000, 3_000, 9_000]),
       ...(rate && { rate: { ...rate, jobs: rate.jobs / divisor } }),
       ...(concurrency && { concurrency: concurrency / divisor }),
+      ...(perKey && { perKey: divisor === 1 ? perKey : { ...perKey, concurrency: 1 } }),
     };
     await admin.alterQueue(QUEUE, changes, OPTIONS);
     history.count('alterations of the queue');

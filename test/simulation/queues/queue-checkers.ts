@@ -69,6 +69,7 @@ export function countsOf(history: QueueHistory): [string, number][] {
     ['jobs that failed by an uncaught error', count(({ outcome }) => outcome!.crashed)],
     ['suspects that may run with others', count(({ maxSuspects }) => maxSuspects > 1)],
     ['jobs under a rate', count(() => history.rules.rate)],
+    ['jobs under limits per key', count(() => history.rules.perKey)],
     ['jobs under a concurrency', count(() => history.rules.concurrency)],
     ['jobs of a lower priority', count(({ isRedriven }) => isRedriven && history.rules.priorities)],
     ['jobs at metadata.version 5', count(() => history.level === 5)],

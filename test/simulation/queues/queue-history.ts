@@ -1,3 +1,4 @@
+import type { QueueSettings } from '../../../src/client/api/admin-queues.ts';
 import type { Job } from '../../../src/client/api/queue.ts';
 import { VarveError } from '../../../src/client/errors.ts';
 import type { Acknowledgement } from '../../../src/rpc/api/queue-service.ts';
@@ -126,6 +127,7 @@ export interface QueueRules {
   readonly filter: { readonly headers?: { readonly for: 'us' } };
   readonly rate?: { readonly jobs: number; readonly perMs: number };
   readonly concurrency?: number;
+  readonly perKey?: NonNullable<QueueSettings['perKey']>;
   readonly priorities?: { readonly [TOPIC]: number };
 }
 

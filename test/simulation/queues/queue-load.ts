@@ -79,7 +79,8 @@ export class QueueLoad implements ClusterLoad {
   #client: Client | undefined;
 
   /** @param level the cluster's `metadata.version` */
-  constructor(world: ClusterWorld, level: number) {
+  constructor(world: ClusterWorld, level: number, limitsKeys: boolean) {
+    const ofKeys = world.scene.random.fork('limits per key');
     const random = world.scene.random.fork('queue');
     this.#world = world;
     this.#scene = world.scene;
@@ -93,6 +94,12 @@ export class QueueLoad implements ClusterLoad {
         ...(level >= 6 && random.chance(0.15) && { rate: { jobs: 60, perMs: 1_000 } }),
         ...(level >= 6 && random.chance(0.2) && { concurrency: random.pick([6, 12]) }),
         ...(level >= 6 && random.chance(0.4) && { priorities: { [TOPIC]: 1 } }),
+        ...(limitsKeys && {
+          perKey: {
+            concurrency: ofKeys.pick([null, 1, 2]),
+            rate: ofKeys.chance(0.6) ? { jobs: 4, perMs: 1_000, burst: ofKeys.pick([1, 3]) } : null,
+          },
+        }),
       },
       level,
     );

@@ -54,10 +54,11 @@ export const queuesSuite: SeedSuite<ClusterPlan, ClusterResult> = {
   drawPlan: (seed) => stretched(drawPlan(seed), RANGE),
   async runPlan(plan, print) {
     const level = plan.seed % 8 === 5 ? 5 : NEWEST_LEVEL;
+    const limitsKeys = level >= 7 && plan.seed % 3 === 0;
     // A new cluster begins at the highest level that its nodes know.
     Object.assign(supportedFeatures[0]!, { max: level });
     try {
-      return await runPlan(plan, print, (world) => new QueueLoad(world, level));
+      return await runPlan(plan, print, (world) => new QueueLoad(world, level, limitsKeys));
     } finally {
       Object.assign(supportedFeatures[0]!, { max: NEWEST_LEVEL });
     }

@@ -134,3 +134,17 @@ test('a right that the file grants to its caller is not missing', async () => {
     'topics: { t: }\nqueues: { q: { topics: t } }\nacls: [{ user: team, operation: All, group: q }]';
   expect((await run(apply(team.admin(), file))).steps).toHaveLength(3);
 });
+
+test('a file sets and lifts the limits per key, also against alterQueue', async () => {
+  const { run, admin } = await queueWorld();
+  const perKey = async () => (await run(admin.listQueues()))[0].perKey;
+  const file = 'queues: { q: { topics: t, perKey: { rate: { jobs: 2, perMs: 1m, burst: 5 } } } }';
+  await run(apply(admin, file));
+  expect(await perKey()).toEqual({ concurrency: null, rate: { jobs: 2, perMs: 60_000, burst: 5 } });
+  expect((await run(apply(admin, file))).steps).toEqual([]);
+  await run(admin.alterQueue('q', { perKey: { concurrency: 1 } }));
+  await run(apply(admin, 'queues: { q: { topics: t, perKey: {} } }'));
+  expect(await perKey()).toEqual({ concurrency: null, rate: null });
+  await run(apply(admin, 'queues: { q: { topics: t } }'));
+  expect(await perKey()).toBeUndefined();
+});

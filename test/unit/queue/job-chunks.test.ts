@@ -23,7 +23,7 @@ const job = fc
     keyHash: maybe(fc.maxSafeNat()),
     blocksOthers: fc.boolean(),
     lockId: orZero(2 ** 49),
-    erasableKeyHash: maybe(fc.maxSafeNat()),
+    startedKeyHash: maybe(fc.maxSafeNat()),
   })
   .map((drawn) => ({
     ...newJob(0, undefined),
@@ -53,7 +53,7 @@ test('format 2 keeps jobs and drops, and errors only if it may', () => {
 });
 
 test('format 1 has none of the details', () => {
-  const none = { waitMs: 0, lastError: '', lockId: 0, erasableKeyHash: undefined };
+  const none = { waitMs: 0, lastError: '', lockId: 0, startedKeyHash: undefined };
   fc.assert(
     fc.property(byOffset(job), (jobs) => {
       const bytes = encodeJobs(jobs);

@@ -260,3 +260,17 @@ test('jobs and workers are listed, and jobs are retried or dropped by their ids'
   for (const missing of ['jobs no', 'workers no', 'retry no --all', 'drop no --id a/0/0'])
     expect((await queue(missing)).code, missing).toBe(3);
 });
+
+test('limits per key are set and lifted, and describe shows the largest backlogs', async () => {
+  await run(['topic', 'create', 'hooks', '--partitions', '1']);
+  await queue('create fair --topic hooks --per-key-concurrency 3 --per-key-rate 2/1h,burst=2');
+  const job = { topic: 'hooks', key: 'acme', value: null };
+  await client.producer({ key: 'string' }).sendBatch(Array(7).fill(job));
+  await using worker = client.queue('fair');
+  void worker.run(() => {});
+  await expect
+    .poll(async () => (await queue('describe fair')).stdout, { timeout: 20_000 })
+    .toMatch(/rate per key: 2\/1h,burst=2, concurrency per key: 3.*backlogs:.*acme +hooks +0 +5/s);
+  expect((await json('alter fair --per-key')).perKey).toEqual({ rate: null, concurrency: null });
+  expect(await json('alter fair --unset perKey')).not.toHaveProperty('perKey');
+});

@@ -667,11 +667,18 @@ export interface CreateQueueRequest {
   readonly priorities: readonly TopicPriority[];
   readonly force: boolean;
   readonly fromEarliest: boolean;
+  readonly perKey?: KeyLimits | undefined;
+}
+
+export interface KeyLimits {
+  readonly concurrency?: number | undefined;
+  readonly rate?: QueueRate | undefined;
 }
 
 export interface QueueRate {
   readonly jobs: number;
   readonly perMs?: number | undefined;
+  readonly burst?: number | undefined;
 }
 
 export interface TopicPriority {
@@ -700,6 +707,7 @@ export interface AlterQueueRequest {
   readonly removeTopics: readonly string[];
   readonly dropJobs: boolean;
   readonly fromEarliest: boolean;
+  readonly perKey?: KeyLimits | undefined;
 }
 
 export interface AlterQueueResponse {
@@ -759,6 +767,7 @@ export interface Queue {
   readonly priorities: readonly TopicPriority[];
   readonly altered: readonly string[];
   readonly hasSettledLetters: boolean;
+  readonly perKey?: KeyLimits | undefined;
 }
 
 export interface ListDeadLettersRequest {
@@ -866,6 +875,14 @@ export interface DescribeQueueRequest {
 
 export interface DescribeQueueResponse {
   readonly partitions: readonly QueuePartition[];
+  readonly backlogs: readonly KeyBacklog[];
+}
+
+export interface KeyBacklog {
+  readonly topic: string;
+  readonly partition: number;
+  readonly key?: string | undefined;
+  readonly waiting: number;
 }
 
 export interface QueuePartition {

@@ -1,0 +1,89 @@
+import type { Timer } from '../../env/ports.ts';
+import type { KeyLimits } from '../../metadata/metadata-records.ts';
+import { controlsOf } from '../../metadata/queues.ts';
+import { KEYLESS, keyHashOf } from '../../queue/busy-key.ts';
+import type { Job } from '../../queue/job-chunks.ts';
+import { MAX_UNFINISHED, type PartitionJobs } from '../../queue/partition-jobs.ts';
+import type { Offer } from './job-records.ts';
+import type { PartitionOwner, QueueDeps } from './queue-deps.ts';
+
+/** A large burst may take longer to recover than a timer can wait. */
+const LONGEST_SLEEP_MS = 3_600_000;
+
+/** A job from before `perKey`, or from a backup, has no hash until its record is read. */
+const hashOf = (job: Job, key: Uint8Array | undefined): number =>
+  job.keyHash ?? job.startedKeyHash ?? (key === undefined ? KEYLESS : keyHashOf(key));
+
+/** Applies a queue's `perKey` to one partition: it gives the throttle its limits and its time. */
+export class KeyGate {
+  readonly #jobs: PartitionJobs;
+  readonly #owner: PartitionOwner;
+  readonly #deps: QueueDeps;
+  #limits: KeyLimits | undefined;
+  #check: { readonly ms: number; readonly timer: Timer } | undefined;
+
+  constructor(jobs: PartitionJobs, owner: PartitionOwner, deps: QueueDeps) {
+    this.#jobs = jobs;
+    this.#owner = owner;
+    this.#deps = deps;
+    owner.signal.addEventListener('abort', () => this.#check?.timer.cancel());
+  }
+
+  get applies(): boolean {
+    return this.#limits !== undefined;
+  }
+
+  /** Takes over the queue's current `perKey`. */
+  follow(): void {
+    const { perKey } = controlsOf(this.#owner.queue);
+    if (perKey === this.#limits) return;
+    this.#limits = perKey;
+    this.#jobs.limitKeys(perKey, this.#nowMs);
+  }
+
+  /** Keeps a taken job if its key may not start one now. It comes back with a later read. */
+  holds(job: Job, key?: Uint8Array): boolean {
+    return this.#jobs.throttle?.holds(job, hashOf(job, key), this.#nowMs) ?? false;
+  }
+
+  /** A worker gets the job. */
+  start({ job, record, isMarker }: Offer): void {
+    const jobs = this.#jobs;
+    if (jobs.throttle === undefined) return;
+    const hash = hashOf(job, record.key);
+    if (hash !== KEYLESS) {
+      job.startedKeyHash = hash;
+      jobs.throttle.start(job, hash, this.#nowMs);
+    }
+    const keepsOrder = isMarker || (this.#owner.queue.ordersKeys && hash !== KEYLESS);
+    // In a full partition the job keeps its key, so its successor takes its place.
+    if (job.keyHash !== undefined && !keepsOrder && jobs.size < MAX_UNFINISHED)
+      jobs.passCursor(job);
+  }
+
+  /** See `KeyThrottle.refund`. */
+  refund(job: Job): void {
+    this.#jobs.throttle?.refund(job, this.#nowMs);
+  }
+
+  /** Lets the held jobs go whose time has come, and wakes the queue for the next. */
+  releaseReady(): void {
+    const { throttle } = this.#jobs;
+    if (throttle === undefined) return;
+    const nowMs = this.#nowMs;
+    for (const job of throttle.takeReady(nowMs)) this.#jobs.release(job);
+    const ms = throttle.nextCheckMs;
+    if (ms >= (this.#check?.ms ?? Number.POSITIVE_INFINITY)) return;
+    this.#check?.timer.cancel();
+    const timer = this.#deps.timers.after(Math.min(Math.ceil(ms - nowMs), LONGEST_SLEEP_MS), () => {
+      this.#check = undefined;
+      this.releaseReady();
+      this.#owner.wake();
+    });
+    this.#check = { ms, timer };
+  }
+
+  get #nowMs(): number {
+    return this.#deps.clock.monotonicMs();
+  }
+}

@@ -1,0 +1,202 @@
+import type { KeyLimits } from '../metadata/metadata-records.ts';
+import { Heap } from '../model/heap.ts';
+import { BURST_MS } from './allowances.ts';
+import type { Job } from './job-chunks.ts';
+
+/** A key starts no new job while this many wait to run again, or it could fill the partition. */
+export const MAX_RETRIES_PER_KEY = 100;
+
+interface Key {
+  readonly hash: number;
+  /** Its jobs that have started and are not finished, and those of them that run. */
+  started: number;
+  running: number;
+  /** The starts that the rate had not made up for at `spentMs`. */
+  spent: number;
+  spentMs: number;
+  /** The jobs that wait for its limits, in the order of their arrival. */
+  held: Job[];
+  /** The held job that was let go last, until it starts. No other may overtake it. */
+  next: Job | undefined;
+  /** When to look at it again; infinite if time alone changes nothing. */
+  checkMs: number;
+}
+
+/**
+ * Holds each key of a partition to its concurrency and rate. It keeps the jobs that must wait, and
+ * lets them go one by one through `takeReady`. Times are monotonic.
+ */
+export class KeyThrottle {
+  #limits: KeyLimits;
+  readonly #keys = new Map<number, Key>();
+  readonly #started = new Map<Job, Key>();
+  readonly #next = new Map<Job, Key>();
+  readonly #changed = new Set<Key>();
+  readonly #checks = new Heap<{ ms: number; key: Key }>((a, b) => a.ms < b.ms);
+
+  constructor(limits: KeyLimits) {
+    this.#limits = limits;
+  }
+
+  /** The number of keys that it remembers. One without jobs stays until its rate has recovered. */
+  get size(): number {
+    return this.#keys.size;
+  }
+
+  /** When to call `takeReady` again if nothing else happens. */
+  get nextCheckMs(): number {
+    return this.#checks.peek()?.ms ?? Number.POSITIVE_INFINITY;
+  }
+
+  setLimits(limits: KeyLimits, nowMs: number): void {
+    for (const key of this.#keys.values()) {
+      this.#spend(key, 0, nowMs);
+      key.spent = Math.min(key.spent, limits.burst);
+    }
+    this.#limits = limits;
+  }
+
+  /** Keeps a taken job, unless it may start now. */
+  holds(job: Job, hash: number, nowMs: number): boolean {
+    const key = this.#keys.get(hash);
+    if (key === undefined) return false;
+    const first = key.next ?? key.held.find((each) => this.#hasSlot(key, each)) ?? job;
+    if (first === job && this.#hasSlot(key, job) && this.#startMs(key) <= nowMs) return false;
+    this.#endTurn(job);
+    key.held.push(job);
+    this.#changed.add(key);
+    return true;
+  }
+
+  /** Counts a job that has started before this throttle was made. */
+  adopt(job: Job, hash: number, nowMs: number): void {
+    const key = this.#track(job, hash, nowMs);
+    if (job.isRunning) key.running++;
+  }
+
+  start(job: Job, hash: number, nowMs: number): void {
+    const key = this.#track(job, hash, nowMs);
+    key.running++;
+    this.#spend(key, 1, nowMs);
+    this.#endTurn(job);
+  }
+
+  /** No handler has got the running job, so its start does not count towards the rate. */
+  refund(job: Job, nowMs: number): void {
+    const key = this.#started.get(job);
+    if (key !== undefined) this.#spend(key, -1, nowMs);
+  }
+
+  /** The job no longer runs. */
+  stop(job: Job): void {
+    const key = this.#started.get(job);
+    if (key === undefined) return;
+    key.running--;
+    this.#changed.add(key);
+  }
+
+  finish(job: Job): void {
+    this.#endTurn(job);
+    const key = this.#started.get(job);
+    if (key === undefined) return;
+    this.#started.delete(job);
+    key.started--;
+    this.#changed.add(key);
+  }
+
+  /** Removes and returns the held jobs that may start now, and forgets idle keys. */
+  takeReady(nowMs: number): Job[] {
+    while (this.nextCheckMs <= nowMs) {
+      const { ms, key } = this.#checks.pop()!;
+      if (ms !== key.checkMs) continue;
+      key.checkMs = Number.POSITIVE_INFINITY;
+      this.#changed.add(key);
+    }
+    const ready = [...this.#changed].flatMap((key) => this.#check(key, nowMs) ?? []);
+    this.#changed.clear();
+    return ready;
+  }
+
+  /** Removes and returns the chosen held jobs. */
+  takeAll(isChosen: (job: Job) => boolean): Job[] {
+    return [...this.#keys.values()].flatMap((key) => {
+      const chosen = key.held.filter(isChosen);
+      if (chosen.length === 0) return chosen;
+      key.held = key.held.filter((job) => !isChosen(job));
+      this.#changed.add(key);
+      return chosen;
+    });
+  }
+
+  #check(key: Key, nowMs: number): Job | undefined {
+    if (key.next !== undefined) return undefined;
+    const isIdle = key.started + key.held.length === 0;
+    if (isIdle && this.#isDue(key, this.#recoveredMs(key, 0), nowMs)) {
+      key.checkMs = Number.POSITIVE_INFINITY;
+      this.#keys.delete(key.hash);
+    }
+    const at = key.held.findIndex((job) => this.#hasSlot(key, job));
+    if (at < 0 || !this.#isDue(key, this.#startMs(key), nowMs)) return undefined;
+    key.next = key.held.splice(at, 1)[0]!;
+    this.#next.set(key.next, key);
+    return key.next;
+  }
+
+  /** If not, the key is checked again by then. */
+  #isDue(key: Key, ms: number, nowMs: number): boolean {
+    if (ms > nowMs && ms < key.checkMs) {
+      key.checkMs = ms;
+      this.#checks.push({ ms, key });
+    }
+    return ms <= nowMs;
+  }
+
+  #hasSlot({ started, running }: Key, job: Job): boolean {
+    const { concurrency } = this.#limits;
+    if (concurrency > 0 && running >= concurrency) return false;
+    return started - running < MAX_RETRIES_PER_KEY || this.#started.has(job);
+  }
+
+  #startMs(key: Key): number {
+    return this.#recoveredMs(key, this.#limits.burst - 1);
+  }
+
+  /** When the rate has made up for all but `left` starts. */
+  #recoveredMs({ spent, spentMs }: Key, left: number): number {
+    const { rateJobs, ratePerMs } = this.#limits;
+    return spentMs + (rateJobs === 0 ? 0 : ((spent - left) * ratePerMs) / rateJobs);
+  }
+
+  #spend(key: Key, starts: number, nowMs: number): void {
+    const perMs = this.#limits.rateJobs / this.#limits.ratePerMs;
+    // Each job starts a little late. Without some credit for that, a key would miss its rate.
+    const before = Math.max(-BURST_MS * perMs, key.spent - (nowMs - key.spentMs) * perMs);
+    [key.spent, key.spentMs] = [perMs === 0 ? 0 : before + starts, nowMs];
+    this.#changed.add(key);
+  }
+
+  #endTurn(job: Job): void {
+    const key = this.#next.get(job);
+    if (key === undefined) return;
+    this.#next.delete(job);
+    key.next = undefined;
+    this.#changed.add(key);
+  }
+
+  #track(job: Job, hash: number, nowMs: number): Key {
+    const key = this.#keys.get(hash) ?? {
+      hash,
+      started: 0,
+      running: 0,
+      spent: 0,
+      spentMs: nowMs,
+      held: [],
+      next: undefined,
+      checkMs: Number.POSITIVE_INFINITY,
+    };
+    this.#keys.set(hash, key);
+    if (!this.#started.has(job)) key.started++;
+    this.#started.set(job, key);
+    return key;
+  }
+}

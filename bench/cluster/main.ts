@@ -24,7 +24,7 @@ import { runTiers } from './tiers.ts';
 import { runUnary } from './unary.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART…] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -36,7 +36,7 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   keys      writes 10 records for each key, without an index and with one; memory, pauses, failover and rebuild
   copy      copies, exports and imports stores of so many events (1 and 10 million); rate beside a plain producer, and memory
   jobs      long jobs through restarts, how exact the rate of a queue is, and what 500 idle queues cost
-            parts: long, rate, idle
+            parts: long, rate, tenants (limits per key, at --percent of its size), idle
   schedules lets 10,000 of many scheduled records be due each second, then kills a node; lateness, memory and pauses
             --compare then does the same with the nodes of that commit
   access    with 100,000 ACLs: throughput, the time of a revocation, how exact quotas are, and floods of logins
@@ -84,6 +84,7 @@ async function main(): Promise<number> {
       records: { type: 'string', default: '1000000' },
       compare: { type: 'string' },
       minutes: { type: 'string', default: '10' },
+      percent: { type: 'string', default: '100' },
       gib: { type: 'string', default: '2' },
     },
   });
@@ -127,7 +128,7 @@ async function main(): Promise<number> {
     if (what === 'records') {
       return await runRecords(nodes, wires, canCut, Number(values.rounds ?? 50));
     }
-    if (what === 'jobs') return await runJobs(nodes, loads);
+    if (what === 'jobs') return await runJobs(nodes, loads, Number(values.percent) / 100);
     if (what === 'rolling') return await runRolling(nodes, Number(values.rounds ?? 2));
     if (what === 'groups')
       return await runManyGroups(nodes, folder, Number(values.groups), Number(values.rounds ?? 4));

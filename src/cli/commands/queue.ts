@@ -111,7 +111,7 @@ const partitionsOf = ({ partitions }: QueueDescription) =>
 function backlogsText({ backlogs }: QueueDescription): string {
   if (backlogs === undefined) return '';
   const rows = backlogs.map(({ key, topic, partition, waiting }) => [
-    key === null ? '-' : printable(key),
+    key ?? '-',
     topic,
     partition,
     waiting,

@@ -147,6 +147,24 @@ export async function mendWebhook(scene: Scene): Promise<void> {
     await open('Workers');
     await see(card(page, 'Workers'), '127.0.0.1');
     await shoot('mended');
+
+    // One customer floods the queue.
+    await open('Settings');
+    await choose(page, 'perKey', 'Change perKey');
+    await fill(page, 'Jobs', '1');
+    await fill(page, 'In this time', '1h');
+    await click(page, 'Review');
+    await click(page, 'Confirm');
+    await see(card(page, 'Settings'), '1 per hour');
+    for (let at = 0; at < 8; at++) await send('wayne', at);
+    await open('Waiting');
+    await see(row(card(page, 'Largest backlogs'), 'wayne'), /^7$/);
+    await shoot('backlogs');
+    await admin.alterQueue('webhooks', { perKey: null });
+    await until('the backlog is gone', async () => {
+      const { waiting, running } = await admin.describeQueue('webhooks');
+      return waiting + running === 0;
+    });
   };
   await visit(scene, 'queues', operate, { viewport: DESKTOP });
   const { waiting, running, retrying, dead } = await admin.describeQueue('webhooks');

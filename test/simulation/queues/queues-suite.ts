@@ -28,6 +28,7 @@ const NEEDED = [
   'pauses',
   'alterations of the queue',
   'jobs under a rate',
+  'jobs under limits per key',
   'jobs under a concurrency',
   'jobs of a lower priority',
   'jobs at metadata.version 5',

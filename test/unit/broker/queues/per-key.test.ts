@@ -285,3 +285,26 @@ test('only those who may work on a queue see its keys', async () => {
   ]);
   expect(await run(viewer.admin().describeQueue('a.q'))).not.toHaveProperty('backlogs');
 });
+
+test('beside a busy key, the jobs of another wait for no timer', async () => {
+  const spec = { perKey: { concurrency: 3 } };
+  const { work, send, pass, sleep } = await queueWorld(spec, { nodes: 3 });
+  await send(upTo(3_000), { key: 'large' });
+  const { seen } = work(({ key }) => key === 'large' && sleep(100), { concurrency: 10 });
+  await pass(1_000);
+  for (const n of upTo(20)) {
+    await send([`small ${n}`], { key: 'small' });
+    await pass(15);
+    expect(seen).toContain(`small ${n}#1`);
+  }
+});
+
+test('more keys than a partition can hold are an obstacle, and still run', async () => {
+  const { work, pass, run, admin, client, sleep } = await queueWorld({ perKey: {} });
+  const jobs = upTo(101_000).map((n) => ({ topic: 't', key: `${n}`, value: 0 }));
+  await run(client.producer({ key: 'string', value: 'json' }).sendBatch(jobs));
+  const { seen } = work(() => sleep(4_000), { concurrency: 1 });
+  await pass(10_000);
+  const { obstacles } = await run(admin.describeQueue('q'));
+  expect([seen.length, obstacles]).toEqual([3, [expect.stringContaining('100000 unfinished')]]);
+});

@@ -68,6 +68,11 @@ export class KeyThrottle {
     return true;
   }
 
+  /** The offsets of the jobs that it holds. */
+  *heldOffsets(): Generator<number, undefined> {
+    for (const { held } of this.#keys.values()) for (const { offset } of held) yield offset;
+  }
+
   /** Counts a job that has started before this throttle was made. */
   adopt(job: Job, hash: number, nowMs: number): void {
     const key = this.#track(job, hash, nowMs);

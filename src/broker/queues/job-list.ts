@@ -54,6 +54,7 @@ export async function listJobs(
     .map((job) => ({ ...job, workerId: holders.get(job) ?? '' }))
     .toArray();
   const chosen = [...known, ...Array.from(blocked, (offset) => newJob(offset, undefined))];
+  for (const offset of jobs.throttle?.heldOffsets() ?? []) blocked.add(offset);
   let page: Page = { offers: [], nextOffset: undefined };
   if (chosen.length > 0) page = await readKnown(partition, chosen, limit);
   if (hasWaiting && page.nextOffset === undefined) {

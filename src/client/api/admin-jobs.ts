@@ -21,7 +21,7 @@ export interface UnfinishedJob extends ConsumerRecord<Uint8Array, Uint8Array> {
   readonly dueMs: number | null;
   /** The `id` of the worker that runs it; null if there is none, or it is changing brokers. */
   readonly workerId: string | null;
-  /** Whether it waits for an earlier job of its key. */
+  /** Whether it waits for an earlier job of its key, or for that key's limits. */
   readonly isBlocked: boolean;
 }
 

@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { printFile } from '../../../src/apply/print-file.ts';
+import { readCluster } from '../../../src/apply/read-cluster.ts';
 import { queueWorld } from '../../support/queue-world.ts';
 import { securedWorld } from '../../support/secured-world.ts';
 import { apply } from './applying.ts';
@@ -145,6 +147,8 @@ test('a file sets and lifts the limits per key, also against alterQueue', async 
   await run(admin.alterQueue('q', { perKey: { concurrency: 1 } }));
   await run(apply(admin, 'queues: { q: { topics: t, perKey: {} } }'));
   expect(await perKey()).toEqual({ concurrency: null, rate: null });
+  const state = await run(readCluster({ admin, nowMs: 0 }, { acls: false, quotas: false }));
+  expect((await run(apply(admin, printFile(state, []).text))).steps).toEqual([]);
   await run(apply(admin, 'queues: { q: { topics: t } }'));
   expect(await perKey()).toBeUndefined();
 });

@@ -77,22 +77,33 @@ test('leaders never run more than the concurrency, whichever answers are lost or
 
 test('in any span of time leaders get no more tokens than the rate and one burst', () => {
   fc.assert(
-    fc.property(fc.integer({ min: 1, max: 500 }), steps, (rateJobs, drawn) => {
-      const [allowances, all, facts] = [new Allowances(0), leaders(), factsOf({ rateJobs })];
-      const given = [];
-      let nowMs = 0;
-      for (const { at, passMs, wanted, priority } of drawn) {
-        nowMs += passMs;
-        const { tokens } = ask(allowances, all[at], facts, nowMs, { wanted, priority });
-        expect(tokens).toBeLessThanOrEqual(wanted);
-        given.push({ sinceMs: nowMs, tokens });
-        let count = 0;
-        for (const { sinceMs, tokens } of given.toReversed()) {
-          count += tokens;
-          expect(count).toBeLessThanOrEqual(1.001 + ((nowMs - sinceMs + 80) * rateJobs) / 1_000);
+    fc.property(
+      fc.integer({ min: 1, max: 500 }),
+      steps,
+      fc.constantFrom(1, 1, 20),
+      (rateJobs, drawn, burst) => {
+        const [allowances, all, facts] = [
+          new Allowances(0),
+          leaders(),
+          factsOf({ rateJobs, burst }),
+        ];
+        const given = [];
+        let nowMs = 0;
+        for (const { at, passMs, wanted, priority } of drawn) {
+          nowMs += passMs;
+          const { tokens } = ask(allowances, all[at], facts, nowMs, { wanted, priority });
+          expect(tokens).toBeLessThanOrEqual(wanted);
+          given.push({ sinceMs: nowMs, tokens });
+          let count = 0;
+          for (const { sinceMs, tokens } of given.toReversed()) {
+            count += tokens;
+            expect(count).toBeLessThanOrEqual(
+              burst + 0.001 + ((nowMs - sinceMs + 80) * rateJobs) / 1_000,
+            );
+          }
         }
-      }
-    }),
+      },
+    ),
   );
 });
 

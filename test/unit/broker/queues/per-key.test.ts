@@ -189,6 +189,8 @@ test('a description names the largest backlogs, and a held job can be dropped', 
   expect((await run(admin.describeQueue('q'))).backlogs).toEqual(
     upTo(10).map((n) => ({ topic: 't', partition: n % 2, key: `k${n}`, waiting: 19 - n })),
   );
+  const { jobs } = await run(admin.listJobs('q', { limit: 1 }));
+  expect(jobs).toMatchObject([{ id: 't/0/1', isBlocked: true }]);
   await run(admin.dropJobs('q', { ids: ['t/0/1', 't/0/2'] }));
   await pass(500);
   const { backlogs } = await run(admin.describeQueue('q'));

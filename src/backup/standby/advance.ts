@@ -51,7 +51,6 @@ export async function advance(
   });
   await fillCopies(
     deps,
-    writer,
     matches.filter(({ copy }) => !copy.isCurrent),
   );
   const rests = await mapLimited(matches, AT_A_TIME, async ({ wanted, copy }): Promise<Rest[]> => {
@@ -71,19 +70,8 @@ export async function advance(
 }
 
 /** Fills copies as far as later backups will continue them. */
-export async function fillCopies(
-  deps: BackupDeps,
-  writer: StandbyWriter,
-  matches: readonly Required<Match>[],
-): Promise<void> {
-  try {
-    await writeRecords(deps, matches.map(targetOf));
-  } catch (error) {
-    // If another command has filled, opened or removed a copy meanwhile, that is the better error.
-    await writer.snapshot();
-    throw error;
-  }
-}
+export const fillCopies = (deps: BackupDeps, matches: readonly Required<Match>[]): Promise<void> =>
+  writeRecords(deps, matches.map(targetOf));
 
 const targetOf = ({ wanted, copy }: Required<Match>): Target => ({
   ...wanted,

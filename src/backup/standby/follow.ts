@@ -105,12 +105,17 @@ async function poll(
 
   const wanted = wantedTopics(selection, snapshot, options);
   const isFilled = applied?.id === standby.backup;
-  const { matches, archive: cached } = await advance(deps, writer, manifest, wanted, isFilled);
-  const due = isFilled ? matches.filter(hasMoved) : matches;
-  await fillCopies({ ...deps, archive: cached }, writer, due);
+  try {
+    const { matches, archive: cached } = await advance(deps, writer, manifest, wanted, isFilled);
+    await fillCopies({ ...deps, archive: cached }, isFilled ? matches.filter(hasMoved) : matches);
+    for (const text of replicaWarnings(image, matches)) warn(text);
+  } catch (error) {
+    // Any step may fail if another command has filled, opened or removed a copy. This says so.
+    await writer.snapshot();
+    throw error;
+  }
   await writer.change({ appliedMs: manifest.timeMs, maxAgeMs });
   await lease.moveTo([manifest.id]);
-  for (const text of replicaWarnings(image, matches)) warn(text);
   return manifest;
 }
 

@@ -1,4 +1,4 @@
-import { topicsByName } from '../metadata/image.ts';
+import { activeStandby, topicsByName } from '../metadata/image.ts';
 import { nameList } from '../model/name-list.ts';
 import { expiryText } from '../object-store/store.ts';
 import { backupMethods } from '../rpc/api/services.ts';
@@ -50,7 +50,12 @@ export const continueSeries = (deps: BackupDeps, series: Series): Promise<Manife
 
 async function backUp(deps: BackupDeps, how: Omit<Job, 'clusterId'>): Promise<Manifest> {
   const { cluster, archive, warn } = deps;
-  const job = { ...how, clusterId: (await cluster.snapshot()).image.cluster!.clusterId };
+  const { image } = await cluster.snapshot();
+  if (activeStandby(image) !== undefined)
+    throw new BackupError(
+      'this cluster is a standby, so a backup would lack its topics; back up the active cluster, or promote this one first',
+    );
+  const job = { ...how, clusterId: image.cluster!.clusterId };
   for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt++) {
     const manifest = await underLease(deps, job).catch(async (error: unknown) => {
       if (error instanceof LapsedError && attempt < MAX_ATTEMPTS) return undefined;

@@ -57,7 +57,13 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
 
   listQueues({ names, knownPosition }, broker) {
     const cluster = broker.describeCluster();
-    const { clusterId, position } = cluster;
+    const { clusterId, position, standby } = cluster;
+    // Otherwise the client would advise creating the queue.
+    if (names.length > 0 && standby?.promotion === '')
+      throw new ApiError(
+        Errors.UNKNOWN_QUEUE,
+        'this cluster is a standby, so it has no queues; connect to the active cluster, or promote this one with "varve backup restore"',
+      );
     const queues = position === knownPosition ? [] : broker.findQueues(names);
     return { queues, brokers: inService(cluster), clusterId, position };
   },

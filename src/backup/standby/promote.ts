@@ -4,7 +4,7 @@ import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import type { Standby } from '../../metadata/standby.ts';
 import { nameList } from '../../model/name-list.ts';
 import { DamageError } from '../../object-store/store.ts';
-import type { Cluster } from '../cluster.ts';
+import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, RotatedKeyError } from '../errors.ts';
@@ -149,7 +149,12 @@ async function withProgress(
 ): Promise<SelectedTopic> {
   const topic = copy?.topic ?? topicByName(begun, wanted.name);
   if (!topic?.restore?.isRunning) return wanted;
-  const ends = await logEndsOf(cluster, topic);
+  const ends = await logEndsOf(cluster, topic).catch((error: unknown) => {
+    if (!(error instanceof StaleError)) throw error;
+    throw new StaleError(
+      `${error.message}; start the nodes that have it. If they are lost, run "varve topic delete ${topic.name}" on the standby, and promote again, which copies that topic from the backup`,
+    );
+  });
   // The plan counts the bytes from there on.
   const histories = await mapLimited([...wanted.histories.entries()], AT_A_TIME, ([at, history]) =>
     splitAt(archive, history, ends[at] ?? 0),

@@ -7,9 +7,11 @@ import type { Timer } from '../../env/ports.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import {
   canSchedule,
+  type MetadataImage,
   SCHEDULED_TOPIC,
   type TopicImage,
   topicByName,
+  topicState,
 } from '../../metadata/image.ts';
 import { checkFeature, requireFeature } from '../../metadata/require-feature.ts';
 import { nodeCaller } from '../../model/caller.ts';
@@ -195,6 +197,7 @@ export class Schedules implements TopicListener {
       'UNSUPPORTED_VERSION',
     );
     checkRequest(request);
+    checkOpen(metadata.image, request);
     let bytes = 0;
     for (const entry of request.entries) bytes += scheduleEntryBytes(entry) + ITEM_OVERHEAD_BYTES;
     bytes = Math.min(bytes, memory.limitBytes * MEMORY_SHARES.scheduleRequest);
@@ -325,4 +328,17 @@ function decodeRequest(bytes: Uint8Array): ScheduleRequest {
   } catch (error) {
     throw error instanceof CorruptError ? malformedRequest(error) : error;
   }
+}
+
+/**
+ * A restore writes the entries of its backup, which would undo a client's cancellation or
+ * replacement. Its own requests name no producer. Clients retry this error.
+ */
+function checkOpen(image: MetadataImage, { topic, producerId }: ScheduleRequest): void {
+  const isClient = producerId !== undefined || image.standby?.promotion === '';
+  if (isClient && topicState(topicByName(image, topic)) === 'restoring')
+    throw new ApiError(
+      Errors.COORDINATOR_LOAD_IN_PROGRESS,
+      `topic ${topic} is closed, as this cluster is a standby or is restoring it; connect to the active cluster, or complete "varve backup restore"`,
+    );
 }

@@ -296,12 +296,13 @@ export class ScheduleSender {
 const subjectOf = (topic: string, { entry }: Call): string =>
   `${entry.cancel ? 'the cancellation of' : 'the scheduled record'} ${JSON.stringify(entry.id)} for ${topic}`;
 
-/** A released broker sees only the delay of a repeating entry, and refuses that. */
+/** A released broker skips the fields of a rule that it does not know, and refuses its delay. */
 const refusalOf = (topic: string, call: Call, error: ErrorMessage): VarveError =>
-  repeats(call.entry) && error.name === 'INVALID_TIMESTAMP'
+  repeats(call.entry) &&
+  (error.name === 'INVALID_TIMESTAMP' || error.message.includes('delay_ms must be'))
     ? new VarveError(
         'UNSUPPORTED_VERSION',
-        `${subjectOf(topic, call)} repeats, and the broker is too old for that; update all nodes, then run "varve cluster upgrade"`,
+        `${subjectOf(topic, call)} ${call.entry.repeat!.latestOnly ? 'skips missed ticks' : 'repeats'}, and the broker is too old for that; update all nodes, then run "varve cluster upgrade"`,
       )
     : errorOfMessage(error, subjectOf(topic, call));
 

@@ -154,7 +154,7 @@ export async function list(
   await printResult(context, options, {
     json: backups,
     text:
-      formatColumns(['BACKUP', 'AGE', 'TOPICS', 'RECORDS', 'SIZE'], rows) +
+      formatColumns(['BACKUP', 'AGE', 'TOPICS', 'OFFSETS', 'SIZE'], rows) +
       keysText(archive.store.keyIds ?? [], backups),
   });
   if (damage.length > 0) throw new CommandError(ExitCode.failure, damage.map(describe).join('; '));

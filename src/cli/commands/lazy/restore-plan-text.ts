@@ -18,7 +18,7 @@ export function planText(plan: Plan, nowMs: number, title?: string): string {
   const older = olderBackups.length === 0 ? '' : ` with ${olderBackups.join(' and ')}`;
   const tables: [string[], (string | number)[][]][] = [
     [
-      ['TOPIC', 'PARTITIONS', 'REPLICAS', 'RECORDS', 'SIZE', 'LEFT OUT'],
+      ['TOPIC', 'PARTITIONS', 'REPLICAS', 'OFFSETS', 'SIZE', 'LEFT OUT'],
       plan.topics.map((topic) => [
         topic.name,
         topic.partitions.length,

@@ -240,8 +240,11 @@ test('applications that reach a standby are refused, and leave nothing there', a
     () => admin.createTopic({ name: 'new' }),
     () => admin.createQueue('q', { topics: ['t'] }),
     () => producer.send({ topic: 't', value: 'x' }),
+    () => producer.schedule({ topic: 't', value: 'x', delayMs: 1 }),
+    () => standby.client.queue('q').run(() => {}),
   ])
     expect((await failure(call())).message).toMatch(/this cluster is a standby/);
+  await expect(standby.backUp()).rejects.toThrow(/is a standby/);
   await expect(standby.restore({ topic: 't', as: 'u' })).rejects.toThrow(/is a standby/);
   await promote();
   await standby.cluster.addTopic('new');

@@ -133,3 +133,15 @@ test('a follower gives up a backup whose files never arrive', async () => {
   follower.abort();
   expect(imageOf(standby).standby?.backup).toBe(id);
 });
+
+test('a promotion says how to go on when a lost node had the only replica', async () => {
+  const { original, standby, sync } = await twoSites({}, { nodes: 3 });
+  await original.run(original.admin.createTopic({ name: 't', partitionCount: 3 }));
+  await original.send('t', ['k=1']);
+  await sync();
+  await standby.cluster.killNode(3);
+  await expect(standby.restore()).rejects.toThrow(/no leader.*"varve topic delete t"/);
+  await standby.run(standby.admin.deleteTopic('t'));
+  await standby.restore();
+  expect(await standby.read('t')).toEqual(['0:k=1']);
+});

@@ -56,3 +56,71 @@ test('a standby tells Kafka clients to retry, and not that their group has no of
       error: { name: 'COORDINATOR_LOAD_IN_PROGRESS' },
     });
 });
+
+test.for([
+  [2, ['new', 'newer']],
+  [3, 'INCONSISTENT_TOPIC_ID'],
+] as const)(
+  'a replay that a standby has refused checks its checkpoint %i against the promoted backup',
+  async ([offset, outcome]) => {
+    const { original, standby } = await followed();
+    const { topicId } = await original.run(original.admin.describeTopic('t'));
+    const from = { topic: 't', topicId, offsets: [offset] };
+    const replay = standby.client.replay('t', { from, ...strings });
+    const read = async () => {
+      const values: unknown[] = [];
+      for await (const { value } of replay) {
+        values.push(value);
+        if (value === 'newer') break;
+      }
+      return values;
+    };
+    await expect(standby.run(read())).rejects.toThrow(/is a standby/);
+    await standby.restore();
+    await standby.send('t', ['k=new', 'k=newer']);
+    expect(await standby.run(read().catch(({ code }) => code))).toEqual(outcome);
+  },
+);
+
+test('a cancellation and a replacement that wait at a standby outlast the promotion', async () => {
+  const { original, standby, sync, kill } = await followed();
+  const record = { topic: 't', key: 'k', delayMs: 60_000 };
+  for (const id of ['a', 'b'])
+    await original.run(original.producer.schedule({ ...record, id, value: `old ${id}` }));
+  await sync();
+  const calls = Promise.all([
+    standby.producer.cancel({ topic: 't', id: 'a' }),
+    standby.producer.schedule({ ...record, id: 'b', value: 'new b' }),
+  ]);
+  await standby.pass(10_000);
+  await kill(Number.POSITIVE_INFINITY);
+  await standby.pass(10_000);
+  await standby.restore();
+  await standby.run(calls);
+  await standby.pass(90_000);
+  expect((await standby.read('t')).slice(2)).toEqual(['2:k=new b']);
+});
+
+test('a transaction that waits at a standby commits after the promotion', async () => {
+  const { standby } = await followed();
+  const done = standby.client
+    .producer({ ...strings, transactionalId: 'x' })
+    .transaction((transaction) => transaction.send({ topic: 't', key: 'k', value: 'new' }));
+  await standby.pass(10_000);
+  await standby.restore();
+  await standby.run(done);
+  expect(await standby.read('t')).toEqual(['0:k=read', '1:k=unread', '2:k=new']);
+});
+
+test('a transaction that times out at a standby leaves no marker in its topics', async () => {
+  const { original, standby, sync, promote } = await followed();
+  const done = standby.client
+    .producer({ ...strings, transactionalId: 'x' })
+    .transaction((transaction) => transaction.send({ topic: 't', key: 'k', value: 'new' }))
+    .catch(() => 'failed');
+  await standby.pass(200_000);
+  expect(await standby.run<unknown>(done)).toBe('failed');
+  await original.send('t', ['k=later']);
+  await sync();
+  expect((await promote()).records['t']).toHaveLength(3);
+});

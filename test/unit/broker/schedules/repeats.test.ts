@@ -204,6 +204,19 @@ test('a broker that skips the rule refuses the record, and the client says why',
   });
 });
 
+test('a broker that skips `missed` refuses the record, and the client says why', async () => {
+  const world = await repeatWorld();
+  const { encode } = scheduleMethod.request;
+  using _ = vi
+    .spyOn(scheduleMethod.request, 'encode')
+    .mockImplementation((request) =>
+      encode({ ...request, entries: request.entries.map((each) => ({ ...each, repeat })) }),
+    );
+  const producer = (await anotherClient(world)).producer();
+  const call = producer.schedule({ topic: 't', id: 'r', everyMs: 1_000, missed: 'latest' });
+  expect((await world.failure(call)).message).toContain('missed ticks, and the broker is too old');
+});
+
 const repeat = { cron: '', timeZone: '', everyMs: 1_000 };
 const entry = { id: 'r', cancel: false, atMs: 0, delayMs: -1, headers: [], repeat };
 const requestOf = (...entries: object[]) => ({

@@ -10,7 +10,7 @@ import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts
 import type { Cluster } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
 import { BackupError } from '../errors.ts';
-import { bytesOf } from '../manifest.ts';
+import { bytesOf, type Manifest } from '../manifest.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import {
   bytesLeft,
@@ -90,13 +90,17 @@ async function prepareCluster(
   const call = cluster.signal === undefined ? {} : { signal: cluster.signal };
   if (Object.keys(settings).length > 0)
     await cluster.client.admin().alterBrokerConfigs({ set: settings }, call).catch(explainMode);
-  // Producers of the original may still run, with ids from after the backup.
-  const nextProducerId = producerId(manifest.nextProducerId + PRODUCER_ID_GAP);
   const others = metadata.filter(({ type }) => type === 'quota' || type === 'group-config');
-  await addMetadata(cluster, [{ type: 'producer-ids', nextProducerId }, ...others]);
+  await addMetadata(cluster, [skippedProducerIds(manifest), ...others]);
   // The alert fires if nobody backs up the new cluster.
   await cluster.callAny(backupMethods.noteBackup, { timeMs: manifest.timeMs });
 }
+
+/** Producers of the original may still run, with ids from after the backup. */
+export const skippedProducerIds = ({ nextProducerId }: Manifest): MetadataRecord => ({
+  type: 'producer-ids',
+  nextProducerId: producerId(nextProducerId + PRODUCER_ID_GAP),
+});
 
 function explainMode(error: unknown): never {
   if (!VarveError.is(error) || error.code !== 'POLICY_VIOLATION') throw error;

@@ -6,6 +6,7 @@ import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, MismatchError } from '../errors.ts';
 import type { Manifest } from '../manifest.ts';
+import { addMetadata, skippedProducerIds } from '../restore/carry-out.ts';
 import { findLosses, lossWarnings } from '../restore/lost-earlier.ts';
 import type { RestoreOptions } from '../restore/options.ts';
 import { selectNewest } from '../restore/selection.ts';
@@ -94,6 +95,8 @@ async function poll(
 
   const writer = new StandbyWriter(cluster, standby);
   if (image.standby === undefined) await writer.change({});
+  // A producer that waits here makes its broker reserve ids, which outlast the promotion.
+  if (standby.backup === '') await addMetadata(cluster, [skippedProducerIds(manifest)]);
   const last = ids.filter((id) => id === standby.backup);
   await lease.moveTo([...last, manifest.id]);
   // The promotion will need these files, and cannot go back to an older backup.

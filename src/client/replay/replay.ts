@@ -313,6 +313,8 @@ export class Replay<K, V> implements api.Replay<K, V> {
       this.#ask(topic, 'earliest', indexes),
       this.#findEnds(topic, indexes),
     ]);
+    // The topic has opened meanwhile. A standby learns where its origins end only at its promotion.
+    if (described.restore?.isRunning) return await this.#beginTopic(topic, from);
     const known = from?.offsets.slice(0, ends.length) ?? [];
     // The offsets from which the application expects all records. A checkpoint that retention has
     // passed is out of range.

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
+import { adminMethods } from '../../../../src/rpc/api/services.ts';
+import { anotherClient } from '../../../support/client-world.ts';
 import { type BackupWorld, strings } from '../backup-world.ts';
-import { twoSites } from './two-sites.ts';
+import { imageOf, twoSites } from './two-sites.ts';
 
 function consume({ client }: BackupWorld, from: 'earliest' | 'latest') {
   const values: unknown[] = [];
@@ -123,4 +125,28 @@ test('a transaction that times out at a standby leaves no marker in its topics',
   await original.send('t', ['k=later']);
   await sync();
   expect((await promote()).records['t']).toHaveLength(3);
+});
+
+test('a standby hands out no producer id that a producer of the original may have', async () => {
+  const { original, standby } = await followed();
+  const { cluster } = standby.depsOf(standby.client);
+  const { producerId } = await standby.run(cluster.callAny(adminMethods.allocateProducerId, {}));
+  expect(producerId).toBeGreaterThan(imageOf(original).nextProducerId);
+});
+
+test('a replay whose start spans the promotion refuses a checkpoint beyond the backup', async () => {
+  const { original, standby } = await followed();
+  const { topicId } = await original.run(original.admin.describeTopic('t'));
+  const client = await anotherClient(standby);
+  const { channels } = standby.depsOf(client).cluster;
+  const promoted = Promise.withResolvers<void>();
+  const callAny = channels.callAny.bind(channels);
+  channels.callAny = (...all) => callAny(...all).finally(() => promoted.promise);
+  const replay = client.replay('t', { from: { topic: 't', topicId, offsets: [3] } });
+  const first = replay[Symbol.asyncIterator]().next();
+  await standby.pass(100);
+  await standby.restore();
+  await standby.send('t', ['k=new', 'k=newer']);
+  promoted.resolve();
+  await expect(standby.run(first)).rejects.toThrow(/older than the checkpoint/);
 });

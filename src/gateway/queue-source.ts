@@ -99,6 +99,7 @@ function outcomesOf(
 
 function explained(error: unknown, queue: string): unknown {
   if (!VarveError.is(error) || error.code !== 'UNKNOWN_QUEUE') return error;
+  if (error.message.includes('is a standby')) return error;
   return new VarveError(
     error.code,
     `queue ${queue} does not exist; create it with "varve queue create", or check the name`,

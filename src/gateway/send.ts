@@ -222,6 +222,7 @@ async function schedule(
       serial,
       entries,
       fingerprint,
+      isRestore: false,
     },
     { timeoutMs: TIMEOUT_MS, signal: caller.signal },
   );

@@ -25,10 +25,11 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
     const offsets = committed.map(({ partition, ...offset }) => ({ ...partition, ...offset }));
     return { ...(await describe(broker, groupId)), offsets };
   },
-  async resetOffsets({ groupId, offsets }, broker) {
+  async resetOffsets({ groupId, offsets, isRestore }, broker) {
     const outside = { memberId: '', instanceId: null, generation: -1 };
     const errors = await broker.commitOffsets(groupId, {
       ...outside,
+      isRestore,
       offsets: offsets.map(offsetOf),
     });
     // A group with members takes a commit from outside for that of an unknown member.
@@ -46,6 +47,11 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
     if (error === Errors.NON_EMPTY_GROUP)
       throw nonEmpty(groupId, ', and let its open transactions end');
     if (error === Errors.GROUP_ID_NOT_FOUND) throw notFound(groupId);
+    if (error === Errors.POLICY_VIOLATION)
+      throw new ApiError(
+        error,
+        'this cluster is a standby; delete the group on the active cluster',
+      );
     if (error === Errors.GROUP_AUTHORIZATION_FAILED)
       throw new ApiError(
         error,

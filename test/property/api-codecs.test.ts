@@ -285,6 +285,7 @@ const kinds: Kind[] = [
       producerId: version,
       serial: int32,
       fingerprint: version,
+      isRestore: fc.boolean(),
       entries: some(
         fc.record({
           id: text,

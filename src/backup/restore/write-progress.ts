@@ -30,7 +30,8 @@ export async function writeOffsets(
     const { group: groupId, offsets: planned } = plan;
     if (plan.staleOffsets.length > 0) await removeStale(cluster, plan);
     const all = planned.map((each) => ({ ...each, topicId: targets.get(each.topic)!.topicId }));
-    for (const offsets of partsOf(all)) await commit(cluster, { groupId, offsets });
+    for (const offsets of partsOf(all))
+      await commit(cluster, { groupId, offsets, isRestore: true });
   });
 }
 

@@ -46,7 +46,7 @@ async function send(
   { name: topic, topicId }: Target,
   all: readonly ScheduleEntry[],
 ): Promise<void> {
-  const request = { topic, topicId: Buffer.from(topicId, 'base64url'), serial: 0 };
+  const request = { topic, topicId: Buffer.from(topicId, 'base64url'), serial: 0, isRestore: true };
   for (let entries = all; entries.length > 0; ) {
     const sent = entries;
     const refusals = await cluster.retry(async () => {

@@ -153,7 +153,6 @@ export class GroupCoordinator implements TopicListener {
    * @throws ApiError here and below: NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS
    */
   async join(groupId: string, asked: Omit<JoinRequest, 'newMemberId'>): Promise<JoinGroupResult> {
-    this.#checkNoStandby();
     const { minSessionTimeoutMs, maxSessionTimeoutMs } = this.#config;
     const { sessionTimeoutMs, memberId, instanceId, clientId } = asked;
     if (sessionTimeoutMs < minSessionTimeoutMs || sessionTimeoutMs > maxSessionTimeoutMs) {
@@ -174,7 +173,6 @@ export class GroupCoordinator implements TopicListener {
 
   /** A heartbeat by the newer protocol (KIP-848); see `GroupShard.heartbeatModern`. */
   async heartbeatModern(request: HeartbeatRequest): Promise<HeartbeatResponse> {
-    this.#checkNoStandby();
     const memberId = request.memberId || this.#newMemberId(request.clientId);
     const shard = await this.#shardToBegin(request.groupId, Errors.GROUP_ID_NOT_FOUND);
     return await this.#slices.run(() => shard.heartbeatModern({ ...request, memberId }));
@@ -186,7 +184,6 @@ export class GroupCoordinator implements TopicListener {
    * @param membership the member id is empty for a new member
    */
   async member(membership: Membership, sink: MemberSink): Promise<GroupMember> {
-    this.#checkNoStandby();
     const { minSessionTimeoutMs: min, maxSessionTimeoutMs: max } = this.#config;
     const { groupId, clientId, sessionTimeoutMs } = membership;
     if (sessionTimeoutMs !== undefined && (sessionTimeoutMs < min || sessionTimeoutMs > max)) {
@@ -305,8 +302,8 @@ export class GroupCoordinator implements TopicListener {
   }
 
   /**
-   * Groups get their offsets with the promotion. A member would block that, and a consumer that
-   * found no offsets would skip or repeat records. Clients retry this error.
+   * Groups get their offsets with the promotion. A consumer that found none would skip or repeat
+   * records. Clients retry this error.
    */
   #checkNoStandby(): void {
     if (activeStandby(this.#deps.image()) === undefined) return;

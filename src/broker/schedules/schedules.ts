@@ -6,6 +6,7 @@ import { SerialQueue } from '../../env/concurrency.ts';
 import type { Timer } from '../../env/ports.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import {
+  activeStandby,
   canSchedule,
   type MetadataImage,
   SCHEDULED_TOPIC,
@@ -213,6 +214,12 @@ export class Schedules implements TopicListener {
   async list(request: ListSchedulesRequest): Promise<ListSchedulesResponse> {
     const { image } = this.#deps.metadata;
     requireFeature(image, REPEAT_LEVEL, 'a list of scheduled records needs', 'UNSUPPORTED_VERSION');
+    // An empty list would tell a program that it has nothing to cancel.
+    if (activeStandby(image) !== undefined)
+      throw new ApiError(
+        Errors.POLICY_VIOLATION,
+        'this cluster is a standby, so it cannot list scheduled records; connect to the active cluster, or promote this one with "varve backup restore"',
+      );
     let { repeating, shard, position } = startOf(request);
     const topic = topicByName(image, request.topic);
     orThrow(checkTopic({ topic: request.topic, topicId: new Uint8Array(0) }, topic));
@@ -332,10 +339,11 @@ function decodeRequest(bytes: Uint8Array): ScheduleRequest {
 
 /**
  * A restore writes the entries of its backup, which would undo a client's cancellation or
- * replacement. Its own requests name no producer. Clients retry this error.
+ * replacement. Its own requests name no producer, and those of older versions, which cannot promote
+ * a standby, lack `isRestore`. Clients retry this error.
  */
-function checkOpen(image: MetadataImage, { topic, producerId }: ScheduleRequest): void {
-  const isClient = producerId !== undefined || image.standby?.promotion === '';
+function checkOpen(image: MetadataImage, { topic, producerId, isRestore }: ScheduleRequest): void {
+  const isClient = producerId !== undefined || (activeStandby(image) !== undefined && !isRestore);
   if (isClient && topicState(topicByName(image, topic)) === 'restoring')
     throw new ApiError(
       Errors.COORDINATOR_LOAD_IN_PROGRESS,

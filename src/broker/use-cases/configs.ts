@@ -73,6 +73,17 @@ function toAlterGroup(change: ConfigChanges): Needs {
   return [onGroup('AlterConfigs', name), toName];
 }
 
+/** The operator of a standby needs these when nodes are down, replicas move, or disks run short. */
+const REPLICA_SETTINGS = /^(min\.insync|unclean\.leader|local\.retention|\w+\.replication)\./;
+
+/** A promotion validates its `--config`, and sets it if an earlier run had another. */
+function toAlterTopic(image: MetadataImage, change: ConfigChanges, validateOnly: boolean): Need {
+  const isOfReplicas =
+    !('replacement' in change) && textsOf(change).every(({ key }) => REPLICA_SETTINGS.test(key));
+  const isAllowedOnStandby = validateOnly || isOfReplicas || image.standby?.promotion !== '';
+  return { ...onTopic('AlterConfigs', change.name), isAllowedOnStandby };
+}
+
 /** Whoever sets the mode decides about all rights, and must be able to set it back. */
 function checkModeChange(context: Context, changes: readonly ConfigChanges[]): void {
   const { access, caller, metadata, whyNotEnforce } = context;
@@ -154,7 +165,8 @@ export const configUseCases: UseCaseTable<ConfigUseCases> = {
     run: (context, changes, validateOnly) =>
       allowedItems(
         changes,
-        ({ name }) => refusalOf(context, [onTopic('AlterConfigs', name)]),
+        (change) =>
+          refusalOf(context, [toAlterTopic(context.metadata.image, change, validateOnly)]),
         unchanged,
         (allowed) => context.controller.alterTopicConfigs(allowed, validateOnly, context.caller),
       ),

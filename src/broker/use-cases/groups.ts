@@ -9,6 +9,7 @@ import type { TopicPartition } from '../../model/ids.ts';
 import type { KafkaStarts } from '../groups/copy-offsets.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupMember, MemberSink, Membership } from '../groups/group-member.ts';
+import type { CommitRequest } from '../groups/group-offsets.ts';
 import { onCluster, onGroup, onTopic } from './rights.ts';
 import {
   allowedItems,
@@ -45,7 +46,10 @@ export interface GroupUseCases {
     offsets: readonly OffsetToCommit[],
     scope?: 'owned' | 'any',
   ): Promise<readonly ProtocolError[]>;
-  readonly commitOffsets: GroupCoordinator['commit'];
+  commitOffsets(
+    groupId: string,
+    request: CommitRequest & { readonly isRestore?: boolean | undefined },
+  ): Promise<readonly ProtocolError[]>;
   readonly fetchOffsets: GroupCoordinator['offsets'];
   readonly fetchStableOffsets: GroupCoordinator['stableOffsets'];
   /** See `CopyOffsets.beginForKafka`. */
@@ -126,7 +130,8 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
       onReadable(context, offsets, (allowed) => (member as GroupMember).commit(allowed, scope)),
   },
   commitOffsets: {
-    needs: read,
+    needs: (groupId, { isRestore }) =>
+      isRestore ? [{ ...onGroup('Read', groupId), isAllowedOnStandby: true }] : read(groupId),
     // A commit from outside the group is a reset, or comes from a consumer that chooses its own
     // partitions.
     isRoutine: true,

@@ -17,6 +17,8 @@ export interface Need extends Right {
   readonly shownAs?: string;
   /** Ends a refusal, if there is another way out than a grant. */
   readonly advice?: string;
+  /** Exempts a call from `standbyRefusal`, as the promotion or the operator needs it. */
+  readonly isAllowedOnStandby?: boolean;
 }
 
 /** A function gives rights on what the request names only by way of the metadata. */

@@ -4,6 +4,7 @@ import { errorOf, type Refusal } from '../../model/refusal.ts';
 import { type Change, recordChanges } from '../access/changes.ts';
 import type { BrokerServices } from '../broker-services.ts';
 import type { Need, Needs } from './rights.ts';
+import { standbyRefusal } from './standby-rule.ts';
 
 /** What a use case works with, and who asks for it. */
 export interface Context extends BrokerServices {
@@ -120,14 +121,14 @@ async function carryOutChange(
   }
 }
 
-/** The refusal for the first of these rights that the caller lacks. */
+/** The refusal for the first of these rights that the caller lacks, or that a standby withholds. */
 export function refusalOf(
   { access, caller, metadata }: Context,
   needs: Needs,
 ): Refusal | undefined {
   for (const each of needs)
     for (const need of typeof each === 'function' ? each(metadata.image) : [each]) {
-      const refusal = access.refusal(caller, need);
+      const refusal = access.refusal(caller, need) ?? standbyRefusal(metadata.image, need);
       if (refusal !== undefined) return refusal;
     }
   return undefined;

@@ -197,7 +197,14 @@ export class ScheduleSender {
         if (calls.length === 0) break;
         const { producerId, serial } = line;
         const entries = calls.map(({ entry }) => entry);
-        const request = { topic, topicId: known.topicIdBytes, producerId, serial, entries };
+        const request = {
+          topic,
+          topicId: known.topicIdBytes,
+          producerId,
+          serial,
+          entries,
+          isRestore: false,
+        };
         isSent = true;
         const { error, refusals } = await this.#deps.channels.callAny(scheduleMethod, request, {
           ...options,

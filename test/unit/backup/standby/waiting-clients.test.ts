@@ -1,8 +1,13 @@
 import { expect, test } from 'vitest';
-import { adminMethods } from '../../../../src/rpc/api/services.ts';
+import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { nodeCaller } from '../../../../src/model/caller.ts';
+import { scheduleMethod } from '../../../../src/rpc/api/schedule-service.ts';
+import { adminMethods, groupMethods } from '../../../../src/rpc/api/services.ts';
 import { anotherClient } from '../../../support/client-world.ts';
+import { callRecords } from '../../../support/record-calls.ts';
 import { type BackupWorld, strings } from '../backup-world.ts';
-import { imageOf, twoSites } from './two-sites.ts';
+import { offsetsOf } from '../restore/readers.ts';
+import { beforeCalls, imageOf, twoSites } from './two-sites.ts';
 
 function consume({ client }: BackupWorld, from: 'earliest' | 'latest') {
   const values: unknown[] = [];
@@ -46,13 +51,16 @@ test.for([
 
 test('a standby tells Kafka clients to retry, and not that their group has no offsets', async () => {
   const { standby } = await followed();
-  const { groups } = standby.cluster.servers.node(1).server!.broker.services;
-  await standby.run(groups.find('g'));
+  const broker = standby.cluster.servers.node(1).server!.broker.api.as(nodeCaller);
+  await standby.run(broker.findCoordinator('g'));
   for (const call of [
-    () => groups.offsets('g'),
-    () => groups.stableOffsets('g'),
-    () => groups.join('g', { sessionTimeoutMs: 30_000 } as never),
-    () => groups.heartbeatModern({ groupId: 'g', memberId: 'm' } as never),
+    () => broker.fetchOffsets('g'),
+    () => broker.fetchStableOffsets('g'),
+    () => broker.joinGroup('g', { sessionTimeoutMs: 30_000 } as never),
+    () =>
+      broker.commitOffsets('g', { memberId: '', instanceId: null, generation: -1, offsets: [] }),
+    () => broker.heartbeatShare({ groupId: 'q', memberId: 'm' } as never),
+    () => broker.heartbeatModern({ groupId: 'g', memberId: 'm' } as never),
   ])
     await expect(standby.run<unknown>(call())).rejects.toMatchObject({
       error: { name: 'COORDINATOR_LOAD_IN_PROGRESS' },
@@ -149,4 +157,91 @@ test('a replay whose start spans the promotion refuses a checkpoint beyond the b
   await standby.send('t', ['k=new', 'k=newer']);
   promoted.resolve();
   await expect(standby.run(first)).rejects.toThrow(/older than the checkpoint/);
+});
+
+/** Ends a promotion when it has restored the queues and offsets, and not yet the jobs. */
+async function interruptPromotion(standby: BackupWorld): Promise<void> {
+  const deps = standby.depsOf(standby.client);
+  beforeCalls(deps.cluster, ({ path }) => {
+    if (path.endsWith('RestoreJobs')) throw new Error('killed');
+  });
+  await expect(standby.run(restoreBackup(deps, {}))).rejects.toThrow('killed');
+}
+
+test('a standby refuses to alter a topic, except for the settings of its replicas', async () => {
+  const { standby, promote } = await followed();
+  const { admin, run } = standby;
+  const [grown] = await run(admin.createPartitions([{ name: 't', totalCount: 3 }]));
+  const [kept] = await run(admin.alterConfigs([{ name: 't', set: { 'retention.ms': -1 } }]));
+  const [own] = await run(admin.alterConfigs([{ name: 't', set: { 'min.insync.replicas': 1 } }]));
+  await promote();
+  for (const outcome of [grown, kept]) expect(outcome!.error?.message).toMatch(/is a standby/);
+  expect(own!.error).toBeUndefined();
+});
+
+test('the offsets of a transaction that waits at a standby outlast the promotion', async () => {
+  const { standby } = await followed();
+  const done = standby.client
+    .producer({ ...strings, transactionalId: 'x' })
+    .transaction((each) => each.commitOffsets('g', [{ topic: 't', partition: 0, nextOffset: 2 }]));
+  await standby.pass(10_000);
+  await standby.restore();
+  await standby.run(done);
+  // The markers follow the response.
+  await standby.pass(1_000);
+  expect(await offsetsOf(standby, 'g')).toEqual([2]);
+});
+
+test.for([false, true])(
+  'a standby refuses what its promotion would undo (promotion begun: %s)',
+  async (hasBegun) => {
+    const { original, standby, sync, promote } = await followed();
+    await original.run(original.admin.createQueue('q', { topics: ['t'] }));
+    await sync();
+    if (hasBegun) await interruptPromotion(standby);
+    const { admin, run } = standby;
+    const { cluster } = standby.depsOf(standby.client);
+    const cancellation = {
+      topic: 't',
+      topicId: new Uint8Array(0),
+      serial: 0,
+      entries: [{ id: 'a', cancel: true, atMs: 0, delayMs: 0, headers: [] }],
+    };
+    const reset = { groupId: 'g', offsets: [{ topic: 't', partition: 0, offset: 2 }] };
+    for (const call of [
+      () => admin.deleteGroup('g'),
+      () => admin.deleteGroupOffsets('g', [{ topic: 't', partitions: [0] }]),
+      () => admin.deleteQueue('q'),
+      () => admin.listSchedules('t'),
+      () => cluster.callAny(groupMethods.resetOffsets, reset as never),
+      () =>
+        cluster
+          .callAny(scheduleMethod, cancellation as never)
+          .then(({ error }) => error && Promise.reject(new Error(error.message))),
+    ])
+      await expect.soft(run<unknown>(call()), `${call}`).rejects.toThrow(/is a standby/);
+    await promote({ configs: { 'retention.ms': '-1' } });
+  },
+);
+
+test('the gateway tells a worker that it has reached a standby', async () => {
+  const { cluster, run } = (await followed()).standby;
+  const channel = cluster.servers.transport.connect(cluster.addresses[0]!, {
+    maxMessageBytes: 1024 * 1024,
+  });
+  await expect(run(callRecords(channel, 'take', { queue: 'q' }))).rejects.toThrow(/is a standby/);
+  channel.close();
+});
+
+test('a worker that starts during a promotion waits for its jobs', async () => {
+  const { original, standby, sync } = await followed();
+  await original.run(original.admin.createQueue('q', { topics: ['t'], from: 'earliest' }));
+  await sync();
+  await interruptPromotion(standby);
+  const values: unknown[] = [];
+  void standby.client.queue('q', strings).run(({ value }) => void values.push(value));
+  await standby.pass(10_000);
+  await standby.restore();
+  await standby.pass(10_000);
+  expect(values.sort()).toEqual(['read', 'unread']);
 });

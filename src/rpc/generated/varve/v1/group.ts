@@ -136,6 +136,7 @@ export interface GroupOffset {
 export interface ResetOffsetsRequest {
   readonly groupId: string;
   readonly offsets: readonly OffsetCommit[];
+  readonly isRestore?: boolean | undefined;
 }
 
 export interface ResetOffsetsResponse {

@@ -35,7 +35,10 @@ const MAX_ORIGINS = 4;
 
 /** Topics stay closed to clients until the last step, and every step before it can be repeated. */
 export async function carryOut(deps: BackupDeps, facts: Facts, decision: Decision): Promise<void> {
-  await openTopics(deps.cluster, await fillTopics(deps, facts, decision));
+  for (const some of partsOf(await fillTopics(deps, facts, decision)))
+    await deps.cluster.callAny(backupMethods.finishRestore, {
+      topicIds: some.map(({ topicId }) => topicId),
+    });
 }
 
 export async function fillTopics(
@@ -65,16 +68,6 @@ export async function fillTopics(
     );
   await writeRecords(deps, targets);
   return targets;
-}
-
-export async function openTopics(
-  cluster: Cluster,
-  targets: readonly Pick<Target, 'topicId'>[],
-): Promise<void> {
-  for (const some of partsOf(targets))
-    await cluster.callAny(backupMethods.finishRestore, {
-      topicIds: some.map(({ topicId }) => topicId),
-    });
 }
 
 /**

@@ -9,18 +9,18 @@ import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, RotatedKeyError } from '../errors.ts';
 import type { Manifest } from '../manifest.ts';
-import { fillTopics, openTopics } from '../restore/carry-out.ts';
+import { fillTopics } from '../restore/carry-out.ts';
 import { bytesLeft, logEndsOf } from '../restore/fill-partition.ts';
 import { splitAt } from '../restore/history.ts';
 import { inspect } from '../restore/inspect-target.ts';
-import { backupIn, type RestoreOptions } from '../restore/options.ts';
+import type { RestoreOptions } from '../restore/options.ts';
 import { type Plan, planRestore } from '../restore/plan.ts';
 import { checkRights } from '../restore/rights.ts';
 import { type SelectedTopic, selectNewest } from '../restore/selection.ts';
 import { validate } from '../restore/validate.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { advance, refillWarnings } from './advance.ts';
-import { copiesIn, withoutCopies } from './copy.ts';
+import { withoutCopies } from './copy.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
 import { MovingLease } from './moving-lease.ts';
 import { backupToPromote, checkOriginal } from './rules.ts';
@@ -44,7 +44,6 @@ export async function promote(
   onPlan: (plan: Plan) => Promise<void>,
 ): Promise<Promoted> {
   const { image } = await deps.cluster.snapshot();
-  checkUnfinished(image);
   const lease = new MovingLease(leaseDeps(deps), `promotion of ${image.cluster!.clusterId}`);
   try {
     for (let attempt = 1; ; attempt++) {
@@ -72,6 +71,7 @@ async function attemptPromotion(
   const snapshot = await cluster.snapshot();
   const { image } = snapshot;
   const standby = image.standby!;
+  checkUnfinished(standby);
   const id = await chooseBackup(deps, standby, options, lease);
   const all = await selectNewest(archive, await archive.someIds(id), {});
   const { manifest } = all;
@@ -83,10 +83,7 @@ async function attemptPromotion(
   const warnings = [...promotionWarnings(image, manifest, matches)];
   const selection = { manifest, topics, warnings };
   const facts = await inspect(deps, options, { selection, withoutCopies });
-  const planned = planRestore(facts);
-  // An earlier run has stored the offsets, and members may have joined since.
-  const groups = standby.isPromoted ? [] : planned.plan.groups;
-  const decision = { ...planned, plan: { ...planned.plan, groups } };
+  const decision = planRestore(facts);
   const bytes = facts.selection.topics.reduce((sum, topic) => sum + bytesLeft(topic), 0);
   const plan = { ...decision.plan, promotion: { bytes } };
   checkRights(facts, decision);
@@ -98,19 +95,15 @@ async function attemptPromotion(
   if (current.promotion !== standby.promotion) throw new OvertakenError();
   const writer = new StandbyWriter(cluster, current);
   const filling = { ...deps, skipsUploadWait: bytes <= UNPACED_BYTES };
-  if (!current.isPromoted) {
-    // This stops the follower even if it has passed the plan, or it might pass the next one, too.
-    const promotion = current.backup > id ? await chooseBackup(deps, current, options, lease) : id;
-    await writer.change({ promotion });
-    if (promotion !== id) throw new OvertakenError();
-    const taken = withoutCopies((await writer.snapshot()).image);
-    const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));
-    filling.archive = (await advance(filling, writer, manifest, left)).archive;
-  }
-  const targets = await fillTopics(filling, facts, decision);
-  if (!current.isPromoted) await writer.change({ isPromoted: true });
-  const excluded = copiesIn((await cluster.snapshot()).image).map(({ topic }) => topic);
-  await openTopics(cluster, [...targets, ...excluded]);
+  // This stops the follower even if it has passed the plan, or it might pass the next one, too.
+  const promotion = current.backup > id ? await chooseBackup(deps, current, options, lease) : id;
+  await writer.change({ promotion });
+  if (promotion !== id) throw new OvertakenError();
+  const taken = withoutCopies((await writer.snapshot()).image);
+  const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));
+  filling.archive = (await advance(filling, writer, manifest, left)).archive;
+  await fillTopics(filling, facts, decision);
+  await writer.change({ isPromoted: true });
   await lease.moveTo([]);
   return { manifest, plan };
 }
@@ -129,12 +122,8 @@ async function chooseBackup(
   return id;
 }
 
-function checkUnfinished({ standby, topics }: MetadataImage): void {
-  const { isPromoted, promotion } = standby!;
-  const hasClosed = [...topics.values()].some(
-    ({ restore }) => restore?.isRunning && backupIn(restore.source) === promotion,
-  );
-  if (isPromoted && !hasClosed)
+function checkUnfinished({ isPromoted, promotion }: Standby): void {
+  if (isPromoted)
     throw new VarveError(
       'TOPIC_ALREADY_EXISTS',
       `the cluster was promoted with backup ${promotion} already, and nothing is changed; to restore again, use a new cluster, or --topic`,

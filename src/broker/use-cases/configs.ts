@@ -78,10 +78,12 @@ const REPLICA_SETTINGS = /^(min\.insync|unclean\.leader|local\.retention|\w+\.re
 
 /** A promotion validates its `--config`, and sets it if an earlier run had another. */
 function toAlterTopic(image: MetadataImage, change: ConfigChanges, validateOnly: boolean): Need {
+  const need = onTopic('AlterConfigs', change.name);
+  if (image.standby === undefined) return need;
   const isOfReplicas =
     !('replacement' in change) && textsOf(change).every(({ key }) => REPLICA_SETTINGS.test(key));
-  const isAllowedOnStandby = validateOnly || isOfReplicas || image.standby?.promotion !== '';
-  return { ...onTopic('AlterConfigs', change.name), isAllowedOnStandby };
+  const isAllowedOnStandby = validateOnly || isOfReplicas || image.standby.promotion !== '';
+  return { ...need, isAllowedOnStandby };
 }
 
 /** Whoever sets the mode decides about all rights, and must be able to set it back. */

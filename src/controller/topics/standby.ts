@@ -48,7 +48,17 @@ export function changeStandby(
   if (image.standby === undefined) checkEmpty(image);
   for (const step of steps) takeStep(plan, step, context);
   orThrow(plan.add([{ type: 'standby', ...standby }]));
+  if (standby.isPromoted) openTopics(plan);
   return true;
+}
+
+/** In the entry of the promotion, so that a repeated command never undoes what a client has done. */
+function openTopics(plan: ChangePlan): void {
+  plan.addWithoutLimit(
+    liveTopics(plan.image).flatMap(({ topicId, restore }) =>
+      restore?.isRunning ? { type: 'topic-restore', topicId, ...restore, isRunning: false } : [],
+    ),
+  );
 }
 
 const isWithinLimits = (value: string | number | boolean): boolean =>

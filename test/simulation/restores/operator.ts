@@ -209,8 +209,12 @@ export class Operator {
     };
     const stop = new AbortController();
     let callsLeft = NEVER;
+    let lastPaths = [backupMethods.finishRestore.path];
     const transport = watched(scene.transport, (path) => {
-      if (--callsLeft === 0 || path === backupMethods.finishRestore.path) stop.abort();
+      // After this step, the next change of a standby completes its promotion.
+      if (path === backupMethods.noteBackup.path)
+        lastPaths = [...lastPaths, backupMethods.changeStandby.path];
+      if (--callsLeft === 0 || lastPaths.includes(path)) stop.abort();
       return !stop.signal.aborted;
     });
     const warnings: string[] = [];

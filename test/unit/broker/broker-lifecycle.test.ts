@@ -71,7 +71,7 @@ test('a broker that leaves asks until it may go', async () => {
   expect(beats.map(({ wantsShutdown }) => wantsShutdown)).toEqual([false, true, true, true, true]);
 });
 
-test('a broker that is not let go goes after its pauseStats, and one that has stopped at once', async () => {
+test('a broker that is not let go goes after its timeout, and one that has stopped at once', async () => {
   const { scheduler, life } = lifecycle(() => SERVING);
   await scheduler.complete(life.start());
   const beganMs = scheduler.nowMs;

@@ -154,8 +154,8 @@ test('a promotion that is killed at any call keeps its backup, though the old si
   const second = await write('2');
   expect((await standby.restore({ isDryRun: true })).plan.promotion).toBeDefined();
   expect(imageOf(standby).standby?.promotion).toBe('');
-  for (let calls = 1; !imageOf(standby).standby?.isPromoted; calls++) {
-    await kill(calls);
+  for (let calls = 1, isAtEnd = false; !isAtEnd; calls++) {
+    isAtEnd = await kill(calls);
     if (!imageOf(standby).standby?.promotion) continue;
     const backup = await write('later');
     await original.prune();

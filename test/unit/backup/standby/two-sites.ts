@@ -47,11 +47,11 @@ export function startFollower(world: BackupWorld, client: Client, options: Follo
 }
 
 /** The hook may wait, or throw. */
-export function beforeCalls(cluster: Cluster, hook: (method: { path: string }) => unknown): void {
+export function beforeCalls(cluster: Cluster, hook: (method, request) => unknown): void {
   for (const [at, name] of ['callAny', 'call'].entries()) {
     const call = cluster[name].bind(cluster);
     cluster[name] = async (...all) => {
-      await hook(all[at]);
+      await hook(all[at], all[at + 1]);
       return await call(...all);
     };
   }
@@ -74,14 +74,15 @@ export async function twoSites(options: ClusterOptions = {}, ofStandby: ClusterO
     standby,
     store: original.store,
     follow,
-    /** Ends a promotion after so many calls, and at the latest before it opens its topics. */
-    async kill(calls: number, own: RestoreOptions = {}): Promise<void> {
+    /** Ends a promotion after so many calls, or else before its last. Returns true for the latter. */
+    async kill(calls: number, own: RestoreOptions = {}): Promise<boolean> {
       const deps = standby.depsOf(standby.client);
       const killed = new Error('killed');
-      beforeCalls(deps.cluster, ({ path }) => {
-        if (calls-- <= 0 || path.endsWith('FinishRestore')) throw killed;
+      beforeCalls(deps.cluster, (_, request) => {
+        if (calls-- <= 0 || request.standby?.isPromoted) throw killed;
       });
       await standby.run(restoreBackup(deps, own)).catch((error) => expect(error).toBe(killed));
+      return calls >= 0;
     },
     /** Backs up and follows. */
     async sync(own: { full?: boolean } = {}) {

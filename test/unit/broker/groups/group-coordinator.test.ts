@@ -23,12 +23,12 @@ test('the topic of the groups is made once, for the first group', async () => {
   expect(await world.run(groups.offsets('a'))).toEqual([]);
 });
 
-test('a broker that has not heard of the new topic yet asks for pauseStats', async () => {
+test('a broker that has not heard of the new topic yet tells clients to retry', async () => {
   const world = await BrokerWorld.open();
   const timers = { after: () => ({ cancel() {} }) };
   const { image } = world.broker;
   const controller = { createTopics: async () => [{}] };
-  const groups = new GroupCoordinator({}, { timers, controller, image: () => image });
+  const groups = new GroupCoordinator({}, { clock: {}, timers, controller, image: () => image });
   await expect(groups.find('g')).rejects.toMatchObject({
     error: { name: 'COORDINATOR_NOT_AVAILABLE' },
   });

@@ -25,7 +25,7 @@ import { type Match, matchCopies, wantedTopics } from './match.ts';
 import { MovingLease } from './moving-lease.ts';
 import { backupToPromote, checkOriginal } from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
-import { absentFrom, asideName, isExcluded } from './steps.ts';
+import { absentFrom, asideName, configSteps, isExcluded } from './steps.ts';
 
 /** The follower may apply a newer backup while the plan is made. */
 const MAX_ATTEMPTS = 5;
@@ -100,9 +100,12 @@ async function attemptPromotion(
   await writer.change({ promotion });
   if (promotion !== id) throw new OvertakenError();
   const taken = withoutCopies((await writer.snapshot()).image);
+  await writer.change({}, configSteps(taken, plan.topics));
   const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));
   filling.archive = (await advance(filling, writer, manifest, left)).archive;
-  await fillTopics(filling, facts, decision);
+  // A standby refuses the call by which a plain restore changes settings.
+  const configured = plan.topics.map((topic) => ({ ...topic, changedConfigs: [] }));
+  await fillTopics(filling, facts, { ...decision, plan: { ...plan, topics: configured } });
   await writer.change({ isPromoted: true });
   await lease.moveTo([]);
   return { manifest, plan };

@@ -1,10 +1,17 @@
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
-import { collidingTopic, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import {
+  collidingTopic,
+  type MetadataImage,
+  type TopicImage,
+  topicByName,
+} from '../../metadata/image.ts';
 import type { BeginRestoreRequest, StandbyStep } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Manifest } from '../manifest.ts';
 import { beginRequest } from '../restore/carry-out.ts';
 import { sourceText } from '../restore/options.ts';
+import type { TopicPlan } from '../restore/plan-topics.ts';
+import { changesOf } from '../restore/validate.ts';
 import { type Copy, copiesIn, extentOf, sourceOf } from './copy.ts';
 import type { Match, WantedTopic } from './match.ts';
 
@@ -59,6 +66,18 @@ export function commitSteps(
     ...renamed.flatMap(({ copy: { topic } }) => moveAside(topic, topic.restore!.source)),
     ...matches.flatMap(({ wanted, copy }) => update(copy.topic, requestOf(wanted))),
   ];
+}
+
+/** Gives the topics that an interrupted promotion has taken over the settings of this run. */
+export function configSteps(image: MetadataImage, plans: readonly TopicPlan[]): StandbyStep[] {
+  return plans.flatMap((plan) => {
+    const topic = topicByName(image, plan.name);
+    if (topic === undefined) return [];
+    const { name, set, unset } = changesOf(plan);
+    const kept = [...topic.configs].filter(([key]) => !unset.includes(key));
+    const configs = { ...Object.fromEntries(kept), ...set };
+    return update(topic, { ...asideRequest(topic, topic.restore!.source), name, configs });
+  });
 }
 
 /** The copies of topics that a backup lacks. */

@@ -76,14 +76,13 @@ function toAlterGroup(change: ConfigChanges): Needs {
 /** The operator of a standby needs these when nodes are down, replicas move, or disks run short. */
 const REPLICA_SETTINGS = /^(min\.insync|unclean\.leader|local\.retention|\w+\.replication)\./;
 
-/** A promotion validates its `--config`, and sets it if an earlier run had another. */
+/** A promotion validates its `--config`. It sets that through `changeStandby`. */
 function toAlterTopic(image: MetadataImage, change: ConfigChanges, validateOnly: boolean): Need {
   const need = onTopic('AlterConfigs', change.name);
   if (image.standby === undefined) return need;
   const isOfReplicas =
     !('replacement' in change) && textsOf(change).every(({ key }) => REPLICA_SETTINGS.test(key));
-  const isAllowedOnStandby = validateOnly || isOfReplicas || image.standby.promotion !== '';
-  return { ...need, isAllowedOnStandby };
+  return { ...need, isAllowedOnStandby: validateOnly || isOfReplicas };
 }
 
 /** Whoever sets the mode decides about all rights, and must be able to set it back. */

@@ -213,6 +213,10 @@ test.for([false, true])(
       () => admin.deleteGroupOffsets('g', [{ topic: 't', partitions: [0] }]),
       () => admin.deleteQueue('q'),
       () => admin.listSchedules('t'),
+      () =>
+        admin
+          .alterConfigs([{ name: 't', set: { 'retention.bytes': -1 } }])
+          .then(([outcome]) => outcome!.error && Promise.reject(outcome!.error)),
       () => cluster.callAny(groupMethods.resetOffsets, reset as never),
       () =>
         cluster
@@ -223,6 +227,14 @@ test.for([false, true])(
     await promote({ configs: { 'retention.ms': '-1' } });
   },
 );
+
+test('a repeated promotion replaces the --config of the first', async () => {
+  const { original, sync, kill, promote } = await followed();
+  await original.run(original.admin.createQueue('q', { topics: ['t'] }));
+  await sync();
+  await kill(Number.POSITIVE_INFINITY, { configs: { 'segment.ms': '999999999' } });
+  await promote({ configs: { 'retention.ms': '-1' } });
+});
 
 test('the gateway tells a worker that it has reached a standby', async () => {
   const { cluster, run } = (await followed()).standby;

@@ -4,6 +4,7 @@ import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { impactsOfSettings, promisesOf } from '../../operations/impact.ts';
+import { BackupError } from '../errors.ts';
 import { bytesOf, type Manifest, oldestOf, type TopicBackup } from '../manifest.ts';
 import { bytesToRestore } from './fill-partition.ts';
 import { chunksWithin } from './history.ts';
@@ -37,6 +38,14 @@ export function planTopic(facts: Facts, topic: SelectedTopic, warn: Warn): Topic
   const { backup, name, histories, limits } = topic;
   const configs = planConfigs(facts, topic, warn);
   const begun = topicByName(facts.cluster.image, name)?.configs;
+  const compacts = (policy = facts.cluster.topicDefaults['cleanup.policy']): boolean | undefined =>
+    policy?.includes('compact');
+  // Brokers also compact a closed topic, and a resumed run only appends.
+  const staysCompacted = compacts(configs['cleanup.policy']) || configs['key.index'] === 'table';
+  if (begun && compacts(begun.get('cleanup.policy')) && !staysCompacted)
+    throw new BackupError(
+      `topic ${name} was compacted under the cleanup.policy of an earlier run, so it may lack records that this run would keep; run "varve topic delete ${name}" on this cluster, and then this command, which copies it again`,
+    );
   const changedConfigs = [...new Set([...(begun?.keys() ?? []), ...Object.keys(configs)])].filter(
     // The controller sets the first for the queues, and fits the second to the restored offsets.
     (key) =>

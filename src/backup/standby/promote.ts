@@ -25,7 +25,7 @@ import { type Match, matchCopies, wantedTopics } from './match.ts';
 import { MovingLease } from './moving-lease.ts';
 import { backupToPromote, checkOriginal } from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
-import { absentFrom, asideName, configSteps, isExcluded } from './steps.ts';
+import { absentFrom, asideName, configSteps, excludedSteps, isExcluded } from './steps.ts';
 
 /** The follower may apply a newer backup while the plan is made. */
 const MAX_ATTEMPTS = 5;
@@ -106,6 +106,8 @@ async function attemptPromotion(
   // A standby refuses the call by which a plain restore changes settings.
   const configured = plan.topics.map((topic) => ({ ...topic, changedConfigs: [] }));
   await fillTopics(filling, facts, { ...decision, plan: { ...plan, topics: configured } });
+  // Last, as no backup has the settings with which another run could undo this.
+  await writer.change({}, excludedSteps((await writer.snapshot()).image, options));
   await writer.change({ isPromoted: true });
   await lease.moveTo([]);
   return { manifest, plan };
@@ -172,7 +174,7 @@ function* promotionWarnings(
     const { name, topicId } = copy.topic;
     if (!isExcluded(copy, manifest)) absent.push(name);
     else
-      yield `topic ${asideName(name, topicId)} opens with the records that the standby had before the exclusion, without groups, queues or schedules`;
+      yield `topic ${asideName(name, topicId)} opens with the records that the standby had before the exclusion, without groups, queues or schedules; its retention then applies, unless you add --config retention.ms=-1`;
   }
   if (absent.length > 0)
     yield `the promotion removes ${nameList(absent)}, which this backup lacks; --topic then restores such a topic from the last backup that has it`;

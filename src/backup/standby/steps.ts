@@ -9,7 +9,7 @@ import {
 import type { BeginRestoreRequest, StandbyStep } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Manifest } from '../manifest.ts';
 import { beginRequest } from '../restore/carry-out.ts';
-import { sourceText } from '../restore/options.ts';
+import { type RestoreOptions, sourceText } from '../restore/options.ts';
 import type { TopicPlan } from '../restore/plan-topics.ts';
 import { changesOf } from '../restore/validate.ts';
 import { type Copy, copiesIn, extentOf, sourceOf } from './copy.ts';
@@ -79,6 +79,13 @@ export function configSteps(image: MetadataImage, plans: readonly TopicPlan[]): 
     return update(topic, { ...asideRequest(topic, topic.restore!.source), name, configs });
   });
 }
+
+/** Gives `--config` to the copies that a promotion leaves, which are those of excluded topics. */
+export const excludedSteps = (image: MetadataImage, { configs }: RestoreOptions): StandbyStep[] =>
+  copiesIn(image).flatMap(({ topic }) => {
+    const request = asideRequest(topic, topic.restore!.source);
+    return update(topic, { ...request, configs: { ...request.configs, ...configs } });
+  });
 
 /** The copies of topics that a backup lacks. */
 export function absentFrom({ topics }: Manifest, image: MetadataImage): Copy[] {

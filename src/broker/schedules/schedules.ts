@@ -47,6 +47,7 @@ import { cursorText, startOf } from '../../schedule/listed.ts';
 import { type Now, SteadyClock } from '../../schedule/steady-clock.ts';
 import { entryName, prefixOf } from '../../schedule/stored-records.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
+import { checkRestoreUnfinished } from '../backup/restore-fence.ts';
 import type { BrokerConfig } from '../broker-config.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { MemoryBudget } from '../limits/memory-budget.ts';
@@ -199,6 +200,8 @@ export class Schedules implements TopicListener {
     );
     checkRequest(request);
     checkOpen(metadata.image, request);
+    if (request.isRestore)
+      checkRestoreUnfinished(metadata.image, Buffer.from(request.topicId).toString('base64url'));
     let bytes = 0;
     for (const entry of request.entries) bytes += scheduleEntryBytes(entry) + ITEM_OVERHEAD_BYTES;
     bytes = Math.min(bytes, memory.limitBytes * MEMORY_SHARES.scheduleRequest);

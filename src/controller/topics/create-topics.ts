@@ -56,7 +56,8 @@ export function createTopics(
   return topics.map((topic) => {
     const refusal = repeated.has(topic.name)
       ? refuse('INVALID_REQUEST', `topic ${JSON.stringify(topic.name)} stands twice in the request`)
-      : checkNoStandby(plan.image, 'topic', topic.name);
+      : (checkNewName(plan.image, topic.name, context.config) ??
+        checkNoStandby(plan.image, 'topic', topic.name));
     const created = refusal ?? createTopic(plan, topic, context);
     if (!('detail' in created)) return created;
     const { name, partitionCount, replicationFactor } = topic;

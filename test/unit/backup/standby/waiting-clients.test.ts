@@ -257,3 +257,10 @@ test('a worker that starts during a promotion waits for its jobs', async () => {
   await standby.pass(10_000);
   expect(values.sort()).toEqual(['read', 'unread']);
 });
+
+test('ifNotExists finds a topic that a standby has', async () => {
+  const { run, admin } = (await followed()).standby;
+  const ensure = (name: string) => run(admin.createTopic({ name }, { ifNotExists: true }));
+  expect(await ensure('t')).toMatchObject({ name: 't' });
+  await expect(ensure('new')).rejects.toThrow(/is a standby/);
+});

@@ -116,6 +116,9 @@ export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]
   const records = encoded.map(decoded);
   if (records.filter(({ type }) => type === 'queue').length > 1)
     throw invalid('a request restores at most one queue, as its position becomes the id');
+  // A promotion that was paused would bring back what has been removed since another has ended.
+  if (plan.image.standby?.isPromoted && records.some(({ type }) => type !== 'producer-ids'))
+    throw invalid('another run has completed the promotion of this cluster');
   for (const record of records) {
     const added = lacking(plan, record);
     if (added === undefined) continue;

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { createBackup } from '../../../../src/backup/create.ts';
+import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { large, strings } from '../backup-world.ts';
 import { drain } from '../restore/readers.ts';
-import { imageOf, startFollower, type TwoSites, twoSites } from './two-sites.ts';
+import { beforeCalls, imageOf, startFollower, type TwoSites, twoSites } from './two-sites.ts';
 
 /** The standby has the first record of the topics t and u. */
 async function followed(nodes = 1) {
@@ -177,4 +178,20 @@ test('a promotion keeps the copy of an excluded topic, which may be the last one
   const { plan } = await standby.restore();
   const [, name] = /topic (t\.standby-\S+) opens/.exec(`${plan.warnings}`)!;
   expect(await standby.read(name!)).toEqual(['0:k=1']);
+});
+
+test('a promotion that wakes after another has ended brings back no deleted user', async () => {
+  const { original, standby, sync } = await followed();
+  await original.run(original.admin.createUser('dismissed', 'a long password'));
+  await sync();
+  const deps = standby.depsOf(standby.client);
+  const held = Promise.withResolvers<void>();
+  beforeCalls(deps.cluster, ({ path }) => path.endsWith('RestoreMetadata') && held.promise);
+  const paused = restoreBackup(deps, {});
+  await standby.pass(2_000);
+  await standby.restore();
+  await standby.run(standby.admin.deleteUser('dismissed'));
+  held.resolve();
+  await standby.failure(paused);
+  expect([...imageOf(standby).access.users.keys()]).toEqual([]);
 });

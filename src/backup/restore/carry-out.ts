@@ -1,11 +1,12 @@
 import { partsOf } from '../../client/cluster/leader-calls.ts';
 import { VarveError } from '../../client/errors.ts';
 import { forEachLimited, mapLimited } from '../../env/concurrency.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { encodeMetadataRecord } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { PRODUCER_ID_GAP } from '../../metadata/recovery-gaps.ts';
 import { producerId, type TopicId } from '../../model/ids.ts';
-import { backupMethods } from '../../rpc/api/services.ts';
+import { adminMethods, backupMethods } from '../../rpc/api/services.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Cluster } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
@@ -41,20 +42,31 @@ export async function carryOut(deps: BackupDeps, facts: Facts, decision: Decisio
     });
 }
 
+/**
+ * @param prepared has the topics that a promotion has created and configured. Asking for them again
+ *   would recreate one that was deleted after another run had completed.
+ */
 export async function fillTopics(
   deps: BackupDeps,
   facts: Facts,
   decision: Decision,
+  prepared?: MetadataImage,
 ): Promise<Target[]> {
   const { cluster } = deps;
   const { selection, options, metadata } = facts;
   const { plan } = decision;
   const isWhole = options.topic === undefined;
   if (isWhole) await prepareCluster(cluster, facts, decision);
-  const targets = await mapLimited([...selection.topics.entries()], AT_A_TIME, ([at, topic]) => {
-    const source = sourceText(plan.backup, topic.backup.topicId, options);
-    return beginTopic(cluster, topic, plan.topics[at]!, source);
-  });
+  const targets = await mapLimited(
+    [...selection.topics.entries()],
+    AT_A_TIME,
+    async ([at, topic]) => {
+      const source = sourceText(plan.backup, topic.backup.topicId, options);
+      const known = prepared && topicByName(prepared, topic.name);
+      if (known?.restore?.source === source) return { ...topic, topicId: known.topicId };
+      return await beginTopic(cluster, topic, plan.topics[at]!, source);
+    },
+  );
   for (const record of isWhole ? metadata : [])
     if (record.type === 'queue') await addMetadata(cluster, [record]);
   await cluster.snapshot();
@@ -80,9 +92,9 @@ async function prepareCluster(
   { plan: { settings }, access }: Decision,
 ): Promise<void> {
   await addMetadata(cluster, access.records);
-  const call = cluster.signal === undefined ? {} : { signal: cluster.signal };
+  const request = { set: settings, unset: [], validateOnly: false, isRestore: true };
   if (Object.keys(settings).length > 0)
-    await cluster.client.admin().alterBrokerConfigs({ set: settings }, call).catch(explainMode);
+    await cluster.callAny(adminMethods.alterBrokerConfigs, request).catch(explainMode);
   const others = metadata.filter(({ type }) => type === 'quota' || type === 'group-config');
   await addMetadata(cluster, [skippedProducerIds(manifest), ...others]);
   // The alert fires if nobody backs up the new cluster.

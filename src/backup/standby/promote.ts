@@ -52,6 +52,11 @@ export async function promote(
       } catch (error) {
         if (error instanceof DamageError || error instanceof RotatedKeyError)
           throw await withWayOut(deps.cluster, error, options);
+        if (error instanceof BackupError || VarveError.is(error)) {
+          // If another run has completed, this error is a symptom, and its advice may do damage.
+          const now = await deps.cluster.snapshot().catch(() => undefined);
+          if (now) checkUnfinished(now.image.standby!);
+        }
         if (!(error instanceof OvertakenError) || attempt === MAX_ATTEMPTS) throw error;
         deps.warn('the standby has changed meanwhile, so the plan is made again');
       }
@@ -103,9 +108,7 @@ async function attemptPromotion(
   await writer.change({}, configSteps(taken, plan.topics));
   const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));
   filling.archive = (await advance(filling, writer, manifest, left)).archive;
-  // A standby refuses the call by which a plain restore changes settings.
-  const configured = plan.topics.map((topic) => ({ ...topic, changedConfigs: [] }));
-  await fillTopics(filling, facts, { ...decision, plan: { ...plan, topics: configured } });
+  await fillTopics(filling, facts, decision, (await writer.snapshot()).image);
   // Last, as no backup has the settings with which another run could undo this.
   await writer.change({}, excludedSteps((await writer.snapshot()).image, options));
   await writer.change({ isPromoted: true });

@@ -6,6 +6,7 @@ import { alterBrokerConfigs } from '../../controller/settings/alter-broker-confi
 import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
 import type { ConfigChanges, ConfigText } from '../../controller/settings/config-changes.ts';
 import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
+import { checkNotPromoted } from '../../controller/topics/restore.ts';
 import {
   hasDynamicSettings,
   hasKafkaSettings,
@@ -55,7 +56,11 @@ export interface ConfigUseCases {
   /** The groups that have settings of their own. */
   listConfiguredGroups(): string[];
   readonly alterTopicConfigs: AlterConfigs;
-  readonly alterBrokerConfigs: AlterConfigs;
+  alterBrokerConfigs(
+    changes: readonly ConfigChanges[],
+    validateOnly: boolean,
+    isRestore?: boolean,
+  ): Promise<ChangedTopic[]>;
   readonly alterGroupConfigs: AlterConfigs;
 }
 
@@ -175,12 +180,13 @@ export const configUseCases: UseCaseTable<ConfigUseCases> = {
   alterBrokerConfigs: {
     needs: () => [onCluster('AlterConfigs')],
     changes: changesOf('broker'),
-    async run(context, changes, validateOnly) {
+    async run(context, changes, validateOnly, isRestore) {
       const {
         replicas: { image },
         controller,
         caller,
       } = context;
+      if (isRestore) checkNotPromoted(image);
       checkModeChange(context, changes);
       return hasDynamicSettings(image)
         ? await controller.alterBrokerConfigs(changes, validateOnly, caller)

@@ -31,6 +31,11 @@ export function checkBackupLevel(image: MetadataImage): void {
   requireFeature(image, BACKUP_LEVEL, 'backups need', 'UNSUPPORTED_VERSION');
 }
 
+/** A promotion that was paused would undo what has been changed since another has ended. */
+export function checkNotPromoted({ standby }: MetadataImage): void {
+  if (standby?.isPromoted) throw invalid('another run has completed the promotion of this cluster');
+}
+
 export function noteBackup(plan: ChangePlan, timeMs: number): void {
   checkBackupLevel(plan.image);
   if (timeMs < 0) throw invalid(`a backup cannot be of the time ${timeMs}`);
@@ -116,9 +121,7 @@ export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]
   const records = encoded.map(decoded);
   if (records.filter(({ type }) => type === 'queue').length > 1)
     throw invalid('a request restores at most one queue, as its position becomes the id');
-  // A promotion that was paused would bring back what has been removed since another has ended.
-  if (plan.image.standby?.isPromoted && records.some(({ type }) => type !== 'producer-ids'))
-    throw invalid('another run has completed the promotion of this cluster');
+  if (records.some(({ type }) => type !== 'producer-ids')) checkNotPromoted(plan.image);
   for (const record of records) {
     const added = lacking(plan, record);
     if (added === undefined) continue;

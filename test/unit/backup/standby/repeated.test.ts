@@ -90,7 +90,7 @@ test('a repeated promotion keeps the defaults of the original in force', async (
   expect(await standby.read('t')).toEqual(['0:k=1', '1:k=2']);
 });
 
-test.for(['BeginRestore', 'RestoreJobs', 'Schedule'])(
+test.for(['NoteBackup', 'RestoreJobs', 'Schedule'])(
   'a promotion that hung before %s undoes nothing after another has completed',
   async (method) => {
     const { standby } = await followed();
@@ -110,7 +110,7 @@ test.for(['BeginRestore', 'RestoreJobs', 'Schedule'])(
     await run(producer.cancel({ topic: 't', id: 'a' }));
     await drain(standby, 'q');
     held.resolve();
-    expect(await run(hung)).toMatch(/another run has completed|is not being restored/);
+    expect(await run(hung)).toMatch(/was promoted with backup \S+ already/);
     standby.cluster.servers.scheduler.skippedMs += 2 * 3_600_000;
     expect([await offsetsOf(standby, 'g'), await drain(standby, 'q')]).toEqual([[2], []]);
   },

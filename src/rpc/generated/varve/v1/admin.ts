@@ -382,6 +382,7 @@ export interface AlterBrokerConfigsRequest {
   readonly set: { [key: string]: string };
   readonly unset: readonly string[];
   readonly validateOnly: boolean;
+  readonly isRestore?: boolean | undefined;
 }
 
 export interface AlterBrokerConfigsRequest_SetEntry {

@@ -163,11 +163,20 @@ describe.each([
       expect(seen).toEqual(['a', 'a#2']);
     });
 
-    test.each([1, 3])(
-      'a job that kills a process with four threads takes no other with it (%i partitions)',
-      async (partitions) => {
+    // Which node gets which job is luck, so the deadly one takes each place.
+    test.for([
+      [1, 0],
+      [3, 0],
+      [3, 1],
+      [3, 2],
+      [3, 3],
+      [6, 0],
+      [6, 1],
+    ])(
+      'a job that kills a process with four threads takes no other with it (%i partitions, place %i)',
+      async ([partitions, place]) => {
         const { start, send, pass, sleep, dead, queue } = await setUp(partitions, { attempts: 3 });
-        await send(['deadly', ...numbers(3)]);
+        await send(numbers(3).toSpliced(place, 0, 'deadly'));
         for (const _ of numbers(5)) {
           const program = await start({ leaseMs: 2_000 });
           program.work(

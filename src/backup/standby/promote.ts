@@ -23,7 +23,7 @@ import { advance, refillWarnings } from './advance.ts';
 import { withoutCopies } from './copy.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
 import { MovingLease } from './moving-lease.ts';
-import { backupToPromote, checkOriginal } from './rules.ts';
+import { backupToPromote, checkOriginal, newerBackupWarnings } from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
 import { absentFrom, asideName, configSteps, excludedSteps, isExcluded } from './steps.ts';
 
@@ -31,6 +31,12 @@ import { absentFrom, asideName, configSteps, excludedSteps, isExcluded } from '.
 const MAX_ATTEMPTS = 5;
 /** With so little left to copy, the service does not stay down for the sake of uploads. */
 const UNPACED_BYTES = 256 * 1024 * 1024;
+
+/**
+ * The follower has overtaken the plan. A run that another promotion has overtaken must not retry,
+ * as it would replace the options of the later run with its own.
+ */
+class OutdatedPlanError extends OvertakenError {}
 
 interface Promoted {
   readonly manifest: Manifest;
@@ -52,12 +58,14 @@ export async function promote(
       } catch (error) {
         if (error instanceof DamageError || error instanceof RotatedKeyError)
           throw await withWayOut(deps.cluster, error, options);
+        let isOutdated = error instanceof OutdatedPlanError;
         if (error instanceof BackupError || VarveError.is(error)) {
           // If another run has completed, this error is a symptom, and its advice may do damage.
           const now = await deps.cluster.snapshot().catch(() => undefined);
           if (now) checkUnfinished(now.image.standby!);
+          isOutdated ||= error instanceof OvertakenError && now?.image.standby?.promotion === '';
         }
-        if (!(error instanceof OvertakenError) || attempt === MAX_ATTEMPTS) throw error;
+        if (!isOutdated || attempt === MAX_ATTEMPTS) throw error;
         deps.warn('the standby has changed meanwhile, so the plan is made again');
       }
     }
@@ -86,6 +94,8 @@ async function attemptPromotion(
   const begun = withoutCopies(image);
   const topics = await mapLimited(matches, AT_A_TIME, (each) => withProgress(deps, begun, each));
   const warnings = [...promotionWarnings(image, manifest, matches)];
+  if (id === standby.promotion)
+    warnings.push(...newerBackupWarnings(standby, (await archive.someIds()).at(-1)!));
   const selection = { manifest, topics, warnings };
   const facts = await inspect(deps, options, { selection, withoutCopies });
   const decision = planRestore(facts);
@@ -97,13 +107,13 @@ async function attemptPromotion(
   if (options.isDryRun) return { manifest, plan };
 
   const current = (await cluster.snapshot()).image.standby!;
-  if (current.promotion !== standby.promotion) throw new OvertakenError();
+  if (current.promotion !== '' && current.revision !== standby.revision) throw new OvertakenError();
   const writer = new StandbyWriter(cluster, current);
   const filling = { ...deps, skipsUploadWait: bytes <= UNPACED_BYTES };
   // This stops the follower even if it has passed the plan, or it might pass the next one, too.
   const promotion = current.backup > id ? await chooseBackup(deps, current, options, lease) : id;
   await writer.change({ promotion });
-  if (promotion !== id) throw new OvertakenError();
+  if (promotion !== id) throw new OutdatedPlanError();
   const taken = withoutCopies((await writer.snapshot()).image);
   await writer.change({}, configSteps(taken, plan.topics));
   const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));

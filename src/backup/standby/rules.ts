@@ -45,6 +45,15 @@ export function backupToPromote(
   return id;
 }
 
+/** The original may have gone on since a promotion was interrupted, as after an abandoned switch. */
+export function newerBackupWarnings({ backup, promotion }: Standby, newest: string): string[] {
+  if (newest <= promotion) return [];
+  const advice = promotion === backup ? 'restore it into a new cluster' : `add --backup ${newest}`;
+  return [
+    `this promotion has begun with backup ${promotion}, so it leaves out the newer backup ${newest}; to get that, ${advice}`,
+  ];
+}
+
 /** Three intervals. The median ignores an outage, and a backup that was made by hand. */
 export function maxAgeOf(ids: readonly string[]): number {
   const times = ids.slice(-4).map(timeOf);

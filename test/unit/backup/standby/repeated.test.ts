@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { createBackup } from '../../../../src/backup/create.ts';
-import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { type RestoreOptions, restoreBackup } from '../../../../src/backup/restore.ts';
 import { anotherClient } from '../../../support/client-world.ts';
-import { strings } from '../backup-world.ts';
+import { type BackupWorld, strings } from '../backup-world.ts';
 import { drain, offsetsOf } from '../restore/readers.ts';
-import { beforeCalls, COMPACTED, topicsOf, twoSites } from './two-sites.ts';
+import { beforeCalls, COMPACTED, imageOf, topicsOf, twoSites } from './two-sites.ts';
 
 const AT_END = Number.POSITIVE_INFINITY;
 
@@ -135,5 +135,64 @@ test.for(['old', 'copy'])(
     await promote();
     const copy = topicsOf(standby).find((each) => each.name === 'copy')!;
     expect(Object.fromEntries(copy.configs)).toMatchObject(set);
+  },
+);
+
+/** Pauses a promotion after its plan, or before a call. Returns a function that lets it end. */
+async function paused(standby: BackupWorld, where: string, options: RestoreOptions = {}) {
+  const [reached, held] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const deps = standby.depsOf(await anotherClient(standby));
+  const pass = async (place: string) => {
+    if (!place.endsWith(where)) return;
+    reached.resolve();
+    await held.promise;
+  };
+  beforeCalls(deps.cluster, ({ path }) => pass(path));
+  const ended = restoreBackup(deps, options, () => pass('plan')).then(() => 'promoted', String);
+  await standby.run(reached.promise);
+  return () => {
+    held.resolve();
+    return standby.run(ended);
+  };
+}
+
+test.for([
+  ['plan', false],
+  ['plan', true],
+  ['ChangeStandby', false],
+  ['NoteBackup', false],
+] as const)(
+  'a promotion that wakes at %s leaves a later run its --config (resumed: %s)',
+  async ([where, isResumed]) => {
+    const { original, standby, sync, kill } = await twoSites();
+    await original.cluster.addTopic('t');
+    await original.send('t', ['k=1', 'k=2']);
+    await sync();
+    standby.cluster.servers.scheduler.skippedMs += 30 * 86_400_000;
+    if (isResumed) await kill(AT_END);
+    const first = await paused(standby, where);
+    const second = await paused(standby, 'NoteBackup', { configs: { 'retention.ms': '-1' } });
+    const outcomes = [await first(), await second()];
+    await standby.pass(310_000);
+    expect(await standby.read('t')).toEqual(['0:k=1', '1:k=2']);
+    expect(outcomes).toEqual([expect.stringContaining('run only one'), 'promoted']);
+  },
+);
+
+test.for([false, true])(
+  'a repeated promotion warns of a newer backup (topics taken over: %s)',
+  async (isLate) => {
+    const { original, standby, kill } = await followed();
+    await original.backUp();
+    for (let calls = 0; !imageOf(standby).standby!.promotion; calls++)
+      await kill(isLate ? AT_END : calls);
+    expect(standby.warnings.join()).not.toContain('the newer backup');
+    await original.send('t', ['k=3']);
+    const { id } = await original.backUp();
+    const { plan } = await standby.restore({ isDryRun: true });
+    const advice = isLate ? 'restore it into a new cluster' : `add --backup ${id}`;
+    expect(plan.warnings.join()).toContain(`the newer backup ${id}; to get that, ${advice}`);
+    await standby.restore(isLate ? {} : { backup: id });
+    expect(await standby.read('t')).toHaveLength(isLate ? 2 : 3);
   },
 );

@@ -22,8 +22,9 @@ const ABSENT_MS = 24 * 3_600_000;
 const ASIDE = /\.standby-[\w-]{22}$/;
 const MAX_PREFIX = 218;
 
+/** An original that was once promoted may have such a name itself, so the suffix is replaced. */
 export const asideName = (name: string, id: string): string =>
-  ASIDE.test(name) ? name : `${name.slice(0, MAX_PREFIX)}.standby-${id}`;
+  `${name.replace(ASIDE, '').slice(0, MAX_PREFIX)}.standby-${id}`;
 
 /** Gives each topic without a current copy one to fill, and leaves the current ones as they are. */
 export function prepareSteps(

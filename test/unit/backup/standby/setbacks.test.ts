@@ -145,3 +145,21 @@ test('a promotion says how to go on when a lost node had the only replica', asyn
   await standby.restore();
   expect(await standby.read('t')).toEqual(['0:k=1']);
 });
+
+test('a topic that an earlier promotion has named can be replaced on the way back', async () => {
+  const { original, sync, promote } = await twoSites();
+  const name = `t.standby-${'a'.repeat(22)}`;
+  const setPolicy = (policy: string) =>
+    original.run(original.admin.alterConfigs([{ name, set: { 'cleanup.policy': policy } }]));
+  await original.cluster.addTopic(name);
+  await setPolicy('compact');
+  await original.send(name, ['k=1']);
+  await sync();
+  await setPolicy('delete');
+  await sync();
+  await original.run(original.admin.deleteTopic(name));
+  await original.cluster.addTopic(name);
+  await original.send(name, ['k=2']);
+  await sync();
+  expect((await promote()).records[name]).toEqual(['0:k=2']);
+});

@@ -40,7 +40,7 @@ export function backupToPromote(
     );
   if (promotion !== '' && promotion === backup && id !== promotion)
     throw new BackupError(
-      `a promotion has begun with backup ${promotion}; run the command without --backup to complete it`,
+      `a promotion has begun with backup ${promotion}, and cannot take another; to lose nothing, restore ${id} into a new cluster. Without --backup the command completes the promotion, which then lacks everything after ${promotion}`,
     );
   return id;
 }

@@ -196,3 +196,13 @@ test.for([false, true])(
     expect(await standby.read('t')).toHaveLength(isLate ? 2 : 3);
   },
 );
+
+test('a switch after an abandoned one is not advised to leave out its last backup', async () => {
+  const { original, standby, kill } = await followed();
+  await kill(AT_END);
+  await original.send('t', ['k=3']);
+  const { id } = await original.backUp();
+  await expect(standby.restore({ backup: id })).rejects.toThrow(
+    `to lose nothing, restore ${id} into a new cluster`,
+  );
+});

@@ -93,7 +93,7 @@ async function attemptPromotion(
   const matches = await matchCopies(deps, snapshot, wantedTopics(all, snapshot, options));
   const begun = withoutCopies(image);
   const topics = await mapLimited(matches, AT_A_TIME, (each) => withProgress(deps, begun, each));
-  const warnings = [...promotionWarnings(image, manifest, matches)];
+  const warnings = [...promotionWarnings(image, manifest, matches, options)];
   if (id === standby.promotion)
     warnings.push(...newerBackupWarnings(standby, (await archive.someIds()).at(-1)!));
   const selection = { manifest, topics, warnings };
@@ -177,11 +177,19 @@ function* promotionWarnings(
   image: MetadataImage,
   manifest: Manifest,
   matches: readonly Match[],
+  { configs = {} }: RestoreOptions,
 ): Iterable<string> {
   const { backup } = image.standby!;
   const advice =
     backup && backup < manifest.id ? `; --backup ${backup} is older, and may be quicker` : '';
   for (const text of refillWarnings(matches)) yield text + advice;
+  const dropped = matches.flatMap(({ wanted, copy }) =>
+    [...(copy?.topic.configs ?? [])]
+      .filter(([key, value]) => !Object.hasOwn(configs, key) && wanted.configs[key] !== value)
+      .map(([key, value]) => `${key}=${value}`),
+  );
+  if (dropped.length > 0)
+    yield `topics get the settings of the backup in place of ${nameList([...new Set(dropped)])}; if --follow had those as --config, repeat them here`;
   const absent: string[] = [];
   for (const copy of absentFrom(manifest, image)) {
     const { name, topicId } = copy.topic;

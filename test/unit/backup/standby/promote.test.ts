@@ -195,3 +195,13 @@ test('a promotion that wakes after another has ended brings back no deleted user
   await standby.failure(paused);
   expect([...imageOf(standby).access.users.keys()]).toEqual([]);
 });
+
+test("a promotion warns if it lacks the follower's --config", async () => {
+  const { standby, follow } = await followed();
+  const configs = { 'retention.ms': '-1' };
+  await follow({ configs });
+  const warningsOf = async (options: object) =>
+    (await standby.restore({ ...options, isDryRun: true })).plan.warnings;
+  expect(await warningsOf({})).toEqual([expect.stringContaining('in place of retention.ms=-1')]);
+  expect(await warningsOf({ configs })).toEqual([]);
+});

@@ -6,6 +6,7 @@ import { type BackupDeps, createBackup, leaseDeps } from '../../../src/backup/cr
 import type { Manifest } from '../../../src/backup/manifest.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { keeping } from '../../../src/backup/prune-rules.ts';
+import { inCluster, readProgress } from '../../../src/backup/restore/progress.ts';
 import { type Plan, type RestoreOptions, restoreBackup } from '../../../src/backup/restore.ts';
 import { followBackups } from '../../../src/backup/standby/follow.ts';
 import { Transfer } from '../../../src/backup/transfer.ts';
@@ -163,8 +164,11 @@ export class Operator {
     const company = this.#company;
     let plan!: Plan;
     await this.#command(scene, async (deps) => {
+      let isStandby = false;
       const state = async () => {
-        const { topics, access, queues, brokerConfigs } = (await deps.cluster.snapshot()).image;
+        const { topics, access, queues, brokerConfigs, standby } = (await deps.cluster.snapshot())
+          .image;
+        isStandby = standby !== undefined;
         const own = [...topics.values()].filter(({ name }) => !COORDINATOR_TOPICS.has(name));
         const files = [...this.#store.objects.keys()];
         return [
@@ -172,16 +176,27 @@ export class Operator {
           access,
           queues,
           brokerConfigs,
+          standby,
           files,
         ];
       };
+      const readOffsets = async (): Promise<Map<number, number>> => {
+        if (!isStandby) return await groupOffsets(deps.cluster.client);
+        // A standby describes no groups.
+        const { groups } = await readProgress(inCluster(deps.cluster), {
+          groups: true,
+          queues: false,
+        });
+        const stored = [...groups.values()].flatMap((each) => [...each.values()]);
+        return new Map(stored.map(({ partition, offset }) => [partition.partition, offset]));
+      };
       const before = await state();
-      const offsets = await groupOffsets(deps.cluster.client);
+      const offsets = await readOffsets();
       ({ plan } = await restoreBackup(deps, { ...options, isDryRun: true }));
       const changes: unknown[] = (await state()).flatMap((after, at) =>
         isDeepStrictEqual(after, before[at]) ? [] : { before: before[at], after },
       );
-      const offsetsAfter = await groupOffsets(deps.cluster.client);
+      const offsetsAfter = await readOffsets();
       // Copies follow the traffic at once, so the marker of its last commit may arrive meanwhile.
       for (const [at, offset] of options.as ? offsetsAfter : [])
         if (this.#ledger.offsetsAt(at, NOW).includes(offset)) offsets.set(at, offset);

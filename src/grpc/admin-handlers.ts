@@ -5,6 +5,7 @@ import type { BrokerView, ClusterView } from '../broker/use-cases/cluster.ts';
 import type { TopicView } from '../broker/use-cases/topics.ts';
 import { toQuorumDescription } from '../controller/api/controller-codecs.ts';
 import { mapLimited } from '../env/concurrency.ts';
+import { STANDBY_ADVICE } from '../metadata/standby.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 import { METADATA_VERSION, supportedLevelOf } from '../model/features.ts';
 import type { Refusal } from '../model/refusal.ts';
@@ -62,7 +63,7 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
     if (names.length > 0 && standby?.promotion === '')
       throw new ApiError(
         Errors.UNKNOWN_QUEUE,
-        'this cluster is a standby, so it has no queues; connect to the active cluster, or promote this one with "varve backup restore"',
+        `this cluster is a standby, so it has no queues; ${STANDBY_ADVICE}`,
       );
     const queues = position === knownPosition ? [] : broker.findQueues(names);
     return { queues, brokers: inService(cluster), clusterId, position };

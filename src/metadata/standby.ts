@@ -2,6 +2,10 @@ import type { ByteReader } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
 import { readFlag, readLong, readText, writeText } from './record-fields.ts';
 
+/** Ends the errors that applications get from a standby. */
+export const STANDBY_ADVICE =
+  'connect to the active cluster, or promote this one with "varve backup restore"';
+
 /** The state of a cluster that follows the backups of another one, or once did. */
 export interface Standby {
   /** Random, and new with each change, so that a change can name the state that it was planned for. */

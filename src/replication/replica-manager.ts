@@ -17,6 +17,7 @@ import {
 } from '../metadata/image.ts';
 import { changedTopics } from '../metadata/image-delta.ts';
 import { lastUncleanEpoch } from '../metadata/recovery-gaps.ts';
+import { STANDBY_ADVICE } from '../metadata/standby.ts';
 import { pointerOf } from '../metadata/tiers.ts';
 import { minInSyncOf } from '../metadata/topic-safety.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
@@ -271,7 +272,7 @@ export class ReplicaManager implements LookupState {
   whyUnusable(topic: string): string | undefined {
     if (!this.#restoring.has(topic)) return this.#unusable.get(topic);
     return activeStandby(this.#image)
-      ? `topic ${topic} is closed, as this cluster is a standby; connect to the active cluster, or promote this one with "varve backup restore"`
+      ? `topic ${topic} is closed, as this cluster is a standby; ${STANDBY_ADVICE}`
       : `topic ${topic} is being restored from a backup; if that was interrupted, run "varve backup restore" again, or delete the topic`;
   }
 

@@ -21,18 +21,22 @@ export interface Rest {
  *
  * @throws DamageError
  */
-export async function prefetch(
+export async function prefetch(deps: BackupDeps, rests: readonly Rest[]): Promise<Archive> {
+  const archive = new CachingArchive(deps.archive.store);
+  await readAll({ ...deps, archive }, rests);
+  return archive;
+}
+
+async function readAll(
   { archive, cluster, transfer }: BackupDeps,
   rests: readonly Rest[],
-): Promise<Archive> {
-  const cached = new CachingArchive(archive.store);
+): Promise<void> {
   // The bytes count as copied only when the brokers have them.
   const throttle = new Transfer(cluster.env, transfer.bytesPerSecond);
   await forEachLimited(rests, AT_A_TIME, async ({ history, isWanted }) => {
-    const reads = cached.readChunks(history.folder, chunksOf(history), isWanted);
+    const reads = archive.readChunks(history.folder, chunksOf(history), isWanted);
     for await (const { length } of reads) await throttle.moved(length, cluster.signal);
   });
-  return cached;
 }
 
 /**
@@ -60,7 +64,8 @@ export async function checkState(
         isWanted: (entry) => !checked.has(fileName(history.folder, entry)),
       }),
     );
-  await prefetch(deps, rests);
+  // A new archive has no packs in memory, so it reads each file from the store.
+  await readAll({ ...deps, archive: new Archive(deps.archive.store) }, rests);
 }
 
 const stateOf = ({ topics }: Manifest) => topics.filter(({ name }) => COORDINATOR_TOPICS.has(name));

@@ -29,6 +29,7 @@ import {
   topicByName,
 } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { STANDBY_ADVICE } from '../../metadata/standby.ts';
 import { orphanedCopies } from '../../metadata/store-copies.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
@@ -309,7 +310,7 @@ export class GroupCoordinator implements TopicListener {
     if (activeStandby(this.#deps.image()) === undefined) return;
     throw new ApiError(
       Errors.COORDINATOR_LOAD_IN_PROGRESS,
-      'this cluster is a standby, so it serves no groups; connect to the active cluster, or promote this one with "varve backup restore"',
+      `this cluster is a standby, so it serves no groups; ${STANDBY_ADVICE}`,
     );
   }
 

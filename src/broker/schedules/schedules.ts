@@ -15,6 +15,7 @@ import {
   topicState,
 } from '../../metadata/image.ts';
 import { checkFeature, requireFeature } from '../../metadata/require-feature.ts';
+import { STANDBY_ADVICE } from '../../metadata/standby.ts';
 import { nodeCaller } from '../../model/caller.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
 import { MISSED_TICKS_LEVEL, REPEAT_LEVEL, SCHEDULES_LEVEL } from '../../model/features.ts';
@@ -221,7 +222,7 @@ export class Schedules implements TopicListener {
     if (activeStandby(image) !== undefined)
       throw new ApiError(
         Errors.POLICY_VIOLATION,
-        'this cluster is a standby, so it cannot list scheduled records; connect to the active cluster, or promote this one with "varve backup restore"',
+        `this cluster is a standby, so it cannot list scheduled records; ${STANDBY_ADVICE}`,
       );
     let { repeating, shard, position } = startOf(request);
     const topic = topicByName(image, request.topic);

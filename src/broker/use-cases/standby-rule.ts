@@ -1,8 +1,7 @@
 import { activeStandby, COORDINATOR_TOPICS, type MetadataImage } from '../../metadata/image.ts';
+import { STANDBY_ADVICE } from '../../metadata/standby.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import type { Need } from './rights.ts';
-
-const ADVICE = 'connect to the active cluster, or promote this one with "varve backup restore"';
 
 /**
  * A standby refuses changes that would block its promotion, or that the promotion would overwrite.
@@ -16,12 +15,12 @@ export function standbyRefusal(image: MetadataImage, need: Need): Refusal | unde
     return refuse(
       // Consumers and workers retry this error, and so wait for the promotion.
       operation === 'Read' ? 'COORDINATOR_LOAD_IN_PROGRESS' : 'POLICY_VIOLATION',
-      `this cluster is a standby, so it serves no groups or queues; ${ADVICE}`,
+      `this cluster is a standby, so it serves no groups or queues; ${STANDBY_ADVICE}`,
     );
   if (resource === 'topic' && operation.startsWith('Alter') && !COORDINATOR_TOPICS.has(name))
     return refuse(
       'POLICY_VIOLATION',
-      `this cluster is a standby, so its topics follow the original; ${ADVICE}`,
+      `this cluster is a standby, so its topics follow the original; ${STANDBY_ADVICE}`,
     );
   return undefined;
 }

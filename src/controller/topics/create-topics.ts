@@ -54,10 +54,11 @@ export function createTopics(
 ): CreatedTopic[] {
   const repeated = repeatedNames(topics);
   return topics.map((topic) => {
+    // On a standby, too, an existing name comes first, as `ifNotExists` relies on that error.
+    const ofStandby = checkNoStandby(plan.image, 'topic', topic.name);
     const refusal = repeated.has(topic.name)
       ? refuse('INVALID_REQUEST', `topic ${JSON.stringify(topic.name)} stands twice in the request`)
-      : (checkNewName(plan.image, topic.name, context.config) ??
-        checkNoStandby(plan.image, 'topic', topic.name));
+      : ofStandby && (checkNewName(plan.image, topic.name, context.config) ?? ofStandby);
     const created = refusal ?? createTopic(plan, topic, context);
     if (!('detail' in created)) return created;
     const { name, partitionCount, replicationFactor } = topic;

@@ -1,4 +1,5 @@
 import { activeStandby, COORDINATOR_TOPICS, type MetadataImage } from '../../metadata/image.ts';
+import { STANDBY_ADVICE } from '../../metadata/standby.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 
 /** An application that reaches a standby must leave nothing there that would block its promotion. */
@@ -11,6 +12,6 @@ export function checkNoStandby(
   if (kind === 'topic' && COORDINATOR_TOPICS.has(name)) return null;
   return refuse(
     'POLICY_VIOLATION',
-    `this cluster is a standby, so it cannot create a ${kind}; connect to the active cluster, or promote this one with "varve backup restore"`,
+    `this cluster is a standby, so it cannot create a ${kind}; ${STANDBY_ADVICE}`,
   );
 }

@@ -4,3 +4,13 @@
  */
 export const isPromise = <T>(value: T | Promise<T>): value is Promise<T> =>
   typeof (value as Partial<Promise<T>> | null | undefined)?.then === 'function';
+
+/** Like `then`, but synchronous for a value that is no promise. */
+export const andThen = <T, R>(value: T | Promise<T>, next: (value: T) => R): R | Promise<R> =>
+  value instanceof Promise ? handled(value.then(next)) : next(value);
+
+/** For a promise that is awaited later or never: its rejection must not end the process. */
+export function handled<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => {});
+  return promise;
+}

@@ -241,6 +241,7 @@ export type {
 export type { Checkpoint, Replay, ReplayOptions } from './api/replay.ts';
 export type { JobRequest, Requester, RequesterOptions, RequestOptions } from './api/requester.ts';
 export type {
+  AsyncSerializer,
   InputOf,
   JsonOptions,
   OutputOf,

@@ -1,7 +1,12 @@
-import type { JsonOptions, Serialization, Serializer } from './api/serialization.ts';
+import type {
+  AsyncSerializer,
+  JsonOptions,
+  Serialization,
+  Serializer,
+} from './api/serialization.ts';
 import type { StandardSchemaV1 } from './api/standard-schema.ts';
 import { argumentError, VarveError } from './errors.ts';
-import { isPromise } from './is-promise.ts';
+import { handled, isPromise } from './is-promise.ts';
 import { jsonEncoder, jsonText, type ReadBack, schemaEncoder, wrongType } from './json-encoders.ts';
 import { oneOf, onlyKnown } from './options.ts';
 import { describeIssues } from './standard-schema.ts';
@@ -31,7 +36,7 @@ export function json(schema?: StandardSchemaV1, options?: JsonOptions): Serializ
   return Object.assign({ '~standard': standard }, { [STORE]: store });
 }
 
-export type Encoder = (value: unknown, topic: string) => Uint8Array;
+export type Encoder = (value: unknown, topic: string) => Uint8Array | Promise<Uint8Array>;
 export type Decoder = (bytes: Uint8Array) => unknown;
 
 /** @param what `key` or `value`, for messages */
@@ -54,7 +59,7 @@ export function encoderOf(serialization: Serialization, what: string, readBack: 
   return (value, topic) => encodeUtf8(textOf(value, topic));
 }
 
-/** The decoder answers with a promise only for a schema that checks asynchronously. */
+/** The decoder returns a promise if the serializer or schema is asynchronous. */
 export function decoderOf(serialization: Serialization, what: string): Decoder {
   switch (serialization) {
     case 'bytes':
@@ -68,6 +73,48 @@ export function decoderOf(serialization: Serialization, what: string): Decoder {
         ? (bytes) => serialization.deserialize(bytes)
         : schemaDecoder(schemaOf(serialization, what));
   }
+}
+
+/** The promise of a serializer was rejected, and a later attempt may succeed. */
+export class TransientFailure {
+  readonly cause: unknown;
+
+  constructor(cause: unknown) {
+    this.cause = cause;
+  }
+}
+
+/** Whether to retry after a serializer's promise was rejected with this. */
+export const isTransient = (cause: unknown): boolean => Object(cause).retriable !== false;
+
+/**
+ * Like `decoderOf`, for readers that retry: its promise may reject with a `TransientFailure`. A
+ * schema's failure is always final, as Zod turns even a synchronous exception into a rejection.
+ */
+export function retriableDecoderOf(serialization: Serialization, what: string): Decoder {
+  if (typeof serialization === 'string' || !isSerializer(serialization))
+    return decoderOf(serialization, what);
+  return (bytes) => {
+    const decoded = serialization.deserialize(bytes);
+    return isPromise(decoded) ? handled(Promise.resolve(decoded).catch(classify)) : decoded;
+  };
+}
+
+function classify(cause: unknown): never {
+  throw isTransient(cause) ? new TransientFailure(cause) : cause;
+}
+
+/** Checks what a serializer's promise gives, and copies it, since the bytes are sent later. */
+export function promisedBytes(promise: Promise<unknown>, subject: string): Promise<Uint8Array> {
+  const copy = (bytes: unknown): Uint8Array => {
+    if (bytes instanceof Uint8Array) return Buffer.from(bytes);
+    const message = `${subject}: the serializer gave ${typeof bytes}; it must give a Uint8Array`;
+    throw new VarveError('SERIALIZATION_FAILED', message);
+  };
+  const fail = (cause: unknown): never => {
+    throw serializationError(cause, subject);
+  };
+  return handled(Promise.resolve(promise).then(copy, fail));
 }
 
 /** Wraps whatever a serializer threw. */
@@ -87,9 +134,7 @@ const unmarkedUtf8 = new TextDecoder();
 const decodeJson = (bytes: Uint8Array): unknown => JSON.parse(unmarkedUtf8.decode(bytes));
 
 /** Applications that are not type-checked may give anything. */
-function isSerializer(
-  serialization: Serializer<unknown> | object,
-): serialization is Serializer<unknown> {
+function isSerializer(serialization: object): serialization is AsyncSerializer<unknown> {
   const { serialize, deserialize } = serialization as Partial<Serializer<unknown>>;
   return typeof serialize === 'function' && typeof deserialize === 'function';
 }

@@ -13,6 +13,7 @@ import { publicFeedSuite } from './deploy/public-feed.ts';
 import { securitySuite } from './deploy/security.ts';
 import { celerySuite } from './examples/celery.ts';
 import { exampleSuite } from './examples/commands.ts';
+import { schemaRegistrySuite } from './examples/schema-registry.ts';
 import { accessSuite } from './kafka/access/suite.ts';
 import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
 import { CLIENTS } from './kafka/clients.ts';
@@ -88,6 +89,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     'any-language': of(anyLanguageSuite),
     'public-feed': of(publicFeedSuite),
     examples: of(exampleSuite),
+    'schema-registry': of(schemaRegistrySuite),
     celery: of(celerySuite),
     postgres: of(postgresSuite),
     'postgres-import': of(postgresImportSuite),

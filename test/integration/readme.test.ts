@@ -69,9 +69,12 @@ async function run(code: string, lines?: number): Promise<string> {
 test('all TypeScript compiles with `strict`', async () => {
   writeFileSync(`${folder.path}/orders.ts`, example('src/manual/start/tutorial.md', 'Take orders'));
   const examples = usersPages().flatMap((page) => examplesOf(page));
-  // The conformance suite `postgres` has the package `pg`, and compiles the blocks that use it.
+  // The conformance suites `postgres` and `schema-registry` have these packages, and compile the
+  // blocks that use them.
   const files = examples.flatMap(({ language, code }) =>
-    ['ts', 'typescript'].includes(language) && !code.includes("from 'pg'") ? save(code) : [],
+    ['ts', 'typescript'].includes(language) && !/from '(pg'|@confluentinc)/.test(code)
+      ? save(code)
+      : [],
   );
   const options = [
     ...['--noEmit', '--strict', '--skipLibCheck', '--allowImportingTsExtensions'],

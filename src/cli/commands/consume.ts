@@ -10,6 +10,7 @@ import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { ChunkedOutput } from '../output/chunked-output.ts';
 import { addLine } from '../output/record-lines.ts';
+import { schemaNotices } from '../output/schema-notices.ts';
 import { tellOffline } from '../warnings/offline-notice.ts';
 import { tellOpenTransactions } from '../warnings/transaction-notice.ts';
 
@@ -92,10 +93,12 @@ async function copyShare(
   });
   const output = new ChunkedOutput(context.output);
   const waiting = new WaitingNotice(topic, context);
+  const noteSchemas = schemaNotices(context.errors);
   let left = maxRecords;
   try {
     waiting.begin();
     for await (const record of consumer) {
+      noteSchemas(record);
       addLine(output, record, options);
       // Flushed first: asking for the next record marks this one as processed.
       await output.flush();
@@ -134,11 +137,13 @@ async function copyRecords(
     );
   }
   const waiting = new WaitingNotice(topic, context);
+  const noteSchemas = schemaNotices(context.errors);
   let left = maxRecords;
   try {
     if (!untilEnd) waiting.begin();
     for await (const batch of consumer.batches()) {
       for (const record of batch.records) {
+        noteSchemas(record);
         addLine(output, record, options);
         if (output.isFull) await output.flush();
         left--;

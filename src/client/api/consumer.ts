@@ -69,6 +69,11 @@ export interface ConsumerOptions<
   readonly onOutOfRange?: 'error' | 'earliest' | 'latest';
   /** What to do with a record whose key or value cannot be decoded; `fail` by default. */
   readonly onUnreadable?: OnUnreadable;
+  /**
+   * How long to retry a record whose `deserialize` returns a rejected promise, before
+   * `onUnreadable` applies, in ms; 30,000 by default. 0 turns retries off.
+   */
+  readonly decodeRetryMs?: number;
   /** Whether the checksum of each batch is computed; true by default. */
   readonly checkCrcs?: boolean;
   /**

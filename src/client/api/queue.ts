@@ -11,7 +11,10 @@ export interface QueueOptions<
 > {
   /** `bytes` by default. */
   readonly key?: K;
-  /** `bytes` by default. A record that cannot be deserialized becomes a dead letter. */
+  /**
+   * `bytes` by default. A record that cannot be deserialized becomes a dead letter, but a rejected
+   * promise of `deserialize` is only a failed attempt.
+   */
   readonly value?: V;
   /** How results are written for a `Requester` that waits for them; `json` by default. */
   readonly result?: R;

@@ -8,6 +8,24 @@ export interface Serializer<T> {
   deserialize(bytes: Uint8Array): T;
 }
 
+/**
+ * A serializer whose functions may return promises, such as one that uses a schema registry. Only
+ * the keys of event stores, tables and `findByKey` must be serialized synchronously.
+ */
+export interface AsyncSerializer<T> {
+  /**
+   * Makes the bytes to store. It never gets `null`. Records keep the order of their sends, whichever
+   * promise resolves first.
+   */
+  serialize(value: T): Uint8Array | Promise<Uint8Array>;
+  /**
+   * Reads stored bytes. Consumers retry a rejected promise for `decodeRetryMs`, and for a job it is
+   * a failed attempt. For bytes that can never be read, throw synchronously, or reject with an error
+   * that has `retriable: false`.
+   */
+  deserialize(bytes: Uint8Array): T | Promise<T>;
+}
+
 /** Options of `json` with a schema. */
 export interface JsonOptions {
   /**
@@ -26,9 +44,8 @@ export interface JsonOptions {
  * - a Standard Schema: JSON, checked on both sides. What is sent is the JSON of what was given (the
  *   schema's input), what is read is what the schema makes of it (its output).
  *   `json(schema, { store: 'output' })` sends the output instead. A schema that checks
- *   asynchronously is awaited when reading and refused when sending, since waiting would let
- *   records overtake each other.
- * - a pair of functions of your own.
+ *   asynchronously is awaited when reading and refused when sending.
+ * - a pair of functions of your own, which may be asynchronous.
  *
  * `null` is never passed to any of them: it stands for no key, or for a tombstone.
  */
@@ -37,13 +54,14 @@ export type Serialization =
   | 'string'
   | 'json'
   | Serializer<unknown>
+  | AsyncSerializer<unknown>
   | StandardSchemaV1<unknown, unknown>;
 
 /** The type of value that a serialization takes. */
 export type InputOf<S extends Serialization> =
   S extends StandardSchemaV1<infer Input, unknown>
     ? Input
-    : S extends Serializer<infer T>
+    : S extends AsyncSerializer<infer T>
       ? T
       : S extends 'string'
         ? string
@@ -55,7 +73,7 @@ export type InputOf<S extends Serialization> =
 export type OutputOf<S extends Serialization> =
   S extends StandardSchemaV1<unknown, infer Output>
     ? Output
-    : S extends Serializer<infer T>
+    : S extends AsyncSerializer<infer T>
       ? T
       : S extends 'string'
         ? string

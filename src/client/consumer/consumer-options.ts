@@ -46,6 +46,7 @@ export const consumerOptionNames: { readonly [name in keyof Required<ConsumerOpt
   rack: true,
   signal: true,
   onUnreadable: true,
+  decodeRetryMs: true,
 };
 
 /** Checks the options and fills in what is not given. */

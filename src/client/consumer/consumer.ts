@@ -13,6 +13,7 @@ import { LEADERLESS_WARNING } from '../warnings.ts';
 import { AppendPuller, type AtomicWrite, type BeforeAppend } from './append-puller.ts';
 import { type ConsumerSettings, consumerSettings, startPosition } from './consumer-options.ts';
 import { BatchPuller, type BatchSource, RecordPuller } from './consumer-pullers.ts';
+import { DecodeRetries } from './decode-retries.ts';
 import type { EventLoopYielder } from './event-loop-yielder.ts';
 import { Fetcher, type FetcherDeps } from './fetcher.ts';
 import type { LookupPosition } from './offset-lookup.ts';
@@ -72,7 +73,11 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#deps = deps;
     this.#readers = deps.readers ?? new ReaderTable();
     this.#signal = options.signal;
-    this.#decoder = new RecordDecoder(options, this.#settings.maxDecompressedBytes);
+    this.#decoder = new RecordDecoder(
+      options,
+      this.#settings.maxDecompressedBytes,
+      new DecodeRetries(options, env, deps.logger),
+    );
     const { metadata } = deps;
     const { subscription } = this.#settings;
     this.#stops = [

@@ -4,8 +4,10 @@ import type { OnUnreadable } from '../api/consumer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { VarveError } from '../errors.ts';
+import { handled } from '../is-promise.ts';
 import { oneOf } from '../options.ts';
-import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
+import { type Decoder, retriableDecoderOf, serializationError } from '../serializer.ts';
+import type { DecodeRetries } from './decode-retries.ts';
 import { corruption } from './fetch-buffer.ts';
 import type { PartitionReader } from './partition-reader.ts';
 
@@ -34,14 +36,18 @@ export class RecordDecoder<K, V> {
   readonly #decodeKey: Decoder;
   readonly #decodeValue: Decoder;
   readonly #maxDecompressedBytes: number;
+  readonly #retries: DecodeRetries | undefined;
+  readonly #signal: AbortSignal | undefined;
 
   constructor(
     options: {
       readonly key?: Serialization;
       readonly value?: Serialization;
       readonly onUnreadable?: OnUnreadable;
+      readonly signal?: AbortSignal;
     },
     maxDecompressedBytes: number,
+    retries?: DecodeRetries,
   ) {
     const { onUnreadable = 'fail' } = options;
     const [key, value] = [options.key ?? 'bytes', options.value ?? 'bytes'];
@@ -49,10 +55,12 @@ export class RecordDecoder<K, V> {
       oneOf('onUnreadable, unless it is a function,', onUnreadable, ['fail', 'skip']);
     }
     this.onUnreadable = onUnreadable;
-    this.#decodeKey = decoderOf(key, 'key');
-    this.#decodeValue = decoderOf(value, 'value');
+    this.#decodeKey = retriableDecoderOf(key, 'key');
+    this.#decodeValue = retriableDecoderOf(value, 'value');
     this.#wantsBytes = key === 'bytes' && value === 'bytes';
     this.#maxDecompressedBytes = maxDecompressedBytes;
+    this.#retries = retries;
+    this.#signal = options.signal;
   }
 
   /** Walks a batch; throws `VarveError`. */
@@ -80,14 +88,14 @@ export class RecordDecoder<K, V> {
     }
   }
 
-  /** The record that the cursor is at; a promise if a schema checks asynchronously. */
+  /** The record that the cursor is at; a promise if a decoder is asynchronous. */
   decode(cursor: RecordCursor, reader: PartitionReader): Decoded<K, V> | Promise<Decoded<K, V>> {
     return this.#wantsBytes
       ? (asBytes(cursor, reader) as ConsumerRecord<K, V>)
       : this.#deserialize(cursor, reader);
   }
 
-  /** The wanted records from the cursor on; a promise if a schema checks any asynchronously. */
+  /** The wanted records from the cursor on; a promise if a decoder is asynchronous. */
   decodeRest(
     cursor: RecordCursor,
     reader: PartitionReader,
@@ -120,26 +128,39 @@ export class RecordDecoder<K, V> {
       return new Unreadable(asBytes(cursor, reader), error);
     }
     if (key instanceof Promise || value instanceof Promise) {
-      return whenDecoded(asBytes(cursor, reader), key, value);
+      return handled(this.#whenDecoded(asBytes(cursor, reader), reader, [key, value]));
     }
     return { topic, partition, offset, timestampMs, key, value, headers } as ConsumerRecord<K, V>;
+  }
+
+  /** Rejects only if the signal aborts. */
+  async #whenDecoded(
+    bytes: ConsumerRecord,
+    reader: PartitionReader,
+    parts: unknown[],
+  ): Promise<Decoded<K, V>> {
+    // A seek, a pause, a rebalance and the end of the loop each begin a new generation.
+    const { generation } = reader;
+    const isWanted = (): boolean => reader.generation === generation && !this.#signal?.aborted;
+    const again = async (): Promise<unknown[]> => [
+      bytes.key && (await this.#decodeKey(bytes.key)),
+      bytes.value && (await this.#decodeValue(bytes.value)),
+    ];
+    try {
+      const [key, value] = await Promise.all(parts).catch(
+        (failure: unknown) =>
+          this.#retries?.after(failure, bytes, again, isWanted) ?? Promise.reject(failure),
+      );
+      return { ...bytes, key: key as K | null, value: value as V | null };
+    } catch (error) {
+      // Retries that were cut short must not make the reader skip the record.
+      if (reader.generation === generation) this.#signal?.throwIfAborted();
+      return new Unreadable(bytes, error);
+    }
   }
 }
 
 function asBytes(cursor: RecordCursor, { topic, partition }: PartitionReader): ConsumerRecord {
   const { offset, timestamp: timestampMs, key, value, headers } = cursor;
   return { topic, partition, offset, timestampMs, key, value, headers };
-}
-
-/** The record when its key and value have been checked. */
-async function whenDecoded<K, V>(
-  bytes: ConsumerRecord,
-  ...checks: [key: unknown, value: unknown]
-): Promise<Decoded<K, V>> {
-  try {
-    const [key, value] = await Promise.all(checks);
-    return { ...bytes, key: key as K | null, value: value as V | null };
-  } catch (error) {
-    return new Unreadable(bytes, error);
-  }
 }

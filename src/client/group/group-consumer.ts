@@ -7,6 +7,7 @@ import type { OutputOf, Serialization } from '../api/serialization.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
 import { nameOf, namesOf, positionOf } from '../consumer/consumer.ts';
 import { BatchPuller, type BatchSource, RecordPuller } from '../consumer/consumer-pullers.ts';
+import { DecodeRetries } from '../consumer/decode-retries.ts';
 import { type Puller, PullIterator } from '../consumer/pull-iterator.ts';
 import { RecordDecoder } from '../consumer/record-decoder.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
@@ -32,7 +33,11 @@ export class GroupConsumer<K extends Serialization = 'bytes', V extends Serializ
     const settings = groupSettings(options, deps);
     this.#env = env;
     this.#deps = deps;
-    this.#decoder = new RecordDecoder(options, settings.fetching.maxDecompressedBytes);
+    this.#decoder = new RecordDecoder(
+      options,
+      settings.fetching.maxDecompressedBytes,
+      new DecodeRetries(options, env, deps.logger),
+    );
     this.#driver = new GroupDriver(settings, options, env, deps);
   }
 

@@ -56,6 +56,7 @@ export const groupOptionNames: {
   onAssigned: true,
   onRevoked: true,
   onUnreadable: true,
+  decodeRetryMs: true,
   closeTimeoutMs: true,
 };
 

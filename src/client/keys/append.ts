@@ -7,18 +7,25 @@ import type { Expected, Version, WriteOptions, Written } from '../api/keys.ts';
 import { levelError, metadataLevel } from '../cluster/metadata-level.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
 import { text } from '../options.ts';
 import { headersOf } from '../producer/outbox.ts';
-import { type EncodedEvents, type Key, overridden, shownKey } from './key-codec.ts';
+import {
+  type EncodedEvents,
+  type Key,
+  overridden,
+  type PendingBytes,
+  shownKey,
+} from './key-codec.ts';
 import { APPENDS, ITEM_BYTES } from './key-stream.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 
 /** What an append does to one key. */
-export interface Change {
+export interface Change<Bytes = Uint8Array> {
   readonly key: Key;
   readonly expected: Expected;
   /** Undefined deletes the key from a table. Without values the key is only checked. */
-  readonly values: readonly (Uint8Array | undefined)[];
+  readonly values: readonly (Bytes | undefined)[];
   /** The headers of each individual value. */
   readonly headers?: EncodedEvents['headers'];
   /** For an erase marker: unfinished jobs refuse it. */
@@ -110,21 +117,46 @@ export class Append {
   /** Sends an append as a call of its own. */
   static run(
     topic: KeyedTopic,
-    changes: readonly Change[],
+    changes: readonly Change<PendingBytes>[],
     options: WriteOptions,
   ): Promise<AppendOutcome> {
     const { client, name } = topic;
     const work = (): Promise<AppendOutcome> =>
       client.run('write', `an append to ${name}`, options, (deadline) =>
-        new Append(topic, changes, options).send(deadline),
+        changes.every(isSerialized)
+          ? new Append(topic, changes, options).send(deadline)
+          : Append.#sendLater(topic, changes, options, deadline),
       );
     return client.deps.env.tracing?.send([{ topic: name }], work) ?? work();
   }
 
+  /** Holds the keys while the serializer runs, so that no later write of them overtakes. */
+  static async #sendLater(
+    topic: KeyedTopic,
+    pending: readonly Change<PendingBytes>[],
+    options: WriteOptions,
+    deadline: Deadline,
+  ): Promise<AppendOutcome> {
+    try {
+      return await topic.client.appendMutex.run(namesOf(pending), deadline, async () => {
+        const changes: Change[] = [];
+        for (const change of pending)
+          changes.push({ ...change, values: await serialized(change.values, deadline) });
+        return await new Append(topic, changes, options).#send([], deadline);
+      });
+    } catch (error) {
+      throw notStored(error);
+    }
+  }
+
   /** Waits for the earlier appends of its keys, so that a repeat cannot change their order. */
-  async send(deadline: Deadline): Promise<AppendOutcome> {
+  send(deadline: Deadline): Promise<AppendOutcome> {
+    return this.#send(namesOf(this.#changes), deadline);
+  }
+
+  /** @param names the keys that the caller does not hold yet */
+  async #send(names: readonly string[], deadline: Deadline): Promise<AppendOutcome> {
     const topic = this.#topic;
-    const names = this.#changes.map(({ key }) => key.name);
     let call: { readonly isInDoubt: boolean } | undefined;
     let partition = 0;
     let response: KeyAppended;
@@ -215,10 +247,32 @@ export class Append {
   #failure(cause: unknown, isInDoubt: boolean): unknown {
     if (!VarveError.is(cause)) return cause;
     if (isInDoubt) return outcomeUnknown(cause, this.#id);
-    if (cause.code !== 'REQUEST_TIMED_OUT') return cause;
-    const message = `${cause.message}; nothing was stored`;
-    return new VarveError('DELIVERY_TIMEOUT', message, { cause, retriable: true });
+    return notStored(cause);
   }
+}
+
+function notStored(cause: unknown): unknown {
+  if (!VarveError.is(cause) || cause.code !== 'REQUEST_TIMED_OUT') return cause;
+  const message = `${cause.message}; nothing was stored`;
+  return new VarveError('DELIVERY_TIMEOUT', message, { cause, retriable: true });
+}
+
+const namesOf = (changes: readonly Change<unknown>[]): string[] =>
+  changes.map(({ key }) => key.name);
+
+const isSerialized = (change: Change<PendingBytes>): change is Change =>
+  !change.values.some(isPromise);
+
+/** Waits for an asynchronous serializer, which a timeout then names. */
+export async function serialized<T>(
+  values: readonly T[],
+  deadline: Deadline,
+): Promise<Awaited<T>[]> {
+  const { advice } = deadline;
+  deadline.advice = 'the serializer has not finished';
+  const bytes = await deadline.race(Promise.all(values));
+  deadline.advice = advice;
+  return bytes;
 }
 
 /** An older leader would ignore `ifFinished`, and erase. */

@@ -5,9 +5,10 @@ import type { CommandResult, Decide, EntityState } from '../api/entity.ts';
 import type { EventOptions } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { serializationError } from '../serializer.ts';
-import { Append, checkedId, eventNames, outcomeUnknown } from './append.ts';
+import { Append, checkedId, eventNames, outcomeUnknown, serialized } from './append.ts';
 import { EntityStates, type Loaded } from './entity-states.ts';
 import { type Key, shownKey } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
@@ -148,18 +149,21 @@ export class Entity<State, KeyInput, EventInput, Event>
     const { reducer } = this.#states;
     const { known, partition } = loaded;
     const encoded = codec.events(events, options.eventHeaders);
+    const values = encoded.values.some(isPromise)
+      ? await serialized(encoded.values, deadline)
+      : (encoded.values as readonly Uint8Array[]);
     const append = new Append(
       this.#topic,
-      [{ key, expected: loaded.version, ...encoded }],
+      [{ key, expected: loaded.version, ...encoded, values }],
       options,
     );
     // An event that cannot be read or applied would make every later load fail, so it is tried
     // first. The state may keep its events, so the application gets others.
-    const stored = await deadline.race(this.#asRead(encoded.values));
+    const stored = await deadline.race(this.#asRead(values));
     const next = loaded.version === 'none' ? 0 : loaded.version + 1;
     const estimate = () => append.storedAt(next, client.deps.env.clock.wallMs());
     let tried = reducer.copies
-      ? reducer.try(key, known, await deadline.race(this.#asRead(encoded.values)), estimate)
+      ? reducer.try(key, known, await deadline.race(this.#asRead(values)), estimate)
       : undefined;
     const outcome = await append.send(deadline).catch((error: unknown) => {
       if (error instanceof VarveError && error.code === 'VERSION_CONFLICT') return error;

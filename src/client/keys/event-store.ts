@@ -19,7 +19,7 @@ import { onlyKnown, wholeNumber } from '../options.ts';
 import { Append, type Change, checkedExpected, eventNames } from './append.ts';
 import { Entity } from './entity.ts';
 import { eraseKey } from './erase.ts';
-import { headersIn, type Key, shownKey } from './key-codec.ts';
+import { headersIn, type Key, type PendingBytes, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import { type KeyedTopic, PAGE_EVENTS, type Page } from './keyed-topic.ts';
 import type { Definition } from './reducer.ts';
@@ -169,7 +169,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     events: readonly InputOf<V>[],
     expected: unknown,
     eventHeaders: EventHeaders<never> | undefined,
-  ): Change {
+  ): Change<PendingBytes> {
     const { codec } = this.#topic;
     if (!Array.isArray(events))
       throw argumentError('the events of an append are a list; write [event] for one');

@@ -11,6 +11,8 @@ import {
   decoderOf,
   type Encoder,
   encoderOf,
+  promisedBytes,
+  retriableDecoderOf,
   serializationError,
 } from '../serializer.ts';
 
@@ -27,9 +29,12 @@ export type CodecOptions = KeyedOptions<Serialization, Serialization> & {
   readonly eventHeaders?: EventHeaders<never> | undefined;
 };
 
-/** The events of one key, ready to be sent. */
+/** A promise while an asynchronous serializer runs. */
+export type PendingBytes = Uint8Array | Promise<Uint8Array>;
+
+/** The serialized events of one key. */
 export interface EncodedEvents {
-  readonly values: readonly Uint8Array[];
+  readonly values: readonly PendingBytes[];
   /** The headers of each individual value. */
   readonly headers?: readonly (readonly RecordHeader[])[];
 }
@@ -38,6 +43,8 @@ export interface EncodedEvents {
 export class KeyCodec {
   readonly decodeKey: Decoder;
   readonly decodeValue: Decoder;
+  /** For views, which retry. */
+  readonly retriable: { readonly key: Decoder; readonly value: Decoder };
   readonly #topic: string;
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
@@ -57,6 +64,10 @@ export class KeyCodec {
     this.#encodeValue = encoderOf(value, 'value', { isStrict: true, warn });
     this.decodeKey = decoderOf(key, 'key');
     this.decodeValue = decoderOf(value, 'value');
+    this.retriable = {
+      key: retriableDecoderOf(key, 'key'),
+      value: retriableDecoderOf(value, 'value'),
+    };
   }
 
   key(given: unknown): Key {
@@ -64,6 +75,11 @@ export class KeyCodec {
     if (typeof given === 'string' && !given.isWellFormed())
       throw argumentError(`key ${JSON.stringify(given)} for ${this.#topic} is not valid Unicode`);
     const bytes = this.#encode(this.#encodeKey, given, 'key');
+    // The bytes decide at once which earlier writes a call waits for.
+    if (bytes instanceof Promise) {
+      const message = `the key serializer for ${this.#topic} has returned a promise, but only values may be serialized asynchronously here; serialize the key first, and use \`key: 'bytes'\``;
+      throw new VarveError('SERIALIZATION_FAILED', message);
+    }
     return { given, bytes, name: this.nameOf(bytes) };
   }
 
@@ -71,7 +87,7 @@ export class KeyCodec {
     return `${this.#topic}/${Buffer.from(key.buffer, key.byteOffset, key.length).toString('latin1')}`;
   }
 
-  value(given: unknown): Uint8Array {
+  value(given: unknown): PendingBytes {
     return this.#encode(this.#encodeValue, given, 'value');
   }
 
@@ -88,12 +104,13 @@ export class KeyCodec {
   }
 
   events(events: readonly unknown[], ofCall: EventHeaders<never> | undefined): EncodedEvents {
-    const values: Uint8Array[] = [];
+    const values: PendingBytes[] = [];
     for (const event of events) values.push(this.value(event));
     const ofStore = this.#eventHeaders;
     if (checkedEventHeaders(ofCall) === undefined && ofStore === undefined) return { values };
     const headers = values.map((bytes, index) => {
-      const event = (this.#isConverted ? this.decodeValue(bytes) : events[index]) as never;
+      const isRead = this.#isConverted && !isPromise(bytes);
+      const event = (isRead ? this.decodeValue(bytes) : events[index]) as never;
       return overridden(ownHeaders(ofStore?.(event, index)), ownHeaders(ofCall?.(event, index)));
     });
     return { values, headers };
@@ -108,13 +125,10 @@ export class KeyCodec {
     return values;
   }
 
-  /** The value of a record, `null` if it has none. A promise if a schema checks asynchronously. */
+  /** The value of a record, `null` if it has none. A promise if the decoder is asynchronous. */
   valueOf({ value, offset }: Pick<KeyRecord, 'value' | 'offset'>, partition: number): unknown {
     const fail = (cause: unknown): never => {
-      const topic = this.#topic;
-      const subject = `the record at offset ${offset} of ${topic}-${partition} cannot be read`;
-      const { code, message } = serializationError(cause, subject);
-      throw new VarveError(code, message, { cause, record: { topic, partition, offset } });
+      throw this.unreadable(cause, partition, offset);
     };
     try {
       const decoded = value === undefined ? null : this.decodeValue(value);
@@ -124,18 +138,31 @@ export class KeyCodec {
     }
   }
 
-  #encode(encode: Encoder, given: unknown, what: string): Uint8Array {
+  unreadable(cause: unknown, partition: number, offset: number): VarveError {
+    const topic = this.#topic;
+    const subject = `the record at offset ${offset} of ${topic}-${partition} cannot be read`;
+    const { code, message } = serializationError(cause, subject);
+    return new VarveError(code, message, { cause, record: { topic, partition, offset } });
+  }
+
+  #encode(encode: Encoder, given: unknown, what: string): PendingBytes {
     // JSON would turn a promise into {}, and NaN into null.
     if (given === null || given === undefined || Number.isNaN(given))
       throw argumentError(`a ${what} for ${this.#topic} must not be ${given}`);
     if (isPromise(given))
       throw argumentError(`a ${what} for ${this.#topic} is a promise; await it first`);
     try {
+      const bytes = encode(given, this.#topic);
+      if (isPromise(bytes)) return promisedBytes(bytes, this.#cannotWrite(what));
       // The bytes leave later, and the application may reuse its buffer meanwhile.
-      return Buffer.from(encode(given, this.#topic));
+      return Buffer.from(bytes);
     } catch (cause) {
-      throw serializationError(cause, `a ${what} for ${this.#topic} cannot be written`);
+      throw serializationError(cause, this.#cannotWrite(what));
     }
+  }
+
+  #cannotWrite(what: string): string {
+    return `a ${what} for ${this.#topic} cannot be written`;
   }
 }
 

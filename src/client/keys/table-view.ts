@@ -4,8 +4,9 @@ import type { ProjectionOptions } from '../api/projection.ts';
 import type { ConsumerRecord, RecordPlace } from '../api/records.ts';
 import type * as api from '../api/table.ts';
 import type { TableEntry } from '../api/table.ts';
+import { DecodeRetries } from '../consumer/decode-retries.ts';
 import { closedError } from '../errors.ts';
-import { isPromise } from '../is-promise.ts';
+import { handled, isPromise } from '../is-promise.ts';
 import { type AppendOption, applyAppend, type Projection } from '../replay/projection.ts';
 import type { KeyCodec } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
@@ -29,14 +30,23 @@ interface Unreadable {
 /** By the name of the key. */
 type Rows = Map<string, Row | Unreadable>;
 
+/** What a view decodes with. */
+interface Reading {
+  readonly codec: KeyCodec;
+  readonly retries: DecodeRetries;
+  readonly client: { readonly isClosed: boolean };
+  isClosed: boolean;
+}
+
+const isOpen = ({ isClosed, client }: Reading): boolean => !isClosed && !client.isClosed;
+
 /** Makes a projection of the table's topic. */
 export type Project = (options: ProjectionOptions<Rows> & AppendOption<Rows>) => Projection<Rows>;
 
 /** An in-memory copy of a table that follows its changes. */
 export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, Key, Value> {
-  readonly #topic: KeyedTopic;
   readonly #projection: Projection<Rows>;
-  #isClosed = false;
+  readonly #reading: Reading;
 
   /** `Table.view` makes views. */
   static async open<KeyInput, Key, Value>(
@@ -46,22 +56,26 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
   ): Promise<TableView<KeyInput, Key, Value>> {
     const subject = `opening ${topic.name}`;
     await topic.client.run('read', subject, options, (deadline) => topic.open(deadline));
+    const { codec, client } = topic;
+    const retries = new DecodeRetries({}, client.deps.env, client.deps.logger);
+    const reading = { codec, client, retries, isClosed: false };
     const projection = project({
       initial: new Map(),
-      apply: (rows, record) => applyTo(rows, [record], topic.codec),
-      [applyAppend]: (rows, records) => applyTo(rows, records, topic.codec),
+      apply: (rows, record) => applyTo(rows, [record], reading),
+      [applyAppend]: (rows, records) => applyTo(rows, records, reading),
     });
     try {
       await orAbort(projection.caughtUp, options.signal);
     } catch (error) {
+      reading.isClosed = true;
       await projection.close(options);
       throw error;
     }
-    return new TableView(topic, projection);
+    return new TableView(reading, projection);
   }
 
-  private constructor(topic: KeyedTopic, projection: Projection<Rows>) {
-    this.#topic = topic;
+  private constructor(reading: Reading, projection: Projection<Rows>) {
+    this.#reading = reading;
     this.#projection = projection;
   }
 
@@ -74,7 +88,7 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
   }
 
   get(key: KeyInput): TableEntry<Value> {
-    const row = this.#rows.get(this.#topic.codec.key(key).name);
+    const row = this.#rows.get(this.#reading.codec.key(key).name);
     if (row === undefined) return ABSENT;
     const { value, version } = readable(row);
     return { value: value as Value, version };
@@ -92,12 +106,12 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
   }
 
   stop(): void {
-    this.#isClosed = true;
+    this.#reading.isClosed = true;
     this.#projection.stop();
   }
 
   async close(options?: CloseOptions): Promise<void> {
-    this.#isClosed = true;
+    this.#reading.isClosed = true;
     await this.#projection.close(options);
   }
 
@@ -106,7 +120,7 @@ export class TableView<KeyInput, Key, Value> implements api.TableView<KeyInput, 
   }
 
   get #rows(): Rows {
-    if (this.#isClosed || this.#topic.client.isClosed) throw closedError('view');
+    if (!isOpen(this.#reading)) throw closedError('view');
     return this.#projection.state;
   }
 }
@@ -120,13 +134,14 @@ function readable(row: Row | Unreadable): Row {
 function applyTo(
   rows: Rows,
   records: readonly ConsumerRecord[],
-  codec: KeyCodec,
+  reading: Reading,
 ): Promise<void> | undefined {
   const keep = (all: readonly Change[]): undefined => {
     // A table refuses records without a key.
-    for (const [at, row] of all.entries()) change(rows, codec.nameOf(records[at]!.key!), row);
+    for (const [at, row] of all.entries())
+      change(rows, reading.codec.nameOf(records[at]!.key!), row);
   };
-  const changes = records.map((record) => changeOf(record, codec));
+  const changes = records.map((record) => changeOf(record, reading));
   return changes.some(isPromise) ? Promise.all(changes).then(keep) : keep(changes as Change[]);
 }
 
@@ -138,18 +153,25 @@ function change(rows: Rows, name: string, row: Change): void {
   rows.set(name, row);
 }
 
-function changeOf(record: ConsumerRecord, codec: KeyCodec): Change | Promise<Change> {
+function changeOf(record: ConsumerRecord, reading: Reading): Change | Promise<Change> {
+  const { codec, retries } = reading;
   const { partition, offset } = record;
   if (record.value === null) return undefined;
   const rowOf = ([key, value]: unknown[]): Row => ({ key, value, version: offset });
   try {
-    // The bytes are copied, as a view of them would keep a whole response in memory.
-    const key = codec.decodeKey(Buffer.from(record.key!));
-    const value = codec.valueOf({ offset, value: Buffer.from(record.value) }, partition);
-    return isPromise(key) || isPromise(value)
-      ? Promise.all([key, value]).then(rowOf, (error: unknown) => ({ error }))
-      : rowOf([key, value]);
-  } catch (error) {
-    return { error };
+    const parts = partsOf(record, codec);
+    if (!parts.some(isPromise)) return rowOf(parts);
+    const again = (): Promise<unknown[]> => Promise.all(partsOf(record, codec));
+    return Promise.all(parts)
+      .catch((failure: unknown) => retries.after(failure, record, again, () => isOpen(reading)))
+      .then(rowOf, (cause: unknown) => ({ error: codec.unreadable(cause, partition, offset) }));
+  } catch (cause) {
+    return { error: codec.unreadable(cause, partition, offset) };
   }
+}
+
+/** The bytes are copied, as a view of them would keep a whole response in memory. */
+function partsOf(record: ConsumerRecord, { retriable }: KeyCodec): unknown[] {
+  const key = retriable.key(Buffer.from(record.key!));
+  return [isPromise(key) ? handled(key) : key, retriable.value(Buffer.from(record.value!))];
 }

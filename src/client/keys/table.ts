@@ -5,7 +5,7 @@ import type { GetOptions, PutOptions, TableEntry } from '../api/table.ts';
 import { argumentError } from '../errors.ts';
 import { onlyKnown } from '../options.ts';
 import { Append, checkedExpected, writeNames } from './append.ts';
-import { type Key, shownKey } from './key-codec.ts';
+import { type Key, type PendingBytes, shownKey } from './key-codec.ts';
 import { POLLS } from './key-stream.ts';
 import type { KeyedTopic, Page } from './keyed-topic.ts';
 import { ABSENT, type Project, TableView } from './table-view.ts';
@@ -96,7 +96,11 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
     return { value, version: record.offset };
   }
 
-  async #write(key: unknown, value: Uint8Array | undefined, options: PutOptions): Promise<Written> {
+  async #write(
+    key: unknown,
+    value: PendingBytes | undefined,
+    options: PutOptions,
+  ): Promise<Written> {
     // An `expected` that is undefined by mistake must not switch the check off.
     const expected = 'expected' in options ? checkedExpected(options.expected) : 'any';
     const change = { key: this.#topic.codec.key(key), expected, values: [value] };

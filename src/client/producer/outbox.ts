@@ -8,8 +8,9 @@ import type { ClientEnv, Tracing } from '../client-env.ts';
 import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
+import { andThen, handled, isPromise } from '../is-promise.ts';
 import { partitionIndex, topicName, type UnknownOptions, wholeNumber } from '../options.ts';
-import { type Encoder, encoderOf, serializationError } from '../serializer.ts';
+import { type Encoder, encoderOf, promisedBytes, serializationError } from '../serializer.ts';
 import { TurnClock } from '../turn-clock.ts';
 import { readBackWarnings } from '../warnings.ts';
 import { Admission, type Admitted } from './admission.ts';
@@ -18,6 +19,7 @@ import type { ProducerLimits, ProducerSettings } from './producer-options.ts';
 import { Receipts } from './receipts.ts';
 import { RecordAccumulator } from './record-accumulator.ts';
 import { Sender } from './sender.ts';
+import { SerializerQueue } from './serializer-queue.ts';
 
 /** The dependencies that a producer shares with its client. */
 export interface ProducerDeps {
@@ -39,6 +41,14 @@ export interface EncodedRecord {
   readonly partition: number;
 }
 
+type Bytes = Uint8Array | Promise<Uint8Array>;
+
+/** A record whose serializers may still run. */
+interface PendingRecord extends Omit<NewRecord, 'key' | 'value'> {
+  readonly key: Bytes | null;
+  readonly value: Bytes | null;
+}
+
 const NO_HEADERS: readonly RecordHeader[] = [];
 
 /**
@@ -48,6 +58,8 @@ const NO_HEADERS: readonly RecordHeader[] = [];
 export class Outbox {
   /** While it is set, new records are refused. */
   isClosing = false;
+  /** Whatever is made of `recordOf` is sent through this queue, to keep its order. */
+  readonly serializing: SerializerQueue;
   readonly #clock: TurnClock;
   readonly #tracing: Tracing | undefined;
   readonly #unknown: UnknownOptions;
@@ -74,6 +86,7 @@ export class Outbox {
     this.#encodeKey = encoderOf(options.key ?? 'bytes', 'key', readBack);
     this.#encodeValue = encoderOf(options.value ?? 'bytes', 'value', readBack);
     this.#maxRecordBytes = Math.min(deps.limits.maxBatchBytes, settings.bufferBytes);
+    this.serializing = new SerializerQueue(settings.deliveryTimeoutMs, env);
     const accumulator = new RecordAccumulator(settings, env);
     const sender = new Sender(settings, env, { channels, metadata, accumulator, logger });
     this.#accumulator = accumulator;
@@ -108,30 +121,29 @@ export class Outbox {
   }
 
   /** The result shares no bytes with the application, which may use its own again. */
-  encode(given: AnyOutgoing): EncodedRecord {
+  encode(given: AnyOutgoing): EncodedRecord | Promise<EncodedRecord> {
     const topic = topicName(given?.topic);
-    const { key, value, headers = NO_HEADERS, timestampMs } = this.recordOf(topic, given);
-    const record = {
-      key: key && Buffer.from(key),
-      value: value && Buffer.from(value),
-      timestampMs,
-      headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) })),
-    };
+    const encoded = this.recordOf(topic, given);
     const partition = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
-    return { topic, record, partition };
+    return andThen(encoded, (record) => ({ topic, record: copyOf(record), partition }));
   }
 
   /** Throws the errors that are known at once. */
-  sendEncoded({ topic, record, partition }: EncodedRecord): Promise<RecordMetadata> {
-    const admitted = this.#admission.send(topic, record, partition, undefined);
+  sendEncoded(
+    { topic, record, partition }: EncodedRecord,
+    signal?: AbortSignal,
+  ): Promise<RecordMetadata> {
+    const admitted = this.#admission.send(topic, record, partition, signal);
     return admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
   }
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
   async flush(): Promise<void> {
-    const waiting = this.#admission.waiting();
-    this.#sender.wake();
-    await Promise.all([this.#accumulator.flush(), Promise.allSettled(waiting)]);
+    await this.serializing.flush(() => {
+      const waiting = this.#admission.waiting();
+      this.#sender.wake();
+      return Promise.all([this.#accumulator.flush(), Promise.allSettled(waiting)]);
+    });
   }
 
   /** The records from now on belong to the transaction of this epoch. The outbox must be empty. */
@@ -141,6 +153,7 @@ export class Outbox {
 
   /** Fails all records that are not settled. Responses that still come are ignored. */
   discard(error: VarveError): void {
+    this.serializing.failAll(error);
     this.#admission.failAll(error);
     for (const queue of this.#accumulator.active) queue.failAll(error);
   }
@@ -149,6 +162,7 @@ export class Outbox {
   async close(): Promise<void> {
     for (const stop of this.#stops) stop();
     const error = closedError('producer');
+    this.serializing.failAll(error);
     this.#admission.failAll(error);
     await this.#sender.close(error);
   }
@@ -166,14 +180,27 @@ export class Outbox {
       const topic = topicName(given.topic);
       const record = this.recordOf(topic, given);
       const wanted = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
-      return this.#admission.send(topic, record, wanted, signal);
+      return this.serializing.isReady(record)
+        ? this.#admission.send(topic, record, wanted, signal)
+        : this.#admitLater(topic, record, wanted, signal);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
+  #admitLater(
+    topic: string,
+    encoded: NewRecord | Promise<NewRecord>,
+    partition: number,
+    signal: AbortSignal | undefined,
+  ): Promise<RecordMetadata> {
+    return this.serializing.add(encoded, signal, (record) =>
+      this.sendEncoded({ topic, record, partition }, signal),
+    );
+  }
+
   // Hot path: it allocates only the record as it will be written.
-  recordOf(topic: string, given: AnyOutgoing): NewRecord {
+  recordOf(topic: string, given: AnyOutgoing): NewRecord | Promise<NewRecord> {
     const { key, value, headers, timestampMs } = given;
     if ('timestamp' in given) {
       throw argumentError('a record has no `timestamp`; give its time as `timestampMs`');
@@ -190,6 +217,16 @@ export class Outbox {
       timestampMs: hasTime ? timeOf(timestampMs) : this.#clock.wallMs(),
     };
     if (this.#tracing !== undefined) record.headers = this.#tracing.withContext(record.headers);
+    return record.key instanceof Promise || record.value instanceof Promise
+      ? handled(this.#whenEncoded(topic, copyOf(record)))
+      : this.#checkSize(topic, record as NewRecord);
+  }
+
+  async #whenEncoded(topic: string, record: PendingRecord): Promise<NewRecord> {
+    return this.#checkSize(topic, { ...record, key: await record.key, value: await record.value });
+  }
+
+  #checkSize(topic: string, record: NewRecord): NewRecord {
     const bytes = ProducerBatch.boundOf(record);
     if (bytes > this.#maxRecordBytes) {
       throw new VarveError(
@@ -200,19 +237,33 @@ export class Outbox {
     return record;
   }
 
-  #encode(what: 'key' | 'value', topic: string, value: unknown): Uint8Array {
+  #encode(what: 'key' | 'value', topic: string, value: unknown): Bytes {
     let bytes: unknown;
     try {
       bytes = what === 'key' ? this.#encodeKey(value, topic) : this.#encodeValue(value, topic);
     } catch (error) {
-      throw serializationError(error, `cannot write the ${what} of a record for ${topic}`);
+      throw serializationError(error, cannotWrite(what, topic));
     }
     if (bytes instanceof Uint8Array) return bytes;
+    if (isPromise(bytes)) return promisedBytes(bytes, cannotWrite(what, topic));
     throw new VarveError(
       'SERIALIZATION_FAILED',
       `the serializer of the ${what} gave ${typeof bytes} for ${topic}; it must give a Uint8Array`,
     );
   }
+}
+
+const cannotWrite = (what: string, topic: string): string =>
+  `cannot write the ${what} of a record for ${topic}`;
+
+function copyOf<R extends PendingRecord>(record: R): R {
+  const { key, value, headers = NO_HEADERS } = record;
+  return {
+    ...record,
+    key: key instanceof Uint8Array ? Buffer.from(key) : key,
+    value: value instanceof Uint8Array ? Buffer.from(value) : value,
+    headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) })),
+  };
 }
 
 /** `offset` and `attempt` are there so that a record or job that was read may be sent as it is. */

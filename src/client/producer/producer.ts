@@ -112,7 +112,7 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
     call: string,
     given: { readonly topic: string },
     options: SendOptions | undefined,
-    entryFor: (topic: string) => ScheduleEntry,
+    entryFor: (topic: string) => ScheduleEntry | Promise<ScheduleEntry>,
   ): Promise<Scheduled> {
     try {
       if (this.#closing.hasBegun) throw closedError('producer');
@@ -120,21 +120,32 @@ export class Producer<K extends Serialization = 'bytes', V extends Serialization
       const signal = options?.signal;
       signal?.throwIfAborted();
       const topic = topicName(given?.topic);
-      const entry = entryFor(topic);
-      const stored = orAbort(this.#schedules.send(topic, entry, signal), signal);
-      const warnings = entry.repeat === undefined ? [] : [...ruleWarnings(entry.repeat)];
-      if (warnings.length === 0) return stored;
-      return stored.then((scheduled) => {
-        for (const warning of warnings) this.#warn(warning, topic);
-        return scheduled;
-      });
+      const send = (entry: ScheduleEntry) => this.#sendEntry(topic, entry, signal);
+      return orAbort(this.#outbox.serializing.add(entryFor(topic), signal, send), signal);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
+  #sendEntry(
+    topic: string,
+    entry: ScheduleEntry,
+    signal: AbortSignal | undefined,
+  ): Promise<Scheduled> {
+    const stored = this.#schedules.send(topic, entry, signal);
+    const warnings = entry.repeat === undefined ? [] : [...ruleWarnings(entry.repeat)];
+    if (warnings.length === 0) return stored;
+    return stored.then((scheduled) => {
+      for (const warning of warnings) this.#warn(warning, topic);
+      return scheduled;
+    });
+  }
+
   async #flush(): Promise<void> {
-    await Promise.all([this.#outbox.flush(), this.#schedules.flush()]);
+    await Promise.all([
+      this.#outbox.flush(),
+      this.#outbox.serializing.flush(() => this.#schedules.flush()),
+    ]);
   }
 
   async #close(signal: AbortSignal): Promise<void> {

@@ -11,6 +11,7 @@ import type { Repeat, ScheduleEntry } from '../../rpc/generated/varve/v1/schedul
 import type { RepeatingRecord, Scheduled, ScheduledRecord } from '../api/producer.ts';
 import type { ProducerRecord } from '../api/records.ts';
 import { argumentError } from '../errors.ts';
+import { andThen } from '../is-promise.ts';
 import { milliseconds, onlyKnown, partitionIndex, text, wholeNumber } from '../options.ts';
 import { headersOf } from './outbox.ts';
 
@@ -36,8 +37,8 @@ export function entryOf<K, V>(
   given: ScheduledRecord<K, V> | RepeatingRecord<K, V>,
   nowMs: number,
   newId: () => string,
-  encode: (record: ProducerRecord<K, V>) => NewRecord,
-): ScheduleEntry {
+  encode: (record: ProducerRecord<K, V>) => NewRecord | Promise<NewRecord>,
+): ScheduleEntry | Promise<ScheduleEntry> {
   onlyKnown<object>('a scheduled record', given, 'offset' in given ? fieldsOfRead : fields);
   const { topic, key = null, headers, partition, id, delayMs, at } = given;
   const repeat = repeatOf(given);
@@ -53,12 +54,12 @@ export function entryOf<K, V>(
   const atMs = types.isDate(at) ? at.getTime() : at === undefined ? 0 : at;
   const mistake = typeof atMs === 'number' && secondsMistake('`at`', atMs, nowMs);
   if (mistake) throw argumentError(mistake);
-  const record = encode(
+  const encoded = encode(
     headers === undefined ? { topic, key, value } : { topic, key, value, headers },
   );
   // The trace of this call must not go on with every tick.
-  const own = repeat === undefined ? record.headers! : headersOf(headers ?? []);
-  return {
+  const own = repeat && headersOf(headers ?? []);
+  return andThen(encoded, (record) => ({
     id: id === undefined ? newId() : idOf(id),
     cancel: false,
     atMs: wholeNumber('`at`', atMs, { min: 0 }),
@@ -66,9 +67,12 @@ export function entryOf<K, V>(
     partition: partition === undefined ? undefined : partitionIndex(partition, topic),
     key: copyOf(record.key),
     value: copyOf(record.value),
-    headers: own.map((header) => ({ key: header.key, value: copyOf(header.value) })),
+    headers: (own ?? record.headers!).map((header) => ({
+      key: header.key,
+      value: copyOf(header.value),
+    })),
     repeat,
-  };
+  }));
 }
 
 /** The broker checks the cron expression and the time zone, as it is the one that must know them. */

@@ -9,7 +9,12 @@ import { isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, text, type UnknownOptions, wholeNumber } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Reply, Responder, type ResponderDeps } from '../request/responder.ts';
-import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
+import {
+  type Decoder,
+  retriableDecoderOf,
+  serializationError,
+  TransientFailure,
+} from '../serializer.ts';
 import type { Delivery } from './delivery.ts';
 import { failureWarnings } from './failure-warnings.ts';
 import { Job } from './job.ts';
@@ -48,8 +53,8 @@ export class Queue<
     onlyKnown('a queue', options, { key: true, value: true, result: true, closeTimeoutMs: true });
     const { key = 'bytes', value = 'bytes', result = 'json', closeTimeoutMs = 10_000 } = options;
     this.#name = text('the name of a queue', name);
-    this.#decodeKey = decoderOf(key, 'key');
-    this.#decodeValue = decoderOf(value, 'value');
+    this.#decodeKey = retriableDecoderOf(key, 'key');
+    this.#decodeValue = retriableDecoderOf(value, 'value');
     this.#responder = new Responder(name, result, deps);
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
     this.#deps = deps;
@@ -221,14 +226,17 @@ export class Queue<
     }
   }
 
-  /** Undefined if the job must not begin. A promise if a schema checks asynchronously. */
+  /** Undefined if the job must not begin. A promise if a decoder is asynchronous. */
   #jobOf(worker: Worker, delivery: Delivery, reply: Reply | undefined): Read | Promise<Read> {
     const { key: keyBytes, value: valueBytes } = delivery.job.record;
-    const reject = async (cause: unknown): Promise<undefined> => {
+    const reject = async (failure: unknown): Promise<undefined> => {
+      const mayRetry = failure instanceof TransientFailure;
+      const type = mayRetry ? AcknowledgeType.retry : AcknowledgeType.reject;
+      const cause = mayRetry ? failure.cause : failure;
       const { message } = serializationError(cause, 'the record cannot be read');
-      this.#warn('a job becomes a dead letter', message, delivery);
-      if (reply) await reply.settle(AcknowledgeType.reject, message);
-      worker.finish(delivery, AcknowledgeType.reject, message);
+      this.#warn(mayRetry ? 'a job has failed' : 'a job becomes a dead letter', message, delivery);
+      if (reply) await reply.settle(type, message);
+      worker.finish(delivery, type, message);
     };
     const begin = ([key, value]: unknown[]): Read => {
       if (delivery.isHeld && !this.#isStopped) return new Job(delivery, key, value, reply);

@@ -7,8 +7,9 @@ import type { Producer } from '../api/producer.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
 import { VarveError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
 import { type Delivery, errorText } from '../queue/delivery.ts';
-import { type Encoder, encoderOf } from '../serializer.ts';
+import { type Encoder, encoderOf, isTransient, promisedBytes } from '../serializer.ts';
 import { readBackWarnings } from '../warnings.ts';
 import {
   isRequestTo,
@@ -69,7 +70,8 @@ export class Responder {
 
   async sendResult(request: Request, result: unknown): Promise<void> {
     const isNothing = result === undefined || result === null;
-    await this.#send(request, isNothing ? null : this.#encode(result, this.#topic), {});
+    const bytes = isNothing ? null : this.#encode(result, this.#topic);
+    await this.#send(request, isPromise(bytes) ? await resultBytes(bytes) : bytes, {});
   }
 
   /** Never rejects: the job has its outcome whether its caller hears of it or not. */
@@ -100,6 +102,15 @@ export class Responder {
   ): Promise<void> {
     await this.#deps.replies().send({ topic: this.#topic, partition, key, value, headers });
   }
+}
+
+/** As with a decoder, a rejected promise fails only this attempt. */
+function resultBytes(promise: Promise<Uint8Array>): Promise<Uint8Array> {
+  const fail = (cause: unknown): never => {
+    const details = { cause, retriable: isTransient(cause) };
+    throw new VarveError('SERIALIZATION_FAILED', errorText(cause), details);
+  };
+  return promisedBytes(promise.then(undefined, fail), 'cannot write the result');
 }
 
 const isQueueHeader = ({ key }: { readonly key: string }): boolean => key === RequestHeader.queue;

@@ -2,6 +2,7 @@ import type { HandlerContext } from '../api/group.ts';
 import type { Pipeline, PipelineHandler, PipelineOutput } from '../api/pipeline.ts';
 import type { AnyRecord, ClientEnv } from '../client-env.ts';
 import { RecordPuller } from '../consumer/consumer-pullers.ts';
+import { DecodeRetries } from '../consumer/decode-retries.ts';
 import type { Puller } from '../consumer/pull-iterator.ts';
 import { RecordDecoder } from '../consumer/record-decoder.ts';
 import { argumentError, VarveError } from '../errors.ts';
@@ -9,6 +10,7 @@ import { GroupDriver } from '../group/group-driver.ts';
 import { groupSettings } from '../group/group-options.ts';
 import type { GroupDeps } from '../group/group-start.ts';
 import { RecordRunner, runSettings } from '../group/record-runner.ts';
+import { isPromise } from '../is-promise.ts';
 import type { AnyOutgoing, EncodedRecord, Outbox } from '../producer/outbox.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { isDue, PipelineCommitter } from './pipeline-committer.ts';
@@ -54,6 +56,7 @@ export class RunningPipeline {
     const decoder = new RecordDecoder<unknown, unknown>(
       member,
       settings.fetching.maxDecompressedBytes,
+      new DecodeRetries(member, env, deps.logger),
     );
     this.#handler = handler;
     this.#env = env;
@@ -129,7 +132,9 @@ export class RunningPipeline {
     this.#running++;
     try {
       await this.#handler(record, out);
-      this.#results.set(held, record.offset, out.records);
+      out.isOver = true;
+      const records = out.records.some(isPromise) ? await Promise.all(out.records) : out.records;
+      this.#results.set(held, record.offset, records as EncodedRecord[]);
     } finally {
       out.isOver = true;
       this.#running--;
@@ -176,7 +181,7 @@ function forEveryStart(error: unknown, id: string): unknown {
 }
 
 class Output implements PipelineOutput<unknown, unknown> {
-  readonly records: EncodedRecord[] = [];
+  readonly records: (EncodedRecord | Promise<EncodedRecord>)[] = [];
   isOver = false;
   readonly #context: HandlerContext;
   readonly #outbox: Outbox;

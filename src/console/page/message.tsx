@@ -5,7 +5,7 @@ import { Card, Dialog, Stats } from './components.tsx';
 import { call, type Loaded, Show } from './data.tsx';
 import { CopyButton, save } from './export.tsx';
 import { count, size, time } from './format.ts';
-import { bytesOf, hexDump, hexOf, jsonTokens, textOf } from './payload.ts';
+import { bytesOf, hexDump, hexOf, jsonTokens, schemaLabel, textOf } from './payload.ts';
 import { Table } from './table.tsx';
 
 /** Longer JSON is shown without colours, which take an element for each token. */
@@ -18,7 +18,7 @@ export function Excerpt({ payload, absent }: { payload: Payload | null; absent: 
     <code>
       {textOf(payload) ?? (
         <>
-          <i>hex</i> {hexOf(bytes)}
+          <i>{schemaLabel(bytes)}hex</i> {hexOf(bytes)}
         </>
       )}
       {bytes.length < payload.size && <i>…</i>}
@@ -135,6 +135,7 @@ function Content({
   const isWhole = bytes.length === payload.size;
   const tools = (
     <>
+      {schemaLabel(bytes)}
       {isWhole ? '' : `First ${size(bytes.length)} of `}
       {size(payload.size)}
       <div class="segments">

@@ -1,3 +1,4 @@
+import { schemaIdOf } from '../../model/schema-id.ts';
 import type { Payload } from '../api.ts';
 
 const DEPTH_MAX = 32;
@@ -17,6 +18,12 @@ export function textOf(payload: Payload): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Begins a label, for bytes that seem to be written with a schema registry. */
+export function schemaLabel(bytes: Uint8Array): string {
+  const id = schemaIdOf(bytes);
+  return id === undefined ? '' : `schema id ${id} · `;
 }
 
 export const hexOf = (bytes: Uint8Array): string =>

@@ -215,3 +215,14 @@ test.each([
   expect(code).toBe(2);
   expect(stderr).toContain(words);
 });
+
+test('each schema id is named once, beside the unchanged output', async () => {
+  await client.admin().createTopic({ name: 'avro', partitionCount: 1 });
+  const ids = [7, 7, ...Array.from({ length: 30 }, (_, at) => 8 + at)];
+  const values = ids.map((id) => `\0\0\0\0${String.fromCharCode(id)}x`);
+  await producer.sendBatch(values.map((value) => ({ topic: 'avro', value })));
+  const { stdout, stderr } = await run(['consume', 'avro', '--until-end']);
+  expect(stdout).toBe(`${values.join('\n')}\n`);
+  expect(stderr).toMatch(/^the value at offset 0 of avro-0 .* id 7 .*\n.* offset 2 .* id 8 /);
+  expect(stderr.match(/schema id/g)).toHaveLength(20);
+});

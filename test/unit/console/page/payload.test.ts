@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hexDump, jsonTokens, textOf } from '../../../../src/console/page/payload.ts';
+import { hexDump, jsonTokens, schemaLabel, textOf } from '../../../../src/console/page/payload.ts';
 
 const payload = (bytes: Buffer, size = bytes.length) => ({
   base64: bytes.toString('base64'),
@@ -20,4 +20,11 @@ test('indents JSON and changes nothing else', () => {
     '{\n  "2": 1.50,\n  "1": [],\n  "1": "\\",{"\n}',
   );
   expect(jsonTokens('{"a":')).toBeUndefined();
+});
+
+test('only the wire format of a schema registry is labelled with an id', () => {
+  const labelOf = (hex: string) => schemaLabel(Buffer.from(hex, 'hex'));
+  expect(labelOf('00000186a1f4')).toBe('schema id 100001 · ');
+  for (const other of ['', '00000001', '0000000000000007', '0100000007', '00ff000007'])
+    expect(labelOf(other)).toBe('');
 });

@@ -1,8 +1,8 @@
 import { delay } from '../env/abortable.ts';
 import type { Timer } from '../env/ports.ts';
 import { DamageError } from '../object-store/store.ts';
-import type { Series } from './copies.ts';
-import { type BackupDeps, continueSeries, leaseDeps } from './create.ts';
+import type { CreateDeps, Series } from './copies.ts';
+import { continueSeries, leaseDeps } from './create.ts';
 import { MismatchError } from './errors.ts';
 import type { BadFile } from './file-walk.ts';
 import { entriesOf, type Manifest } from './manifest.ts';
@@ -33,7 +33,7 @@ const OVERDUE_MS = 5 * 60_000;
 
 /** Backs up until the cluster's signal aborts. It throws only what no later attempt can mend. */
 export async function backUpContinuously(
-  given: BackupDeps,
+  given: CreateDeps,
   everyMs: number,
   onBackup: (manifest: Manifest) => Promise<void>,
 ): Promise<void> {

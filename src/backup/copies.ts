@@ -29,11 +29,12 @@ export interface BackupDeps {
   readonly cluster: Cluster;
   readonly archive: Archive;
   readonly transfer: Transfer;
+  warn(text: string): void;
+}
+
+export interface CreateDeps extends BackupDeps {
   /** The names of the topics that a new backup leaves out. */
   readonly excluded?: readonly string[] | undefined;
-  /** Lets a restore go on while the brokers are behind with their uploads. */
-  readonly skipsUploadWait?: boolean;
-  warn(text: string): void;
 }
 
 /** What a continuous run hands from one backup to the next. */

@@ -4,7 +4,7 @@ import { earlyRotationWarning } from '../metadata/key-rotation.ts';
 import { encodeMetadataRecord } from '../metadata/metadata-record-codec.ts';
 import { BACKUP_PAGES_LEVEL, METADATA_VERSION } from '../model/features.ts';
 import { isPassing } from './cluster.ts';
-import type { BackupDeps, Copies } from './copies.ts';
+import type { Copies, CreateDeps } from './copies.ts';
 import { type Break, type CopyDeps, copyPartition, endOf, resume } from './copy-partition.ts';
 import { type Cut, type CutPartition, takeCut } from './cut.ts';
 import { folderOf, type Manifest, type PartitionBackup, type PartitionCopy } from './manifest.ts';
@@ -22,7 +22,7 @@ const BREAKS: { readonly [reason in Break]: string | undefined } = {
 
 /** Stores all records up to a new cut. No backup counts until `content` is stored as a manifest. */
 export async function copyCluster(
-  deps: BackupDeps,
+  deps: CreateDeps,
   copies: Copies,
   isMerged: boolean,
 ): Promise<{ readonly cut: Cut; readonly content: Omit<Manifest, 'id'> }> {
@@ -35,7 +35,7 @@ export async function copyCluster(
  * Takes a cut and copies up to it. If a log has changed under the copy, the next round takes a new
  * cut.
  */
-async function copyPartitions(deps: BackupDeps, copies: Copies, isMerged: boolean) {
+async function copyPartitions(deps: CreateDeps, copies: Copies, isMerged: boolean) {
   const { cluster, transfer } = deps;
   for (let round = 1; ; round++) {
     const cut = await cluster.retry(() =>

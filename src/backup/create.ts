@@ -3,6 +3,7 @@ import { nameList } from '../model/name-list.ts';
 import { expiryText } from '../object-store/store.ts';
 import { backupMethods } from '../rpc/api/services.ts';
 import { type Archive, manifestName, timeOf } from './archive.ts';
+import type { CreateDeps } from './copies.ts';
 import { type BackupDeps, Copies, type Job, passOver, type Series } from './copies.ts';
 import { copyCluster } from './copy-cluster.ts';
 import type { Cut } from './cut.ts';
@@ -41,14 +42,14 @@ export const leaseDeps = ({ archive, cluster, warn }: BackupDeps): LeaseDeps => 
 });
 
 /** @param isFull reuses nothing of earlier backups */
-export const createBackup = (deps: BackupDeps, isFull = false): Promise<Manifest> =>
+export const createBackup = (deps: CreateDeps, isFull = false): Promise<Manifest> =>
   backUp(deps, { writer: isFull ? 'full' : 'create' });
 
 /** Makes the next backup of a continuous run. */
-export const continueSeries = (deps: BackupDeps, series: Series): Promise<Manifest> =>
+export const continueSeries = (deps: CreateDeps, series: Series): Promise<Manifest> =>
   backUp(deps, { writer: 'continuous', series });
 
-async function backUp(deps: BackupDeps, how: Omit<Job, 'clusterId'>): Promise<Manifest> {
+async function backUp(deps: CreateDeps, how: Omit<Job, 'clusterId'>): Promise<Manifest> {
   const { cluster, archive, warn } = deps;
   const { image } = await cluster.snapshot();
   if (activeStandby(image) !== undefined)
@@ -98,7 +99,7 @@ async function warnOfExpiry(
  * Removes what unfinished backups have copied. It may be of a topic that is deleted next, and would
  * then block all backups. Returns whether a `--full` was in the way.
  */
-async function removeUnfinishedBackups(deps: BackupDeps): Promise<boolean> {
+async function removeUnfinishedBackups(deps: CreateDeps): Promise<boolean> {
   const { archive, warn } = deps;
   if ((await archive.ids()).length === 0) return false;
   const begun = (await archive.unfinished('full')) ?? (await archive.unfinished('create'));
@@ -117,7 +118,7 @@ async function removeUnfinishedBackups(deps: BackupDeps): Promise<boolean> {
 }
 
 /** Undefined if another backup came between, so that this one must begin again. */
-async function underLease(deps: BackupDeps, job: Job): Promise<Manifest | undefined> {
+async function underLease(deps: CreateDeps, job: Job): Promise<Manifest | undefined> {
   const { archive } = deps;
   const { writer, clusterId, series } = job;
   const { manifest: base, lastId } = await newestOf(deps, job, series?.trusted);
@@ -170,7 +171,7 @@ interface JobLeases {
 }
 
 async function copyAndComplete(
-  deps: BackupDeps,
+  deps: CreateDeps,
   job: Job,
   leases: JobLeases,
   copies: Copies,
@@ -224,7 +225,7 @@ function nextIdMs({ cluster }: BackupDeps, { series }: Job, cut: Cut, newest: Ne
  * and restores and prunes take the order of the ids for that of the moments.
  */
 async function catchUp(
-  deps: BackupDeps,
+  deps: CreateDeps,
   job: Job,
   { finish, claim }: JobLeases,
   copies: Copies,
@@ -296,7 +297,7 @@ const generationOf = ({ manifest }: Newest): number => manifest?.generation ?? 0
 
 /** @param known is the response while `knownId` is the last id */
 async function newestOf(
-  deps: BackupDeps,
+  deps: CreateDeps,
   { clusterId }: Job,
   known: Manifest | undefined,
   knownId = known?.id,

@@ -1,4 +1,3 @@
-import { hash } from 'node:crypto';
 import { delay } from '../env/abortable.ts';
 import type { Timer } from '../env/ports.ts';
 import { randomId } from '../env/random-id.ts';
@@ -157,44 +156,3 @@ export const isFinishing = ({ kind }: Claim): boolean => kind === 'finish';
 export const FREEING_SPACE: Claim = { kind: 'prune', backup: 'unfinished' };
 
 export const isFreeingSpace = ({ backup }: Claim): boolean => backup === FREEING_SPACE.backup;
-
-export const withoutLease = (error: unknown): string =>
-  `the command goes on without a lease, so a prune or a continuous backup may remove what it reads: ${(error as Error).message}`;
-
-/** Lets all other backups go. These stay until a run for the same target succeeds, or for a day. */
-export type KeepOnly = (ids: readonly string[], target: string) => Promise<void>;
-
-/** Keeps all backups from being removed during the work. */
-export async function whileReading<T>(
-  deps: LeaseDeps,
-  work: (keepOnly: KeepOnly) => Promise<T>,
-): Promise<T> {
-  // A mistyped source must not get a folder.
-  await deps.archive.someIds();
-  const all = new Lease(deps, { kind: 'read' });
-  try {
-    await all.take();
-  } catch (error) {
-    deps.signal?.throwIfAborted();
-    deps.warn(withoutLease(error));
-    return await work(async () => {});
-  }
-  let kept: Lease[] = [];
-  try {
-    await all.waitFor('a prune', isPrune);
-    const result = await work(async (ids, target) => {
-      const holder = hash('sha256', target).slice(0, 16);
-      kept = ids.map((backup) => new Lease(deps, { kind: 'restore', holder, backup }));
-      for (const lease of kept) await lease.take();
-      // After an outage of the store, a prune may have found the first lease expired.
-      await all.waitFor('a prune', isPrune);
-      for (const id of ids) await deps.archive.someIds(id);
-      await all.release();
-    });
-    for (const lease of kept) await lease.release();
-    return result;
-  } finally {
-    for (const lease of kept) await lease.stop();
-    await all.release();
-  }
-}

@@ -1,8 +1,8 @@
 import { argumentError } from '../client/errors.ts';
 import { isInternalTopic } from '../metadata/image.ts';
 import { type BackupDeps, leaseDeps } from './create.ts';
-import { whileReading } from './lease.ts';
 import type { Manifest } from './manifest.ts';
+import { whileReading } from './read-leases.ts';
 import { carryOut } from './restore/carry-out.ts';
 import { inspect } from './restore/inspect-target.ts';
 import type { RestoreOptions } from './restore/options.ts';
@@ -38,24 +38,29 @@ export async function restoreBackup(
   return { manifest, plan, topics: options.isDryRun ? [] : plan.topics.map(({ name }) => name) };
 }
 
-function restore(
+async function restore(
   deps: BackupDeps,
   options: RestoreOptions,
   onPlan: (plan: Plan) => Promise<void>,
 ): Promise<Omit<Restored, 'topics'>> {
-  return whileReading(leaseDeps(deps), async (keepOnly) => {
-    const facts = await inspect(deps, options);
-    const decision = planRestore(facts);
-    const { plan } = decision;
-    checkRights(facts, decision);
-    await validate(deps.cluster, plan);
-    await onPlan(plan);
-    const { manifest, around } = facts.selection;
-    if (options.isDryRun) return { manifest, plan };
-    const ids = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
-    const { clusterId } = (await deps.cluster.snapshot()).image.cluster!;
-    await keepOnly([...new Set(ids)], [clusterId, options.as ?? options.topic].join());
-    await carryOut(deps, facts, decision);
-    return { manifest, plan };
-  });
+  const { clusterId } = (await deps.cluster.snapshot()).image.cluster!;
+  const holder = [clusterId, options.as ?? options.topic].join();
+  return await whileReading(
+    leaseDeps(deps),
+    async (keepOnly) => {
+      const facts = await inspect(deps, options);
+      const decision = planRestore(facts);
+      const { plan } = decision;
+      checkRights(facts, decision);
+      await validate(deps.cluster, plan);
+      await onPlan(plan);
+      const { manifest, around } = facts.selection;
+      if (options.isDryRun) return { manifest, plan };
+      const ids = [manifest, around?.before, around?.after].flatMap((each) => each?.id ?? []);
+      await keepOnly(ids);
+      await carryOut(deps, facts, decision);
+      return { manifest, plan };
+    },
+    holder,
+  );
 }

@@ -99,7 +99,8 @@ function outcomesOf(
 
 function explained(error: unknown, queue: string): unknown {
   if (!VarveError.is(error) || error.code !== 'UNKNOWN_QUEUE') return error;
-  if (error.message.includes('is a standby')) return error;
+  // The broker's own refusal names no call of the Node client.
+  if (error.cause !== undefined) return error;
   return new VarveError(
     error.code,
     `queue ${queue} does not exist; create it with "varve queue create", or check the name`,

@@ -222,7 +222,6 @@ async function schedule(
       serial,
       entries,
       fingerprint,
-      isRestore: false,
     },
     { timeoutMs: TIMEOUT_MS, signal: caller.signal },
   );

@@ -151,11 +151,9 @@ export const adminCalls: readonly UnaryCall[] = unaryCalls(adminMethods, {
       .map(describeEntry)
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   }),
-  async alterBrokerConfigs({ nodeId, set, unset, validateOnly, isRestore }, broker) {
+  async alterBrokerConfigs({ nodeId, set, unset, validateOnly }, broker) {
     const changes = [{ name: `${nodeId ?? ''}`, set, unset }];
-    const { error: refusal } = (
-      await broker.alterBrokerConfigs(changes, validateOnly, isRestore)
-    )[0]!;
+    const { error: refusal } = (await broker.alterBrokerConfigs(changes, validateOnly))[0]!;
     if (refusal !== undefined) throw new ApiError(refusal.error, refusal.detail);
     return {};
   },

@@ -25,11 +25,11 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
     const offsets = committed.map(({ partition, ...offset }) => ({ ...partition, ...offset }));
     return { ...(await describe(broker, groupId)), offsets };
   },
-  async resetOffsets({ groupId, offsets, isRestore }, broker) {
+  async resetOffsets({ groupId, offsets, restoreEpoch }, broker) {
     const outside = { memberId: '', instanceId: null, generation: -1 };
     const errors = await broker.commitOffsets(groupId, {
       ...outside,
-      isRestore,
+      isRestore: restoreEpoch !== undefined,
       offsets: offsets.map(offsetOf),
     });
     // A group with members takes a commit from outside for that of an unknown member.

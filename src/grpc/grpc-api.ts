@@ -30,7 +30,7 @@ import { LoginGate } from './login-gate.ts';
 import { ProduceStream } from './produce-stream.ts';
 import { payloadBytes, throttleCall } from './throttle.ts';
 import { transactionCalls } from './transaction-handlers.ts';
-import { type ServerFacts, type UnaryCall, unaryCalls } from './unary-calls.ts';
+import { type ServerFacts, type UnaryCall, unaryCalls, unlessFenced } from './unary-calls.ts';
 import { WorkStream } from './work-stream.ts';
 
 interface OpenStream<In> extends TypedStreamEvents<In> {
@@ -93,7 +93,8 @@ export class GrpcApi {
           ...env,
           quotas,
         });
-        return await broker.as(caller).schedule(request);
+        const useCases = broker.as(caller);
+        return await unlessFenced(request, useCases, () => useCases.schedule(request));
       }),
     );
     this.#serve(

@@ -42,8 +42,21 @@ export function unaryCalls<Methods extends object>(
   methods: Methods,
   translations: Translations<Methods>,
 ): UnaryCall[] {
-  return Object.entries(methods).map(([name, method]) => [
-    method,
-    Reflect.get(translations, name) ?? ((request, broker) => Reflect.get(broker, name)(request)),
-  ]);
+  return Object.entries(methods).map(([name, method]) => {
+    const serve: UnaryCall[1] =
+      Reflect.get(translations, name) ?? ((request, broker) => Reflect.get(broker, name)(request));
+    return [
+      method,
+      (request, broker, facts) =>
+        unlessFenced(request as object, broker, () => serve(request, broker, facts)),
+    ];
+  });
 }
+
+/** A restore writes through several services. One that hung must not undo what clients have done since. */
+export const unlessFenced = <Response>(
+  { restoreEpoch }: { readonly restoreEpoch?: number | undefined },
+  broker: UseCases,
+  serve: () => Response | Promise<Response>,
+): Response | Promise<Response> =>
+  restoreEpoch === undefined ? serve() : broker.confirmRestoreEpoch(restoreEpoch).then(serve);

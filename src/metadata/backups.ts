@@ -54,3 +54,9 @@ export function readTopicRestore(reader: ByteReader): TopicRestoreRecord {
   }));
   return { type: 'topic-restore', topicId, source, isRunning: flag === 1, origins };
 }
+
+/** Rises whenever restored topics open, and so fences the runs that were planned before. */
+export interface RestoreEpochRecord {
+  readonly type: 'restore-epoch';
+  readonly epoch: number;
+}

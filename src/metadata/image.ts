@@ -147,6 +147,8 @@ export interface MetadataImage {
   readonly backupMs?: number;
   /** Set if the cluster is a standby, or was one. See `activeStandby`. */
   readonly standby?: Standby;
+  /** See `RestoreEpochRecord`. Missing for 0. */
+  readonly restoreEpoch?: number;
   /** All producer ids below this one are given out. */
   readonly nextProducerId: ProducerId;
 }
@@ -388,6 +390,7 @@ export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   yield* accessRecords(image.access);
   if (image.backupMs !== undefined) yield { type: 'backup', timeMs: image.backupMs };
   if (image.standby !== undefined) yield { type: 'standby', ...image.standby };
+  if (image.restoreEpoch !== undefined) yield { type: 'restore-epoch', epoch: image.restoreEpoch };
   yield* image.snapshotTables;
   for (const topicId of image.removedTopics) yield { type: 'remove-topic', topicId };
   for (const topic of image.topics.values()) {
@@ -464,6 +467,8 @@ function changes(
       });
     case 'backup':
       return { backupMs: record.timeMs };
+    case 'restore-epoch':
+      return { restoreEpoch: record.epoch };
     case 'standby': {
       const { type: _, ...standby } = record;
       return { standby };

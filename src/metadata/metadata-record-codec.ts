@@ -125,6 +125,7 @@ const typeNumbers: { readonly [T in MetadataRecord['type']]: number } = {
   'broker-degraded': 40,
   'topic-kind': 41,
   standby: 42,
+  'restore-epoch': 43,
 };
 
 /**
@@ -161,7 +162,7 @@ export const levelOf = (record: MetadataRecord): number => {
   const { type } = record;
   if (type === 'broker-degraded') return DEGRADED_LEVEL;
   if (type === 'topic-kind') return TOPIC_KINDS_LEVEL;
-  if (type === 'standby') return STANDBY_LEVEL;
+  if (type === 'standby' || type === 'restore-epoch') return STANDBY_LEVEL;
   if (typeNumbers[type] >= typeNumbers['snapshot-table']) return LIFE_CYCLE_LEVEL;
   if (type === 'queue' && queueVersion(record) > 3) return DEPLOYS_LEVEL;
   if (type === 'queue' && queueVersion(record) > 1) return LIFE_CYCLE_LEVEL;
@@ -270,7 +271,8 @@ let shared = new ByteWriter(SHARED_BYTES);
  *     40 broker-degraded  node int32 | broker epoch int64 | cause int8 (0 none, 1 slow disk, 2 full disk)
  *     41 topic-kind       topic id | kind int8 (its index in `TOPIC_KINDS`)
  *     42 standby          revision text | original id text | backup text | promotion text | applied ms int64 |
- *                         max age ms int64 | is promoted int8
+ *                         max age ms int64 | is promoted int8 | configs count int32, and of each key text | value text
+ *     43 restore-epoch    epoch int64
  *
  *     topic id: 22 characters of base64url    text: length int32 | UTF-8    nodes: count int32 | int32 each
  *     state: 0 fenced, 1 unfenced, 2 shutting down
@@ -375,6 +377,9 @@ export function encodeMetadataRecord(record: MetadataRecord): Uint8Array {
       writeText(out, record.name);
       out.int8(Number(record.isExpected));
       break;
+    case 'restore-epoch':
+      out.int64(record.epoch);
+      break;
     case 'standby':
       writeStandby(out, record);
       break;
@@ -463,6 +468,7 @@ const readers = new Map<number, (reader: ByteReader, version: number) => Metadat
     }),
   ],
   [typeNumbers.standby, readStandby],
+  [typeNumbers['restore-epoch'], (reader) => ({ type: 'restore-epoch', epoch: readLong(reader) })],
   [typeNumbers['remove-topic'], readRemoveTopic],
   [typeNumbers['producer-ids'], readProducerIds],
   [typeNumbers['broker-change'], readBrokerChange],

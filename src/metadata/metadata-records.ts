@@ -3,7 +3,7 @@ import type { BrokerEpoch, LeaderEpoch, NodeId, ProducerId, TopicId } from '../m
 import type { QueueFilter } from '../model/queue-filter.ts';
 import type { TopicKind } from '../model/topic-kinds.ts';
 import type { AccessRecord } from './access.ts';
-import type { BackupRecord, TopicRestoreRecord } from './backups.ts';
+import type { BackupRecord, RestoreEpochRecord, TopicRestoreRecord } from './backups.ts';
 import type { SnapshotTableRecord } from './snapshot-tables.ts';
 import type { StandbyRecord } from './standby.ts';
 import type { TierRecord } from './tiers.ts';
@@ -392,6 +392,7 @@ export type MetadataRecord =
   | NameAtUpgradeRecord
   | TopicKindRecord
   | StandbyRecord
+  | RestoreEpochRecord
   | BackupRecord
   | TierRecord
   | RemoveTopicRecord

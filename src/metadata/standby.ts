@@ -1,6 +1,6 @@
 import type { ByteReader } from '../codec/reader.ts';
 import type { ByteWriter } from '../codec/writer.ts';
-import { readFlag, readLong, readText, writeText } from './record-fields.ts';
+import { readFlag, readList, readLong, readText, writeText } from './record-fields.ts';
 
 /** Ends the errors that applications get from a standby. */
 export const STANDBY_ADVICE =
@@ -22,6 +22,8 @@ export interface Standby {
   readonly promotion: string;
   /** The record stays after the promotion, and keeps followers out. */
   readonly isPromoted: boolean;
+  /** The follower's `--config`. A promotion keeps it, as it may be what keeps records from expiring. */
+  readonly configs: Readonly<Record<string, string>>;
 }
 
 export interface StandbyRecord extends Standby {
@@ -34,6 +36,9 @@ export function writeStandby(out: ByteWriter, record: StandbyRecord): void {
   out.int64(record.appliedMs);
   out.int64(record.maxAgeMs);
   out.int8(Number(record.isPromoted));
+  const configs = Object.entries(record.configs);
+  out.int32(configs.length);
+  for (const text of configs.flat()) writeText(out, text);
 }
 
 export const readStandby = (reader: ByteReader): StandbyRecord => ({
@@ -45,4 +50,5 @@ export const readStandby = (reader: ByteReader): StandbyRecord => ({
   appliedMs: readLong(reader),
   maxAgeMs: readLong(reader),
   isPromoted: readFlag(reader),
+  configs: Object.fromEntries(readList(reader, 8, () => [readText(reader), readText(reader)])),
 });

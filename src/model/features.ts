@@ -101,7 +101,7 @@ export const ERASED_JOBS_LEVEL = 7;
 /** From this level on, a topic stores its kind in place of the defaults that follow from it. */
 export const TOPIC_KINDS_LEVEL = 7;
 
-/** From this level on, a cluster can be the standby of another one. */
+/** From this level on, a cluster can be the standby of another one, and has a restore epoch. */
 export const STANDBY_LEVEL = 7;
 
 /** From this level on, replicas store epoch markers, and unclean elections are recorded. */

@@ -285,7 +285,7 @@ const kinds: Kind[] = [
       producerId: version,
       serial: int32,
       fingerprint: version,
-      isRestore: fc.boolean(),
+      restoreEpoch: version,
       entries: some(
         fc.record({
           id: text,

@@ -3,14 +3,12 @@ import { argumentError, VarveError } from '../../client/errors.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
 import { isInternalTopic, topicByName } from '../../metadata/image.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
-import { PRODUCER_ID_GAP } from '../../metadata/recovery-gaps.ts';
-import { producerId } from '../../model/ids.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Store } from '../../object-store/store.ts';
 import { bytesOf } from '../../schedule/stored-records.ts';
 import type { Cluster, Snapshot } from '../cluster.ts';
 import type { BackupDeps } from '../create.ts';
-import { addMetadata, carryOut } from '../restore/carry-out.ts';
+import { carryOut } from '../restore/carry-out.ts';
 import { type ErasedKeys, liveMarkers } from '../restore/erased-keys.ts';
 import { type Facts, loginOf } from '../restore/inspect-target.ts';
 import { relativesOf, topicsOnceNamed } from '../restore/live-topics.ts';
@@ -19,6 +17,7 @@ import type { Plan } from '../restore/plan.ts';
 import { inCluster, readProgress } from '../restore/progress.ts';
 import { checkRights } from '../restore/rights.ts';
 import { validate } from '../restore/validate.ts';
+import { addMetadata, skippedProducerIds } from '../restore/write-state.ts';
 import { BucketArchive } from './bucket-archive.ts';
 import { chooseTopics } from './choose-topics.ts';
 import { joinPlans, planStep, type Step } from './plan-bucket.ts';
@@ -60,9 +59,7 @@ export async function restoreBucket(
     for (const text of plan.warnings) warn(text);
     if (options.isDryRun) return plan;
     await forEachLimited(steps, TOPICS_AT_A_TIME, async ({ facts, decision }) => {
-      // Producers of the old cluster may still run.
-      const nextProducerId = producerId(facts.selection.manifest.nextProducerId + PRODUCER_ID_GAP);
-      await addMetadata(cluster, [{ type: 'producer-ids', nextProducerId }]);
+      await addMetadata(cluster, [skippedProducerIds(facts.selection.manifest)]);
       await carryOut({ ...deps, archive }, facts, decision);
     });
     return plan;
@@ -139,6 +136,7 @@ async function inspect(
     queues: [...image.queues.values()].some((queue) => jobTopicsOf(queue).includes(name)),
   };
   return {
+    basis: image,
     options: { ...options, topic: backup.name, as: name, keepsProgress: true },
     nowMs: cluster.env.clock.wallMs(),
     selection,

@@ -21,6 +21,11 @@ const BETWEEN_POLLS = { firstMs: 50, maxMs: 1_000 };
 /** A shorter wait for uploads is the usual pace of a restore. */
 const SILENCE_MS = 30_000;
 
+export interface FillDeps extends BackupDeps {
+  /** Goes on while the brokers are behind with their uploads. */
+  readonly skipsUploadWait?: boolean;
+}
+
 /** A topic of a backup, and the new topic that gets its records. */
 export interface Target extends SelectedTopic {
   readonly topicId: TopicId;
@@ -64,7 +69,7 @@ export const logEndsOf = (cluster: Cluster, topic: TopicImage): Promise<number[]
  * failover.
  */
 export async function restorePartition(
-  deps: BackupDeps,
+  deps: FillDeps,
   target: Target,
   index: number,
   pieceBytes: number,
@@ -85,7 +90,7 @@ export async function restorePartition(
 
 /** Returns the log end once the broker can take more. It waits as long as the bucket is away. */
 async function appendPaced(
-  { cluster, skipsUploadWait }: BackupDeps,
+  { cluster, skipsUploadWait }: FillDeps,
   target: Target,
   partition: number,
   request: Omit<Piece, 'to'> & { readonly startOffset: number },

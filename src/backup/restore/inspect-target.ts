@@ -38,6 +38,8 @@ export interface Facts {
   readonly options: RestoreOptions;
   readonly nowMs: number;
   readonly cluster: Snapshot;
+  /** The metadata before anything else was read. */
+  readonly basis: MetadataImage;
   readonly login: Login;
   /** Without the topics that an earlier run has completed. */
   readonly selection: Selection;
@@ -119,6 +121,7 @@ export async function inspect(
     : undefined;
   const metadata = metadataOf(manifest);
   return {
+    basis: image,
     options,
     nowMs,
     selection,

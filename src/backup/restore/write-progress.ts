@@ -6,9 +6,11 @@ import { partitionName } from '../../model/ids.ts';
 import type { Chunk } from '../../queue/job-chunks.ts';
 import { backupMethods, groupMethods } from '../../rpc/api/services.ts';
 import type {
+  CommittedOffset,
+  DeleteOffsetsRequest,
   ResetOffsetsRequest,
-  ResetOffsetsResponse,
 } from '../../rpc/generated/varve/v1/group.ts';
+import type { Method } from '../../rpc/method.ts';
 import type { Cluster } from '../cluster.ts';
 import { BackupError } from '../errors.ts';
 import { AT_A_TIME } from '../transfer.ts';
@@ -25,51 +27,53 @@ export async function writeOffsets(
   cluster: Cluster,
   groups: readonly GroupPlan[],
   targets: ReadonlyMap<string, Target>,
+  restoreEpoch: number,
 ): Promise<void> {
   await forEachLimited(groups, 4 * AT_A_TIME, async (plan) => {
-    const { group: groupId, offsets: planned } = plan;
-    if (plan.staleOffsets.length > 0) await removeStale(cluster, plan);
-    const all = planned.map((each) => ({ ...each, topicId: targets.get(each.topic)!.topicId }));
-    for (const offsets of partsOf(all))
-      await commit(cluster, { groupId, offsets, isRestore: true });
+    const group = { groupId: plan.group, restoreEpoch };
+    for (const partitions of partsOf(plan.staleOffsets))
+      await removeStale(cluster, { ...group, partitions });
+    const all = plan.offsets.map((each) => ({
+      ...each,
+      topicId: targets.get(each.topic)!.topicId,
+    }));
+    for (const offsets of partsOf(all)) await commit(cluster, { ...group, offsets });
   });
 }
 
-async function removeStale(
-  { client, signal }: Cluster,
-  { group, staleOffsets }: GroupPlan,
-): Promise<void> {
-  const places = staleOffsets.map(({ topic, partition }) => ({ topic, partitions: [partition] }));
-  const outcomes = await client
-    .admin()
-    .deleteGroupOffsets(group, places, signal && { signal })
-    .catch((error: unknown) => {
-      // A group ends with its last offset, so a repeated request may not find it.
-      if (VarveError.is(error) && error.code === 'GROUP_ID_NOT_FOUND') return [];
-      throw error;
-    });
-  for (const { error } of outcomes) if (error !== undefined) throw error;
+async function removeStale(cluster: Cluster, request: DeleteOffsetsRequest): Promise<void> {
+  try {
+    await callCoordinator(cluster, groupMethods.deleteOffsets, request, (all) => all.partitions);
+  } catch (error) {
+    // A group ends with its last offset, so a repeated request may not find it.
+    if (!VarveError.is(error) || error.code !== 'GROUP_ID_NOT_FOUND') throw error;
+  }
 }
 
 async function commit(cluster: Cluster, request: ResetOffsetsRequest): Promise<void> {
-  const { env, channels, signal } = cluster;
-  const { groupId } = request;
-  const check = ({ offsets }: ResetOffsetsResponse): void => {
-    const failed = offsets.find(({ error }) => error !== undefined);
-    if (failed) throw errorOfMessage(failed.error!, `group ${groupId}, ${partitionName(failed)}`);
-  };
-  const calls = new CoordinatorCalls(COMMIT_MS, env, channels);
   try {
-    await calls.ask(groupCoordinator(groupId), groupMethods.resetOffsets, request, {
-      signal,
-      check,
-    });
+    await callCoordinator(cluster, groupMethods.resetOffsets, request, (all) => all.offsets);
   } catch (error) {
     if (!VarveError.is(error) || error.code !== 'NON_EMPTY_GROUP') throw error;
     throw new BackupError(
-      `group ${groupId} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only to give up all offsets, queue progress and scheduled records. Until then the restored topic keeps its name and refuses all clients`,
+      `group ${request.groupId} has members, so it cannot get its offsets; stop them and run the command again, or add --records-only to give up all offsets, queue progress and scheduled records. Until then the restored topic keeps its name and refuses all clients`,
     );
   }
+}
+
+async function callCoordinator<Request extends { readonly groupId: string }, Response>(
+  { env, channels, signal }: Cluster,
+  method: Method<Request, Response>,
+  request: Request,
+  outcomesOf: (response: Response) => readonly CommittedOffset[],
+): Promise<void> {
+  const { groupId } = request;
+  const check = (response: Response): void => {
+    const failed = outcomesOf(response).find(({ error }) => error !== undefined);
+    if (failed) throw errorOfMessage(failed.error!, `group ${groupId}, ${partitionName(failed)}`);
+  };
+  const calls = new CoordinatorCalls(COMMIT_MS, env, channels);
+  await calls.ask(groupCoordinator(groupId), method, request, { signal, check });
 }
 
 export async function writeJobs(

@@ -22,8 +22,9 @@ export async function writeSchedules(
   deps: BackupDeps,
   target: Target,
   entries: readonly ScheduleEntry[],
+  restoreEpoch: number,
 ): Promise<void> {
-  for (const some of inRequests(entries)) await send(deps, target, some);
+  for (const some of inRequests(entries)) await send(deps, target, some, restoreEpoch);
 }
 
 function* inRequests(entries: readonly ScheduleEntry[]): Iterable<ScheduleEntry[]> {
@@ -45,8 +46,9 @@ async function send(
   { cluster, warn }: BackupDeps,
   { name: topic, topicId }: Target,
   all: readonly ScheduleEntry[],
+  restoreEpoch: number,
 ): Promise<void> {
-  const request = { topic, topicId: Buffer.from(topicId, 'base64url'), serial: 0, isRestore: true };
+  const request = { topic, topicId: Buffer.from(topicId, 'base64url'), serial: 0, restoreEpoch };
   for (let entries = all; entries.length > 0; ) {
     const sent = entries;
     const refusals = await cluster.retry(async () => {

@@ -1,9 +1,9 @@
 import { mapLimited } from '../../env/concurrency.ts';
 import type { Archive } from '../archive.ts';
 import { StaleError } from '../cluster.ts';
-import type { BackupDeps } from '../copies.ts';
 import type { Manifest } from '../manifest.ts';
 import { writeRecords } from '../restore/carry-out.ts';
+import type { FillDeps } from '../restore/fill-partition.ts';
 import { logEndsOf, type Target } from '../restore/fill-partition.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { copiesIn, extentOf } from './copy.ts';
@@ -26,7 +26,7 @@ export interface Advanced {
  * @param isFilled the caller knows that the logs reach their extents, which saves a request for each
  */
 export async function advance(
-  deps: BackupDeps,
+  deps: FillDeps,
   writer: StandbyWriter,
   manifest: Manifest,
   topics: readonly WantedTopic[],
@@ -70,7 +70,7 @@ export async function advance(
 }
 
 /** Fills copies as far as later backups will continue them. */
-export const fillCopies = (deps: BackupDeps, matches: readonly Required<Match>[]): Promise<void> =>
+export const fillCopies = (deps: FillDeps, matches: readonly Required<Match>[]): Promise<void> =>
   writeRecords(deps, matches.map(targetOf));
 
 const targetOf = ({ wanted, copy }: Required<Match>): Target => ({

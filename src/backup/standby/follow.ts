@@ -6,23 +6,30 @@ import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, MismatchError } from '../errors.ts';
 import type { Manifest } from '../manifest.ts';
-import { addMetadata, skippedProducerIds } from '../restore/carry-out.ts';
+import { ReadLeases } from '../read-leases.ts';
 import { findLosses, lossWarnings } from '../restore/lost-earlier.ts';
 import type { RestoreOptions } from '../restore/options.ts';
 import { selectNewest } from '../restore/selection.ts';
 import { UnreadFiles } from '../restore/unread-files.ts';
+import { addMetadata, skippedProducerIds } from '../restore/write-state.ts';
 import { isRefusal, withoutRepeats } from '../unattended.ts';
 import { advance, fillCopies } from './advance.ts';
 import { extentOf } from './copy.ts';
 import { type Match, wantedTopics } from './match.ts';
-import { MovingLease } from './moving-lease.ts';
 import { NextBackup } from './next-backup.ts';
 import { checkState } from './prefetch.ts';
 import { checkEnforced, checkOriginal, maxAgeOf } from './rules.ts';
 import { StandbyWriter } from './standby-writer.ts';
 
 const POLL_MS = 5_000;
-const NO_STANDBY = { revision: '', backup: '', appliedMs: 0, promotion: '', isPromoted: false };
+const NO_STANDBY = {
+  revision: '',
+  backup: '',
+  appliedMs: 0,
+  promotion: '',
+  isPromoted: false,
+  configs: {},
+};
 
 export type FollowOptions = Pick<RestoreOptions, 'configs' | 'replicationFactor'>;
 
@@ -39,7 +46,7 @@ export async function followBackups(
   const { env, signal } = deps.cluster;
   const { image } = await deps.cluster.snapshot();
   requireFeature(image, STANDBY_LEVEL, 'a standby needs', 'UNSUPPORTED_VERSION');
-  const lease = new MovingLease(leaseDeps(deps), `follower of ${image.cluster!.clusterId}`);
+  const lease = new ReadLeases(leaseDeps(deps), `follower of ${image.cluster!.clusterId}`);
   const choice = new NextBackup();
   let applied: Manifest | undefined;
   try {
@@ -55,7 +62,7 @@ export async function followBackups(
           );
         },
       );
-      if (next === 'promoted') return await lease.moveTo([]).then(() => next);
+      if (next === 'promoted') return await lease.keepOnly([]).then(() => next);
       if (next !== undefined && next !== applied) await onApplied(next);
       else await delay(POLL_MS, env.timers, signal).catch(() => {});
       applied = next ?? applied;
@@ -70,7 +77,7 @@ export async function followBackups(
 async function poll(
   deps: BackupDeps,
   options: FollowOptions,
-  lease: MovingLease,
+  lease: ReadLeases,
   choice: NextBackup,
   applied: Manifest | undefined,
 ): Promise<Manifest | 'promoted'> {
@@ -93,12 +100,14 @@ async function poll(
   if (manifest.id < standby.backup)
     throw new BackupError(`${archive.store.location} has no backup since ${standby.backup}`);
 
-  const writer = new StandbyWriter(cluster, standby);
-  if (image.standby === undefined) await writer.change({});
+  const first = new StandbyWriter(cluster, standby);
+  if (image.standby === undefined) await first.change({});
+  // Stored with the first steps that use them, so that a mistyped setting is refused with those.
+  const writer = new StandbyWriter(cluster, { ...first.state, configs: options.configs ?? {} });
   // A producer that waits here makes its broker reserve ids, which outlast the promotion.
   if (standby.backup === '') await addMetadata(cluster, [skippedProducerIds(manifest)]);
   const last = ids.filter((id) => id === standby.backup);
-  await lease.moveTo([...last, manifest.id]);
+  await lease.keepOnly([...last, manifest.id]);
   // The promotion will need these files, and cannot go back to an older backup.
   await checkState(deps, manifest, applied);
   const losses = await findLosses(last, manifest, undefined, new UnreadFiles(archive, manifest.id));
@@ -118,7 +127,7 @@ async function poll(
     throw error;
   }
   await writer.change({ appliedMs: manifest.timeMs, maxAgeMs });
-  await lease.moveTo([manifest.id]);
+  await lease.keepOnly([manifest.id]);
   return manifest;
 }
 

@@ -1,46 +1,51 @@
+import { isDeepStrictEqual } from 'node:util';
 import { VarveError } from '../../client/errors.ts';
 import { mapLimited } from '../../env/concurrency.ts';
 import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import type { Standby } from '../../metadata/standby.ts';
 import { nameList } from '../../model/name-list.ts';
 import { DamageError } from '../../object-store/store.ts';
+import type { Snapshot } from '../cluster.ts';
 import { type Cluster, StaleError } from '../cluster.ts';
 import type { BackupDeps } from '../copies.ts';
 import { leaseDeps } from '../create.ts';
 import { BackupError, RotatedKeyError } from '../errors.ts';
 import type { Manifest } from '../manifest.ts';
-import { fillTopics } from '../restore/carry-out.ts';
+import { ReadLeases } from '../read-leases.ts';
+import { writeRecords } from '../restore/carry-out.ts';
 import { bytesLeft, logEndsOf } from '../restore/fill-partition.ts';
 import { splitAt } from '../restore/history.ts';
+import type { Facts } from '../restore/inspect-target.ts';
 import { inspect } from '../restore/inspect-target.ts';
 import type { RestoreOptions } from '../restore/options.ts';
+import type { Decision } from '../restore/plan.ts';
 import { type Plan, planRestore } from '../restore/plan.ts';
 import { checkRights } from '../restore/rights.ts';
 import { type SelectedTopic, selectNewest } from '../restore/selection.ts';
 import { validate } from '../restore/validate.ts';
+import { writeState } from '../restore/write-state.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { advance, refillWarnings } from './advance.ts';
 import { withoutCopies } from './copy.ts';
+import type { WantedTopic } from './match.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
-import { MovingLease } from './moving-lease.ts';
 import { backupToPromote, checkOriginal, newerBackupWarnings } from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
 import { absentFrom, asideName, configSteps, excludedSteps, isExcluded } from './steps.ts';
 
-/** The follower may apply a newer backup while the plan is made. */
-const MAX_ATTEMPTS = 5;
 /** With so little left to copy, the service does not stay down for the sake of uploads. */
 const UNPACED_BYTES = 256 * 1024 * 1024;
-
-/**
- * The follower has overtaken the plan. A run that another promotion has overtaken must not retry,
- * as it would replace the options of the later run with its own.
- */
-class OutdatedPlanError extends OvertakenError {}
 
 interface Promoted {
   readonly manifest: Manifest;
   readonly plan: Plan;
+}
+
+interface Planned extends Promoted {
+  readonly standby: Standby;
+  readonly facts: Facts;
+  readonly decision: Decision;
+  readonly topics: readonly WantedTopic[];
 }
 
 /** Turns the copies of a standby into the topics of an ordinary restore, and completes that. */
@@ -49,42 +54,52 @@ export async function promote(
   options: RestoreOptions,
   onPlan: (plan: Plan) => Promise<void>,
 ): Promise<Promoted> {
-  const { image } = await deps.cluster.snapshot();
-  const lease = new MovingLease(leaseDeps(deps), `promotion of ${image.cluster!.clusterId}`);
+  const { cluster } = deps;
+  const snapshot = await cluster.snapshot();
+  const lease = new ReadLeases(
+    leaseDeps(deps),
+    `promotion of ${snapshot.image.cluster!.clusterId}`,
+  );
   try {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await attemptPromotion(deps, options, lease, onPlan);
-      } catch (error) {
-        if (error instanceof DamageError || error instanceof RotatedKeyError)
-          throw await withWayOut(deps.cluster, error, options);
-        let isOutdated = error instanceof OutdatedPlanError;
-        if (error instanceof BackupError || VarveError.is(error)) {
-          // If another run has completed, this error is a symptom, and its advice may do damage.
-          const now = await deps.cluster.snapshot().catch(() => undefined);
-          if (now) checkUnfinished(now.image.standby!);
-          isOutdated ||= error instanceof OvertakenError && now?.image.standby?.promotion === '';
-        }
-        if (!isOutdated || attempt === MAX_ATTEMPTS) throw error;
-        deps.warn('the standby has changed meanwhile, so the plan is made again');
-      }
+    let planned = await planPromotion(deps, snapshot, options, lease);
+    await onPlan(planned.plan);
+    if (options.isDryRun) return planned;
+    const writer = await stopFollower(deps, planned, options, lease);
+    const { promotion, configs } = writer.state;
+    if (promotion !== planned.manifest.id || !isDeepStrictEqual(configs, planned.standby.configs)) {
+      deps.warn('the standby has changed meanwhile, so the plan is made again');
+      planned = await planPromotion(deps, await writer.snapshot(), options, lease);
+      await onPlan(planned.plan);
     }
+    await completePromotion(deps, writer, planned);
+    await lease.keepOnly([]);
+    return planned;
+  } catch (error) {
+    if (error instanceof DamageError || error instanceof RotatedKeyError)
+      throw await withWayOut(cluster, error, options);
+    if (error instanceof BackupError || VarveError.is(error)) {
+      // If another run has completed, this error is a symptom, and its advice may do damage.
+      const now = await cluster.snapshot().catch(() => undefined);
+      if (now) checkUnfinished(now.image.standby!);
+    }
+    throw error;
   } finally {
     await lease.stop();
   }
 }
 
-async function attemptPromotion(
+/** Changes nothing in the cluster, so the follower goes on after a refusal. */
+async function planPromotion(
   deps: BackupDeps,
-  options: RestoreOptions,
-  lease: MovingLease,
-  onPlan: (plan: Plan) => Promise<void>,
-): Promise<Promoted> {
+  snapshot: Snapshot,
+  given: RestoreOptions,
+  lease: ReadLeases,
+): Promise<Planned> {
   const { cluster, archive } = deps;
-  const snapshot = await cluster.snapshot();
   const { image } = snapshot;
   const standby = image.standby!;
   checkUnfinished(standby);
+  const options = { ...given, configs: { ...standby.configs, ...given.configs } };
   const id = await chooseBackup(deps, standby, options, lease);
   const all = await selectNewest(archive, await archive.someIds(id), {});
   const { manifest } = all;
@@ -93,7 +108,7 @@ async function attemptPromotion(
   const matches = await matchCopies(deps, snapshot, wantedTopics(all, snapshot, options));
   const begun = withoutCopies(image);
   const topics = await mapLimited(matches, AT_A_TIME, (each) => withProgress(deps, begun, each));
-  const warnings = [...promotionWarnings(image, manifest, matches, options)];
+  const warnings = [...promotionWarnings(image, manifest, matches, given)];
   if (id === standby.promotion)
     warnings.push(...newerBackupWarnings(standby, (await archive.someIds()).at(-1)!));
   const selection = { manifest, topics, warnings };
@@ -103,27 +118,45 @@ async function attemptPromotion(
   const plan = { ...decision.plan, promotion: { bytes } };
   checkRights(facts, decision);
   await validate(cluster, { ...plan, topics: validatedTopics(matches, options, plan) });
-  await onPlan(plan);
-  if (options.isDryRun) return { manifest, plan };
+  return { manifest, plan, standby, facts, decision, topics: matches.map(({ wanted }) => wanted) };
+}
 
-  const current = (await cluster.snapshot()).image.standby!;
-  if (current.promotion !== '' && current.revision !== standby.revision) throw new OvertakenError();
-  const writer = new StandbyWriter(cluster, current);
-  const filling = { ...deps, skipsUploadWait: bytes <= UNPACED_BYTES };
-  // This stops the follower even if it has passed the plan, or it might pass the next one, too.
-  const promotion = current.backup > id ? await chooseBackup(deps, current, options, lease) : id;
-  await writer.change({ promotion });
-  if (promotion !== id) throw new OutdatedPlanError();
+/** Stores the promotion's backup, which is a newer one if the follower has passed the plan. */
+async function stopFollower(
+  deps: BackupDeps,
+  { standby, manifest: { id } }: Planned,
+  options: RestoreOptions,
+  lease: ReadLeases,
+): Promise<StandbyWriter> {
+  for (;;) {
+    const now = (await deps.cluster.snapshot()).image.standby!;
+    // Taking over from a later promotion would replace its options.
+    if (now.promotion !== '' && now.revision !== standby.revision) throw new OvertakenError();
+    const promotion = now.backup > id ? await chooseBackup(deps, now, options, lease) : id;
+    const writer = new StandbyWriter(deps.cluster, now);
+    try {
+      await writer.change({ promotion });
+      return writer;
+    } catch (error) {
+      if (!(error instanceof OvertakenError) || now.isPromoted) throw error;
+    }
+  }
+}
+
+async function completePromotion(
+  deps: BackupDeps,
+  writer: StandbyWriter,
+  { manifest, plan, facts, decision, topics }: Planned,
+): Promise<void> {
+  const filling = { ...deps, skipsUploadWait: plan.promotion!.bytes <= UNPACED_BYTES };
   const taken = withoutCopies((await writer.snapshot()).image);
   await writer.change({}, configSteps(taken, plan.topics));
-  const left = matches.flatMap(({ wanted }) => (topicByName(taken, wanted.name) ? [] : wanted));
+  const left = topics.filter(({ name }) => topicByName(taken, name) === undefined);
   filling.archive = (await advance(filling, writer, manifest, left)).archive;
-  await fillTopics(filling, facts, decision, (await writer.snapshot()).image);
+  await writeRecords(filling, await writeState(filling, facts, decision));
   // Last, as no backup has the settings with which another run could undo this.
-  await writer.change({}, excludedSteps((await writer.snapshot()).image, options));
+  await writer.change({}, excludedSteps((await writer.snapshot()).image, facts.options));
   await writer.change({ isPromoted: true });
-  await lease.moveTo([]);
-  return { manifest, plan };
 }
 
 /** It also leases the standby's own backup, to fall back on when the follower has let go of it. */
@@ -131,12 +164,12 @@ async function chooseBackup(
   { archive }: BackupDeps,
   standby: Standby,
   { backup, isDryRun }: RestoreOptions,
-  lease: MovingLease,
+  lease: ReadLeases,
 ): Promise<string> {
   const id = backupToPromote(standby, (await archive.someIds()).at(-1)!, backup);
   if (isDryRun) return id;
-  await lease.moveTo([standby.backup || id, id]);
-  await lease.confirm(id);
+  await lease.keepOnly([standby.backup || id, id]);
+  if ((await archive.ids()).at(-1) !== id) await lease.waitForPrune();
   return id;
 }
 
@@ -183,13 +216,11 @@ function* promotionWarnings(
   const advice =
     backup && backup < manifest.id ? `; --backup ${backup} is older, and may be quicker` : '';
   for (const text of refillWarnings(matches)) yield text + advice;
-  const dropped = matches.flatMap(({ wanted, copy }) =>
-    [...(copy?.topic.configs ?? [])]
-      .filter(([key, value]) => !Object.hasOwn(configs, key) && wanted.configs[key] !== value)
-      .map(([key, value]) => `${key}=${value}`),
+  const kept = Object.entries(image.standby!.configs).filter(
+    ([key]) => !Object.hasOwn(configs, key),
   );
-  if (dropped.length > 0)
-    yield `topics get the settings of the backup in place of ${nameList([...new Set(dropped)])}; if --follow had those as --config, repeat them here`;
+  if (kept.length > 0)
+    yield `all topics keep ${nameList(kept.map((each) => each.join('=')))} from --follow, unless --config gives another value`;
   const absent: string[] = [];
   for (const copy of absentFrom(manifest, image)) {
     const { name, topicId } = copy.topic;

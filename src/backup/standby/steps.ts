@@ -8,10 +8,10 @@ import {
 } from '../../metadata/image.ts';
 import type { BeginRestoreRequest, StandbyStep } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Manifest } from '../manifest.ts';
-import { beginRequest } from '../restore/carry-out.ts';
 import { type RestoreOptions, sourceText } from '../restore/options.ts';
 import type { TopicPlan } from '../restore/plan-topics.ts';
 import { changesOf } from '../restore/validate.ts';
+import { beginRequest } from '../restore/write-state.ts';
 import { type Copy, copiesIn, extentOf, sourceOf } from './copy.ts';
 import type { Match, WantedTopic } from './match.ts';
 

@@ -48,7 +48,6 @@ import { cursorText, startOf } from '../../schedule/listed.ts';
 import { type Now, SteadyClock } from '../../schedule/steady-clock.ts';
 import { entryName, prefixOf } from '../../schedule/stored-records.ts';
 import type { Metrics } from '../../telemetry/metrics.ts';
-import { checkRestoreUnfinished } from '../backup/restore-fence.ts';
 import type { BrokerConfig } from '../broker-config.ts';
 import type { GroupConfig } from '../groups/group-config.ts';
 import type { MemoryBudget } from '../limits/memory-budget.ts';
@@ -201,8 +200,6 @@ export class Schedules implements TopicListener {
     );
     checkRequest(request);
     checkOpen(metadata.image, request);
-    if (request.isRestore)
-      checkRestoreUnfinished(metadata.image, Buffer.from(request.topicId).toString('base64url'));
     let bytes = 0;
     for (const entry of request.entries) bytes += scheduleEntryBytes(entry) + ITEM_OVERHEAD_BYTES;
     bytes = Math.min(bytes, memory.limitBytes * MEMORY_SHARES.scheduleRequest);
@@ -344,10 +341,14 @@ function decodeRequest(bytes: Uint8Array): ScheduleRequest {
 /**
  * A restore writes the entries of its backup, which would undo a client's cancellation or
  * replacement. Its own requests name no producer, and those of older versions, which cannot promote
- * a standby, lack `isRestore`. Clients retry this error.
+ * a standby, lack `restoreEpoch`. Clients retry this error.
  */
-function checkOpen(image: MetadataImage, { topic, producerId, isRestore }: ScheduleRequest): void {
-  const isClient = producerId !== undefined || (activeStandby(image) !== undefined && !isRestore);
+function checkOpen(
+  image: MetadataImage,
+  { topic, producerId, restoreEpoch }: ScheduleRequest,
+): void {
+  const isClient =
+    producerId !== undefined || (activeStandby(image) !== undefined && restoreEpoch === undefined);
   if (isClient && topicState(topicByName(image, topic)) === 'restoring')
     throw new ApiError(
       Errors.COORDINATOR_LOAD_IN_PROGRESS,

@@ -1,6 +1,7 @@
 import { checkBackupLevel } from '../../controller/topics/restore.ts';
 import { listedBrokers } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
 import { LIFE_CYCLE_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
@@ -15,7 +16,10 @@ import { type Need, onCluster } from './rights.ts';
 import type { UseCaseTable } from './use-case.ts';
 
 /** The use cases of backups and restores. `backup.proto` documents them. */
-export type BackupUseCases = BackupService;
+export interface BackupUseCases extends BackupService {
+  /** Precedes each request that has a restore epoch. */
+  confirmRestoreEpoch(restoreEpoch: number): Promise<void>;
+}
 
 /**
  * As in Kafka, ClusterAction is the right to copy every partition. Whoever has Alter could grant
@@ -83,6 +87,18 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
     needs: toBackUp,
     changes: ({ timeMs }) => [{ timeMs }],
     run: ({ controller, caller }, request) => controller.noteBackup(request, caller),
+  },
+  confirmRestoreEpoch: {
+    needs: toRestore,
+    async run({ metadata, controller, caller: { signal } }, restoreEpoch) {
+      // This broker may be what has hung.
+      await metadata.reached(await controller.currentPosition(signal), signal);
+      if (restoreEpoch < (metadata.image.restoreEpoch ?? 0))
+        throw new ApiError(
+          Errors.INVALID_REQUEST,
+          'another restore has completed since this one has read the cluster',
+        );
+    },
   },
   beginRestore: {
     needs: toRestore,

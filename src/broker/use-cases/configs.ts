@@ -6,7 +6,6 @@ import { alterBrokerConfigs } from '../../controller/settings/alter-broker-confi
 import { alterGroupConfigs } from '../../controller/settings/alter-group-configs.ts';
 import type { ConfigChanges, ConfigText } from '../../controller/settings/config-changes.ts';
 import type { ChangedTopic } from '../../controller/topics/change-topics.ts';
-import { checkNotPromoted } from '../../controller/topics/restore.ts';
 import {
   hasDynamicSettings,
   hasKafkaSettings,
@@ -56,11 +55,7 @@ export interface ConfigUseCases {
   /** The groups that have settings of their own. */
   listConfiguredGroups(): string[];
   readonly alterTopicConfigs: AlterConfigs;
-  alterBrokerConfigs(
-    changes: readonly ConfigChanges[],
-    validateOnly: boolean,
-    isRestore?: boolean,
-  ): Promise<ChangedTopic[]>;
+  readonly alterBrokerConfigs: AlterConfigs;
   readonly alterGroupConfigs: AlterConfigs;
 }
 
@@ -180,13 +175,12 @@ export const configUseCases: UseCaseTable<ConfigUseCases> = {
   alterBrokerConfigs: {
     needs: () => [onCluster('AlterConfigs')],
     changes: changesOf('broker'),
-    async run(context, changes, validateOnly, isRestore) {
+    async run(context, changes, validateOnly) {
       const {
         replicas: { image },
         controller,
         caller,
       } = context;
-      if (isRestore) checkNotPromoted(image);
       checkModeChange(context, changes);
       return hasDynamicSettings(image)
         ? await controller.alterBrokerConfigs(changes, validateOnly, caller)

@@ -6,7 +6,6 @@ import { GROUPS_TOPIC, topicByName } from '../../metadata/image.ts';
 import type { Right } from '../../model/acl.ts';
 import type { ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
-import { checkRestoreUnfinished } from '../backup/restore-fence.ts';
 import type { KafkaStarts } from '../groups/copy-offsets.ts';
 import type { GroupCoordinator } from '../groups/group-coordinator.ts';
 import type { GroupMember, MemberSink, Membership } from '../groups/group-member.ts';
@@ -141,12 +140,9 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
         ? [{ group, topics: [...new Set(offsets.map(({ partition }) => partition.topic))] }]
         : [],
     run: (context, groupId, request) =>
-      onReadable(context, request.offsets, (offsets) => {
-        if (request.isRestore)
-          for (const { topicId } of offsets)
-            checkRestoreUnfinished(context.metadata.image, topicId);
-        return context.groups.commit(groupId, { ...request, offsets });
-      }),
+      onReadable(context, request.offsets, (offsets) =>
+        context.groups.commit(groupId, { ...request, offsets }),
+      ),
   },
   fetchOffsets: {
     needs: describe,

@@ -40,7 +40,8 @@ export async function surveyCluster(
   };
   await Promise.all(known.brokers.map(probe));
   // The confirmation comes last, so it covers what has happened during the probes.
-  const { clusterId, controllerId, brokers, fencedBrokers, confirmation } = await describe(true);
+  const { clusterId, controllerId, brokers, fencedBrokers, confirmation, standby } =
+    await describe(true);
   // A broker may lag, and the level never falls.
   const [levels] = told.sort((a, b) => b.level - a.level);
   const surveyed = (broker: Broker, isInService: boolean): SurveyedBroker => ({
@@ -56,6 +57,7 @@ export async function surveyCluster(
     controllerId,
     isStale: controllerId < 0,
     metadataVersion: levels?.level,
+    ...(standby && { standby }),
     brokers: [
       ...brokers.map((broker) => surveyed(broker, true)),
       ...fencedBrokers.map((broker) => surveyed(broker, false)),

@@ -105,6 +105,8 @@ export interface ClusterSurvey {
   readonly metadataVersion: number | undefined;
   /** Sorted by node id. */
   readonly brokers: readonly SurveyedBroker[];
+  /** Set while the cluster follows the backups of another one, and serves no clients. */
+  readonly standby?: StandbyStatus | undefined;
 }
 
 /** A replica on a broker. */

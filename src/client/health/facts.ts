@@ -75,10 +75,9 @@ export async function gatherFacts(
   // The survey lets the asked node catch up. Before, a slow one may take itself for fenced, and
   // would not be asked for its problems.
   const survey = await admin.surveyCluster(options);
-  const [{ problems: reported, waiting }, tiers, { standby }] = await Promise.all([
+  const [{ problems: reported, waiting }, tiers] = await Promise.all([
     admin.listBrokerProblems(options),
     admin.describeTiers(options).catch(miss('tiered topics')),
-    admin.describeCluster(options),
   ]);
   const topics = await topicFacts(admin, survey, indexWaits(waiting), options);
   // Blocked partitions would explain the trouble of queues and transactions, and delay the verdict.
@@ -92,6 +91,7 @@ export async function gatherFacts(
     isServing ? scanTransactions(admin, nowMs, options).catch(miss('transactions')) : undefined,
   ]);
   transactions?.errors.forEach(miss('transactions'));
+  const { standby } = survey;
   return {
     ...topics,
     survey,

@@ -203,7 +203,6 @@ export class ScheduleSender {
           producerId,
           serial,
           entries,
-          isRestore: false,
         };
         isSent = true;
         const { error, refusals } = await this.#deps.channels.callAny(scheduleMethod, request, {

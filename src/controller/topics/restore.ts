@@ -12,7 +12,7 @@ import { EPOCH_GAP } from '../../metadata/recovery-gaps.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
 import { COPY_CUTOVER, clampEnds, formatCutover, parseCutover } from '../../model/cutover.ts';
 import { ApiError, Errors } from '../../model/errors.ts';
-import { BACKUP_LEVEL } from '../../model/features.ts';
+import { BACKUP_LEVEL, METADATA_VERSION, STANDBY_LEVEL } from '../../model/features.ts';
 import { type LeaderEpoch, leaderEpoch, type TopicId } from '../../model/ids.ts';
 import { errorOf, orThrow } from '../../model/refusal.ts';
 import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
@@ -31,9 +31,10 @@ export function checkBackupLevel(image: MetadataImage): void {
   requireFeature(image, BACKUP_LEVEL, 'backups need', 'UNSUPPORTED_VERSION');
 }
 
-/** A promotion that was paused would undo what has been changed since another has ended. */
-export function checkNotPromoted({ standby }: MetadataImage): void {
-  if (standby?.isPromoted) throw invalid('another run has completed the promotion of this cluster');
+/** Belongs in the same entry as the records that open topics. */
+export function raiseRestoreEpoch(plan: ChangePlan): void {
+  if ((plan.image.features.get(METADATA_VERSION) ?? 0) >= STANDBY_LEVEL)
+    plan.addWithoutLimit([{ type: 'restore-epoch', epoch: (plan.image.restoreEpoch ?? 0) + 1 }]);
 }
 
 export function noteBackup(plan: ChangePlan, timeMs: number): void {
@@ -111,6 +112,7 @@ export function finishRestore(plan: ChangePlan, topicIds: readonly string[]): vo
     if (restore.isRunning)
       orThrow(plan.add([{ type: 'topic-restore', topicId, ...restore, isRunning: false }]));
   }
+  raiseRestoreEpoch(plan);
 }
 
 /**
@@ -121,7 +123,6 @@ export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]
   const records = encoded.map(decoded);
   if (records.filter(({ type }) => type === 'queue').length > 1)
     throw invalid('a request restores at most one queue, as its position becomes the id');
-  if (records.some(({ type }) => type !== 'producer-ids')) checkNotPromoted(plan.image);
   for (const record of records) {
     const added = lacking(plan, record);
     if (added === undefined) continue;

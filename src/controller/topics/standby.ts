@@ -12,6 +12,7 @@ import { orThrow } from '../../model/refusal.ts';
 import type {
   BeginRestoreRequest,
   ChangeStandbyRequest,
+  StandbyState,
   StandbyStep,
 } from '../../rpc/generated/varve/v1/backup.ts';
 import type { ChangePlan, DecisionContext } from '../change-plan.ts';
@@ -19,9 +20,10 @@ import { recognizeKind } from './assign-kinds.ts';
 import { alterTopicConfigs, createPartitions } from './change-topics.ts';
 import { checkNewName } from './create-topics.ts';
 import { knownPlaces } from './replication-factor.ts';
-import { closedTopicOf, createClosedTopic } from './restore.ts';
+import { closedTopicOf, createClosedTopic, raiseRestoreEpoch } from './restore.ts';
 
-const MAX_ID_LENGTH = 256;
+const MAX_TEXT_LENGTH = 256;
+const MAX_CONFIGS = 100;
 
 /**
  * Changes a standby and its closed topics, unless it has changed since the caller has read it. So
@@ -37,9 +39,9 @@ export function changeStandby(
 ): boolean {
   const { image } = plan;
   requireFeature(image, STANDBY_LEVEL, 'a standby needs', 'UNSUPPORTED_VERSION');
-  if (!standby?.revision || !Object.values(standby).every(isWithinLimits))
+  if (!standby?.revision || !isWithinLimits(standby))
     throw invalid(
-      `a standby needs a revision, ids of at most ${MAX_ID_LENGTH} characters, and times from 0 on`,
+      `a standby needs a revision, texts of at most ${MAX_TEXT_LENGTH} characters, at most ${MAX_CONFIGS} settings, and times from 0 on`,
     );
   // A retry, whose first response was lost.
   if (image.standby?.revision === standby.revision) return true;
@@ -59,10 +61,14 @@ function openTopics(plan: ChangePlan): void {
       restore?.isRunning ? { type: 'topic-restore', topicId, ...restore, isRunning: false } : [],
     ),
   );
+  raiseRestoreEpoch(plan);
 }
 
-const isWithinLimits = (value: string | number | boolean): boolean =>
-  typeof value === 'string' ? value.length <= MAX_ID_LENGTH : Number(value) >= 0;
+const isWithinLimits = ({ configs, ...state }: StandbyState): boolean =>
+  Object.keys(configs).length <= MAX_CONFIGS &&
+  [...Object.values(state), ...Object.entries(configs).flat()].every((value) =>
+    typeof value === 'string' ? value.length <= MAX_TEXT_LENGTH : Number(value) >= 0,
+  );
 
 function checkEmpty(image: MetadataImage): void {
   const topic = liveTopics(image).find(({ name }) => !COORDINATOR_TOPICS.has(name));

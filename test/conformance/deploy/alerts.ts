@@ -221,7 +221,7 @@ export const alertSuite: Suite<Scene> = {
       await using client = await cluster.connect();
       const apply = (expectedRevision: string, revision: string, appliedMs: number) => {
         const ids = { revision, originalId: 'other', backup: '', promotion: '' };
-        const standby = { ...ids, appliedMs, maxAgeMs: 3_600_000, isPromoted: false };
+        const standby = { ...ids, appliedMs, maxAgeMs: 3_600_000, isPromoted: false, configs: {} };
         const request = { expectedRevision, standby, steps: [] };
         return channelsOf(client).callAny(backupMethods.changeStandby, request, {
           timeoutMs: 30_000,

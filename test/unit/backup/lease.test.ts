@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
 import { createBackup } from '../../../src/backup/create.ts';
-import { Lease, whileReading } from '../../../src/backup/lease.ts';
+import { Lease } from '../../../src/backup/lease.ts';
 import { pruneBackups } from '../../../src/backup/prune.ts';
 import { keeping } from '../../../src/backup/prune-rules.ts';
+import { whileReading } from '../../../src/backup/read-leases.ts';
 import { delay } from '../../../src/env/abortable.ts';
 import { FileError } from '../../../src/env/ports.ts';
 import { backupWorld, large, type MemoryStore } from './backup-world.ts';
@@ -81,9 +82,9 @@ test('a read-only source is read without a lease', async () => {
   const { deps, store, archive, ids, warnings } = await destination();
   store.before = (action, name) =>
     action === 'put' && Promise.reject(new FileError('EROFS', name, 'write'));
-  expect(
-    await whileReading(deps, (keepOnly) => keepOnly(ids, 't').then(() => archive.ids())),
-  ).toEqual(ids);
+  expect(await whileReading(deps, (keepOnly) => keepOnly(ids).then(() => archive.ids()))).toEqual(
+    ids,
+  );
   expect(warnings).toEqual([expect.stringMatching(/without a lease.*read-only/)]);
 });
 

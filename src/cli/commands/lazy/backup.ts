@@ -3,10 +3,11 @@ import { Archive } from '../../../backup/archive.ts';
 import { Cluster, isPassing } from '../../../backup/cluster.ts';
 import { backUpContinuously, RETRY_MS } from '../../../backup/continuous.ts';
 import { type BackupDeps, createBackup } from '../../../backup/create.ts';
-import { type LeaseDeps, whileReading } from '../../../backup/lease.ts';
+import type { LeaseDeps } from '../../../backup/lease.ts';
 import type { Manifest } from '../../../backup/manifest.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { keeping } from '../../../backup/prune-rules.ts';
+import { whileReading } from '../../../backup/read-leases.ts';
 import { Transfer } from '../../../backup/transfer.ts';
 import {
   type BackupSummary,

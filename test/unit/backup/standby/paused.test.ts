@@ -5,6 +5,7 @@ import { type BackupWorld, backupWorld } from '../backup-world.ts';
 import { drain, offsetsOf } from '../restore/readers.ts';
 import { imageOf, startFollower, topicsOf } from './two-sites.ts';
 
+const WRITES = ['AlterBrokerConfigs', 'NoteBackup', 'ResetOffsets', 'RestoreJobs', 'Schedule'];
 const RIGHT = { user: 'ann', producer: 't' };
 const SCHEDULED = { topic: 't', id: 'a', key: 'k', value: 'a', delayMs: 3_600_000 };
 
@@ -43,8 +44,8 @@ async function standbyOf(original: BackupWorld): Promise<BackupWorld> {
   return standby;
 }
 
-/** Holds all requests after the first `count`. Returns undefined if the promotion needs no more. */
-async function pausePromotion(standby: BackupWorld, count: number) {
+/** Holds all requests after the first `count`. Returns undefined if the run needs no more. */
+async function pauseRestore(standby: BackupWorld, count: number, options = {}) {
   const deps = standby.depsOf(await anotherClient(standby));
   const [reached, held] = [Promise.withResolvers<string>(), Promise.withResolvers<void>()];
   // The requests of the admin client pass here too.
@@ -59,8 +60,10 @@ async function pausePromotion(standby: BackupWorld, count: number) {
       return await call(...all);
     };
   }
-  const ended = restoreBackup(deps, {}).then(() => undefined);
+  const ended = restoreBackup(deps, options).then(() => undefined);
   const method = await standby.run(Promise.race([reached.promise, ended]));
+  // Lets the requests that were not held arrive.
+  await standby.pass(100);
   const wake = () => {
     held.resolve();
     return standby.run(ended.catch(({ message }) => message));
@@ -74,16 +77,21 @@ function metadataOf(world: BackupWorld) {
   return { access, brokerConfigs, queues, standby, topics };
 }
 
-test.for(['used', 'deleted', 'recreated'])(
-  'a promotion that wakes at any request undoes nothing after its topic was %s',
+const FATES = ['used', 'deleted', 'recreated'];
+
+test.for(['promotion', 'restore'].flatMap((kind) => FATES.map((fate) => [kind, fate])))(
+  'a %s that wakes at any request undoes nothing after its topic was %s',
   { timeout: 300_000 },
-  async (fate) => {
+  async ([kind, fate]) => {
     const original = await backedUp();
     const methods: string[] = [];
+    const isPromotion = kind === 'promotion';
+    // Until its plan has read the cluster, a restore is like one that starts later.
+    const first = isPromotion ? 0 : 3;
     for (;;) {
-      const standby = await standbyOf(original);
+      const standby = await (isPromotion ? standbyOf(original) : original.another({ seed: 2 }));
       const { run, admin, producer } = standby;
-      const paused = await pausePromotion(standby, methods.length);
+      const paused = await pauseRestore(standby, first + methods.length);
       if (paused === undefined) break;
       const where = `request ${methods.push(paused.method)}, ${paused.method}`;
       await standby.restore();
@@ -109,7 +117,10 @@ test.for(['used', 'deleted', 'recreated'])(
       }
       const before = metadataOf(standby);
 
-      expect.soft(await paused.wake(), where).toMatch(/was promoted with backup \S+ already/);
+      const message = await paused.wake();
+      if (isPromotion) expect.soft(message, where).toMatch(/was promoted with backup \S+ already/);
+      else if (WRITES.includes(paused.method))
+        expect.soft(message, where).toMatch(/another run has completed/);
       expect.soft(metadataOf(standby), where).toEqual(before);
       if (fate === 'deleted') continue;
       standby.cluster.servers.scheduler.skippedMs += 2 * SCHEDULED.delayMs;
@@ -117,7 +128,28 @@ test.for(['used', 'deleted', 'recreated'])(
       expect.soft(await drain(standby, 'q'), where).toEqual([]);
       expect.soft(await standby.read('t'), where).toEqual(['0:k=1', '1:k=2', '2:k=3']);
     }
-    const writes = ['AlterBrokerConfigs', 'ResetOffsets', 'RestoreJobs', 'Schedule'];
-    expect(methods).toEqual(expect.arrayContaining(writes));
+    expect(methods).toEqual(expect.arrayContaining(WRITES));
+  },
+);
+
+test.for([{}, { topic: 't' }])(
+  'a restore with %j goes on when that of another topic completes meanwhile',
+  { timeout: 300_000 },
+  async (options) => {
+    const original = await backedUp();
+    const methods: string[] = [];
+    for (let count = 0; ; count++) {
+      const target = await original.another({ seed: 2 });
+      const paused = await pauseRestore(target, count, options);
+      if (paused === undefined) break;
+      // A whole restore begins only in an empty cluster.
+      if (!('topic' in options) && topicsOf(target).length === 0) continue;
+      methods.push(paused.method);
+      await target.restore({ topic: 't', as: 'other' });
+      expect(await paused.wake(), paused.method).toBeUndefined();
+      expect(await target.read('t')).toEqual(['0:k=1', '1:k=2']);
+      expect(await offsetsOf(target, 'g')).toEqual([1]);
+    }
+    expect(methods).toContain('ResetOffsets');
   },
 );

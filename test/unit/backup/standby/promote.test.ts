@@ -3,7 +3,14 @@ import { createBackup } from '../../../../src/backup/create.ts';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
 import { large, strings } from '../backup-world.ts';
 import { drain } from '../restore/readers.ts';
-import { beforeCalls, imageOf, startFollower, type TwoSites, twoSites } from './two-sites.ts';
+import {
+  beforeCalls,
+  imageOf,
+  startFollower,
+  type TwoSites,
+  topicsOf,
+  twoSites,
+} from './two-sites.ts';
 
 /** The standby has the first record of the topics t and u. */
 async function followed(nodes = 1) {
@@ -196,12 +203,14 @@ test('a promotion that wakes after another has ended brings back no deleted user
   expect([...imageOf(standby).access.users.keys()]).toEqual([]);
 });
 
-test("a promotion warns if it lacks the follower's --config", async () => {
+test("a promotion keeps the follower's --config, and says so", async () => {
   const { standby, follow } = await followed();
   const configs = { 'retention.ms': '-1' };
   await follow({ configs });
   const warningsOf = async (options: object) =>
     (await standby.restore({ ...options, isDryRun: true })).plan.warnings;
-  expect(await warningsOf({})).toEqual([expect.stringContaining('in place of retention.ms=-1')]);
+  expect(await warningsOf({})).toEqual([expect.stringContaining('keep retention.ms=-1')]);
   expect(await warningsOf({ configs })).toEqual([]);
+  await standby.restore();
+  expect(topicsOf(standby).map(({ configs }) => configs.get('retention.ms'))).toEqual(['-1', '-1']);
 });

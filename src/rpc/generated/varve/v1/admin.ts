@@ -382,7 +382,7 @@ export interface AlterBrokerConfigsRequest {
   readonly set: { [key: string]: string };
   readonly unset: readonly string[];
   readonly validateOnly: boolean;
-  readonly isRestore?: boolean | undefined;
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface AlterBrokerConfigsRequest_SetEntry {
@@ -404,6 +404,7 @@ export interface ConfigEntry {
 export interface AlterConfigsRequest {
   readonly topics: readonly ConfigChanges[];
   readonly validateOnly: boolean;
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface ConfigChanges {

@@ -104,6 +104,7 @@ export interface ReadBatchesResponse {
 
 export interface NoteBackupRequest {
   readonly timeMs: number;
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface NoteBackupResponse {
@@ -117,6 +118,7 @@ export interface BeginRestoreRequest {
   readonly configs: { [key: string]: string };
   readonly origins: readonly TopicOrigin[];
   readonly leaderEpoch: number;
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface BeginRestoreRequest_ConfigsEntry {
@@ -158,6 +160,7 @@ export interface RestoreJobsResponse {
 
 export interface RestoreMetadataRequest {
   readonly records: readonly Uint8Array[];
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface RestoreMetadataResponse {
@@ -178,6 +181,12 @@ export interface StandbyState {
   readonly maxAgeMs: number;
   readonly promotion: string;
   readonly isPromoted: boolean;
+  readonly configs: { [key: string]: string };
+}
+
+export interface StandbyState_ConfigsEntry {
+  readonly key: string;
+  readonly value: string;
 }
 
 export interface StandbyStep {

@@ -136,7 +136,7 @@ export interface GroupOffset {
 export interface ResetOffsetsRequest {
   readonly groupId: string;
   readonly offsets: readonly OffsetCommit[];
-  readonly isRestore?: boolean | undefined;
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface ResetOffsetsResponse {
@@ -146,6 +146,7 @@ export interface ResetOffsetsResponse {
 export interface DeleteOffsetsRequest {
   readonly groupId: string;
   readonly partitions: readonly MemberPartition[];
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface DeleteOffsetsResponse {

@@ -11,7 +11,7 @@ export interface ScheduleRequest {
   readonly serial: number;
   readonly entries: readonly ScheduleEntry[];
   readonly fingerprint?: number | undefined;
-  readonly isRestore: boolean;
+  readonly restoreEpoch?: number | undefined;
 }
 
 export interface ScheduleEntry {

@@ -58,14 +58,11 @@ const MAX_DELAYED_PARTS = 4_000;
  * The most batches for one partition. They are stored one after the other, all within the time of
  * one call.
  */
-const MAX_BATCHES = 100;
+export const MAX_BATCHES = 100;
 
 /** Checks the records, and turns them into the batches that each attempt sends alike. Pure. */
 export function planSend({ topic, records }: messages.SendRequest, terms: SendTerms): SendPlan {
-  if (records.length > MAX_RECORDS)
-    throw invalid(
-      `the request has ${records.length} records; send at most ${MAX_RECORDS} at a time`,
-    );
+  checkRecordCount(records);
   const { partitionCount, keyless, nowMs } = terms;
   const byPartition = new Map<number, PlacedRecord[]>();
   const delayed: ScheduleEntry[] = [];
@@ -94,6 +91,11 @@ export function planSend({ topic, records }: messages.SendRequest, terms: SendTe
   for (const [partition, own] of byPartition)
     batches.set(partition, batchesOf(own, terms, `${topic}-${partition}`));
   return { positions, batches, delayed };
+}
+
+export function checkRecordCount({ length }: readonly unknown[]): void {
+  if (length > MAX_RECORDS)
+    throw invalid(`the request has ${length} records; send at most ${MAX_RECORDS} at a time`);
 }
 
 function entryOf(record: messages.NewRecord, partition: number, id: string): ScheduleEntry {

@@ -26,6 +26,7 @@ import { adminMethods } from '../rpc/api/services.ts';
 import type { SendRequest, SendResponse } from '../rpc/generated/varve/records/v1/records.ts';
 import type { Method } from '../rpc/method.ts';
 import { type Call, demandOn, notNegative, TIMEOUT_MS, topicOf, writeLimits } from './call.ts';
+import { hasDeduplicationIds, sendDeduplicated } from './send-deduplicated.ts';
 import { BATCH_BYTES, planSend, type SendPlan } from './send-plan.ts';
 import { invalid, recreated } from './statuses.ts';
 import { hashOf, randomNumber, sendId } from './tokens.ts';
@@ -94,6 +95,7 @@ export class Sends {
     id: Id | undefined,
     bytes: Uint8Array,
   ): Promise<SendPlan['positions']> {
+    if (hasDeduplicationIds(request)) return await sendDeduplicated(call, topic, request);
     // The salt of the id is in these bytes, so nobody else can test a guess of the records.
     if (id !== undefined)
       return await store(call, topic, request, { ...id, fingerprint: crc32c(bytes) }, id);

@@ -1,4 +1,5 @@
 import { type Setting, SettingError, type SettingGroup, setting } from '../config/setting.ts';
+import { retentionCovering } from '../model/deduplication.ts';
 import { type TopicTierConfig, topicTierSettings } from './tier-settings.ts';
 
 /**
@@ -43,6 +44,7 @@ export interface TopicLogConfig extends Partial<TopicTierConfig> {
   readonly maxCompactionLagMs: number;
   // Only a topic has these: there is no default for all topics.
   readonly keyIndex?: KeyIndexKind;
+  readonly deduplicationWindowMs?: number;
   readonly deletionProtection?: boolean;
   readonly hasDeadLetters?: boolean;
   readonly retentionIgnoredQueues?: readonly string[];
@@ -73,6 +75,7 @@ export type TopicDefaults = Omit<TopicLogConfig, OwnSetting>;
 type OwnSetting =
   | keyof TopicTierConfig
   | 'keyIndex'
+  | 'deduplicationWindowMs'
   | 'deletionProtection'
   | 'hasDeadLetters'
   | 'retentionIgnoredQueues'
@@ -304,6 +307,11 @@ const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>>
     default: false,
     doc: 'The event store is being filled, and refuses other writers and reads of keys. `varve events copy` and `import` set it, and remove it at their end. It needs `metadata.version` 6.',
   }),
+  deduplicationWindowMs: setting.ms({
+    key: 'deduplication.window.ms',
+    default: 0,
+    doc: 'For this long after a record with a deduplication id, others with its key and id are dropped. With 0 the topic refuses ids. A window implies `key.index=lookup`, `LogAppendTime`, clean elections and at least as much retention, and rules out compaction and added partitions. It needs `metadata.version` 7.',
+  }),
   keyIndex: setting.oneOf({
     key: 'key.index',
     default: 'none',
@@ -364,5 +372,7 @@ export function topicLogConfig(
       onInvalid(error);
     }
   }
+  const { deduplicationWindowMs = 0, retentionMs } = values as unknown as TopicLogConfig;
+  Object.assign(values, { retentionMs: retentionCovering(deduplicationWindowMs, retentionMs) });
   return Object.freeze(values) as unknown as TopicLogConfig;
 }

@@ -1,4 +1,5 @@
 import { assert, unreachable } from '../model/assert.ts';
+import { deduplicationDefaults } from '../model/deduplication.ts';
 import {
   DEGRADED_LEVEL,
   DYNAMIC_SETTINGS_LEVEL,
@@ -72,7 +73,7 @@ export interface TopicImage {
   readonly configs: ReadonlyMap<string, string>;
   /** Stored from metadata.version 7 on. An ordinary topic has none. */
   readonly kind?: TopicKind;
-  /** Set with `kind`. Read it with `ownConfigsOf`. */
+  /** Set with `kind` or a deduplication window. Read it with `ownConfigsOf`. */
   readonly ownConfigs?: ReadonlyMap<string, string>;
   /** Set if a restore has made the topic. */
   readonly restore?: TopicRestore;
@@ -710,10 +711,15 @@ function withTopicKind(
   return changedTopic(image, withOwnConfigs({ ...topic, kind }, new Map(own)));
 }
 
-const withOwnConfigs = (topic: TopicImage, own: ReadonlyMap<string, string>): TopicImage =>
-  topic.kind === undefined
+function withOwnConfigs(
+  { ownConfigs: _, ...topic }: TopicImage,
+  own: ReadonlyMap<string, string>,
+): TopicImage {
+  const defaults = [...kindDefaults(topic.kind), ...deduplicationDefaults(own)];
+  return defaults.length === 0
     ? { ...topic, configs: own }
-    : { ...topic, ownConfigs: own, configs: new Map([...kindDefaults(topic.kind), ...own]) };
+    : { ...topic, ownConfigs: own, configs: new Map([...defaults, ...own]) };
+}
 
 /** The topic may not exist, because a snapshot also lists topics that were removed earlier. */
 function withoutTopic(image: MetadataImage, id: TopicId): Partial<MetadataImage> {

@@ -122,6 +122,9 @@ export const JOB_LEASES_LEVEL = 7;
 /** From this level on, every leader of a queue can skip the missed ticks of a schedule. */
 export const MISSED_TICKS_LEVEL = 7;
 
+/** From this level on, every leader checks the deduplication ids of ordinary topics. */
+export const DEDUPLICATION_LEVEL = 7;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

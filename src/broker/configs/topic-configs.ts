@@ -10,6 +10,7 @@ import { type MetadataImage, ownConfigsOf, type TopicImage } from '../../metadat
 import { isTiered } from '../../metadata/tiers.ts';
 import { kindDefaultsOf } from '../../metadata/topic-kinds.ts';
 import { MIN_IN_SYNC, minInSyncOf } from '../../metadata/topic-safety.ts';
+import { deduplicationDefaults, deduplicationWindowOf } from '../../model/deduplication.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
 
@@ -27,7 +28,8 @@ export function describeConfigs(
 ): ConfigEntry[] {
   const isWanted = ({ key }: Setting<unknown>): boolean => keys.length === 0 || keys.includes(key);
   const names = Object.keys(topicLogDefaultSettings) as (keyof TopicDefaults)[];
-  const layers = { topic: ownConfigsOf(topic), kind: kindDefaultsOf(image, topic) };
+  const kind = new Map([...kindDefaultsOf(image, topic), ...impliedByWindow(image, topic, own)]);
+  const layers = { topic: ownConfigsOf(topic), kind };
   const withoutDefault = [...settingsWithoutDefault, ...Object.values(inertTopicSettings)]
     .filter(isWanted)
     .map((setting) => describe(setting, layers, []));
@@ -41,6 +43,18 @@ export function describeConfigs(
     )
     .concat(withoutDefault)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+function impliedByWindow(image: MetadataImage, { configs }: TopicImage, own: TopicDefaults) {
+  const implied = new Map(deduplicationDefaults(configs));
+  const windowMs = deduplicationWindowOf(configs);
+  if (
+    windowMs > 0 &&
+    !configs.has('retention.ms') &&
+    logConfigOf(image, configs, own).config.retentionMs === windowMs
+  )
+    implied.set('retention.ms', `${windowMs}`);
+  return implied;
 }
 
 /** The defaults of a setting, the strongest first. */

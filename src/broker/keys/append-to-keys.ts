@@ -10,6 +10,7 @@ import type { KeyAppend, KeyAppended, KeyRecord } from '../../rpc/generated/varv
 import type { MemoryBudget } from '../limits/memory-budget.ts';
 import type { PartitionMeters } from '../monitoring/partition-meters.ts';
 import { ITEM_OVERHEAD_BYTES } from '../produce/produce.ts';
+import { checkDeduplicated, findOriginal } from './deduplication.ts';
 import { idBytes, type KeyDeps, KeyedPartition } from './keyed-partition.ts';
 import { byKey, type PlacedRecord, readAppend, versionsOf } from './stored-records.ts';
 
@@ -49,10 +50,7 @@ export async function appendToKeys(
   checkAppend(append);
   const keys = [...records, ...conditions].map(({ key }) => key);
   const keyed = new KeyedPartition(deps, append, keys, append.timeoutMs || DEFAULT_TIMEOUT_MS);
-  if (keyed.isLookup) {
-    const detail = `topic ${append.topic} has key.index=lookup, so its keys have no versions; create a topic with key.index=events or key.index=table`;
-    throw new ApiError(Errors.INVALID_REQUEST, detail);
-  }
+  if (keyed.isLookup) checkDeduplicated(keyed, append);
   const id = append.id === '' ? undefined : idBytes(append.id);
   // A repeat may name its keys in another order, and the index has an id under the first key.
   const idKeys = id === undefined ? [] : distinctKeys(records);
@@ -75,6 +73,13 @@ export async function appendToKeys(
       // The first key comes last: under it any write with the id counts, whatever its other keys.
       let found = idKeys.length - 1;
       while (found >= 0 && newest[conditions.length + found]! <= (dismissed[found] ?? -1)) found--;
+      if (found >= 0 && keyed.isLookup) {
+        const original = await findOriginal(keyed, tables, hashes[0]!, newest[0]!, nowMs);
+        if (original)
+          return resultOf(keyed, placedAt(original.offset, records), true, original.timestampMs);
+        if (original === null) dismissed[0] = newest[0]!;
+        continue;
+      }
       if (found >= 0) {
         // One look-up serves all keys, as thousands of them may have the id from other writes.
         const slices = new TimeSlices(deps.clock, deps.timers);

@@ -8,6 +8,7 @@ import { topicByName } from '../../metadata/image.ts';
 import { ApiError, Errors, type ProtocolError } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type Offset, offsetAfter, partitionName } from '../../model/ids.ts';
 import { errorOf, type Refusal, refuse } from '../../model/refusal.ts';
+import { MAX_ID_BYTES } from '../../records/append-id.ts';
 import type { Partition } from '../../replication/partition.ts';
 import type { ReplicaManager } from '../../replication/replica-manager.ts';
 import { readAppend } from './stored-records.ts';
@@ -15,7 +16,6 @@ import { readAppend } from './stored-records.ts';
 /** How long a request waits for an index that still loads. Then its client is told to retry. */
 const LOAD_MAX_WAIT_MS = 1_000;
 const LOAD_CHECK_MS = 5;
-const MAX_ID_BYTES = 256;
 
 export interface KeyDeps {
   readonly clock: Clock;
@@ -65,6 +65,9 @@ export class KeyedPartition {
   /** The topic is an ordinary one: its keys have no versions, and may be in any partition. */
   readonly isLookup: boolean;
   readonly deadlineMs: number;
+  /** The deduplication window; 0 for none. */
+  readonly windowMs: number;
+  readonly #partitionCount: number;
   readonly #deps: KeyDeps;
 
   /** @param keys all keys that the request names */
@@ -80,16 +83,23 @@ export class KeyedPartition {
     }
     if (found.partition.log.config.isIncompleteCopy && !claim.mayBeIncomplete)
       throw errorOf(INCOMPLETE_COPY);
-    const partitionCount = topicByName(deps.replicas.image, topic)!.partitions.length;
-    for (const key of keyIndex === 'lookup' ? [] : keys) {
-      const misplaced = checkPlace(key, partition, partitionCount);
-      if (misplaced !== null) throw new ApiError(misplaced.error, misplaced.detail);
-    }
+    this.#partitionCount = topicByName(deps.replicas.image, topic)!.partitions.length;
     this.partition = found.partition;
     this.isLookup = keyIndex === 'lookup';
     this.isTable = keyIndex === 'table';
     this.deadlineMs = deps.clock.monotonicMs() + timeoutMs;
+    this.windowMs = found.partition.log.config.deduplicationWindowMs ?? 0;
     this.#deps = deps;
+    if (!this.isLookup) for (const key of keys) this.requirePlace(key);
+  }
+
+  requirePlace(key: Uint8Array): void {
+    const misplaced = checkPlace(
+      key,
+      this.partition.topicPartition.partition,
+      this.#partitionCount,
+    );
+    if (misplaced !== null) throw errorOf(misplaced);
   }
 
   get name(): string {

@@ -37,10 +37,10 @@ export const keyUseCases: UseCaseTable<KeyUseCases> = {
     ],
     async run(context, append) {
       const erasure = erasureOfRecords(append.records);
-      // In a table such a record is a plain tombstone.
-      const erases =
-        erasure !== undefined &&
-        context.replicas.partition(append.topic, append.partition)?.log.config.keyIndex !== 'table';
+      // In a table or an ordinary topic such a record is a plain tombstone.
+      const kind =
+        erasure && context.replicas.partition(append.topic, append.partition)?.log.config.keyIndex;
+      const erases = erasure !== undefined && kind !== 'table' && kind !== 'lookup';
       const isOneMarker = erases && append.records.length === 1;
       if (append.ifFinished && !isOneMarker)
         throw new ApiError(

@@ -66,7 +66,10 @@ export interface SendOptions {
  * A record to schedule, with either `delayMs` or `at`. Its timestamp will be the time of its
  * arrival.
  */
-export type ScheduledRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs'> & {
+export type ScheduledRecord<K, V> = Omit<
+  ProducerRecord<K, V>,
+  'timestampMs' | 'deduplicationId'
+> & {
   /**
    * Names the record within its topic, to replace or cancel it: at most 256 bytes, and unique by
    * default.
@@ -112,7 +115,10 @@ export type RepeatRule = {
  * A record that arrives at each tick of its rule, with the headers `varve-schedule-id` and
  * `varve-tick-ms`. Without a `value` it has the value null.
  */
-export type RepeatingRecord<K, V> = Omit<ProducerRecord<K, V>, 'timestampMs' | 'value'> &
+export type RepeatingRecord<K, V> = Omit<
+  ProducerRecord<K, V>,
+  'timestampMs' | 'value' | 'deduplicationId'
+> &
   Partial<Pick<ProducerRecord<K, V>, 'value'>> & {
     /** Names the record within its topic, to replace or cancel it: at most 256 bytes. */
     readonly id: string;

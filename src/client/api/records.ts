@@ -25,6 +25,11 @@ export interface ProducerRecord<K, V> {
   readonly partition?: number;
   /** Ms since 1970; now, if not given. */
   readonly timestampMs?: number;
+  /**
+   * The record is dropped if one with the same key and id was stored within the topic's
+   * `deduplication.window.ms`. 1 to 256 bytes. It needs a key, and no `partition` or `timestampMs`.
+   */
+  readonly deduplicationId?: string;
 }
 
 /** Where a record was stored. */
@@ -39,6 +44,11 @@ export interface RecordMetadata {
    * Time of the record in ms since 1970: its own, or that of the append if the topic keeps that.
    */
   readonly timestampMs: number;
+  /**
+   * Set for a record with a `deduplicationId`. If true, it was stored before, perhaps by an attempt
+   * of this call whose response was lost. The other fields then describe that record.
+   */
+  readonly duplicate?: boolean;
 }
 
 /** A record that was read. */

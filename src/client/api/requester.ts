@@ -19,7 +19,7 @@ export interface RequesterOptions<
 }
 
 /** A job to send. */
-export interface JobRequest<K, V> extends Omit<ProducerRecord<K, V>, 'topic'> {
+export interface JobRequest<K, V> extends Omit<ProducerRecord<K, V>, 'topic' | 'deduplicationId'> {
   /** A topic of the queue. It may be left out if the queue has only one. */
   readonly topic?: string;
 }

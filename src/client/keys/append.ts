@@ -1,6 +1,6 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
 import { ERASED_JOBS_LEVEL } from '../../model/features.ts';
-import { withAppendId } from '../../records/append-id.ts';
+import { MAX_ID_BYTES, withAppendId } from '../../records/append-id.ts';
 import type { RecordHeader } from '../../records/record.ts';
 import type { KeyAppended, KeyHeader, KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { Expected, Version, WriteOptions, Written } from '../api/keys.ts';
@@ -17,7 +17,7 @@ import {
   type PendingBytes,
   shownKey,
 } from './key-codec.ts';
-import { APPENDS, ITEM_BYTES } from './key-stream.ts';
+import { APPENDS, BROKER_TIMEOUT_MS, ITEM_BYTES, MAX_PARTS, PART_BYTES } from './key-stream.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
 
 /** What an append does to one key. */
@@ -51,20 +51,8 @@ export const eventNames: typeof writeNames & { readonly eventHeaders: true } = {
   eventHeaders: true,
 };
 
-const MAX_ID_BYTES = 256;
-/**
- * Of one append: its records, their headers and its conditions. A broker limits the memory of a
- * decoded request.
- */
-const MAX_PARTS = 10_000;
 const HALF_A_PAIR =
   'an `id` has half a surrogate pair, so another write may count as its repeat; give valid Unicode';
-const PART_BYTES = 64;
-/**
- * How long a leader waits for its replicas. Then it answers, and the client looks for another
- * leader.
- */
-const BROKER_TIMEOUT_MS = 5_000;
 
 /**
  * One atomic write. The constructor checks it, and `send` repeats it with one id until its outcome

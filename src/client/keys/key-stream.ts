@@ -89,6 +89,17 @@ export const POLLS: StreamKind<KeyRead, KeyRecords> = {
  * 10,000 items that a broker takes.
  */
 export const ITEM_BYTES = 256;
+/**
+ * Of one append: its records, their headers and its conditions. A broker limits the memory of a
+ * decoded request.
+ */
+export const MAX_PARTS = 10_000;
+export const PART_BYTES = 64;
+/**
+ * How long a leader waits for its replicas. Then it answers, and the client looks for another
+ * leader.
+ */
+export const BROKER_TIMEOUT_MS = 5_000;
 const MESSAGE_BYTES = 1024 * 1024;
 const WITHDRAWALS_IN_A_MESSAGE = 1_000;
 

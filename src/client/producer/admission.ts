@@ -11,7 +11,7 @@ import { argumentError, VarveError } from '../errors.ts';
 import { Fifo } from '../fifo.ts';
 import { partitionIndex } from '../options.ts';
 import { UNKNOWN_TOPIC_MAX_WAIT_MS } from '../retry.ts';
-import type { ProducerBatch } from './producer-batch.ts';
+import { ProducerBatch } from './producer-batch.ts';
 import type { RecordAccumulator, TopicQueues } from './record-accumulator.ts';
 import type { Sender } from './sender.ts';
 
@@ -32,6 +32,9 @@ export interface AdmissionDeps {
  * The batch that has taken a record as its last one, or the promise of a record that has to wait.
  */
 export type Admitted = ProducerBatch | Promise<RecordMetadata>;
+
+export const promiseOf = (admitted: Admitted): Promise<RecordMetadata> =>
+  admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
 
 /** A record that waits for its topic, its partition or buffer space. */
 interface Waiting {
@@ -70,6 +73,8 @@ export class Admission {
   readonly #waitingForMetadata = new Map<string, Waiting[]>();
   /** Records that wait for buffer space, in order. */
   readonly #blocked = new Fifo<Waiting>();
+  /** By topic, the newest record that had to wait and leaves its partition to be picked. */
+  readonly #lastWaiting = new Map<string, Promise<unknown>>();
   #serial = 0;
   #waitingCount = 0;
   #awaitsSpace = false;
@@ -104,7 +109,19 @@ export class Admission {
     const waiting = this.#newWaiting(name, record, wanted, signal);
     if (missing === undefined) this.#block(waiting);
     else this.#await(waiting, missing);
+    if (wanted < 0) this.#lastWaiting.set(name, waiting.promise);
     return waiting.promise;
+  }
+
+  /** Resolves when the records so far whose keys belong to a partition are stored or have failed. */
+  async drain(name: string, partition: number): Promise<void> {
+    await this.#lastWaiting.get(name)?.catch(() => {});
+    const queue = this.#accumulator.topic(name)?.queues[partition];
+    if (queue === undefined || queue.isEmpty) return;
+    // This ends the lingering. To await it would let any other partition hold this one up.
+    void this.#accumulator.flush();
+    this.#sender.wake();
+    await queue.settled();
   }
 
   /** The promises of all records that wait. */

@@ -13,7 +13,8 @@ import { partitionIndex, topicName, type UnknownOptions, wholeNumber } from '../
 import { type Encoder, encoderOf, promisedBytes, serializationError } from '../serializer.ts';
 import { TurnClock } from '../turn-clock.ts';
 import { readBackWarnings } from '../warnings.ts';
-import { Admission, type Admitted } from './admission.ts';
+import { Admission, type Admitted, promiseOf } from './admission.ts';
+import { DeduplicatingSender } from './deduplicating-sender.ts';
 import { ProducerBatch, type ProducerIdentity } from './producer-batch.ts';
 import type { ProducerLimits, ProducerSettings } from './producer-options.ts';
 import { Receipts } from './receipts.ts';
@@ -69,6 +70,7 @@ export class Outbox {
   readonly #accumulator: RecordAccumulator;
   readonly #admission: Admission;
   readonly #sender: Sender;
+  readonly #deduplicating: DeduplicatingSender;
   readonly #stops: readonly (() => void)[];
 
   constructor(
@@ -95,6 +97,10 @@ export class Outbox {
       metadata,
       accumulator,
       sender,
+    });
+    this.#deduplicating = new DeduplicatingSender({ ...settings, partitioner }, env, {
+      ...deps,
+      admission: this.#admission,
     });
     this.#stops = [
       metadata.onChange(() => this.#admission.refresh()),
@@ -129,21 +135,24 @@ export class Outbox {
   }
 
   /** Throws the errors that are known at once. */
-  sendEncoded(
-    { topic, record, partition }: EncodedRecord,
-    signal?: AbortSignal,
-  ): Promise<RecordMetadata> {
-    const admitted = this.#admission.send(topic, record, partition, signal);
-    return admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
+  sendEncoded({ topic, record, partition }: EncodedRecord): Promise<RecordMetadata> {
+    return promiseOf(this.#admission.send(topic, record, partition, undefined));
   }
 
   /** Resolves when every record sent before is stored or has failed; nothing lingers meanwhile. */
   async flush(): Promise<void> {
-    await this.serializing.flush(() => {
-      const waiting = this.#admission.waiting();
-      this.#sender.wake();
-      return Promise.all([this.#accumulator.flush(), Promise.allSettled(waiting)]);
+    await this.serializing.flush(async () => {
+      const pending = this.#deduplicating.pending();
+      // Plain records may be among these, and they reach their batches only afterwards.
+      if (pending.length > 0) await Promise.allSettled([...pending, this.#flushBatches()]);
+      await this.#flushBatches();
     });
+  }
+
+  async #flushBatches(): Promise<void> {
+    const waiting = this.#admission.waiting();
+    this.#sender.wake();
+    await Promise.all([this.#accumulator.flush(), Promise.allSettled(waiting)]);
   }
 
   /** The records from now on belong to the transaction of this epoch. The outbox must be empty. */
@@ -164,12 +173,12 @@ export class Outbox {
     const error = closedError('producer');
     this.serializing.failAll(error);
     this.#admission.failAll(error);
+    this.#deduplicating.close(error);
     await this.#sender.close(error);
   }
 
   #send(record: AnyOutgoing, signal: AbortSignal | undefined): Promise<RecordMetadata> {
-    const admitted = this.#admit(record, signal);
-    const sent = admitted instanceof ProducerBatch ? admitted.promiseOfLast() : admitted;
+    const sent = promiseOf(this.#admit(record, signal));
     return signal === undefined ? sent : orAbort(sent, signal);
   }
 
@@ -180,9 +189,10 @@ export class Outbox {
       const topic = topicName(given.topic);
       const record = this.recordOf(topic, given);
       const wanted = given.partition === undefined ? -1 : partitionIndex(given.partition, topic);
+      const id = this.#deduplicating.idOf(given);
       return this.serializing.isReady(record)
-        ? this.#admission.send(topic, record, wanted, signal)
-        : this.#admitLater(topic, record, wanted, signal);
+        ? this.#route(topic, record, wanted, id, signal)
+        : this.#admitLater(topic, record, wanted, id, signal);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -191,12 +201,26 @@ export class Outbox {
   #admitLater(
     topic: string,
     encoded: NewRecord | Promise<NewRecord>,
-    partition: number,
+    wanted: number,
+    id: string | undefined,
     signal: AbortSignal | undefined,
   ): Promise<RecordMetadata> {
     return this.serializing.add(encoded, signal, (record) =>
-      this.sendEncoded({ topic, record, partition }, signal),
+      promiseOf(this.#route(topic, record, wanted, id, signal)),
     );
+  }
+
+  #route(
+    topic: string,
+    record: NewRecord,
+    wanted: number,
+    id: string | undefined,
+    signal: AbortSignal | undefined,
+  ): Admitted {
+    if (id !== undefined) return this.#deduplicating.send(topic, copyOf(record), id, signal);
+    return this.#deduplicating.isBusy(topic)
+      ? this.#deduplicating.hold(topic, copyOf(record), wanted, signal)
+      : this.#admission.send(topic, record, wanted, signal);
   }
 
   // Hot path: it allocates only the record as it will be written.
@@ -276,6 +300,7 @@ const recordFields = {
   timestampMs: true,
   offset: true,
   attempt: true,
+  deduplicationId: true,
 } as const;
 
 // Hot path: the same as `recordFields`, and faster than a look-up there.
@@ -287,7 +312,8 @@ const isRecordField = (name: string): boolean =>
   name === 'headers' ||
   name === 'timestampMs' ||
   name === 'offset' ||
-  name === 'attempt';
+  name === 'attempt' ||
+  name === 'deduplicationId';
 
 const timeOf = (timestampMs: number): number =>
   wholeNumber('the timestampMs of a record', timestampMs, { min: 0 });

@@ -114,6 +114,11 @@ export class PartitionQueue {
     return this.#lastBatchBytes;
   }
 
+  /** Resolves when the present batches are stored or have failed. */
+  settled(): Promise<unknown> {
+    return Promise.allSettled([...this.#sent, ...this.#waiting].map(({ outcome }) => outcome));
+  }
+
   get needsProducerId(): boolean {
     return this.#settings.isIdempotent && this.#identity === undefined;
   }

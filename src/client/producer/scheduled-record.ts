@@ -39,6 +39,10 @@ export function entryOf<K, V>(
   newId: () => string,
   encode: (record: ProducerRecord<K, V>) => NewRecord | Promise<NewRecord>,
 ): ScheduleEntry | Promise<ScheduleEntry> {
+  if (Object(given).deduplicationId !== undefined)
+    throw argumentError(
+      'a scheduled record takes no `deduplicationId`; with an `id` it replaces one that still waits',
+    );
   onlyKnown<object>('a scheduled record', given, 'offset' in given ? fieldsOfRead : fields);
   const { topic, key = null, headers, partition, id, delayMs, at } = given;
   const repeat = repeatOf(given);

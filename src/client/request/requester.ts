@@ -94,6 +94,8 @@ export class Requester<
     if (this.#closing.hasBegun) throw closedError('requester');
     if (typeof job !== 'object' || job === null || !('value' in job))
       throw argumentError('`request` needs a job, such as `{ value }`');
+    if (Object(job).deduplicationId !== undefined)
+      throw argumentError('a request takes no `deduplicationId`: a dropped one would get no reply');
     onlyKnown('`request`', options, { timeoutMs: true, signal: true, expires: true });
     const { timeoutMs = this.#deps.requestTimeoutMs, signal, expires = true } = options;
     milliseconds('timeoutMs', timeoutMs, 1);

@@ -243,9 +243,13 @@ function commitOf({ topic, partition, nextOffset }: NextOffset): OffsetCommit {
   };
 }
 
-/** Throws on scheduling options. A mere warning would commit the record for immediate delivery. */
+/** Throws on options that a transaction lacks. A mere warning would commit the record without them. */
 export function requireUnscheduled<R extends object>(record: R): R {
-  const { delayMs, at, cron, everyMs } = Object(record);
+  const { delayMs, at, cron, everyMs, deduplicationId } = Object(record);
+  if (deduplicationId !== undefined)
+    throw argumentError(
+      'a record with a `deduplicationId` cannot be part of a transaction; use a producer without a `transactionalId`',
+    );
   if ([delayMs, at, cron, everyMs].every((each) => each === undefined)) return record;
   throw noSchedules();
 }

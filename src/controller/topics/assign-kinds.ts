@@ -1,4 +1,4 @@
-import type { MetadataImage, TopicImage } from '../../metadata/image.ts';
+import { type MetadataImage, ownConfigsOf, type TopicImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { inferKind, storesKinds } from '../../metadata/topic-kinds.ts';
 import type { TopicId } from '../../model/ids.ts';
@@ -24,7 +24,7 @@ export function adopt(image: MetadataImage, topic: TopicImage, kind: TopicKind):
   const isDone = storesKinds(image)
     ? topic.kind !== undefined
     : [...storedDefaults(kind).keys()].every((key) => topic.configs.has(key));
-  const own = [...topic.configs].filter(([key]) => key !== DEAD_LETTERS_SETTING);
+  const own = [...ownConfigsOf(topic)].filter(([key]) => key !== DEAD_LETTERS_SETTING);
   return isDone ? [] : settingRecords(image, topic.topicId, kind, new Map(own));
 }
 

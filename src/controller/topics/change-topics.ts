@@ -9,12 +9,14 @@ import {
 } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { kindDefaultsOf } from '../../metadata/topic-kinds.ts';
+import { DEDUPLICATION_WINDOW, deduplicationWindowOf } from '../../model/deduplication.ts';
 import type { NodeId, TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
 import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
 import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { checkPartitionCount } from './create-topics.ts';
+import { checkDeduplication } from './deduplicated-topics.ts';
 import { checkProtection } from './deletion-protection.ts';
 import { canBeKept, hideTopic, type KeptPeriod } from './hide-topic.ts';
 import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
@@ -133,6 +135,10 @@ export function createPartitions(
       const detail = `topic "${name}" cannot get more partitions: it has key.index, and its keys would move away from their records`;
       return refuse('INVALID_PARTITIONS', detail);
     }
+    if (deduplicationWindowOf(topic.configs) > 0) {
+      const detail = `topic "${name}" cannot get more partitions while it has ${DEDUPLICATION_WINDOW}: its keys would move away from their ids`;
+      return refuse('INVALID_PARTITIONS', detail);
+    }
     const count = topic.partitions.length;
     const refusal = checkPartitionCount(name, totalCount, config);
     if (refusal !== null) return refusal;
@@ -195,6 +201,7 @@ export function alterTopicConfigs(
     const refusal =
       checkKeyedConfigs(configs, inForce) ??
       checkOlderNodes(inForce, plan.image) ??
+      checkDeduplication(name, ownConfigsOf(topic), wanted) ??
       checkTieredConfigs(plan.image, topic, inForce);
     if (refusal !== null) return refusal;
     return [...(topic.kind ? wanted : inForce)]

@@ -8,6 +8,7 @@ import type { ControllerConfig } from '../controller-config.ts';
 import { type ConfigText, initialConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { settingRecords } from './assign-kinds.ts';
+import { checkDeduplication } from './deduplicated-topics.ts';
 import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
 import { assignReplicas, type ReplicaAssignment } from './manual-assignment.ts';
 import {
@@ -91,7 +92,10 @@ export function createTopic(
   if ('error' in configs) return configs;
   const kind = ofQueue ?? keyedKind(configs.get('key.index'));
   const all = new Map([...storedDefaults(kind), ...configs]);
-  const unfit = checkOlderNodes(all, image) ?? checkTieredConfigs(image, { name, configs: all });
+  const unfit =
+    checkOlderNodes(all, image) ??
+    checkDeduplication(name, configs) ??
+    checkTieredConfigs(image, { name, configs: all });
   if (unfit !== null) return unfit;
 
   const full = plan.checkCapacity(1 + place.partitionCount + all.size);

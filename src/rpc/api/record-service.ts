@@ -26,6 +26,9 @@ export const MAX_CURSOR_BYTES: number = 1024 * 1024;
 
 type Draft<T> = { -readonly [name in keyof T]: T[name] };
 
+const idBytesOf = ({ deduplicationId }: messages.NewRecord): Uint8Array | undefined =>
+  deduplicationId === undefined ? undefined : Buffer.from(deduplicationId);
+
 const newRecordCodec: EntryCodec<messages.NewRecord> = {
   size: (record) =>
     presentBytesFieldSize(record.key) +
@@ -35,7 +38,8 @@ const newRecordCodec: EntryCodec<messages.NewRecord> = {
     presentIntegerFieldSize(record.partition) +
     integerFieldSize(record.delayMs) +
     integerFieldSize(record.atMs) +
-    textFieldSize(record.scheduleId),
+    textFieldSize(record.scheduleId) +
+    presentBytesFieldSize(idBytesOf(record)),
 
   write(writer, record) {
     writer.presentBytesField(1, record.key);
@@ -46,6 +50,7 @@ const newRecordCodec: EntryCodec<messages.NewRecord> = {
     writer.integerField(6, record.delayMs);
     writer.integerField(7, record.atMs);
     writer.textField(8, record.scheduleId);
+    writer.presentBytesField(9, idBytesOf(record));
   },
 
   read(reader) {
@@ -59,6 +64,7 @@ const newRecordCodec: EntryCodec<messages.NewRecord> = {
       delayMs: 0,
       atMs: 0,
       scheduleId: '',
+      deduplicationId: undefined,
     };
     while (reader.hasMore) {
       const tag = reader.tag();
@@ -70,6 +76,7 @@ const newRecordCodec: EntryCodec<messages.NewRecord> = {
       else if (tag === integerTag(6)) record.delayMs = reader.int64();
       else if (tag === integerTag(7)) record.atMs = reader.int64();
       else if (tag === bytesTag(8)) record.scheduleId = reader.text();
+      else if (tag === bytesTag(9)) record.deduplicationId = reader.text();
       else reader.skip(tag);
     }
     return record;

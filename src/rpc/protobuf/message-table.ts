@@ -132,6 +132,15 @@ export const optionalInteger = (
   write: (writer, value) => writer.presentIntegerField(number, value),
 });
 
+export const optionalBool = (number: number): Field<boolean | undefined> => ({
+  ...bool(number),
+  absent: undefined,
+  size: (value) => (value === undefined ? 0 : presentIntegerFieldSize(Number(value))),
+  write: (writer, value) => {
+    if (value !== undefined) writer.presentIntegerField(number, Number(value));
+  },
+});
+
 export const int64s = (number: number): Field<readonly number[]> => ({
   tag: bytesTag(number),
   unpackedTag: integerTag(number),

@@ -11,6 +11,7 @@ import {
   int64s,
   MessageTable,
   optional,
+  optionalBool,
   optionalInteger,
   repeated,
   text,
@@ -101,6 +102,8 @@ function scalarField(
       return int32(id);
     case 'int64':
       return int64(id);
+    case 'optional bool':
+      return optionalBool(id);
     case 'optional int32':
       return optionalInteger(id, int32);
     case 'optional int64':

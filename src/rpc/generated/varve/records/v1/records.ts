@@ -17,6 +17,7 @@ export interface NewRecord {
   readonly delayMs: number;
   readonly atMs: number;
   readonly scheduleId: string;
+  readonly deduplicationId?: string | undefined;
 }
 
 export interface Record {
@@ -40,6 +41,7 @@ export interface SendRequest {
 export interface Position {
   readonly partition: number;
   readonly offset: number;
+  readonly duplicate?: boolean | undefined;
 }
 
 export interface SendResponse {

@@ -42,7 +42,7 @@ const PROGRAMS = {
 
 /** Stands in for a registry: it stores schemas, and returns them by id. */
 async function startRegistry() {
-  const schemas: object[] = [];
+  const schemas: { schema: string }[] = [];
   const outage = { requests: 0 };
   const server = createServer(async (request, response) => {
     const respond = (status: number, body: object = { error_code: status, message: 'failed' }) =>
@@ -52,8 +52,9 @@ async function startRegistry() {
       return respond(503);
     }
     if (request.method === 'POST') {
-      const schema = (await json(request)) as object;
-      return respond(200, { ...schema, id: schemas.push(schema) });
+      const schema = (await json(request)) as { schema: string };
+      const known = schemas.findIndex((each) => each.schema === schema.schema);
+      return respond(200, { ...schema, id: known < 0 ? schemas.push(schema) : known + 1 });
     }
     const schema = schemas[Number(/^\/schemas\/ids\/(\d+)/.exec(request.url!)?.[1]) - 1];
     return respond(schema === undefined ? 404 : 200, schema);

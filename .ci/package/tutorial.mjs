@@ -49,7 +49,9 @@ export default async function tutorial() {
     await using first = start('node receipts.ts');
     await first.shows(/(ann pays 3 for tea.*){2}/s);
     const look = example('src/manual/start/tutorial.md', 'Mend a failed job');
-    await until('the job is dead', () => /1 dead.*cake has no price/s.test(type(look)));
+    await until('the job is dead', () =>
+      /1 dead.*cake has no price.*receipts\.ts:\d/s.test(type(look)),
+    );
     assert.equal(await first.interrupt(), 0);
     save('receipts.ts', worker.replace("['tea', 3]", "$&, ['cake', 4]"));
     await using second = start('node receipts.ts');

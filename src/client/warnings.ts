@@ -1,14 +1,25 @@
+import { printable, printableBlock } from '../model/printable.ts';
+import { stackTraceOf } from '../model/stack-trace.ts';
 import type { RetentionHold } from '../rpc/generated/varve/v1/admin.ts';
 import { type LogFields, type Logger, silentLogger } from '../telemetry/logger.ts';
+import { VarveError } from './errors.ts';
 
 export const LEADERLESS_WARNING = 'partitions without a leader are read as soon as they have one';
 
-/** A logger that passes on each warning and error as one line of text, and drops the rest. */
-export function warningLogger(write: (line: string) => void): Logger {
+const MAX_REASON_LENGTH = 2_000;
+
+/**
+ * A logger that passes on each warning and error as one line of text, and drops the rest. `detail`
+ * is the stack trace of an application's error. Both are safe for a terminal.
+ */
+export function warningLogger(write: (line: string, detail?: string) => void): Logger {
   const warn = ({ err, ...fields }: LogFields, message: string): void => {
     const reason = err === undefined ? '' : `: ${err instanceof Error ? err.message : err}`;
     const pairs = Object.entries(fields).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
-    write(`${message}${reason}${pairs.length === 0 ? '' : ` (${pairs.join(' ')})`}`);
+    const line = `${message}${reason.slice(0, MAX_REASON_LENGTH)}${pairs.length === 0 ? '' : ` (${pairs.join(' ')})`}`;
+    // An outage is no bug, and the client's own frames would only be noise.
+    const stack = VarveError.is(err) && err.retriable ? '' : stackTraceOf(err);
+    write(printable(line), stack && printableBlock(stack));
   };
   const logger: Logger = { ...silentLogger, warn, error: warn, child: () => logger };
   return logger;

@@ -63,6 +63,7 @@ export interface UserApi {
   queue(input: { queue: string }): QueueView;
   jobs(input: { queue: string; state: JobState; cursor?: string | undefined }): Paged<JobRow>;
   job(input: { queue: string; id: string }): Message;
+  queueActivity(input: { queue: string }): QueueActivity;
   deadLetters(input: { queue: string; cursor?: string | undefined }): Paged<DeadLetterRow>;
   workers(input: { queue: string }): Some<QueueWorker>;
   transactions(input: Nothing): TransactionsView;
@@ -314,7 +315,30 @@ export interface JobRow extends Omit<UnfinishedJob, 'key' | 'value' | 'headers'>
   readonly value: Payload | null;
 }
 
+export interface RecentJob
+  extends Pick<
+    JobRow,
+    'topic' | 'partition' | 'offset' | 'timestampMs' | 'key' | 'value' | 'stack'
+  > {
+  readonly state: JobState | 'dead' | 'finished' | 'unknown';
+  readonly error: string | null;
+}
+
+export interface QueueSchedule extends Pick<ScheduleRow, 'id' | 'dueMs' | 'rule'> {
+  readonly topic: string;
+  /** The job of its newest tick; null if none was found. */
+  readonly last: RecentJob | null;
+}
+
+export interface QueueActivity {
+  readonly schedules: readonly QueueSchedule[];
+  /** The newest first. */
+  readonly jobs: readonly RecentJob[];
+  readonly warnings: readonly string[];
+}
+
 export interface DeadLetterRow extends DeadLetter {
+  readonly stack?: string | undefined;
   /** Null before the upgrade. */
   readonly id: string | null;
   /** In the topic of the dead letters. */

@@ -38,6 +38,7 @@ import { exportMessages, readMessage, readMessages } from './records/messages.ts
 import { messageOf, WHOLE } from './records/record-view.ts';
 import { Refusal } from './refusal.ts';
 import { brokerView, clusterView, contactView } from './views/cluster-views.ts';
+import { queueActivity } from './views/queue-activity.ts';
 import { deadLettersView, findJob, jobsView, queuesView, queueView } from './views/queue-views.ts';
 import { schedulesView } from './views/schedules-view.ts';
 import { groupsView, groupView, topicsView, topicView, transactionsView } from './views/views.ts';
@@ -143,6 +144,10 @@ export const calls: { readonly [Name in keyof UserApi]: Call<Output<Name>, CallC
         env,
         signal,
       }),
+  ),
+
+  queueActivity: call({ queue }, ({ queue }, { session, env, signal }) =>
+    queueActivity(queue, { client: session.clientFor('queueActivity', queue), env, signal }),
   ),
 
   workers: call({ queue }, async ({ queue }, { session }) =>

@@ -21,7 +21,7 @@ const LOGIN_BYTES_MAX = 8 * 1024;
 /** Shorter than the HTTP listener's idle timeout. */
 const CALL_MS = 25_000;
 
-const READS = /messages?$|^jobs?$|^deadLetters$/i;
+const READS = /messages?$|^jobs?$|^deadLetters$|^queueActivity$/i;
 
 /** What the console needs from its node. */
 export type ConsoleDeps = SessionDeps & OidcDeps & { readonly node: NodeView };

@@ -1,2 +1,3 @@
 /** Node prints the warning unless it runs with `--no-warnings`, and emits a `warning` event. */
-export const warnProcess = (message: string): void => process.emitWarning(message, 'VarveWarning');
+export const warnProcess = (message: string, detail?: string): void =>
+  process.emitWarning(message, { type: 'VarveWarning', ...(detail && { detail }) });

@@ -3,6 +3,7 @@ import { ACCEPTED, type Delivery, errorText, type Outcome } from '../client/queu
 import { Worker } from '../client/queue/worker.ts';
 import { withTimeout } from '../env/abortable.ts';
 import { JOB_LEASES_LEVEL } from '../model/features.ts';
+import { boundedStack } from '../model/stack-trace.ts';
 import { AcknowledgeType, MAX_DELAY_MS } from '../rpc/api/queue-service.ts';
 import { recordMethods } from '../rpc/api/record-service.ts';
 import type { FailedJob, Record, TakeRequest } from '../rpc/generated/varve/records/v1/records.ts';
@@ -79,7 +80,7 @@ function outcomesOf(
   jobIds: { has(jobId: number): boolean },
 ): Map<number, Outcome> {
   const outcomes = new Map<number, Outcome>();
-  for (const { jobId, error, delayMs, reject, postpone } of failed.toReversed()) {
+  for (const { jobId, error, stack, delayMs, reject, postpone } of failed.toReversed()) {
     if (!jobIds.has(jobId))
       throw invalid(
         `the cursor's answer has no job with job_id ${jobId}; list only its jobs in failed`,
@@ -91,6 +92,7 @@ function outcomesOf(
       ...ACCEPTED,
       type: AcknowledgeType[reject ? 'reject' : postpone ? 'postpone' : 'retry'],
       error: errorText(error || 'the worker has given no reason'),
+      stack: boundedStack(stack),
       delayMs: reject ? undefined : delayMs,
     });
   }
@@ -202,8 +204,7 @@ class QueueSource implements Source {
     for (const { jobId, postpone } of failed)
       if (postpone && this.#inHand.get(jobId)!.holder?.isVersion2 === false)
         throw invalid('the leader of the job is too old for postpone; update all nodes');
-    for (const [jobId, { type, error, delayMs }] of failures)
-      this.#inHand.get(jobId)!.acknowledge(type, error, delayMs);
+    for (const [jobId, outcome] of failures) this.#inHand.get(jobId)!.settle(outcome);
     this.#confirmations = Array.from(this.#inHand.values(), (delivery) => {
       this.#worker.finish(delivery, AcknowledgeType.accept);
       // A worker that has failed has given the job back, which finishes nothing.

@@ -12,3 +12,11 @@ export const printable = (text: string): string =>
     const code = character.charCodeAt(0).toString(16).padStart(4, '0');
     return `\\u${code}`;
   });
+
+/** Like `printable`, but keeps the lines. They are indented, so that none passes for other output. */
+export const printableBlock = (text: string): string =>
+  text
+    .trimEnd()
+    .split(/\r?\n/)
+    .map((line) => `  ${printable(line.replaceAll('\t', '    '))}`)
+    .join('\n');

@@ -1,4 +1,8 @@
-import { DeadLetterHeader, isDeadLetterHeader } from '../records/dead-letter-headers.ts';
+import {
+  DeadLetterHeader,
+  isDeadLetterHeader,
+  STACK_HEADER,
+} from '../records/dead-letter-headers.ts';
 import type { NewRecord } from '../records/record.ts';
 import type { PlainRecord } from '../rpc/api/log-messages.ts';
 import type { Job } from './job-chunks.ts';
@@ -44,6 +48,7 @@ export function deadLetterOf(
     [DeadLetterHeader.error]: job.fatalError,
     [DeadLetterHeader.origin]: originText(origin),
     [DeadLetterHeader.timestamp]: record.timestampMs,
+    ...(job.stack !== '' && { [STACK_HEADER]: job.stack }),
   };
   const headers = [
     ...own.map(({ key, value = null }) => ({ key, value })),

@@ -30,6 +30,8 @@ export interface Job {
   startedKeyHash: number | undefined;
   /** Whether a worker holds it, or may still reclaim it. This and the rest are not stored. */
   isRunning: boolean;
+  /** The stack trace of its last error, or empty. Each save of its chunk would write it again. */
+  stack: string;
   /** The timestamp of its record, once it has been read. */
   timestampMs: number;
   /** How many workers in a row were lost while they held it. */
@@ -73,6 +75,7 @@ export const newJob = (offset: number, keyHash: number | undefined): Job => ({
   lockId: 0,
   startedKeyHash: undefined,
   isRunning: false,
+  stack: '',
   timestampMs: 0,
   losses: 0,
   maxSuspects: Number.MAX_SAFE_INTEGER,

@@ -1,5 +1,6 @@
 import type { KeyLimits } from '../metadata/metadata-records.ts';
 import { assert } from '../model/assert.ts';
+import { boundedStack } from '../model/stack-trace.ts';
 import { BusyKey } from './busy-key.ts';
 import { endOfError } from './dead-letters.ts';
 import {
@@ -20,6 +21,8 @@ import { WaitingJobs } from './waiting-jobs.ts';
 export const MAX_UNFINISHED = 100_000;
 /** Beyond this many bytes of last errors, a partition keeps only the end of each further one. */
 const MAX_ERROR_BYTES = 2 * 1024 * 1024;
+/** Beyond this many bytes of stack traces, a partition keeps no more for such jobs. */
+const STACK_BUDGET = { retrying: 1024 * 1024, dying: 8 * 1024 * 1024 };
 /** With each lost worker, suspects run in groups that are this many times smaller. */
 const SUSPECTS_DIVISOR = 8;
 
@@ -73,6 +76,7 @@ export class PartitionJobs {
   readonly #waiting = new WaitingJobs();
   readonly #drops = new Map<number, Drop>();
   #errorBytes = 0;
+  #stackBytes = 0;
   #changed = new Set<number>();
   #dying: Job[] = [];
 
@@ -357,6 +361,14 @@ export class PartitionJobs {
     this.postpone(job, nowMs, waitMs);
   }
 
+  /** Adds the stack trace to the error with which a job has just failed. */
+  setStack(job: Job, stack: string): void {
+    this.#stackBytes -= Buffer.byteLength(job.stack);
+    const budget = STACK_BUDGET[job.fatalError === undefined ? 'retrying' : 'dying'];
+    job.stack = this.#stackBytes < budget ? boundedStack(stack) : '';
+    this.#stackBytes += Buffer.byteLength(job.stack);
+  }
+
   /** The job has not killed its worker, and returns after a wait. */
   postpone(job: Job, nowMs: number, waitMs: number): void {
     job.dueMs = Math.ceil(nowMs + waitMs);
@@ -457,6 +469,7 @@ export class PartitionJobs {
   }
 
   #setError(job: Job, error: string): void {
+    if (job.stack !== '') this.setStack(job, '');
     if (error === job.lastError) return;
     this.#errorBytes += Buffer.byteLength(error) - Buffer.byteLength(job.lastError);
     job.lastError = error;

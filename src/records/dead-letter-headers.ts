@@ -24,6 +24,9 @@ export const DeadLetterHeader: {
   timestamp: `${PREFIX}timestamp`,
 };
 
+/** The stack trace of a dead letter's error, if it is known. */
+export const STACK_HEADER: string = `${PREFIX}stack`;
+
 /**
  * On a redriven dead letter: the `redriveFence` of its queue from before the dead letter was read.
  */

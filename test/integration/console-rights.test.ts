@@ -50,6 +50,7 @@ const CALLS: Record<keyof UserApi, readonly [input: object, status: number]> = {
   jobs: [{ queue, state: 'waiting' }, 403],
   job: [job, 403],
   deadLetters: [{ queue }, 403],
+  queueActivity: [{ queue }, 403],
   workers: [{ queue }, 403],
   transactions: [{}, 200],
   users: [{}, 403],
@@ -340,6 +341,9 @@ test('who may only describe a queue sees its workers, but no job, and steers not
     async () => (await viewer.call('queue', { queue })).body.waiting === 1,
   );
   expect((await viewer.call('workers', { queue })).body.rows).toEqual([]);
+  const { body: activity } = await viewer.call('queueActivity', { queue });
+  expect(activity).toMatchObject({ jobs: [], schedules: [] });
+  expect(activity.warnings[0]).toContain('User:nobody lacks the right');
   for (const { status, text } of [
     await viewer.call('jobs', { queue, state: 'waiting' }),
     await viewer.call('job', job),

@@ -262,6 +262,7 @@ const kinds: Kind[] = [
           delayMs: version,
           crashed: fc.boolean(),
           skipped: fc.boolean(),
+          stack: text,
         }),
       ),
       workerId: text,

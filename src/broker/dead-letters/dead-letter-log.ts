@@ -17,6 +17,7 @@ import {
   DeadLetterHeader,
   FENCE_HEADER,
   isDeadLetterHeader,
+  STACK_HEADER,
 } from '../../records/dead-letter-headers.ts';
 import { isEraseMarker } from '../../records/erase-marker.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';
@@ -110,7 +111,7 @@ export class DeadLetterLog {
         bytes += deadLetterBytes(deadLetter);
         if (bytes > PAGE_BYTES && ranges.length > 0) break;
         const headers = [
-          ...cursor.headers,
+          ...cursor.headers.filter(({ key }) => key !== STACK_HEADER),
           deadLetterHeaderOf(this.#topic.name, range),
           { key: FENCE_HEADER, value: Buffer.from(fence) },
         ];
@@ -194,6 +195,7 @@ export class DeadLetterLog {
       offset: place.offset,
       attempts: /^\d{1,9}$/.test(attempts) ? Number(attempts) : 0,
       error: textOf(headers, DeadLetterHeader.error),
+      stack: textOf(headers, STACK_HEADER) || undefined,
       diedAtMs: cursor.timestamp,
       timestampMs: jobTimestampOf(headers),
       key: cursor.key ?? undefined,
@@ -216,8 +218,8 @@ const NO_DEAD_LETTER = {
 };
 
 /** About the size of a dead letter in a message. */
-export const deadLetterBytes = ({ key, value, headers, error }: DeadLetter): number =>
+export const deadLetterBytes = ({ key, value, headers, error, stack = '' }: DeadLetter): number =>
   headers.reduce(
     (sum, header) => sum + 8 + header.key.length + (header.value?.length ?? 0),
-    256 + error.length + (key?.length ?? 0) + (value?.length ?? 0),
+    256 + error.length + Buffer.byteLength(stack) + (key?.length ?? 0) + (value?.length ?? 0),
   );

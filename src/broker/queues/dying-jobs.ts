@@ -79,7 +79,11 @@ export class DyingJobs {
         this.#retrier.succeeded();
       } catch (error) {
         // One record that is too large must not hold up the others.
-        if (error instanceof ApiError && error.error === Errors.MESSAGE_TOO_LARGE) limit = 1;
+        if (error instanceof ApiError && error.error === Errors.MESSAGE_TOO_LARGE) {
+          limit = 1;
+          // It may fit without its stack trace.
+          if (jobs.length === 1) this.#source.jobs.setStack(jobs[0]!, '');
+        }
         this.#dying.push(...jobs);
         await this.#retrier.failed(error);
       }

@@ -123,6 +123,7 @@ function describe(offer: Offer, blocked: boolean, nowMs: number): UnfinishedJob 
     state: stateOf(job),
     failures: job.failures,
     lastError: job.fatalError ?? job.lastError,
+    stack: job.stack || undefined,
     dueMs: job.dueMs > nowMs ? job.dueMs : undefined,
     workerId: job.workerId ?? '',
     blocked,

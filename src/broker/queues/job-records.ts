@@ -140,7 +140,7 @@ export class JobRecords {
       // The offer may wait, and a view would keep its whole batch in memory.
       const offer = this.offerOf(job, cursor, copyOf);
       offers.push(offer);
-      foundBytes += bytesOf(offer.record);
+      foundBytes += bytesOf(offer.record) + Buffer.byteLength(job.stack);
     }
     return { offers, gone, unread: jobs.slice(offers.length + gone.length) };
   }

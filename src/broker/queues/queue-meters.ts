@@ -1,7 +1,16 @@
 import type { QueuePartition } from '../../rpc/generated/varve/v1/admin.ts';
 import type { Counter, Family, Gauge, Histogram, Metrics } from '../../telemetry/metrics.ts';
 
-const OUTCOMES = ['accepted', 'failed', 'dead', 'deleted', 'erased', 'dropped', 'missed'] as const;
+const OUTCOMES = [
+  'accepted',
+  'failed',
+  'dead',
+  'deleted',
+  'erased',
+  'dropped',
+  'missed',
+  'expired',
+] as const;
 const STATES = ['waiting', 'running', 'retrying', 'dying'] as const;
 
 interface Families {
@@ -19,7 +28,7 @@ export function declareQueueMeters(metrics: Metrics): (queue: string) => QueueMe
   const families: Families = {
     outcomes: metrics.counter(
       'varve_queue_jobs_total',
-      'What became of jobs: accepted, failed (an attempt), dead, dropped, missed (a tick that a newer one has replaced), erased, or deleted by retention or compaction before they were finished.',
+      'What became of jobs: accepted, failed (an attempt), dead, dropped, missed (a tick that a newer one has replaced), expired (a request past its deadline), erased, or deleted by retention or compaction before they were finished.',
       ['queue', 'outcome'],
     ),
     accept: metrics.histogram(

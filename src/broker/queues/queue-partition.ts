@@ -49,6 +49,7 @@ export class QueuePartition {
   readonly #oldest: OldestJob;
   readonly #reserved: ReservedJobs;
   readonly #mayWarn: () => boolean;
+  readonly #firstOffset: number;
   /** Lock ids count on from a random number, so that no other leader has given them out. */
   #lastLockId: number;
   #hasLocks = false;
@@ -90,6 +91,7 @@ export class QueuePartition {
     this.#nowMs();
     this.#copyGate = new CopyGate(partition, owner, deps);
     const copiedEnd = typeof owner.copiedEnd === 'number' ? owner.copiedEnd : 0;
+    this.#firstOffset = Math.max(saved.firstOffset, copiedEnd);
     const hasSkipped = jobs.skipTo(Math.min(copiedEnd, partition.log.logEndOffset));
     if (hasSkipped || this.jobs.hasDying) this.#changed();
   }
@@ -142,6 +144,7 @@ export class QueuePartition {
       retrying,
       dying: dyingCount,
       startOffset: this.startOffset,
+      ...(this.#firstOffset > 0 && { firstOffset: this.#firstOffset }),
       oldestMs,
       holdsRetention: oldestMs !== undefined && this.#oldest.exceedsRetention(oldestMs),
       obstacle:
@@ -235,14 +238,16 @@ export class QueuePartition {
   }
 
   /** @param onSaved is called when the outcome is stored */
-  acknowledge(job: Job, { type, error, delayMs }: Acknowledgement, onSaved: () => void): void {
+  acknowledge(job: Job, outcome: Acknowledgement, onSaved: () => void): void {
+    const { type, error, stack = '', delayMs, skipped } = outcome;
     const { attempts, firstBackoffMs: firstMs, maxBackoffMs: maxMs } = this.#owner.queue;
     const { clock, random, meters } = this.#deps;
     this.#count(job, -1);
     if (type === AcknowledgeType.accept) {
       this.jobs.finish(job);
+      if (skipped) meters.outcomes.expired.add(1);
       // The record of a reclaimed job was read by another leader.
-      meters.accepted(job.timestampMs === 0 ? undefined : clock.wallMs() - job.timestampMs);
+      else meters.accepted(job.timestampMs === 0 ? undefined : clock.wallMs() - job.timestampMs);
     } else if (type === AcknowledgeType.reject) {
       this.jobs.reject(job, storableError(error));
     } else {
@@ -251,8 +256,10 @@ export class QueuePartition {
       if (type === AcknowledgeType.postpone) this.jobs.postpone(job, nowMs, waitMs);
       else this.jobs.retry(job, storableError(error), attempts, nowMs, waitMs);
     }
-    if (type === AcknowledgeType.retry || type === AcknowledgeType.reject)
+    if (type === AcknowledgeType.retry || type === AcknowledgeType.reject) {
+      this.jobs.setStack(job, stack);
       meters.outcomes.failed.add(1);
+    }
     this.#changed(onSaved);
   }
 
@@ -264,9 +271,10 @@ export class QueuePartition {
   }
 
   /** @param together how many jobs the worker has lost */
-  lose(job: Job, error: string, together: number, onSaved?: () => void): void {
+  lose(job: Job, error: string, together: number, onSaved?: () => void, stack = ''): void {
     this.#count(job, -1);
     this.jobs.lose(job, storableError(error), this.#owner.queue.attempts, together);
+    this.jobs.setStack(job, stack);
     this.#deps.meters.outcomes.failed.add(1);
     this.#changed(onSaved);
   }

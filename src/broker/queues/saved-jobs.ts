@@ -14,6 +14,8 @@ export class SavedJobs {
   readonly jobs: PartitionJobs;
   /** The oldest offset that the stored state counts as unfinished. */
   startOffset: number;
+  /** Where the queue began, or was last reset to. */
+  readonly firstOffset: number;
   readonly #leader: QueueLeader;
   readonly #stateEpoch: number;
   readonly #log: Log;
@@ -22,11 +24,13 @@ export class SavedJobs {
 
   private constructor(
     jobs: PartitionJobs,
+    firstOffset: number,
     writer: { readonly leader: QueueLeader; readonly stateEpoch: number },
     log: Log,
     deps: QueueDeps,
   ) {
     this.jobs = jobs;
+    this.firstOffset = firstOffset;
     this.startOffset = jobs.startOffset;
     this.#leader = writer.leader;
     this.#stateEpoch = writer.stateEpoch;
@@ -66,7 +70,7 @@ export class SavedJobs {
         if (!isThere || log.leaderEpochs.epochAt(drop.offset as Offset) !== drop.leaderEpoch)
           jobs.removeDrop(drop);
       }
-      return new SavedJobs(jobs, { leader, stateEpoch }, log, deps);
+      return new SavedJobs(jobs, first, { leader, stateEpoch }, log, deps);
     } catch (cause) {
       if (!(cause instanceof CorruptError)) throw cause;
       throw new ApiError(Errors.CORRUPT_MESSAGE, cause.message, { cause });

@@ -327,7 +327,8 @@ export class WorkerSession implements Worker {
     const leaseMs = isCrash ? partition.leaseLeftMs(job) : 0;
     if (acknowledgement.skipped) partition.reader.keys.refund(job);
     if (leaseMs > 0) partition.lease(job, leaseMs, onSaved);
-    else if (isCrash) partition.lose(job, acknowledgement.error, crashed, onSaved);
+    else if (isCrash)
+      partition.lose(job, acknowledgement.error, crashed, onSaved, acknowledgement.stack);
     else if (type === AcknowledgeType.reserve) partition.lease(job, delayMs, onSaved);
     else partition.acknowledge(job, acknowledgement, onSaved);
     if (acknowledgement.skipped) this.#host.skipped();

@@ -10,7 +10,14 @@ import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatColumns } from '../output/columns.ts';
 import { warnOfImpact } from '../warnings/warn-of-impact.ts';
-import { excerptOf, explainUnknown, jsonOfJob, timeText } from './queue-text.ts';
+import {
+  excerptOf,
+  explainUnknown,
+  jsonOfJob,
+  STACKS_HELP,
+  stacksText,
+  timeText,
+} from './queue-text.ts';
 
 const HEAD = ['ID', 'DIED', 'TOPIC', 'PARTITION', 'OFFSET', 'ATTEMPTS', 'KEY', 'VALUE', 'ERROR'];
 
@@ -33,6 +40,7 @@ export function addDeadLetters(noun: Command, context: CommandContext): void {
     .command('dead-letters')
     .description('list the dead letters of a queue with their ids and errors, the oldest first')
     .argument('<NAME>')
+    .option('--stacks', STACKS_HELP)
     .option('--limit <N>', 'most letters of the page (default: 100)', wholeNumber(1, 1_000))
     .option('--cursor <CURSOR>', 'go on behind the page that has named it', someText);
   addAdminOptions(list).action((name, options) =>
@@ -47,7 +55,7 @@ export function addDeadLetters(noun: Command, context: CommandContext): void {
         context.errors.tell(`there are more; add --cursor ${cursor}\n`);
       return {
         json: { letters: letters.map(jsonOfJob), cursor },
-        text: formatColumns(HEAD, letters.map(rowOf)),
+        text: formatColumns(HEAD, letters.map(rowOf)) + (options.stacks ? stacksText(letters) : ''),
       };
     }).catch(explainUnknown(name)),
   );

@@ -11,7 +11,14 @@ import type { CommandContext } from '../command-context.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatColumns } from '../output/columns.ts';
 import { warnOfImpact } from '../warnings/warn-of-impact.ts';
-import { excerptOf, explainUnknown, jsonOfJob, timeText } from './queue-text.ts';
+import {
+  excerptOf,
+  explainUnknown,
+  jsonOfJob,
+  STACKS_HELP,
+  stacksText,
+  timeText,
+} from './queue-text.ts';
 
 const JOBS_HEAD = ['ID', 'STATE', 'FAILURES', 'DUE', 'WORKER', 'KEY', 'VALUE', 'LAST-ERROR'];
 const WORKERS_HEAD = ['ID', 'CLIENT', 'USER', 'HOST', 'SINCE', 'RUNNING'];
@@ -39,6 +46,7 @@ export function addJobs(noun: Command, context: CommandContext): void {
         'retrying',
       ]),
     )
+    .option('--stacks', STACKS_HELP)
     .option('--limit <N>', 'most jobs of the page (default: 100)', wholeNumber(1, 1_000))
     .option('--cursor <CURSOR>', 'go on behind the page that has named it', someText);
   addAdminOptions(list).action((name, options) =>
@@ -50,7 +58,8 @@ export function addJobs(noun: Command, context: CommandContext): void {
         context.errors.tell(`more may follow; add --cursor ${cursor}\n`);
       return {
         json: { jobs: jobs.map(jsonOfJob), cursor },
-        text: formatColumns(JOBS_HEAD, jobs.map(rowOfJob)),
+        text:
+          formatColumns(JOBS_HEAD, jobs.map(rowOfJob)) + (options.stacks ? stacksText(jobs) : ''),
       };
     }).catch(explainUnknown(name)),
   );

@@ -2,7 +2,7 @@ import { VarveError } from '../../client/errors.ts';
 import type { QueueSettings, UnfinishedJob } from '../../client/main.ts';
 import { textField } from '../../codec/record-text.ts';
 import { describeQuantity, timeUnits } from '../../config/units.ts';
-import { printable } from '../../model/printable.ts';
+import { printable, printableBlock } from '../../model/printable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 const EXCERPT_LENGTH = 40;
@@ -75,3 +75,9 @@ export function excerptOf(bytes: Uint8Array | null): string {
   const text = printable(`${Buffer.from(bytes.subarray(0, EXCERPT_LENGTH))}`);
   return bytes.length > EXCERPT_LENGTH ? `${text}...` : text;
 }
+
+export const STACKS_HELP = 'also print the stack trace of each error';
+
+/** The stack traces of jobs or dead letters, to follow their table. */
+export const stacksText = (failed: readonly Pick<UnfinishedJob, 'id' | 'stack'>[]): string =>
+  failed.map(({ id, stack }) => (stack ? `\n${id}:\n${printableBlock(stack)}\n` : '')).join('');

@@ -218,6 +218,7 @@ const jobOf = (source: TopicPartition, job: wire.UnfinishedJob): UnfinishedJob =
   headers: job.headers.map(({ key, value = null }) => ({ key, value })),
   failures: job.failures,
   lastError: job.lastError || null,
+  ...(job.stack && { stack: job.stack }),
   dueMs: job.dueMs ?? null,
   workerId: job.workerId || null,
   isBlocked: job.blocked,

@@ -17,6 +17,8 @@ export interface UnfinishedJob extends ConsumerRecord<Uint8Array, Uint8Array> {
   readonly failures: number;
   /** The start of the error of the last one; null if there is none. */
   readonly lastError: string | null;
+  /** The stack trace of that error. Absent if it is not known, as after a change of leader. */
+  readonly stack?: string | undefined;
   /** When its back-off or postponement ends, in ms since 1970; null if it waits for no time. */
   readonly dueMs: number | null;
   /** The `id` of the worker that runs it; null if there is none, or it is changing brokers. */

@@ -169,6 +169,8 @@ export interface QueuePartition {
   readonly dying: number;
   /** The oldest unfinished offset, at which retention stops. */
   readonly startOffset: number;
+  /** Where the queue began, or was last reset to. Absent for 0. */
+  readonly firstOffset?: number | undefined;
   /** Why the partition makes no progress; empty if it does. */
   readonly obstacle: string;
   /** How many of the waiting jobs are known to wait for an earlier job of their key. */
@@ -277,6 +279,8 @@ export interface DeadLetter {
   readonly attempts: number;
   /** The first 400 bytes of its last error. */
   readonly error: string;
+  /** The stack trace of that error and its causes, in up to 4 KiB. Absent if it is not known. */
+  readonly stack?: string | undefined;
   /** When it became a dead letter, in ms since 1970. */
   readonly diedAtMs: number;
   /** The timestamp of the job; null if an older version of Varve has written the dead letter. */

@@ -1,5 +1,6 @@
 import type { AsyncScope } from '../../env/async-scopes.ts';
 import { partitionName } from '../../model/ids.ts';
+import { stackTraceOf } from '../../model/stack-trace.ts';
 import {
   type Acknowledgement,
   AcknowledgeType,
@@ -53,6 +54,8 @@ export class Delivery implements AsyncScope {
   arrivedTick = 0;
   /** On the monotonic clock. */
   beganMs = 0;
+  /** Called once. It is cheaper than a listener on `signal`. */
+  onAbort: (() => void) | undefined;
   /** Why its work no longer counts. */
   #abort: { readonly reason: unknown } | undefined;
   #controller: AbortController | undefined;
@@ -118,7 +121,7 @@ export class Delivery implements AsyncScope {
     how?: 'crashed' | 'skipped',
   ): void {
     if (!this.isHeld) return;
-    this.outcome =
+    this.settle(
       type === AcknowledgeType.accept && how === undefined
         ? ACCEPTED
         : {
@@ -127,12 +130,22 @@ export class Delivery implements AsyncScope {
             delayMs,
             crashed: how === 'crashed',
             skipped: how === 'skipped',
-          };
-    this.holder?.acknowledge(this.id, this.outcome);
+            stack: stackTraceOf(how === 'crashed' ? this.crash?.error : reason),
+          },
+    );
+  }
+
+  /** Like `acknowledge`, for an outcome that a worker in another language has reported. */
+  settle(outcome: Outcome): void {
+    if (!this.isHeld) return;
+    this.outcome = outcome;
+    this.holder?.acknowledge(this.id, outcome);
   }
 
   abort(reason: unknown): void {
-    this.#abort ??= { reason };
+    if (this.isAborted) return;
+    this.#abort = { reason };
+    this.onAbort?.();
     this.#controller?.abort(reason);
   }
 

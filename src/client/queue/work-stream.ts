@@ -20,6 +20,8 @@ import type { Source } from './share-capacity.ts';
 
 /** The most acknowledgements in a request. They fit even with the longest error messages. */
 const ACKNOWLEDGEMENTS_PER_REQUEST = 500;
+/** The same with stack traces. */
+const FAILURES_PER_REQUEST = 100;
 const HEARTBEATS_PER_LOCK = 10;
 /** A broker that sends no job for so long, although it has a backlog, holds up the others no more. */
 const SLOW_MS = 500;
@@ -248,8 +250,8 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     this.#owner.onChange();
   }
 
-  #queue(deliveryId: number, { type, error, delayMs, crashed, skipped }: Outcome): void {
-    this.#unsent.push({ deliveryId, type, error, delayMs, crashed, skipped });
+  #queue(deliveryId: number, { type, error, delayMs, crashed, skipped, stack }: Outcome): void {
+    this.#unsent.push({ deliveryId, type, error, delayMs, crashed, skipped, stack });
     this.#owner.onChange();
   }
 
@@ -258,6 +260,7 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
     const { workerId, claims } = this.#owner;
     const isFirst = this.#capacity < 0;
     this.#capacity = Math.max(0, capacity);
+    const hasStacks = this.#unsent.some(({ stack }) => stack);
     do {
       const hasNewClaims = this.#claimsVersion !== claims.version;
       this.#claimsVersion = claims.version;
@@ -267,7 +270,10 @@ export class WorkStream implements TypedStreamEvents<WorkResponse>, Holder, Sour
         version: isFirst ? WORK_VERSION : 0,
         capacity: this.#capacity,
         batchSize: this.#batchSize,
-        acknowledgements: this.#unsent.splice(0, ACKNOWLEDGEMENTS_PER_REQUEST),
+        acknowledgements: this.#unsent.splice(
+          0,
+          hasStacks ? FAILURES_PER_REQUEST : ACKNOWLEDGEMENTS_PER_REQUEST,
+        ),
         holdsSuspect: this.#holdsSuspect,
         lockMs: this.#toldLockMs,
         claims: hasNewClaims ? { partitions: claims.list() } : undefined,

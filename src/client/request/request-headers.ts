@@ -16,6 +16,12 @@ export const ReplyHeader = {
   expired: 'varve-reply-expired',
 } as const;
 
+/**
+ * Precedes the request id in the key of a record that reports a failed attempt. Under the id alone,
+ * a caller that does not know such records would take it for the reply.
+ */
+export const ATTEMPT_PREFIX = 'attempt:';
+
 const MAX_ID_LENGTH = 256;
 const names: ReadonlySet<string> = new Set(Object.values(RequestHeader));
 

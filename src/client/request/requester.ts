@@ -18,7 +18,13 @@ import type { ProducerLimits } from '../producer/producer-options.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
 import { QueueTopics } from './queue-topics.ts';
 import { ReplyReader, type ReplyReaderDeps } from './reply-reader.ts';
-import { ReplyHeader, RequestHeader, replyTopicOf, withoutRequest } from './request-headers.ts';
+import {
+  ATTEMPT_PREFIX,
+  ReplyHeader,
+  RequestHeader,
+  replyTopicOf,
+  withoutRequest,
+} from './request-headers.ts';
 
 /** After one or two times this long without a request, it stops reading the replies of others. */
 const IDLE_MS = 30_000;
@@ -110,7 +116,7 @@ export class Requester<
     this.#wasUsed = true;
     this.#send(job, id, deadlineMs, deadline).catch((error: unknown) => deadline.end(error));
     try {
-      return (await this.#resultOf(await deadline.race(replied))) as OutputOf<R> | null;
+      return (await this.#resultOf(await deadline.race(replied), deadline)) as OutputOf<R> | null;
     } finally {
       deadline.dispose();
       this.#pending.delete(id);
@@ -155,16 +161,26 @@ export class Requester<
     } catch (error) {
       // The job may be stored, and its reply may still come.
       if (!VarveError.is(error) || error.code !== 'OUTCOME_UNKNOWN') throw error;
-      deadline.lastError = error;
+      deadline.lastError ??= error;
     }
   }
 
   #reading(): ReplyReader {
     this.#reader ??= new ReplyReader(replyTopicOf(this.#queue), this.#env, this.#deps, {
-      onReply: (reply) => this.#pending.get(reply.key ?? '')?.onReply(reply),
+      onReply: (reply) => this.#receive(reply),
       onFailed: (error) => this.#endAll(error),
     });
     return this.#reader;
+  }
+
+  #receive(reply: AnyReply): void {
+    const key = reply.key ?? '';
+    this.#pending.get(key)?.onReply(reply);
+    const failed =
+      key.startsWith(ATTEMPT_PREFIX) && this.#pending.get(key.slice(ATTEMPT_PREFIX.length));
+    if (!failed) return;
+    const message = `an attempt has failed in a worker: ${headerText(reply, ReplyHeader.error)}`;
+    failed.deadline.lastError = new VarveError('JOB_FAILED', message);
   }
 
   /** The next request begins to read anew. */
@@ -178,7 +194,7 @@ export class Requester<
     for (const { deadline } of this.#pending.values()) deadline.end(error);
   }
 
-  async #resultOf(reply: AnyReply): Promise<unknown> {
+  async #resultOf(reply: AnyReply, { lastError }: Deadline): Promise<unknown> {
     const queue = this.#queue;
     const error = headerText(reply, ReplyHeader.error);
     if (error !== undefined)
@@ -186,7 +202,7 @@ export class Requester<
     const lateMs = headerText(reply, ReplyHeader.expired);
     if (lateMs !== undefined) {
       const message = `a worker of queue ${queue} has skipped the job, as its deadline had passed ${lateMs} ms ago by that worker's clock; set the clocks right, or give \`expires: false\``;
-      throw new VarveError('REQUEST_TIMED_OUT', message, { retriable: true });
+      throw new VarveError('REQUEST_TIMED_OUT', message, { cause: lastError, retriable: true });
     }
     try {
       return reply.value === null ? null : await this.#decode(reply.value);

@@ -12,6 +12,7 @@ import { type Delivery, errorText } from '../queue/delivery.ts';
 import { type Encoder, encoderOf, isTransient, promisedBytes } from '../serializer.ts';
 import { readBackWarnings } from '../warnings.ts';
 import {
+  ATTEMPT_PREFIX,
   isRequestTo,
   ReplyHeader,
   type Request,
@@ -83,6 +84,12 @@ export class Responder {
     }
   }
 
+  /** The retries may outlast the caller, whose timeout must not look as if no worker were there. */
+  reportAttempt(request: Request, reason: unknown): void {
+    if (!this.isExpired(request))
+      void this.sendError({ ...request, id: ATTEMPT_PREFIX + request.id }, reason);
+  }
+
   warn(fields: { readonly [name: string]: unknown }, message: string): void {
     if (this.#mayWarn(message)) this.#deps.logger.warn(fields, message);
   }
@@ -128,14 +135,14 @@ export class Reply {
     this.#delivery = delivery;
     this.#request = request;
     this.#responder = responder;
-    if (!delivery.isLastAttempt) return;
     // The worker itself fails a job that takes too long. One that may have crashed it returns.
-    const { signal } = delivery;
-    signal.addEventListener('abort', () => {
+    delivery.onAbort = () => {
       const { outcome } = delivery;
-      if (this.type === undefined && outcome?.type === AcknowledgeType.retry && !outcome.crashed)
+      if (this.type !== undefined || outcome?.type !== AcknowledgeType.retry) return;
+      if (delivery.isLastAttempt && !outcome.crashed)
         void responder.sendError(request, outcome.error);
-    });
+      else responder.reportAttempt(request, outcome.error);
+    };
   }
 
   /**
@@ -176,6 +183,8 @@ export class Reply {
     const isLast = type === AcknowledgeType.retry && delivery.isLastAttempt;
     if (delivery.isHeld && (isLast || type === AcknowledgeType.reject))
       await this.#responder.sendError(this.#request, reason);
+    else if (delivery.isHeld && type === AcknowledgeType.retry)
+      this.#responder.reportAttempt(this.#request, reason);
     delivery.acknowledge(type, reason, delayMs);
   }
 }

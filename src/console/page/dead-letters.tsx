@@ -101,7 +101,7 @@ export function DeadLetters({ name, dead, deadLetters, needsUpgrade }: QueueView
               Died: timeInSeconds(opened.diedAtMs),
             }}
           />
-          <ErrorCard text={opened.error} />
+          <ErrorCard text={opened.error} stack={opened.stack} />
         </RecordDialog>
       )}
     </Card>

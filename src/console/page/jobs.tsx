@@ -6,6 +6,7 @@ import { ActionButton, menuColumn } from './actions.tsx';
 import { Badge, Card, Stats } from './components.tsx';
 import { PagedTable, useCursors } from './cursor-pages.tsx';
 import { call, type Loaded, Show, useCall } from './data.tsx';
+import { CopyButton } from './export.tsx';
 import { age, capital, count, timeInSeconds, UNKNOWN } from './format.ts';
 import { direct } from './forms.tsx';
 import { Excerpt, RecordDialog } from './message.tsx';
@@ -52,7 +53,7 @@ export function Jobs({ queue, state }: { queue: QueueView; state: JobState }): V
               Sent: timeInSeconds(opened.timestampMs),
             }}
           />
-          <ErrorCard text={opened.lastError} />
+          <ErrorCard text={opened.lastError} stack={opened.stack} />
         </RecordDialog>
       )}
     </Card>
@@ -116,10 +117,17 @@ export const recordColumns = <Row extends { key: Payload | null; value: Payload 
   },
 ];
 
-export const ErrorCard = ({ text }: { text: string | null }): VNode | false =>
+export const ErrorCard = ({
+  text,
+  stack,
+}: {
+  text: string | null;
+  stack: string | undefined;
+}): VNode | false =>
   Boolean(text) && (
-    <Card title="Last error">
+    <Card title="Last error" note={stack && <CopyButton text={stack} />}>
       <pre class="bad">{text}</pre>
+      {stack && <pre class="dump">{stack}</pre>}
     </Card>
   );
 

@@ -20,6 +20,7 @@ import { DeadLetters } from './dead-letters.tsx';
 import { age, atLeast, count, someOf, UNKNOWN } from './format.ts';
 import { direct } from './forms.tsx';
 import { Jobs, Workers } from './jobs.tsx';
+import { Activity } from './queue-activity.tsx';
 import { QueueSettings } from './queue-settings.tsx';
 import { jobCount, QueueBadges } from './queues.tsx';
 import type { Params } from './route.ts';
@@ -27,6 +28,7 @@ import { type Column, numbers, Table, wide } from './table.tsx';
 
 const OBSTACLES_MAX = 5;
 const TABS = {
+  activity: 'Activity',
   waiting: 'Waiting',
   running: 'Running',
   retrying: 'Retrying',
@@ -59,7 +61,9 @@ function Queue({ queue, chosen }: { queue: QueueView; chosen: string }): VNode {
   const { name, waiting, blocked, running, retrying, dead, oldestMs } = queue;
   const workers = useCall('workers', { queue: name });
   // The page opens where the trouble is, and stays there while the counts change.
-  const [first] = useState(retrying > 0 ? 'retrying' : dead > 0 ? 'dead' : 'waiting');
+  const [first] = useState(
+    retrying > 0 ? 'retrying' : dead > 0 ? 'dead' : waiting > 0 ? 'waiting' : 'activity',
+  );
   const tab = Object.hasOwn(TABS, chosen) ? chosen : first;
   // Otherwise the counts would be older than the list that a tab has just loaded.
   useLayoutEffect(() => () => void refreshViews(), [tab]);
@@ -90,6 +94,7 @@ function Queue({ queue, chosen }: { queue: QueueView; chosen: string }): VNode {
         }}
       />
       <Tabs page="queue" name={name} tabs={TABS} current={tab} />
+      {tab === 'activity' && <Activity queue={name} />}
       {tab === 'waiting' && queue.backlogs && (
         <Card title="Largest backlogs">
           <Table

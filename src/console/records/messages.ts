@@ -39,8 +39,17 @@ export interface Reading {
   readonly signal: AbortSignal;
 }
 
+/** What a page looks for, and how hard. */
+interface Search extends Pick<ScanDeps, 'limit' | 'matches'> {
+  readonly budgetMs: number;
+}
+
 /** One page of messages. Each partition keeps its order, and partitions are merged by time. */
-export async function readMessages(query: MessageQuery, reading: Reading): Promise<MessagePage> {
+export async function readMessages(
+  query: MessageQuery,
+  reading: Reading,
+  search: Search = { limit: PAGE_SIZE, matches: matcherOf(query), budgetMs: BUDGET_MS },
+): Promise<MessagePage> {
   const { topic, cursor, since } = query;
   const { clock, timers } = reading.env;
   const warnings = new Set<string>();
@@ -49,9 +58,9 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
     (query.key ?? query.text ?? query.field) === undefined ? 2 * PAGE_SIZE : SEARCH_WINDOW;
   const deps: ScanDeps = {
     isBackward: query.order === 'newest',
-    limit: PAGE_SIZE,
+    limit: search.limit,
     firstWindow: Math.max(4, Math.ceil(window / ranges.length)),
-    matches: matcherOf(query),
+    matches: search.matches,
     open: (partition, offset) => consumerAt({ topic, partition, offset }, reading),
     find: await finderOf(query, reading),
     pause: () => nextTurn(timers),
@@ -65,7 +74,7 @@ export async function readMessages(query: MessageQuery, reading: Reading): Promi
   });
   const remaining = (): number => scans.reduce((sum, scan) => sum + scan.remaining, 0);
   const total = remaining();
-  const messages = await merge(scans, clock, warnings);
+  const messages = await merge(scans, search, clock, warnings);
   return {
     messages,
     covered: total - remaining(),
@@ -146,6 +155,7 @@ async function recordAt(
 
 async function merge(
   scans: readonly PartitionScan[],
+  { limit, budgetMs }: Search,
   clock: Clock,
   warnings: Set<string>,
 ): Promise<Message[]> {
@@ -163,9 +173,9 @@ async function merge(
     else if (scan.remaining > 0)
       warnings.add('This page had no time for all partitions. Choose one to see its messages.');
   });
-  deadlineMs = clock.monotonicMs() + BUDGET_MS;
+  deadlineMs = clock.monotonicMs() + budgetMs;
   const messages: Message[] = [];
-  while (messages.length < PAGE_SIZE) {
+  while (messages.length < limit) {
     const open = scans.filter((scan) => scan.found.length > 0 || canRead(scan));
     if (open.length === 0) break;
     const next = open.reduce((best, scan) => (scan.rank < best.rank ? scan : best));

@@ -40,6 +40,7 @@ export interface Acknowledgement {
   readonly delayMs: number | undefined;
   readonly crashed: boolean;
   readonly skipped: boolean;
+  readonly stack?: string | undefined;
 }
 
 export interface PartitionClaims {
@@ -111,21 +112,23 @@ export const longestClaimMs = (lockMs: number, holdsKey: boolean): number =>
 export const MAX_DELAY_MS: number = 366 * 24 * 3_600_000;
 
 const acknowledgementCodec: EntryCodec<Acknowledgement> = {
-  size: ({ deliveryId, type, error, delayMs, crashed, skipped }) =>
+  size: ({ deliveryId, type, error, delayMs, crashed, skipped, stack = '' }) =>
     integerFieldSize(deliveryId) +
     integerFieldSize(type) +
     textFieldSize(error) +
     presentIntegerFieldSize(delayMs) +
     boolFieldSize(crashed) +
-    boolFieldSize(skipped),
+    boolFieldSize(skipped) +
+    textFieldSize(stack),
 
-  write(writer, { deliveryId, type, error, delayMs, crashed, skipped }) {
+  write(writer, { deliveryId, type, error, delayMs, crashed, skipped, stack = '' }) {
     writer.integerField(1, deliveryId);
     writer.integerField(2, type);
     writer.textField(3, error);
     writer.presentIntegerField(4, delayMs);
     writer.boolField(5, crashed);
     writer.boolField(6, skipped);
+    writer.textField(7, stack);
   },
 
   read(reader) {
@@ -135,6 +138,7 @@ const acknowledgementCodec: EntryCodec<Acknowledgement> = {
     let delayMs: number | undefined;
     let crashed = false;
     let skipped = false;
+    let stack = '';
     while (reader.hasMore) {
       const tag = reader.tag();
       if (tag === integerTag(1)) deliveryId = reader.int64();
@@ -143,9 +147,10 @@ const acknowledgementCodec: EntryCodec<Acknowledgement> = {
       else if (tag === integerTag(4)) delayMs = reader.int64();
       else if (tag === integerTag(5)) crashed = reader.bool();
       else if (tag === integerTag(6)) skipped = reader.bool();
+      else if (tag === bytesTag(7)) stack = reader.text();
       else reader.skip(tag);
     }
-    return { deliveryId, type, error, delayMs, crashed, skipped };
+    return { deliveryId, type, error, delayMs, crashed, skipped, stack };
   },
 };
 

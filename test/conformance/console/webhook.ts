@@ -76,9 +76,18 @@ export async function mendWebhook(scene: Scene): Promise<void> {
     await shoot('retrying');
     await row(jobs, 'initech').locator('.job button').click();
     await see(card(page, 'Last error'), '410 Gone');
+    await see(card(page, 'Last error'), /at .*webhook\.ts:\d+/);
     await see(card(page, 'Value'), '1043');
     await shoot('job');
     await click(page, 'Close');
+
+    await producer.schedule({ topic: 'hooks', id: 'nightly', cron: '30 2 1 1 *' });
+    await open('Activity');
+    await see(row(card(page, 'Schedules'), 'nightly'), 'none found');
+    await see(row(card(page, 'Recent jobs'), 'hooli'), /^Dead$/);
+    await see(row(card(page, 'Recent jobs'), 'acme'), /^Retrying$/);
+    await shoot('activity');
+    await producer.cancel({ topic: 'hooks', id: 'nightly' });
 
     await click(page, 'Pause');
     await confirm(page, 'Paused webhooks');
@@ -132,6 +141,10 @@ export async function mendWebhook(scene: Scene): Promise<void> {
 
     await open('Dead letters');
     await see(row(letters, 'hooli'), '401 Unauthorized');
+    await row(letters, 'hooli').locator('.job button').click();
+    await see(card(page, 'Last error'), /at .*webhook\.ts:\d+/);
+    await shoot('dead-letter');
+    await click(page, 'Close');
     await page.getByLabel('Choose hooks/0/3').check();
     await shoot('dead-letters');
     await click(page, 'Redrive 1 chosen');

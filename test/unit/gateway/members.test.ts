@@ -228,6 +228,20 @@ test('failed jobs return or become dead letters, and an expired lease counts as 
   expect((await drain('read', { topic: 'q.dead-letters' })).values).toEqual(['1']);
 });
 
+test('a dead letter keeps both ends of the stack trace that its caller reports', async () => {
+  const { ask, pass, run, admin } = await filled(1);
+  const { jobs, cursor } = await ask('take');
+  const stack = `Traceback${'.'.repeat(100_000)}KeyError`;
+  await ask('take', {
+    cursor,
+    failed: [{ jobId: jobs[0].jobId, reject: true, stack }],
+    leave: true,
+  });
+  await pass(500);
+  const { letters } = await run(admin.listDeadLetters('q'));
+  expect(letters[0].stack).toMatch(/^Traceback\.{1,2048}\n…\n\.{1,2048}KeyError$/);
+});
+
 test('a busy worker holds no jobs beside those that its caller has', async () => {
   const { ask, drain } = await filled(1);
   await ask('take', { limit: 10 });

@@ -274,3 +274,18 @@ test('limits per key are set and lifted, and describe shows the largest backlogs
   expect((await json('alter fair --per-key')).perKey).toEqual({ rate: null, concurrency: null });
   expect(await json('alter fair --unset perKey')).not.toHaveProperty('perKey');
 });
+
+test('--stacks prints the stack traces of jobs and dead letters, escaped', async () => {
+  await run(['topic', 'create', 'bugs', '--partitions', '1']);
+  await run(['produce', 'bugs'], { input: 'a\nb\n' });
+  await queue('create buggy --topic bugs');
+  for await (const job of client.queue('buggy')) {
+    const reason = new Error('\u001b[2J');
+    await (job.offset === 0 ? job.reject(reason) : job.retry({ reason, delayMs: 600_000 }));
+    if (job.offset === 1) break;
+  }
+  for (const list of ['dead-letters', 'jobs'])
+    await expect
+      .poll(async () => (await queue(`${list} buggy --stacks`)).stdout)
+      .toMatch(/:\n {2}Error: \\u001b\[2J\n +at .*queue\.test\.ts/);
+});

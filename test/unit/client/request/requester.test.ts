@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { headerText } from '../../../../src/client/consumer/record-headers.ts';
 import { redriveTopicOf } from '../../../../src/metadata/queues.ts';
+import { PrometheusMetrics } from '../../../../src/telemetry/prometheus-metrics.ts';
 import {
   fail,
   hang,
@@ -260,4 +261,38 @@ test('what would only time out is refused', async () => {
   const lost = client.requester('typo').request({ value: '' });
   await expect(run(lost)).rejects.toMatchObject({ code: 'UNKNOWN_QUEUE' });
   expect(JSON.stringify(await run(admin.listTopics()))).not.toContain('replies');
+});
+
+test.each([
+  ['throws', fail, 'Error: boom'],
+  ['takes too long', hang, 'not finished within 200 ms'],
+])('a timeout names the error of a handler that %s', async (_, handler, text) => {
+  const { work, requester, run, read } = await open({
+    backoff: { firstMs: 10_000 },
+  });
+  work(handler, { timeoutMs: 200 });
+  await expect(run(requester.request({ value: 1 }, { timeoutMs: 3_000 }))).rejects.toMatchObject({
+    code: 'REQUEST_TIMED_OUT',
+    message: expect.stringContaining(text),
+    cause: { code: 'JOB_FAILED' },
+  });
+  // A released caller takes any record under its id for the reply.
+  const id = headerText((await read('t'))[0], 'varve-request-id');
+  expect((await read('q.replies')).map(({ key }) => `${Buffer.from(key)}`)).toEqual([
+    `attempt:${id}`,
+  ]);
+});
+
+test('an expired request does not count as accepted', async () => {
+  const { work, ask, pass, cluster } = await open();
+  const metrics = new PrometheusMetrics({ processMetrics: false });
+  cluster.servers.metricsOf = () => metrics;
+  await cluster.killNode(1);
+  await cluster.startNode(1);
+  await ask(1, { timeoutMs: 10_000 });
+  work();
+  await pass(2_000);
+  const text = await metrics.expose();
+  expect(text).toContain('{queue="q",outcome="expired"} 1');
+  expect(text).toContain('{queue="q",outcome="accepted"} 0');
 });

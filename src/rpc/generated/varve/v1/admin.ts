@@ -797,6 +797,7 @@ export interface DeadLetter {
   readonly key?: Uint8Array | undefined;
   readonly value?: Uint8Array | undefined;
   readonly headers: readonly DeadLetter_Header[];
+  readonly stack?: string | undefined;
 }
 
 export interface DeadLetter_Header {
@@ -899,6 +900,7 @@ export interface QueuePartition {
   readonly blocked: number;
   readonly oldestMs?: number | undefined;
   readonly holdsRetention: boolean;
+  readonly firstOffset?: number | undefined;
 }
 
 export interface DescribeTiersRequest {

@@ -52,6 +52,7 @@ export interface UnfinishedJob {
   readonly key?: Uint8Array | undefined;
   readonly value?: Uint8Array | undefined;
   readonly headers: readonly UnfinishedJob_Header[];
+  readonly stack?: string | undefined;
 }
 
 export interface UnfinishedJob_Header {

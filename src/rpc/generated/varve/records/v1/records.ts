@@ -112,6 +112,7 @@ export interface FailedJob {
   readonly delayMs?: number | undefined;
   readonly reject: boolean;
   readonly postpone: boolean;
+  readonly stack: string;
 }
 
 export interface TakeRequest {

@@ -113,6 +113,17 @@ describe('a producer', () => {
     await run(sleep(100));
   });
 
+  test('the first call with a deduplication id wins, not the fastest', async () => {
+    const { client, admin, run, slow, read } = await open();
+    await run(admin.createTopic({ name: 'd', configs: { 'deduplication.window.ms': 3_600_000 } }));
+    const producer = client.producer({ value: slow });
+    for (const value of [300, 1])
+      void producer.send({ topic: 'd', key: 'k', value, deduplicationId: 'a' });
+    void producer.send({ topic: 'd', key: 'k', value: 0 });
+    await run(producer.close());
+    expect(await read({ topics: ['d'] })).toEqual([300, 0]);
+  });
+
   test('lets only so many calls wait', async () => {
     const { env, run, sleep } = await open();
     const queue = new SerializerQueue(1000, env, 2);
@@ -265,6 +276,26 @@ describe('a reader', () => {
       record: { offset: 0 },
     });
     expect(await read({ value: down(35_000), decodeRetryMs: 40_000 })).toEqual([1]);
+  });
+
+  test.each(['projection', 'databaseProjection'])('closing a %s ends its retries', async (kind) => {
+    const { client, run, send, sleep, down } = await open();
+    await send([1]);
+    const [value, seen] = [down(60_000), []];
+    const note = (record) => void seen.push(record);
+    const own =
+      kind === 'projection' ? { initial: 0, apply: note } : { load() {}, clear() {}, write: note };
+    const projection = client[kind]('t', {
+      ...own,
+      value,
+      onUnreadable: note,
+      decodeRetryMs: 50_000,
+    });
+    await run(sleep(40_000));
+    const { calls } = value;
+    await run(projection.close());
+    await run(sleep(3000));
+    expect([calls > 1, value.calls, seen]).toEqual([true, calls, []]);
   });
 
   test('a projection retries an append', async () => {

@@ -1,4 +1,5 @@
 import { enterScope, followPromises, runInScope } from '../../env/async-scopes.ts';
+import { stackTraceOf } from '../../model/stack-trace.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
 import type { Handler } from '../api/group.ts';
 import type * as api from '../api/queue.ts';
@@ -234,9 +235,11 @@ export class Queue<
       const type = mayRetry ? AcknowledgeType.retry : AcknowledgeType.reject;
       const cause = mayRetry ? failure.cause : failure;
       const { message } = serializationError(cause, 'the record cannot be read');
-      this.#warn(mayRetry ? 'a job has failed' : 'a job becomes a dead letter', message, delivery);
-      if (reply) await reply.settle(type, message);
-      worker.finish(delivery, type, message);
+      // The message already quotes the decoder's error, so only its stack trace is added.
+      const reason = Object.assign(new Error(message), { name: '', stack: stackTraceOf(cause) });
+      this.#warn(mayRetry ? 'a job has failed' : 'a job becomes a dead letter', reason, delivery);
+      if (reply) await reply.settle(type, reason);
+      worker.finish(delivery, type, reason);
     };
     const begin = ([key, value]: unknown[]): Read => {
       if (delivery.isHeld && !this.#isStopped) return new Job(delivery, key, value, reply);

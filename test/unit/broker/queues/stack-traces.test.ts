@@ -60,3 +60,13 @@ test('the stack traces of retrying jobs take bounded memory, and leave some for 
   for (const job of retrying) jobs.finish(job);
   expect(failed(1_001).stack).not.toBe('');
 });
+
+test('a job that cannot be decoded has the stack trace of its decoder', async () => {
+  const { client, send, pass, run, admin } = await queueWorld();
+  void client.queue('q', { value: { serialize: fail, deserialize: () => fail() } }).run(() => {});
+  await send([1]);
+  await pass(500);
+  const [{ error, stack }] = (await run(admin.listDeadLetters('q'))).letters;
+  expect(error).toBe('the record cannot be read: boom');
+  expect(stack).toContain('at fail ');
+});

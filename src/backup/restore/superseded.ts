@@ -16,15 +16,14 @@ export function isSuperseded(
   if (now.restoreEpoch === basis.restoreEpoch) return false;
   const names = new Set(selection.topics.map(({ name }) => name));
   const named = (image: MetadataImage): TopicId[] =>
-    [...image.topics.values()].flatMap(({ name, topicId }) => (names.has(name) ? topicId : []));
-  const own = [
-    ...begun,
-    ...named(basis).filter((id) => isClosed(basis, id)),
-    ...named(now).filter((id) => !basis.topics.has(id)),
-  ];
+    [...image.topics.values()].flatMap(({ name, deletion, topicId }) =>
+      names.has(deletion?.name ?? name) ? topicId : [],
+    );
+  const own = [...begun, ...named(basis).filter((id) => isClosed(basis, id))];
   // A whole restore was planned for a cluster that nobody had used.
-  if (own.length === 0) return options.topic === undefined;
-  return !own.every((id) => isClosed(now, id));
+  if (own.length === 0 && options.topic === undefined) return true;
+  const added = named(now).filter((id) => !basis.topics.has(id));
+  return ![...own, ...added].every((id) => isClosed(now, id));
 }
 
 const isClosed = (image: MetadataImage, topicId: TopicId): boolean =>

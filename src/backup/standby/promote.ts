@@ -29,7 +29,7 @@ import { advance, refillWarnings } from './advance.ts';
 import { withoutCopies } from './copy.ts';
 import type { WantedTopic } from './match.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
-import { backupToPromote, checkOriginal, newerBackupWarnings } from './rules.ts';
+import { backupToPromote, checkOriginal, configsToPromote, newerBackupWarnings } from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
 import { absentFrom, asideName, configSteps, excludedSteps, isExcluded } from './steps.ts';
 
@@ -99,7 +99,7 @@ async function planPromotion(
   const { image } = snapshot;
   const standby = image.standby!;
   checkUnfinished(standby);
-  const options = { ...given, configs: { ...standby.configs, ...given.configs } };
+  const options = { ...given, configs: configsToPromote(standby, given.configs) };
   const id = await chooseBackup(deps, standby, options, lease);
   const all = await selectNewest(archive, await archive.someIds(id), {});
   const { manifest } = all;
@@ -220,7 +220,7 @@ function* promotionWarnings(
     ([key]) => !Object.hasOwn(configs, key),
   );
   if (kept.length > 0)
-    yield `all topics keep ${nameList(kept.map((each) => each.join('=')))} from --follow, unless --config gives another value`;
+    yield `all topics keep ${nameList(kept.map((each) => each.join('=')))} from --follow, unless --config gives another value, or none as in --config ${kept[0]![0]}=`;
   const absent: string[] = [];
   for (const copy of absentFrom(manifest, image)) {
     const { name, topicId } = copy.topic;

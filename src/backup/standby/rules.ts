@@ -61,3 +61,14 @@ export function maxAgeOf(ids: readonly string[]): number {
   const intervalMs = gaps.sort((a, b) => a - b)[(gaps.length - 1) >> 1] ?? 0;
   return Math.max(LEAST_MAX_AGE_MS, 3 * intervalMs);
 }
+
+/** An empty value drops a setting of the follower, as a new topic may refuse every value of it. */
+export const configsToPromote = (
+  { configs }: Standby,
+  given: Standby['configs'] | undefined,
+): Standby['configs'] =>
+  Object.fromEntries(
+    Object.entries({ ...configs, ...given }).filter(
+      ([key, value]) => value !== '' || !Object.hasOwn(configs, key) || given?.[key] === undefined,
+    ),
+  );

@@ -1,7 +1,6 @@
-import { checkBackupLevel } from '../../controller/topics/restore.ts';
+import { checkBackupLevel, checkRestoreEpoch } from '../../controller/topics/restore.ts';
 import { listedBrokers } from '../../metadata/image.ts';
 import { requireFeature } from '../../metadata/require-feature.ts';
-import { ApiError, Errors } from '../../model/errors.ts';
 import { LIFE_CYCLE_LEVEL } from '../../model/features.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { errorOf } from '../../model/refusal.ts';
@@ -93,11 +92,7 @@ export const backupUseCases: UseCaseTable<BackupUseCases> = {
     async run({ metadata, controller, caller: { signal } }, restoreEpoch) {
       // This broker may be what has hung.
       await metadata.reached(await controller.currentPosition(signal), signal);
-      if (restoreEpoch < (metadata.image.restoreEpoch ?? 0))
-        throw new ApiError(
-          Errors.INVALID_REQUEST,
-          'another restore has completed since this one has read the cluster',
-        );
+      checkRestoreEpoch(metadata.image, restoreEpoch);
     },
   },
   beginRestore: {

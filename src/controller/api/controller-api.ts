@@ -488,8 +488,8 @@ export const operations: {
   noteBackup: {
     isRepeatable: always,
     isReadBack: true,
-    run: ({ controller }, { timeMs }) =>
-      controller.plan(false, (plan) => noteBackup(plan, timeMs)).then(() => ({})),
+    run: ({ controller }, request) =>
+      controller.plan(false, (plan) => noteBackup(plan, request)).then(() => ({})),
   },
   beginRestore: {
     isRepeatable: always,
@@ -502,9 +502,9 @@ export const operations: {
   restoreMetadata: {
     isRepeatable: never,
     isReadBack: true,
-    run: ({ controller, caller }, { records }) =>
+    run: ({ controller, caller }, request) =>
       controller
-        .plan(false, (plan) => restoreMetadata(plan, records), askedBy(caller, 'a restore'))
+        .plan(false, (plan) => restoreMetadata(plan, request), askedBy(caller, 'a restore'))
         .then(() => ({})),
   },
   finishRestore: {

@@ -15,7 +15,11 @@ import { ApiError, Errors } from '../../model/errors.ts';
 import { BACKUP_LEVEL, METADATA_VERSION, STANDBY_LEVEL } from '../../model/features.ts';
 import { type LeaderEpoch, leaderEpoch, type TopicId } from '../../model/ids.ts';
 import { errorOf, orThrow } from '../../model/refusal.ts';
-import type { BeginRestoreRequest } from '../../rpc/generated/varve/v1/backup.ts';
+import type {
+  BeginRestoreRequest,
+  NoteBackupRequest,
+  RestoreMetadataRequest,
+} from '../../rpc/generated/varve/v1/backup.ts';
 import { ChangePlan, type DecisionContext } from '../change-plan.ts';
 import { withRestoredDeadLetters } from '../queues/settle-dead-letters.ts';
 import { recognizeKind } from './assign-kinds.ts';
@@ -37,8 +41,15 @@ export function raiseRestoreEpoch(plan: ChangePlan): void {
     plan.addWithoutLimit([{ type: 'restore-epoch', epoch: (plan.image.restoreEpoch ?? 0) + 1 }]);
 }
 
-export function noteBackup(plan: ChangePlan, timeMs: number): void {
+/** The controller repeats the broker's check, as a request may hang on its way between them. */
+export function checkRestoreEpoch(image: MetadataImage, restoreEpoch: number | undefined): void {
+  if (restoreEpoch !== undefined && restoreEpoch < (image.restoreEpoch ?? 0))
+    throw invalid('another restore has completed since this one has read the cluster');
+}
+
+export function noteBackup(plan: ChangePlan, { timeMs, restoreEpoch }: NoteBackupRequest): void {
   checkBackupLevel(plan.image);
+  checkRestoreEpoch(plan.image, restoreEpoch);
   if (timeMs < 0) throw invalid(`a backup cannot be of the time ${timeMs}`);
   orThrow(plan.add([{ type: 'backup', timeMs }]));
 }
@@ -49,6 +60,7 @@ export function beginRestore(
   context: DecisionContext,
 ): TopicId {
   checkBackupLevel(plan.image);
+  checkRestoreEpoch(plan.image, request.restoreEpoch);
   const known = topicByName(plan.image, request.name);
   if (known?.restore?.source === request.source) return known.topicId;
   orThrow(checkNoStandby(plan.image, 'topic', request.name));
@@ -118,9 +130,10 @@ export function finishRestore(plan: ChangePlan, topicIds: readonly string[]): vo
 /**
  * Adds what the cluster lacks, and removes what an access file has seeded. A repeat does no harm.
  */
-export function restoreMetadata(plan: ChangePlan, encoded: readonly Uint8Array[]): void {
+export function restoreMetadata(plan: ChangePlan, request: RestoreMetadataRequest): void {
   checkBackupLevel(plan.image);
-  const records = encoded.map(decoded);
+  checkRestoreEpoch(plan.image, request.restoreEpoch);
+  const records = request.records.map(decoded);
   if (records.filter(({ type }) => type === 'queue').length > 1)
     throw invalid('a request restores at most one queue, as its position becomes the id');
   for (const record of records) {

@@ -1,4 +1,5 @@
 import { mistake } from '../config/yaml-value.ts';
+import { DEDUPLICATION_WINDOW, deduplicationWindowOf } from '../model/deduplication.ts';
 import { INHERITED_SETTINGS, snapshotTableOf } from '../model/snapshot-table.ts';
 import { isSafeguard } from '../model/topic-kinds.ts';
 import {
@@ -68,6 +69,11 @@ export function planTopic(topic: DeclaredTopic, existing: Compared | undefined):
       at,
       `${name} has partitionCount ${count}, which ${type === 'topic' ? 'can only grow' : `is fixed for a ${type}`}; leave partitionCount out to keep it`,
     );
+  if (partitionCount > count && deduplicationWindowOf(configs) > 0)
+    throw mistake(
+      at,
+      `${name} has partitionCount ${count}, which is fixed while it has ${DEDUPLICATION_WINDOW}; remove that in an earlier run`,
+    );
   const before = new Map([...existing.implied, ...configs]);
   const set = [...topic.configs].filter(
     ([key, value]) => before.get(key) !== value && !(existing.isClosed && key === 'allowed.writes'),
@@ -87,6 +93,8 @@ export function planTopic(topic: DeclaredTopic, existing: Compared | undefined):
     });
   if (partitionCount > count)
     steps.push({ action: 'add-partitions', at, name, from: `${count}`, to: partitionCount });
+  // The partitions cannot be added once the window is set.
+  if (deduplicationWindowOf(topic.configs) > 0) steps.reverse();
   if (replicationFactor !== undefined && `${replicationFactors}` !== `${replicationFactor}`)
     steps.push({
       action: 'change-replicas',

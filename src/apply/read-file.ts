@@ -5,6 +5,7 @@ import { MAX_FILE_BYTES, mistake, parseYaml, type Value } from '../config/yaml-v
 import { checkAcl } from '../controller/access/acls.ts';
 import { checkEntity } from '../controller/access/quotas.ts';
 import { checkQueueName, checkTopicCount } from '../controller/queues/queue-settings.ts';
+import { checkDeduplication } from '../controller/topics/deduplicated-topics.ts';
 import { checkKeyedConfigs } from '../controller/topics/keyed-topics.ts';
 import { checkTopicName } from '../controller/topics/topic-name.ts';
 import { isInternalTopic } from '../metadata/image.ts';
@@ -122,6 +123,7 @@ function topicOf(value: Value, type: TopicType): DeclaredTopic {
       new Map(each.entries().map((entry) => [entry.name, configOf(entry, type)])),
     snapshots: (each) => (type === 'store' ? each.flag() : each.fail('only a store has snapshots')),
   });
+  demand(value, checkDeduplication(value.name, withKeyIndex(type, fields.configs ?? new Map())));
   return { at: value.at, name: topicName(value, value.name), type, configs: new Map(), ...fields };
 }
 

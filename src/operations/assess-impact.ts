@@ -11,6 +11,7 @@ import { logSettings } from '../log/log-config.ts';
 import { topicLogDefaultSettings, topicLogSettings } from '../log/topic-config.ts';
 import { COORDINATOR_TOPICS, usersFirst } from '../metadata/image.ts';
 import { closesStore } from '../model/cutover.ts';
+import { DEDUPLICATION_WINDOW } from '../model/deduplication.ts';
 import { UNDELETE_LEVEL } from '../model/features.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
@@ -312,8 +313,13 @@ function changed(
   { set = {}, unset = [] }: Wanted,
   source: ConfigEntry['source'],
 ): Changed {
+  const window = entries.find(({ name }) => name === DEDUPLICATION_WINDOW)?.value;
   const next = (entry: ConfigEntry): string => {
     const { name, value, fallback } = entry;
+    // A window may have raised the default retention, which returns when the window shrinks.
+    if (name === 'retention.ms' && entry.source === 'default' && value === window)
+      return set[name] ?? fallback ?? value;
+    if (name === DEDUPLICATION_WINDOW && unset.includes(name)) return '0';
     if (!unset.includes(name) || entry.source !== source) return set[name] ?? value;
     if (fallback !== undefined) return fallback;
     throw new VarveError(

@@ -2,6 +2,7 @@ import type { WaitingPartition } from '../client/api/admin-health.ts';
 import type { QueueDescription } from '../client/api/admin-queues.ts';
 import { readSetting, type Setting } from '../config/setting.ts';
 import { topicLogSettings as settings } from '../log/topic-config.ts';
+import { retentionCovering } from '../model/deduplication.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nameList } from '../model/name-list.ts';
 import { nodesText } from '../model/problems.ts';
@@ -46,6 +47,7 @@ export interface TopicChange {
 export const WATCHED_KEYS: readonly string[] = [
   settings.cleanupPolicy,
   settings.retentionMs,
+  settings.deduplicationWindowMs,
   settings.retentionBytes,
   settings.minCompactionLagMs,
   settings.deleteRetentionMs,
@@ -70,7 +72,9 @@ export function promisesOf(texts: Settings): Promises {
   const limit = (value: number): number =>
     policy.includes('delete') && value >= 0 && value < Number.MAX_SAFE_INTEGER ? value : NO_LIMIT;
   return {
-    keptMs: limit(read(settings.retentionMs)),
+    keptMs: limit(
+      retentionCovering(read(settings.deduplicationWindowMs), read(settings.retentionMs)),
+    ),
     keptBytes: limit(read(settings.retentionBytes)),
     ignoredQueues: read(settings.retentionIgnoredQueues),
     isCompacted: policy.includes('compact'),

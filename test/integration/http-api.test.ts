@@ -295,3 +295,14 @@ test.each(['http.api.listener', 'grpc.listener'])(
       expect(await code(options)).toBe('unauthenticated');
   },
 );
+
+test('Send drops a duplicate until its window is skipped', async () => {
+  await using broker = await startBroker(usual);
+  await using client = await broker.connect();
+  await client.admin().createTopic({ name: 'hooks', configs: { 'deduplication.window.ms': '1h' } });
+  const request = { topic: 'hooks', records: [{ key: 'k', value: 'v', deduplicationId: 'a' }] };
+  const send = async () => (await post(broker.httpApiUrl, 'Send', request)).positions[0].duplicate;
+  expect([await send(), await send()]).toEqual([false, true]);
+  await broker.skip(3_600_000);
+  expect([await send(), await send()]).toEqual([false, true]);
+});

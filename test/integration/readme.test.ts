@@ -267,6 +267,12 @@ test.concurrent('the programs of the page on event stores run in their order', a
   );
 });
 
+test.concurrent('the program that drops a duplicate', async () => {
+  expect(await run(example('src/manual/guides/deduplicate.md', 'Drop duplicate sends'))).toBe(
+    'false true true\n',
+  );
+});
+
 test.concurrent('the programs of the page on queues run in their order', async () => {
   await run(example('src/manual/guides/queues.md', 'Create a queue'));
   expect(await run(example('src/manual/guides/queues.md', 'Work on jobs'))).toBe(

@@ -118,6 +118,9 @@ const restores: Suite = { ...whole, name: 'restores', command: simulation('resto
 /** The part of it that copies an event store under load. */
 const copies: Suite = { ...whole, name: 'copies', command: simulation('copies') };
 
+/** The part of it that races sends with deduplication ids. */
+const tenants: Suite = { ...whole, name: 'tenants', command: simulation('tenants') };
+
 /** The part of it that deploys new versions of a service. */
 const deploys: Suite = { ...whole, name: 'deploys', command: simulation('deploys') };
 
@@ -217,6 +220,7 @@ const all: readonly Suite[] = [
   whole,
   restores,
   copies,
+  tenants,
   deploys,
   moves,
   tiers,

@@ -15,6 +15,7 @@ import { runSeed, type SeedResult } from './run-seed.ts';
 import { runScale } from './scale/run-scale.ts';
 import { schedulesSuite } from './schedules/schedules-suite.ts';
 import { runSuite, SUITE_USAGE } from './seed-suite.ts';
+import { tenantSuite } from './tenants/tenant-suite.ts';
 import { tiersSuite } from './tiers/tiers-suite.ts';
 import { addTo, describeTotals, noTotals, voidReason } from './totals.ts';
 import { transactionsSuite } from './transactions/transactions-suite.ts';
@@ -112,6 +113,7 @@ try {
   else if (suite === 'access') process.exitCode = await runSuite(accessSuite, args);
   else if (suite === 'schedules') process.exitCode = await runSuite(schedulesSuite, args);
   else if (suite === 'deploys') process.exitCode = await runSuite(deploySuite, args);
+  else if (suite === 'tenants') process.exitCode = await runSuite(tenantSuite, args);
   else if (suite === 'copies') process.exitCode = await runSuite(copySuite, args);
   else if (suite === 'restores') process.exitCode = await runSuite(restoreSuite, args);
   else if (suite === 'tiers') process.exitCode = await runSuite(tiersSuite, args);

@@ -1,5 +1,6 @@
 import { topicByName } from '../../metadata/image.ts';
 import { COPY_CUTOVER, COPY_SOURCE, parseCutover } from '../../model/cutover.ts';
+import { DEDUPLICATION_WINDOW, retentionCovering } from '../../model/deduplication.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
@@ -106,7 +107,14 @@ export function originalConfigs(
   const inherited = Object.entries(manifest.topicDefaults).filter(
     ([key, value]) => cluster.topicDefaults[key] !== value,
   );
-  return { ...Object.fromEntries(inherited), ...configs };
+  const windowMs = Number(configs[DEDUPLICATION_WINDOW] ?? 0);
+  const inForce = inherited.map(([key, value]) => [
+    key,
+    key === 'retention.ms' && windowMs > 0
+      ? `${retentionCovering(windowMs, Number(value))}`
+      : value,
+  ]);
+  return { ...Object.fromEntries(inForce), ...configs };
 }
 
 function planConfigs(

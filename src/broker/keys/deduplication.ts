@@ -69,6 +69,9 @@ async function plainRecordTime(partition: Partition, at: Offset): Promise<number
   if (!read.ok && at < partition.log.logStartOffset) return undefined;
   if (!read.ok) throw new ApiError(read.error, read.detail);
   try {
+    // A read that has made no progress does not show that the record is gone.
+    if (read.nextOffset <= at)
+      throw new ApiError(Errors.REQUEST_TIMED_OUT, `offset ${at} cannot be read yet`);
     for (const batch of read.batches.flatMap(splitBatches)) {
       if (batch.isTransactional) continue;
       const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });

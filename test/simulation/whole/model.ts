@@ -58,6 +58,7 @@ export interface Entry {
   isExpired?: boolean;
   /** A consumer has found that retention or compaction took it. */
   isGone?: boolean;
+  deduplicationId?: string;
 }
 
 /** How far a queue, a group or a pipeline has come. */

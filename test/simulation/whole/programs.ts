@@ -5,7 +5,7 @@ import type { Violation } from '../checkers/all.ts';
 import { textOf } from './caller.ts';
 import { type CallingMember, type Running, startMembers, together } from './caller-members.ts';
 import { checkOffsets } from './caller-reads.ts';
-import { type Company, passing, readTopic, STRINGS, type User, violationsFor } from './company.ts';
+import { type Company, passing, readTopic, type User, violationsFor } from './company.ts';
 import {
   describeEntry,
   type Entry,
@@ -16,6 +16,7 @@ import {
   type QueueProgress,
   SHARED,
 } from './model.ts';
+import { drawStrings } from './serializers.ts';
 import { startShareConsumer } from './share-member.ts';
 
 export const GROUP = 'bank.audit';
@@ -25,7 +26,6 @@ const MEMBER = {
   from: 'earliest',
   onOutOfRange: 'earliest',
   sessionTimeoutMs: 3_000,
-  ...STRINGS,
 } as const;
 /** A program may end with these when its topic is deleted or replaced. */
 const endsProgram = passing('INCONSISTENT_TOPIC_ID', 'OUTCOME_UNKNOWN');
@@ -132,7 +132,7 @@ export function worker(company: Company, queue: QueueProgress): Program {
     return { entry, outcome };
   };
   const startClient = (client: Client): Running => {
-    const jobs = client.queue(queue.name, STRINGS);
+    const jobs = client.queue(queue.name, drawStrings(company));
     const done = jobs.run(async (job) => {
       const begun = begin(job);
       if (begun === undefined) return;
@@ -260,7 +260,12 @@ export function groupMember(company: Company): Program {
     return entries;
   };
   const startClient = (client: Client): Running => {
-    const member = client.consumer({ ...MEMBER, group: GROUP, commitIntervalMs: 100 });
+    const member = client.consumer({
+      ...MEMBER,
+      ...drawStrings(company),
+      group: GROUP,
+      commitIntervalMs: 100,
+    });
     const done = member.run((record) => void handle(record.value, record));
     return { done, close: () => member.close() };
   };
@@ -303,7 +308,12 @@ export function pipeline(company: Company): Program {
     user: 'bank',
     needs: SHARED,
     start(client) {
-      const options = { ...MEMBER, group: PIPELINE, transactionalId: PIPELINE };
+      const options = {
+        ...MEMBER,
+        ...drawStrings(company),
+        group: PIPELINE,
+        transactionalId: PIPELINE,
+      };
       const done = client.pipeline(options, ({ value }, out) => {
         for (const entry of model.entriesIn(value)) {
           company.note(`the pipeline gets ${describeEntry(entry)}`);

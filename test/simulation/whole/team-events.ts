@@ -44,8 +44,12 @@ function createQueue(company: Company, { team, name, topics }: QueueProgress): P
     ...(limits.chance(0.15) && { concurrency: 3 }),
     ...(limits.chance(0.1) && { rate: { jobs: 100 } }),
     ...(limits.chance(0.3) && { priorities: { [limits.pick(topics)]: 1 } }),
+    ...(limits.chance(0.4) && {
+      perKey: limits.pick([{}, { concurrency: 2 }, { rate: { jobs: 50, burst: 2 } }]),
+    }),
     ...(team === 'shop' && { filter: { headers: { urgent: 'true' } } }),
   };
+  if (spec.perKey) company.count('queues with limits per key');
   return company.change(team, (client) => client.admin().createQueue(name, spec));
 }
 

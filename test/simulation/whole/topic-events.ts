@@ -9,6 +9,7 @@ import type { TopicId } from '../../../src/model/ids.ts';
 import { MemoryStore } from '../../unit/backup/backup-world.ts';
 import { sendAround } from './caller-writes.ts';
 import { allDone, type Company, WRITE_MS } from './company.ts';
+import { WINDOW_MS } from './deduplicated-orders.ts';
 import {
   CUSTOMERS,
   DAY_MS,
@@ -36,13 +37,15 @@ const idOf = ({ image }: Company, name: string): TopicId => topicByName(image, n
 /** What a service of the shop does at its start. */
 function ensure(company: Company, name: Name): Promise<void> {
   const tiers = name === CUSTOMERS || name === ORDERS ? company.tierConfigs() : {};
+  const window = name === ORDERS &&
+    company.random.chance(0.4) && { 'deduplication.window.ms': WINDOW_MS };
   const create = (client: Client) => {
     const admin = client.admin();
     const partitionCount = company.storePartitions;
     if (name === CUSTOMERS)
       return admin.createEventStore(name, { snapshots: true, partitionCount, configs: tiers });
     if (name === PRICES) return admin.createTable(name);
-    return admin.createTopic({ name, configs: { ...CONFIGS[name], ...tiers } });
+    return admin.createTopic({ name, configs: { ...CONFIGS[name], ...tiers, ...window } });
   };
   return company.change('shop', create, EXISTS);
 }

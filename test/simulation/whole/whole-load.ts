@@ -6,6 +6,7 @@ import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
 import { serveShareSessions } from '../queues/share-wire.ts';
 import { Company, Violated } from './company.ts';
+import { hasWindow, repeatOrders } from './deduplicated-orders.ts';
 import { uploadedEntries } from './disk-scan.ts';
 import { checkJobs, dropJob, failJobs, pause, request } from './job-events.ts';
 import {
@@ -69,7 +70,7 @@ function possibleSteps(company: Company): Step[] {
         atRest(1, `reset in ${name}`, () => reset(company, topic, queue));
     if (name === CUSTOMERS) underLoad(14, 'erase', () => erase(company, topic));
     if (name !== ORDERS) continue;
-    if (image.topics.get(topic.id)!.partitions.length < 3)
+    if (image.topics.get(topic.id)!.partitions.length < 3 && !hasWindow(company, topic))
       underLoad(3, 'add a partition', () => addPartition(company, topic));
     if (model.bank !== 'deleted')
       underLoad(1, 'too many schedules', () => crowdSchedules(company, topic));
@@ -215,6 +216,7 @@ export class WholeLoad implements ClusterLoad {
     const event = isUnderLoad ? company.pause(random.below(60)).then(run) : undefined;
     await Promise.all([event, ...programs.map((one) => runProgram(company, one, event))]);
     company.report(checkTopics(company));
+    await repeatOrders(company, company.model.live(ORDERS));
     if (random.chance(name === 'erase' ? 0.6 : 0.1))
       await checkJobs(company, random.pick(this.#queues));
     // The next step counts on the scheduled orders that are due to have arrived.

@@ -9,6 +9,8 @@ import { DEPLOY_COUNTS } from '../deploys/deploy-load.ts';
 import { deploySuite } from '../deploys/deploy-suite.ts';
 import { RESTORE_COUNTS, restoreSuite } from '../restores/restore-suite.ts';
 import type { SeedSuite } from '../seed-suite.ts';
+import { TENANT_COUNTS } from '../tenants/tenant-load.ts';
+import { tenantSuite } from '../tenants/tenant-suite.ts';
 import { CALLER_COUNTS } from './caller.ts';
 import { JOB_COUNTS } from './job-events.ts';
 import { LEDGER_COUNTS, LedgerLoad } from './ledger-load.ts';
@@ -27,6 +29,8 @@ const hasDeploys = ({ seed }: { readonly seed: number }): boolean => seed % 3 ==
 const hasCallers = ({ seed }: ClusterPlan): boolean => seed % 3 !== 1;
 /** These seeds play their faults a second time, for instances that share a database projection. */
 const hasLedger = ({ seed }: ClusterPlan): boolean => seed % 6 === 1;
+/** And these once more, for clients that race to send the same ids. */
+const hasTenants = ({ seed }: ClusterPlan): boolean => seed % 5 === 0;
 
 function joined(steps: ClusterResult, restores: ClusterResult): ClusterResult {
   const counts = new Map(steps.counts);
@@ -55,13 +59,19 @@ export const wholeSuite: SeedSuite<ClusterPlan, ClusterResult> = {
       ...COPY_COUNTS,
       ...DEPLOY_COUNTS,
       ...TIER_COUNTS,
+      ...TENANT_COUNTS,
+      'repeated orders',
+      'queues with limits per key',
+      'asynchronous encodings',
+      'asynchronous decodings',
       ...HEALTH_COUNTS,
       'a broker is degraded',
       ...KINDS.map((kind) => `fault ${kind}`),
     ]),
   drawPlan: drawWholePlan,
   async runPlan(plan, print) {
-    const result = await runPlan(plan, print, (world) => new WholeLoad(world, hasCallers(plan)));
+    const steps = await runPlan(plan, print, (world) => new WholeLoad(world, hasCallers(plan)));
+    const result = hasTenants(plan) ? joined(steps, await tenantSuite.runPlan(plan, print)) : steps;
     if (hasLedger(plan))
       return joined(
         result,

@@ -1,6 +1,7 @@
 import type { Client } from '../../../src/client/api/client.ts';
 import { append, send, sendSoon } from './caller-writes.ts';
 import { type Company, STRINGS, WRITE_MS } from './company.ts';
+import { hasWindow, sendWithId } from './deduplicated-orders.ts';
 import {
   CUSTOMERS,
   DAY_MS,
@@ -14,6 +15,7 @@ import {
   type Topic,
   valueFor,
 } from './model.ts';
+import { drawStrings } from './serializers.ts';
 
 type Writer = (company: Company, client: Client, topic: Topic, key: string) => Promise<void>;
 
@@ -60,9 +62,10 @@ const appendEvent: Writer = async (company, client, topic, key) => {
 const sendOrder: Writer = async (company, client, topic, key) => {
   const { model, random } = company;
   if (random.chance(0.35)) return await scheduleOrder(company, client, topic, key);
-  await using producer = client.producer({ ...STRINGS, deliveryTimeoutMs: WRITE_MS });
+  await using producer = client.producer({ ...drawStrings(company), deliveryTimeoutMs: WRITE_MS });
   const entry = model.add(topic, key, { trouble: random.pick(TROUBLES) });
-  if (company.drawsCaller(0.15)) await sendSoon(company, entry);
+  if (hasWindow(company, topic) && random.chance(0.7)) await sendWithId(company, client, entry);
+  else if (company.drawsCaller(0.15)) await sendSoon(company, entry);
   else if (company.drawsCaller()) await send(company, [entry, model.add(topic, random.pick(KEYS))]);
   else await producer.send({ topic: ORDERS, key, value: valueFor(entry) });
 };
@@ -70,7 +73,7 @@ const sendOrder: Writer = async (company, client, topic, key) => {
 /** The key is the id. So a record replaces another of its topic, but none of an older topic. */
 export const scheduleOrder: Writer = async (company, client, topic, key) => {
   const { model, random } = company;
-  await using producer = client.producer({ ...STRINGS, deliveryTimeoutMs: WRITE_MS });
+  await using producer = client.producer({ ...drawStrings(company), deliveryTimeoutMs: WRITE_MS });
   for (const old of topic.entries)
     if (old.key === key && old.state === 'scheduled') old.state = 'cancelled';
   const at = model.nowMs() + random.pick([0.5, 10.5, 10.5, 300.5]) * DAY_MS;
@@ -88,7 +91,9 @@ const putPrice: Writer = async (company, client, topic, key) => {
   const entry = replace(company, topic, key);
   if (company.drawsCaller()) return await append(company, entry);
   const options = { id: `price ${entry.serial}`, timeoutMs: WRITE_MS };
-  await company.insist(() => client.table(PRICES, STRINGS).put(key, valueFor(entry), options));
+  await company.insist(() =>
+    client.table(PRICES, drawStrings(company)).put(key, valueFor(entry), options),
+  );
 };
 
 const setLimit: Writer = async (company, client, topic, key) => {
@@ -97,7 +102,7 @@ const setLimit: Writer = async (company, client, topic, key) => {
     ? company.model.add(topic, key, { state: 'aborted' })
     : replace(company, topic, key);
   await using producer = client.producer({
-    ...STRINGS,
+    ...drawStrings(company),
     transactionalId: LIMITS,
     deliveryTimeoutMs: WRITE_MS,
   });

@@ -173,6 +173,14 @@ describe('a producer', () => {
     expect(await values()).toEqual(['a', 'b', 'c', 'd']);
   });
 
+  test('sends its queued batches before a record with an id', async () => {
+    const { producer, send, run, values } = await open({ batchBytes: 1024, maxInFlight: 1 });
+    await send(plain('a'));
+    const queued = Array(10).fill(plain('b'.repeat(5_000)));
+    await run(producer.sendBatch([...queued, once('c')]));
+    expect((await values()).indexOf('c')).toBe(11);
+  });
+
   test('does not send a record that was aborted while it waited', async () => {
     const { producer, send, values } = await open();
     const abort = new AbortController();

@@ -91,9 +91,12 @@ const scheduleColumns = (open: (job: RecentJob) => void): Column<QueueSchedule>[
       ) : (
         <>
           <button type="button" onClick={() => open(last)}>
-            <State {...last} /> {age(Date.now() - last.timestampMs)} ago
+            <State {...last} />
           </button>
-          <small class="wide">{timeInSeconds(last.timestampMs)}</small>
+          <small>
+            {age(Date.now() - last.timestampMs)} ago
+            <span class="wide">, {timeInSeconds(last.timestampMs)}</span>
+          </small>
         </>
       ),
   },

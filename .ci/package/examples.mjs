@@ -11,7 +11,7 @@ import { app, check, run, work } from './workshop.mjs';
 /** The programs of each project, and what each prints before it is stopped. */
 const PROJECTS = {
   shop: { 'main.ts': /curl/ },
-  webhooks: { 'main.ts': /200 to "shipped"/ },
+  webhooks: { 'main.ts': /200 to "invoice 1 is open"/ },
   flights: { 'load.ts': /^$/, 'main.ts': /200000 flights/ },
   nestjs: { 'dist/main.js': /successfully started/ },
 };

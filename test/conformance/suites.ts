@@ -41,7 +41,9 @@ import { pipelineSuite } from './pipeline/suite.ts';
 import { shopDeploySuite } from './postgres/deploy-suite.ts';
 import { postgresImportSuite } from './postgres/import-suite.ts';
 import { postgresSuite } from './postgres/manual-suite.ts';
+import { outboxSuite } from './postgres/outbox-suite.ts';
 import { shopSuite } from './postgres/shop-suite.ts';
+import { webhooksSuite } from './postgres/webhooks-suite.ts';
 import { pythonSuite } from './python.ts';
 import { queueSuite } from './queue/suite.ts';
 import {
@@ -93,6 +95,8 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     celery: of(celerySuite),
     postgres: of(postgresSuite),
     'postgres-import': of(postgresImportSuite),
+    outbox: of(outboxSuite),
+    webhooks: of(webhooksSuite),
     shop: of(shopSuite),
     'shop-deploys': of(shopDeploySuite),
     'kafka-go': of(kafkaGoSuite),
@@ -148,6 +152,7 @@ export const LONG: readonly string[] = [
   'copied-store',
   'pipeline',
   'queue',
+  'webhooks',
   'shop',
   'shop-deploys',
   'copy',

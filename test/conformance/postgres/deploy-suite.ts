@@ -7,7 +7,7 @@ import { ClusterProcesses, LONG_SESSIONS, until } from '../../support/cluster-pr
 import { example } from '../../support/examples.ts';
 import type { Suite } from '../check.ts';
 import { startPostgres } from './postgres.ts';
-import { copyShop, poolOf } from './project.ts';
+import { copyExample, poolOf } from './project.ts';
 import { ShopRun } from './shop-run.ts';
 
 const CUSTOMERS = 8;
@@ -32,7 +32,7 @@ const REPEATS = 'SELECT id FROM attempts GROUP BY id HAVING count(*) > 1';
 
 async function prepare(folder: string) {
   await using stack = new AsyncDisposableStack();
-  await copyShop(folder);
+  await copyExample('shop', folder);
   const { url } = stack.use(await startPostgres());
   const pool = stack.use(poolOf(folder, url));
   const cluster = stack.use(await ClusterProcesses.started([1, 2, 3], ...LONG_SESSIONS));

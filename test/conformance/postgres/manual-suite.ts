@@ -8,7 +8,7 @@ import { example, root } from '../../support/examples.ts';
 import type { Suite } from '../check.ts';
 import { execute } from '../command.ts';
 import { startPostgres } from './postgres.ts';
-import { copyShop, poolOf } from './project.ts';
+import { copyExample, poolOf } from './project.ts';
 import { unattendedChecks } from './unattended-checks.ts';
 
 const BLOCKS = {
@@ -18,7 +18,7 @@ const BLOCKS = {
 
 async function prepare(folder: string) {
   await using stack = new AsyncDisposableStack();
-  await copyShop(folder);
+  await copyExample('shop', folder);
   const { url } = stack.use(await startPostgres());
   const pool = stack.use(poolOf(folder, url));
   const broker = stack.use(await startBroker());

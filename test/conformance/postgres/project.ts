@@ -4,15 +4,14 @@ import { join } from 'node:path';
 import { root } from '../../support/examples.ts';
 import { installPackages } from '../examples/packages.ts';
 
-const SHOP = `${root}src/manual/examples/shop`;
-
-/** Makes a folder a copy of the example shop, with its packages and this version of Varve. */
-export async function copyShop(folder: string): Promise<void> {
+/** Makes a folder a copy of an example, with its packages and this version of Varve. */
+export async function copyExample(name: 'shop' | 'webhooks', folder: string): Promise<void> {
+  const source = `${root}src/manual/examples/${name}`;
   const { dependencies, devDependencies } = JSON.parse(
-    readFileSync(`${SHOP}/package.json`, 'utf8'),
+    readFileSync(`${source}/package.json`, 'utf8'),
   );
   const wanted = { pg: dependencies.pg, '@types/pg': devDependencies['@types/pg'] };
-  cpSync(SHOP, folder, { recursive: true });
+  cpSync(source, folder, { recursive: true });
   await installPackages(folder, 'pg', wanted);
   symlinkSync(`${root}node_modules/valibot`, join(folder, 'node_modules/valibot'));
 }

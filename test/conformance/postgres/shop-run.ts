@@ -1,137 +1,35 @@
-import { ok } from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ClusterProcesses, until } from '../../support/cluster-processes.ts';
-import { freePort } from '../../support/ports.ts';
-import { RunningProgram } from '../running-program.ts';
-import type { poolOf } from './project.ts';
+import { until } from '../../support/cluster-processes.ts';
+import { type Instance, ServiceRun } from './service-run.ts';
 
-/** An order may wait for a new instance of the ledger, and then for new leaders. */
-const REQUEST_MS = 20_000;
-
-interface Instance {
-  readonly name: string;
-  readonly port: number;
-  program: RunningProgram;
-  /** A balancer would send it no new requests. */
-  isOut: boolean;
-}
-
-/** Three processes of the example shop, the requests to them, and the faults that they meet. */
-export class ShopRun implements AsyncDisposable {
-  readonly instances: Instance[] = [];
-  readonly #folder: string;
-  readonly #cluster: ClusterProcesses;
-  readonly #url: string;
-  readonly #pool: ReturnType<typeof poolOf>;
+/** The example shop, and the faults of its ledger. */
+export class ShopRun extends ServiceRun {
   /** Each names a fault, and returns when it is over. */
   readonly faults: Readonly<Record<string, () => Promise<unknown>>> = {
     'kill within a transaction': async () => {
       const victim = await this.#withinTransaction('SIGKILL');
-      await this.#restart(victim);
+      await this.restart(victim);
     },
     'freeze within a transaction': async () => this.#thaw(await this.#withinTransaction('SIGSTOP')),
     'freeze between transactions': async () => this.#thaw(await this.#betweenTransactions()),
-    'kill a broker': () => this.#withoutBroker(() => sleep(2_000)),
+    'kill a broker': () => this.withoutBroker(() => sleep(2_000)),
     'kill a broker and the active instance': () =>
-      this.#withoutBroker(async () => {
+      this.withoutBroker(async () => {
         const victim = await this.#active();
-        this.#hit(victim, 'SIGKILL');
+        this.hit(victim, 'SIGKILL');
         await this.#takenOver(victim);
         return victim;
-      }).then((victim) => this.#restart(victim)),
+      }).then((victim) => this.restart(victim)),
     'stop the active instance': async () => this.replace([await this.#active()]),
   };
-  #requests = 0;
-  #brokersKilled = 0;
-
-  constructor(
-    folder: string,
-    cluster: ClusterProcesses,
-    url: string,
-    pool: ReturnType<typeof poolOf>,
-  ) {
-    this.#folder = folder;
-    this.#cluster = cluster;
-    this.#url = url;
-    this.#pool = pool;
-  }
-
-  async start(): Promise<void> {
-    for (const name of ['a', 'b', 'c']) {
-      const port = await freePort();
-      this.instances.push({ name, port, program: this.#spawn(name, port), isOut: false });
-    }
-    await Promise.all(this.instances.map((each) => this.#ready(each)));
-  }
-
-  /** Repeats a request at one instance after the other, until one has answered it. */
-  async post(path: string, signal: AbortSignal): Promise<void> {
-    for (; ; await sleep(50, undefined, { signal })) {
-      const serving = this.instances.filter(({ isOut }) => !isOut);
-      if (serving.length === 0) continue;
-      const { port } = serving[this.#requests++ % serving.length]!;
-      const result = await fetch(`http://127.0.0.1:${port}${path}`, {
-        method: 'POST',
-        signal: AbortSignal.timeout(REQUEST_MS),
-      })
-        .then(async (response) => ({ status: response.status, text: await response.text() }))
-        .catch(() => ({ status: 503, text: '' }));
-      if (result.status === 200) return;
-      ok(result.status === 503, `${path} is answered with ${result.status} ${result.text}`);
-    }
-  }
-
-  /** Stops instances gracefully, and starts them with the code that the folder has now. */
-  async replace(instances: readonly Instance[]): Promise<void> {
-    await this.expectAlive();
-    for (const each of instances) this.#hit(each, 'SIGTERM');
-    await Promise.all(instances.map((each) => each.program.stop().then(() => this.#restart(each))));
-  }
-
-  /** Fails if an instance has ended by itself. */
-  async expectAlive(): Promise<void> {
-    for (const each of this.instances) await this.#ready(each);
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    for (const { program } of this.instances) await program[Symbol.asyncDispose]();
-  }
-
-  #spawn(name: string, port: number): RunningProgram {
-    const env = {
-      ...process.env,
-      VARVE_BROKERS: [...this.#cluster.nodes.values()].map(({ address }) => address).join(),
-      DATABASE_URL: this.#url,
-      PGAPPNAME: name,
-      PORT: `${port}`,
-    };
-    return new RunningProgram([process.execPath, 'main.ts'], { cwd: this.#folder, env });
-  }
-
-  #ready({ program }: Instance): Promise<void> {
-    return program.until('the shop listens', () => program.lines.length > 0);
-  }
-
-  #hit(victim: Instance, signal: NodeJS.Signals): void {
-    victim.isOut = true;
-    victim.program.signal(signal);
-  }
-
-  async #restart(victim: Instance): Promise<void> {
-    await victim.program[Symbol.asyncDispose]();
-    victim.program = this.#spawn(victim.name, victim.port);
-    await this.#ready(victim);
-    victim.isOut = false;
-  }
 
   async #thaw(victim: Instance): Promise<void> {
     await this.#takenOver(victim);
-    victim.program.signal('SIGCONT');
-    victim.isOut = false;
+    this.thaw(victim);
   }
 
   async #lastCommit(): Promise<{ id: string; instance: string }> {
-    return (await this.#pool.query('SELECT * FROM commits ORDER BY id DESC LIMIT 1')).rows[0];
+    return (await this.pool.query('SELECT * FROM commits ORDER BY id DESC LIMIT 1')).rows[0];
   }
 
   /** The instance that makes the next commit. */
@@ -146,48 +44,23 @@ export class ShopRun implements AsyncDisposable {
     return until('a standby takes over', async () => (await this.#lastCommit()).instance !== name);
   }
 
-  /** Hits the active instance after its compare-and-set, while it has the checkpoint's lock. */
-  async #withinTransaction(signal: NodeJS.Signals): Promise<Instance> {
-    const connection = await this.#pool.connect();
-    try {
-      await connection.query('BEGIN; LOCK ledger IN SHARE MODE');
-      const waiting =
-        "SELECT application_name FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query LIKE '%INSERT INTO ledger%'";
-      let victim: Instance | undefined;
-      await until('an instance waits for the ledger', async () => {
-        const [row] = (await this.#pool.query(waiting)).rows;
-        victim = this.instances.find(({ name }) => name === row?.application_name);
-        return victim !== undefined;
-      });
-      this.#hit(victim!, signal);
-      return victim!;
-    } finally {
-      await connection.query('ROLLBACK');
-      connection.release();
-    }
-  }
-
   /** Freezes the active instance without a lock. Records wait in its sockets when it wakes. */
   async #betweenTransactions(): Promise<Instance> {
     const victim = await this.#active();
     const busy = "SELECT FROM pg_stat_activity WHERE application_name = $1 AND state <> 'idle'";
     await until('the instance is frozen outside a transaction', async () => {
-      this.#hit(victim, 'SIGSTOP');
+      this.hit(victim, 'SIGSTOP');
       await sleep(20);
-      if ((await this.#pool.query(busy, [victim.name])).rowCount === 0) return true;
+      if ((await this.pool.query(busy, [victim.name])).rowCount === 0) return true;
       victim.program.signal('SIGCONT');
       return false;
     });
     return victim;
   }
 
-  async #withoutBroker<T>(meanwhile: () => Promise<T>): Promise<T> {
-    const id = 1 + (this.#brokersKilled++ % 3);
-    await this.#cluster.node(id).kill();
-    const result = await meanwhile();
-    await this.#cluster.start(id);
-    const probe = `http://${this.#cluster.node(id).httpAddress}/readyz/replicas`;
-    await until(`node ${id} is in sync`, async () => (await fetch(probe)).ok);
-    return result;
+  /** Hits the active instance after its compare-and-set, while it has the checkpoint's lock. */
+  #withinTransaction(signal: NodeJS.Signals): Promise<Instance> {
+    const waiting = "wait_event_type = 'Lock' AND query LIKE '%INSERT INTO ledger%'";
+    return this.hitWhileWaiting('LOCK ledger IN SHARE MODE', waiting, signal);
   }
 }

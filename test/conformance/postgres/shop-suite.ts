@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ClusterProcesses, until } from '../../support/cluster-processes.ts';
 import type { Suite } from '../check.ts';
 import { startPostgres } from './postgres.ts';
-import { copyShop, poolOf } from './project.ts';
+import { copyExample, poolOf } from './project.ts';
 import { ShopRun } from './shop-run.ts';
 
 const ORDERS = 20_000;
@@ -44,7 +44,7 @@ const AUDIT = `
 
 async function prepare(folder: string) {
   await using stack = new AsyncDisposableStack();
-  await copyShop(folder);
+  await copyExample('shop', folder);
   const { url } = stack.use(await startPostgres());
   const pool = stack.use(poolOf(folder, url));
   const cluster = stack.use(await ClusterProcesses.started());

@@ -1,18 +1,35 @@
+import { once } from 'node:events';
+import type { AddressInfo } from 'node:net';
 import { connect } from 'varve/client';
+import { openBilling } from './billing.ts';
+import { openDatabase } from './database.ts';
 import { startReceiver } from './receiver.ts';
-import { deliverWebhooks, openWebhooks } from './webhooks.ts';
+import { serve } from './server.ts';
+import { setEndpoint } from './webhooks.ts';
 
-const client = await connect({
-  brokers: (process.env.VARVE_BROKERS ?? '127.0.0.1:9095').split(','),
-});
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => client.close());
+const { VARVE_BROKERS = '127.0.0.1:9095', DATABASE_URL, PORT = '3000' } = process.env;
+const client = await connect({ brokers: VARVE_BROKERS.split(',') });
+const database = await openDatabase(DATABASE_URL);
+const billing = await openBilling(client, database);
 
+// A tenant to try it with, whose server fails every other request.
 let requests = 0;
-const endpoint = await startReceiver((event) => {
+const endpoint = await startReceiver(({ invoice, state }) => {
   const status = ++requests % 2 === 0 ? 200 : 503;
-  console.log(`the customer answers ${status} to "${event}"`);
+  console.log(`acme answers ${status} to "invoice ${invoice} is ${state}"`);
   return status;
 });
-const publish = await openWebhooks(client);
-for (const event of ['ordered', 'paid', 'shipped']) await publish('acme', event);
-await deliverWebhooks(client, new Map([['acme', endpoint]]));
+await setEndpoint(database, 'acme', endpoint);
+await billing.createInvoice('acme', '1');
+
+const server = serve(billing).listen(Number(PORT), '127.0.0.1');
+await once(server, 'listening');
+const stopping = new AbortController();
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => stopping.abort());
+const { port } = server.address() as AddressInfo;
+console.log(`pay twice: curl -X POST http://127.0.0.1:${port}/payments/acme/1/p-${Date.now()}`);
+
+await billing.work(stopping.signal);
+await once(server.close(), 'close');
+await client.close();
+await database.close();

@@ -1,5 +1,5 @@
-import { argumentError } from '../client/errors.ts';
-import { isInternalTopic } from '../metadata/image.ts';
+import { argumentError, VarveError } from '../client/errors.ts';
+import { activeStandby, isInternalTopic } from '../metadata/image.ts';
 import { type BackupDeps, leaseDeps } from './create.ts';
 import type { Manifest } from './manifest.ts';
 import { whileReading } from './read-leases.ts';
@@ -43,7 +43,13 @@ async function restore(
   options: RestoreOptions,
   onPlan: (plan: Plan) => Promise<void>,
 ): Promise<Omit<Restored, 'topics'>> {
-  const { clusterId } = (await deps.cluster.snapshot()).image.cluster!;
+  const { image } = await deps.cluster.snapshot();
+  if (activeStandby(image) !== undefined)
+    throw new VarveError(
+      'POLICY_VIOLATION',
+      'this cluster is a standby; promote it first, with "varve backup restore" without --topic, or restore into another cluster',
+    );
+  const { clusterId } = image.cluster!;
   const holder = [clusterId, options.as ?? options.topic].join();
   return await whileReading(
     leaseDeps(deps),

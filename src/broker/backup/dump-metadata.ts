@@ -1,12 +1,24 @@
-import { imageRecords, type MetadataImage } from '../../metadata/image.ts';
+import { activeStandby, imageRecords, type MetadataImage } from '../../metadata/image.ts';
 import { encodeMetadataRecord, levelOf } from '../../metadata/metadata-record-codec.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { firstVersionOf, thirdVersionOf } from '../../metadata/queue-record-codec.ts';
-import { BACKUP_LEVEL, DEPLOYS_LEVEL, TOPIC_KINDS_LEVEL } from '../../model/features.ts';
+import { ApiError, Errors } from '../../model/errors.ts';
+import {
+  BACKUP_LEVEL,
+  DEPLOYS_LEVEL,
+  STANDBY_LEVEL,
+  TOPIC_KINDS_LEVEL,
+} from '../../model/features.ts';
 import { kindDefaults } from '../../model/topic-kinds.ts';
 
 /** The records of a snapshot that a command can read. Its backups must not stop at an upgrade. */
 export function dumpMetadata(image: MetadataImage, maxLevel: number): Uint8Array[] {
+  // An older command would make empty backups, or advise deleting the standby's topics.
+  if (maxLevel < STANDBY_LEVEL && activeStandby(image) !== undefined)
+    throw new ApiError(
+      Errors.POLICY_VIOLATION,
+      'this cluster is a standby, which needs version 0.4 or later of the varve command',
+    );
   // No backup needs the flags of brokers or unclean epochs, and released commands cannot read them.
   const records = [...imageRecords({ ...image, degradedBrokers: new Map() })].map((record) =>
     record.type === 'partition' ? { ...record, uncleanEpoch: undefined } : record,

@@ -1,7 +1,7 @@
 import { CorruptError } from '../../codec/reader.ts';
 import { entityKey, hasAcl } from '../../metadata/access.ts';
 import type { TopicOrigin } from '../../metadata/backups.ts';
-import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { activeStandby, type MetadataImage, topicByName } from '../../metadata/image.ts';
 import {
   decodeMetadataRecord,
   levelOf,
@@ -117,6 +117,9 @@ export function createClosedTopic(
 }
 
 export function finishRestore(plan: ChangePlan, topicIds: readonly string[]): void {
+  // The topics of an interrupted promotion look like those of any restore.
+  if (activeStandby(plan.image) !== undefined)
+    throw invalid('this cluster is a standby, so only its promotion opens topics');
   for (const topicId of topicIds as readonly TopicId[]) {
     const restore = plan.image.topics.get(topicId)?.restore;
     if (restore === undefined)

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { restoreBackup } from '../../../../src/backup/restore.ts';
+import { backupMethods } from '../../../../src/rpc/api/services.ts';
 import { anotherClient } from '../../../support/client-world.ts';
 import { type BackupWorld, backupWorld } from '../backup-world.ts';
 import { beforeCalls, imageOf, topicsOf, twoSites } from './two-sites.ts';
@@ -97,4 +98,24 @@ test('a restore of one topic that hung does not recreate it while it awaits an u
   await expect(target.run(hung)).rejects.toThrow('another run has completed');
   await target.run(target.admin.undeleteTopic('t'));
   expect(await target.read('t')).toEqual(['0:k=1']);
+});
+
+test('no other restore takes over the topics of an interrupted promotion', async () => {
+  const { original, standby, sync, kill } = await twoSites();
+  await original.cluster.addTopic('t');
+  await original.send('t', ['k=1']);
+  await sync();
+  await kill(Number.POSITIVE_INFINITY);
+  const { cluster } = standby.depsOf(standby.client);
+  const topicIds = topicsOf(standby).map(({ topicId }) => topicId);
+  const dumpAsReleased = () =>
+    standby.run(cluster.callAny(backupMethods.dumpMetadata, { maxLevel: 6 }));
+  await expect(standby.restore({ topic: 't' })).rejects.toThrow('promote it first');
+  await expect(dumpAsReleased()).rejects.toThrow('version 0.4');
+  await expect(
+    standby.run(cluster.callAny(backupMethods.finishRestore, { topicIds })),
+  ).rejects.toThrow('only its promotion');
+  await standby.restore();
+  expect(await standby.read('t')).toEqual(['0:k=1']);
+  await dumpAsReleased();
 });

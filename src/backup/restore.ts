@@ -1,5 +1,5 @@
-import { argumentError, VarveError } from '../client/errors.ts';
-import { activeStandby, isInternalTopic } from '../metadata/image.ts';
+import { argumentError } from '../client/errors.ts';
+import { isInternalTopic } from '../metadata/image.ts';
 import { type BackupDeps, leaseDeps } from './create.ts';
 import type { Manifest } from './manifest.ts';
 import { whileReading } from './read-leases.ts';
@@ -10,6 +10,7 @@ import { type Plan, planRestore } from './restore/plan.ts';
 import { checkRights } from './restore/rights.ts';
 import { validate } from './restore/validate.ts';
 import { promote } from './standby/promote.ts';
+import { refuseStandby } from './standby/rules.ts';
 
 export type { Plan, RestoreOptions };
 
@@ -44,11 +45,7 @@ async function restore(
   onPlan: (plan: Plan) => Promise<void>,
 ): Promise<Omit<Restored, 'topics'>> {
   const { image } = await deps.cluster.snapshot();
-  if (activeStandby(image) !== undefined)
-    throw new VarveError(
-      'POLICY_VIOLATION',
-      'this cluster is a standby; promote it first, with "varve backup restore" without --topic, or restore into another cluster',
-    );
+  refuseStandby(image);
   const { clusterId } = image.cluster!;
   const holder = [clusterId, options.as ?? options.topic].join();
   return await whileReading(

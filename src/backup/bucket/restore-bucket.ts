@@ -18,6 +18,7 @@ import { inCluster, readProgress } from '../restore/progress.ts';
 import { checkRights } from '../restore/rights.ts';
 import { validate } from '../restore/validate.ts';
 import { addMetadata, skippedProducerIds } from '../restore/write-state.ts';
+import { refuseStandby } from '../standby/rules.ts';
 import { BucketArchive } from './bucket-archive.ts';
 import { chooseTopics } from './choose-topics.ts';
 import { joinPlans, planStep, type Step } from './plan-bucket.ts';
@@ -84,6 +85,7 @@ async function planAll(
     cluster.warnOnce(text);
   };
   const snapshot = await cluster.snapshot();
+  refuseStandby(snapshot.image);
   const stored = await readStoredTopics(archive, cluster.signal, warn);
   const chosen = chooseTopics(stored, snapshot, options, warn);
   const steps: Step[] = [];

@@ -52,14 +52,17 @@ export async function followBackups(
   try {
     while (!signal?.aborted) {
       const next = await poll(deps, options, lease, choice, applied).catch(
-        (error: Error): undefined => {
-          if (signal?.aborted) return;
+        async (error: Error): Promise<'promoted' | undefined> => {
+          // A promotion may fail any step of the follower that it overtakes.
+          if (!signal?.aborted && (await isPromoted(deps).catch(() => false))) return 'promoted';
+          if (signal?.aborted) return undefined;
           if (applied === undefined && (isRefusal(error) || error instanceof MismatchError))
             throw error;
           choice.noteFailure(error);
           deps.warn(
             `the standby is not up to date, and the command keeps trying: ${error.message}`,
           );
+          return undefined;
         },
       );
       if (next === 'promoted') return await lease.keepOnly([]).then(() => next);

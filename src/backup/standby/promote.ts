@@ -154,9 +154,8 @@ async function completePromotion(
   const left = topics.filter(({ name }) => topicByName(taken, name) === undefined);
   filling.archive = (await advance(filling, writer, manifest, left)).archive;
   await writeRecords(filling, await writeState(filling, facts, decision));
-  // Last, as no backup has the settings with which another run could undo this.
-  await writer.change({}, excludedSteps((await writer.snapshot()).image, facts.options));
-  await writer.change({ isPromoted: true });
+  // Together, as no backup has the settings with which another run could undo this.
+  await writer.promote(excludedSteps((await writer.snapshot()).image, facts.options));
 }
 
 /** It also leases the standby's own backup, to fall back on when the follower has let go of it. */

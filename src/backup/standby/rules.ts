@@ -1,3 +1,5 @@
+import { VarveError } from '../../client/errors.ts';
+import { activeStandby, type MetadataImage } from '../../metadata/image.ts';
 import type { Standby } from '../../metadata/standby.ts';
 import { timeOf } from '../archive.ts';
 import type { Snapshot } from '../cluster.ts';
@@ -7,6 +9,15 @@ import type { Manifest } from '../manifest.ts';
 // Pure: which backup a standby may take, and when it is behind.
 
 const LEAST_MAX_AGE_MS = 5 * 60_000;
+
+/** Any other restore would take over the standby's topics, or advise deleting them. */
+export function refuseStandby(image: MetadataImage): void {
+  if (activeStandby(image) !== undefined)
+    throw new VarveError(
+      'POLICY_VIOLATION',
+      'this cluster is a standby; promote it first, with "varve backup restore" without --topic, or restore into another cluster',
+    );
+}
 
 export function checkOriginal({ originalId, backup }: Standby, { id, clusterId }: Manifest): void {
   if (clusterId === originalId) return;

@@ -85,7 +85,9 @@ export function configSteps(image: MetadataImage, plans: readonly TopicPlan[]): 
 export const excludedSteps = (image: MetadataImage, { configs }: RestoreOptions): StandbyStep[] =>
   copiesIn(image).flatMap(({ topic }) => {
     const request = asideRequest(topic, topic.restore!.source);
-    return update(topic, { ...request, configs: { ...request.configs, ...configs } });
+    // The options have all of the follower's settings, except those that `--config KEY=` drops.
+    const own = [...topic.configs].filter(([key]) => !Object.hasOwn(image.standby!.configs, key));
+    return update(topic, { ...request, configs: { ...Object.fromEntries(own), ...configs } });
   });
 
 /** The copies of topics that a backup lacks. */

@@ -1,0 +1,75 @@
+import { expect, test } from 'vitest';
+import { restoreBucket } from '../../../../src/backup/bucket/restore-bucket.ts';
+import { createBackup } from '../../../../src/backup/create.ts';
+import { anotherClient } from '../../../support/client-world.ts';
+import { beforeCalls, startFollower, topicsOf, twoSites } from './two-sites.ts';
+
+async function backedUp() {
+  const sites = await twoSites();
+  const { original } = sites;
+  await original.cluster.addTopic('t');
+  await original.run(original.admin.createQueue('q', { topics: ['t'] }));
+  await original.send('t', ['k=1']);
+  await original.run(original.admin.resetGroupOffsets('g', [{ topic: 't', to: 'latest' }]));
+  await original.backUp();
+  const exclude = () =>
+    original.run(createBackup({ ...original.depsOf(original.client), excluded: ['t'] }));
+  return { ...sites, exclude };
+}
+
+test('a promotion completes after other commands at any step', { timeout: 300_000 }, async () => {
+  for (let calls = 0, isLast = false; !isLast; calls++) {
+    const { original, standby, store, follow, kill, promote } = await backedUp();
+    await follow();
+    await original.send('t', ['k=2']);
+    await original.backUp();
+    isLast = await kill(calls);
+    await expect(standby.backUp()).rejects.toThrow('is a standby');
+    await expect(standby.restore({ topic: 't', as: 'u' })).rejects.toThrow('promote it first');
+    const fromBucket = restoreBucket({ ...standby.depsOf(standby.client), store }, {});
+    await expect(standby.run(fromBucket)).rejects.toThrow('promote it first');
+    await standby.restore({ isDryRun: true });
+    await original.backUp();
+    await follow();
+    await original.prune();
+    expect((await promote()).records).toMatchObject({ t: ['0:k=1', '1:k=2'] });
+  }
+});
+
+test('a follower that a promotion overtakes ends without a warning', async () => {
+  const { standby, follow } = await backedUp();
+  await follow();
+  const follower = startFollower(standby, await anotherClient(standby));
+  const [reached, held] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  beforeCalls(follower.deps.cluster, async ({ path }) => {
+    if (!path.endsWith('ChangeStandby')) return;
+    reached.resolve();
+    await held.promise;
+  });
+  await standby.run(reached.promise);
+  await standby.restore();
+  held.resolve();
+  expect(await follower.next()).toBe('promoted');
+});
+
+test('--config KEY= drops a setting of the follower from an excluded topic', async () => {
+  const { standby, follow, exclude } = await backedUp();
+  await follow({ configs: { 'retention.ms': '1000' } });
+  await exclude();
+  await standby.restore({ configs: { 'retention.ms': '' } });
+  await standby.pass(310_000);
+  const { name, configs } = topicsOf(standby).find(({ name }) => name.startsWith('t.standby'))!;
+  expect(await standby.read(name)).toEqual(['0:k=1']);
+  expect(configs.has('retention.ms')).toBe(false);
+});
+
+test('an excluded topic does not keep the --config of an interrupted promotion', async () => {
+  const { standby, follow, exclude, kill } = await backedUp();
+  await follow();
+  await exclude();
+  await kill(Number.POSITIVE_INFINITY, { configs: { 'retention.ms': '1000' } });
+  await standby.restore();
+  await standby.pass(310_000);
+  const { name } = topicsOf(standby).find(({ name }) => name.startsWith('t.standby'))!;
+  expect(await standby.read(name)).toEqual(['0:k=1']);
+});

@@ -104,6 +104,12 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     return Promise.all([...this.#hosted.values()].map(({ loading }) => this.#whenLoaded(loading)));
   }
 
+  /** The partitions whose shards `all` gives in this turn. */
+  ledIndexes(): number[] {
+    this.follow();
+    return [...this.#hosted.keys()];
+  }
+
   /** The shards that are in service now. */
   get loaded(): Service[] {
     return [...this.#hosted.values()].flatMap(({ service }) => service ?? []);

@@ -17,8 +17,8 @@ export const groupCalls: UnaryCall[] = unaryCalls(unaryMethods, {
     nodeId: await broker.findCoordinator(groupId),
   }),
   listGroups: async (_, broker) => ({
+    ...broker.groupCoverage(),
     groups: await broker.listGroups(),
-    lacksCoordinator: broker.lacksGroupCoordinator(),
   }),
   async describeGroup({ groupId }, broker) {
     const committed = await broker.fetchOffsets(groupId);

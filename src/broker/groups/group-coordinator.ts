@@ -37,6 +37,7 @@ import { COMPACTION_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
+import type { ListGroupsResponse } from '../../rpc/generated/varve/v1/group.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
@@ -289,6 +290,16 @@ export class GroupCoordinator implements TopicListener {
   /** All groups that this broker coordinates. */
   async list(): Promise<ListedGroup[]> {
     return (await this.#host.all()).flatMap((shard) => shard.list());
+  }
+
+  /** What `list` covers if it is called in this turn. */
+  coverage(): Omit<ListGroupsResponse, 'groups'> {
+    const partitions = topicByName(this.#deps.image(), GROUPS_TOPIC)?.partitions ?? [];
+    return {
+      lacksCoordinator: partitions.some(({ leader }) => leader === null),
+      listedPartitions: this.#host.ledIndexes(),
+      partitionCount: partitions.length,
+    };
   }
 
   /**

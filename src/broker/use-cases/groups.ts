@@ -2,7 +2,6 @@ import { unknownGroup } from '../../group/classic-messages.ts';
 import type { DescribedModernGroup } from '../../group/modern-queries.ts';
 import type { HeartbeatRequest } from '../../group/modern-request.ts';
 import type { OffsetToCommit } from '../../group/offset-rules.ts';
-import { GROUPS_TOPIC, topicByName } from '../../metadata/image.ts';
 import type { Right } from '../../model/acl.ts';
 import type { ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
@@ -28,8 +27,7 @@ export type OpenMember = Omit<GroupMember, 'commit'>;
 export interface GroupUseCases {
   readonly findCoordinator: GroupCoordinator['find'];
   readonly listGroups: GroupCoordinator['list'];
-  /** Whether some groups cannot have a coordinator now. */
-  lacksGroupCoordinator(): boolean;
+  readonly groupCoverage: GroupCoordinator['coverage'];
   readonly describeClassicGroup: GroupCoordinator['describe'];
   readonly describeModernGroup: GroupCoordinator['describeModern'];
   /** Undefined if the group does not exist, or uses the classic protocol. */
@@ -86,12 +84,7 @@ export const groupUseCases: UseCaseTable<GroupUseCases> = {
     shows: ({ groupId }) => ({ ...onGroup('Describe', groupId), or: onCluster('Describe') }),
     run: ({ groups }) => groups.list(),
   },
-  lacksGroupCoordinator: {
-    isSync: true,
-    needs: () => [],
-    run: ({ replicas: { image } }) =>
-      topicByName(image, GROUPS_TOPIC)?.partitions.some(({ leader }) => leader === null) === true,
-  },
+  groupCoverage: { isSync: true, needs: () => [], run: ({ groups }) => groups.coverage() },
   describeClassicGroup: {
     needs: describe,
     refused: ({ error }, groupId) => unknownGroup(groupId, error),

@@ -66,6 +66,13 @@ export const moving: ReadonlySet<string> = new Set([
   'COORDINATOR_NOT_AVAILABLE',
 ]);
 
+const HANDOVER_MS = 500;
+
+interface AllResponses<Response> {
+  readonly responses: (Response & { readonly nodeId: number })[];
+  readonly errors: VarveError[];
+}
+
 type Limits = Pick<BrokerCallOptions, 'timeoutMs' | 'signal'>;
 
 /** Calls that only a coordinator can answer. They follow it from broker to broker. */
@@ -110,12 +117,28 @@ export class CoordinatorCalls {
   /**
    * Asks every broker in service. One that does not answer gives an error in its place. Fails if
    * none does.
+   *
+   * @param areComplete while it is false, as during a handover, all are asked again for a moment
    */
   async askAll<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     options: WaitLimits,
-  ): Promise<{ responses: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
+    areComplete: (responses: readonly Response[]) => boolean = () => true,
+  ): Promise<AllResponses<Response>> {
+    const retry = new Retry(this.#env, { signal: options.signal }, { firstMs: 20, maxMs: 200 });
+    for (; ; await retry.pause()) {
+      const all = await this.#askEach(method, request, options);
+      if (all.errors.length > 0 || retry.waitedMs >= HANDOVER_MS || areComplete(all.responses))
+        return all;
+    }
+  }
+
+  async #askEach<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    options: WaitLimits,
+  ): Promise<AllResponses<Response>> {
     const { timeoutMs = this.#timeoutMs, signal } = options;
     const brokers = await this.#learnBrokers({ timeoutMs, signal });
     const errors: VarveError[] = [];

@@ -68,6 +68,8 @@ test('offsets from outside make a group, which is listed, described and deleted'
   expect(await call('listGroups')).toEqual({
     groups: [{ groupId, state: 'Empty', type: 'classic' }],
     lacksCoordinator: false,
+    listedPartitions: expect.arrayContaining([0]),
+    partitionCount: expect.any(Number),
   });
   expect(await call('describeGroup', { groupId })).toMatchObject({
     state: 'Empty',

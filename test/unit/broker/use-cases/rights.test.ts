@@ -134,7 +134,7 @@ test('few use cases begin without a right', () => {
   expect(free.map(([name]) => name)).toEqual([
     'openFetch',
     'allocateProducerId',
-    'lacksGroupCoordinator',
+    'groupCoverage',
     'listRetentionHolds',
     'describeCaller',
     'explainAccess',

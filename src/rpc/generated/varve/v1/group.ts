@@ -93,6 +93,8 @@ export interface ListGroupsRequest {
 export interface ListGroupsResponse {
   readonly groups: readonly GroupListing[];
   readonly lacksCoordinator: boolean;
+  readonly listedPartitions: readonly number[];
+  readonly partitionCount?: number | undefined;
 }
 
 export interface GroupListing {

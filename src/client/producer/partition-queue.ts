@@ -93,6 +93,8 @@ export class PartitionQueue {
   #lastError: VarveError | undefined;
   /** A producer id whose epochs this partition has used up. */
   #retiredId = -1;
+  /** Shared until the next batch, as thousands of records may wait for hundreds of batches. */
+  #allSettled: Promise<unknown> | undefined;
 
   constructor(topic: string, partition: number, settings: PartitionQueueSettings) {
     this.topic = topic;
@@ -116,7 +118,10 @@ export class PartitionQueue {
 
   /** Resolves when the present batches are stored or have failed. */
   settled(): Promise<unknown> {
-    return Promise.allSettled([...this.#sent, ...this.#waiting].map(({ outcome }) => outcome));
+    this.#allSettled ??= Promise.allSettled(
+      [...this.#sent, ...this.#waiting].map(({ outcome }) => outcome),
+    );
+    return this.#allSettled;
   }
 
   get needsProducerId(): boolean {
@@ -136,6 +141,7 @@ export class PartitionQueue {
 
   add(batch: ProducerBatch): void {
     assert(this.open === undefined, 'a partition has one open batch');
+    this.#allSettled = undefined;
     this.#waiting.push(batch);
   }
 

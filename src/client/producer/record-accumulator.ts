@@ -43,7 +43,8 @@ export class RecordAccumulator {
   readonly #context: ProducerBatchContext;
   readonly #topics = new Map<string, TopicQueues>();
   readonly #unsettled = new Set<ProducerBatch>();
-  readonly #flushes = new Set<{ readonly upTo: number; readonly done: () => void }>();
+  /** By the serial of the last batch that they wait for. */
+  readonly #flushes = new Map<number, PromiseWithResolvers<void>>();
   /** The non-empty queues, the most recently served last. */
   readonly active: Set<PartitionQueue> = new Set();
   /** Set when a batch has become full. The sender clears it. */
@@ -143,9 +144,9 @@ export class RecordAccumulator {
   /** Resolves when every record that is here now is settled; until then nothing lingers. */
   flush(): Promise<void> {
     if (this.#unsettled.size === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#flushes.add({ upTo: this.#serial, done: resolve });
-    });
+    const flush = this.#flushes.get(this.#serial) ?? Promise.withResolvers<void>();
+    this.#flushes.set(this.#serial, flush);
+    return flush.promise;
   }
 
   #pick(topic: TopicQueues, key: Uint8Array | null): number {
@@ -233,10 +234,10 @@ export class RecordAccumulator {
   #endFlushes(): void {
     let oldest = Number.POSITIVE_INFINITY;
     for (const { place } of this.#unsettled) oldest = Math.min(oldest, place.serial);
-    for (const flush of this.#flushes) {
-      if (flush.upTo >= oldest) continue;
-      this.#flushes.delete(flush);
-      flush.done();
+    for (const [upTo, flush] of this.#flushes) {
+      if (upTo >= oldest) break;
+      this.#flushes.delete(upTo);
+      flush.resolve();
     }
   }
 }

@@ -181,6 +181,22 @@ describe('a producer', () => {
     expect((await values()).indexOf('c')).toBe(11);
   });
 
+  test('lets many records with ids share one wait for its queued batches', async () => {
+    const { producer, send, run } = await open({ batchBytes: 1024, maxInFlight: 1 });
+    await send(plain('a'));
+    const waits = vi.spyOn(Promise, 'allSettled');
+    onTestFinished(() => waits.mockRestore());
+    for (const id of ['x', 'y']) {
+      const queued = Array(10).fill(plain('b'.repeat(5_000)));
+      const ids = Array.from({ length: 50 }, (_, key) => once(id, `${key}`));
+      const offsets = (await run(producer.sendBatch([...queued, ...ids]))).map(
+        ({ offset }) => offset,
+      );
+      expect(Math.min(...offsets.slice(10))).toBe(offsets[9] + 1);
+    }
+    expect(waits.mock.calls.length).toBeLessThan(50);
+  });
+
   test('does not send a record that was aborted while it waited', async () => {
     const { producer, send, values } = await open();
     const abort = new AbortController();

@@ -11,12 +11,22 @@ import { TransientFailure } from '../serializer.ts';
 const BACKOFF: Backoff = { firstMs: 100, maxMs: 1_000 };
 const BETWEEN_WARNINGS_MS = 10_000;
 
+/** A record that is being deserialized. */
+interface Pending {
+  readonly place: RecordPlace;
+  readonly isWanted: () => boolean;
+  readonly reject: (error: unknown) => void;
+  waitedMs: number;
+}
+
 /** Retries a reader's asynchronous deserializer, so that a short outage makes no record unreadable. */
 export class DecodeRetries {
   readonly #timeoutMs: number;
   readonly #env: ClientEnv;
   readonly #logger: Logger;
   readonly #mayWarn: (message: string) => boolean;
+  readonly #pending = new Set<Pending>();
+  #isCheckDue = false;
 
   constructor(
     { decodeRetryMs = 30_000 }: { readonly decodeRetryMs?: number },
@@ -30,12 +40,64 @@ export class DecodeRetries {
   }
 
   /**
-   * Continues after the first attempt has failed. Rejects with the deserializer's own error if that
-   * is final, the time is over, or the record is no longer wanted.
+   * Waits for the first attempt, and retries. Rejects if the deserializer's error is final, the time
+   * is over, or the record is no longer wanted.
    */
   async after<T>(
+    first: Promise<T>,
+    place: RecordPlace,
+    decode: () => Promise<T>,
+    isWanted: () => boolean,
+  ): Promise<T> {
+    const watch = (attempt: Promise<T>): Promise<T> => this.#watch(attempt, place, isWanted);
+    try {
+      return await watch(first);
+    } catch (failure) {
+      return await this.#retry(failure, place, () => watch(decode()), isWanted);
+    }
+  }
+
+  /** A promise that never settles must neither go unnoticed, nor keep a reader from ending. */
+  async #watch<T>(attempt: Promise<T>, place: RecordPlace, isWanted: () => boolean): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const pending = { place, isWanted, reject, waitedMs: 0 };
+    attempt.then(resolve, reject);
+    this.#pending.add(pending);
+    this.#checkLater();
+    try {
+      return await promise;
+    } finally {
+      this.#pending.delete(pending);
+    }
+  }
+
+  /** All records share one timer. */
+  #checkLater(): void {
+    if (this.#isCheckDue || this.#pending.size === 0) return;
+    this.#isCheckDue = true;
+    const timer = this.#env.timers.after(BACKOFF.maxMs, () => {
+      this.#isCheckDue = false;
+      for (const pending of this.#pending) {
+        pending.waitedMs += BACKOFF.maxMs;
+        if (!pending.isWanted()) pending.reject(new Error('the record is no longer wanted'));
+        else if (pending.waitedMs > BETWEEN_WARNINGS_MS)
+          this.#warn(
+            'a deserializer has not finished, and its reader waits; give it a timeout',
+            pending.place,
+          );
+      }
+      this.#checkLater();
+    });
+    timer.unref();
+  }
+
+  #warn(message: string, { topic, partition, offset }: RecordPlace, err?: unknown): void {
+    if (this.#mayWarn(message)) this.#logger.warn({ err, topic, partition, offset }, message);
+  }
+
+  async #retry<T>(
     first: unknown,
-    { topic, partition, offset }: RecordPlace,
+    place: RecordPlace,
     decode: () => Promise<T>,
     isWanted: () => boolean,
   ): Promise<T> {
@@ -45,7 +107,7 @@ export class DecodeRetries {
     while (failure instanceof TransientFailure) {
       const err = failure.cause;
       if (retry.isLast) throw err;
-      if (this.#mayWarn(message)) this.#logger.warn({ err, topic, partition, offset }, message);
+      this.#warn(message, place, err);
       await retry.pause();
       if (!isWanted()) throw err;
       try {

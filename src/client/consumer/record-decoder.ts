@@ -142,15 +142,13 @@ export class RecordDecoder<K, V> {
     // A seek, a pause, a rebalance and the end of the loop each begin a new generation.
     const { generation } = reader;
     const isWanted = (): boolean => reader.generation === generation && !this.#signal?.aborted;
+    const first = Promise.all(parts);
     const again = async (): Promise<unknown[]> => [
       bytes.key && (await this.#decodeKey(bytes.key)),
       bytes.value && (await this.#decodeValue(bytes.value)),
     ];
     try {
-      const [key, value] = await Promise.all(parts).catch(
-        (failure: unknown) =>
-          this.#retries?.after(failure, bytes, again, isWanted) ?? Promise.reject(failure),
-      );
+      const [key, value] = await (this.#retries?.after(first, bytes, again, isWanted) ?? first);
       return { ...bytes, key: key as K | null, value: value as V | null };
     } catch (error) {
       // Retries that were cut short must not make the reader skip the record.

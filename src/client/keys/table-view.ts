@@ -162,8 +162,8 @@ function changeOf(record: ConsumerRecord, reading: Reading): Change | Promise<Ch
     const parts = partsOf(record, codec);
     if (!parts.some(isPromise)) return rowOf(parts);
     const again = (): Promise<unknown[]> => Promise.all(partsOf(record, codec));
-    return Promise.all(parts)
-      .catch((failure: unknown) => retries.after(failure, record, again, () => isOpen(reading)))
+    return retries
+      .after(Promise.all(parts), record, again, () => isOpen(reading))
       .then(rowOf, (cause: unknown) => ({ error: codec.unreadable(cause, partition, offset) }));
   } catch (cause) {
     return { error: codec.unreadable(cause, partition, offset) };

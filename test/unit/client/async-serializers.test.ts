@@ -255,6 +255,28 @@ describe('a reader', () => {
       await run(sleep(3000));
       expect([calls > 1, value.calls, seen]).toEqual([true, calls, []]);
     });
+
+    test.each(readers)('%s, if the deserializer hangs', async (_, consume, options) => {
+      const { client, run, send, sleep, warnings } = await open();
+      await send([1, 2]);
+      const [abort, seen] = [new AbortController(), []];
+      const note = (record) => seen.push(record);
+      const reader = client.consumer({
+        ...options,
+        topics: ['t'],
+        value: { serialize: Buffer.from, deserialize: () => new Promise(() => {}) },
+        onUnreadable: note,
+        signal: abort.signal,
+      });
+      const done = outcomeOf(consume(reader, note));
+      await run(sleep(18_000));
+      if (end === 'abort') abort.abort('aborted');
+      else void reader[end]();
+      expect(await run(Promise.race([done, sleep(60_000)]))).toBe(
+        end === 'abort' ? 'aborted' : 'ok',
+      );
+      expect([seen, warnings()]).toEqual([[], [expect.stringContaining('has not finished')]]);
+    });
   });
 
   test('`onUnreadable` applies after `decodeRetryMs`, and at once to a final error', async () => {

@@ -224,6 +224,24 @@ test.each(RELEASES)(
   },
 );
 
+test.each(RELEASES)('a node of release %s never ignores a deduplication id', async (release) => {
+  await using cluster = ClusterProcesses.alone(...OPTIONS);
+  cluster.node(1).program = releasedProgram(cluster.folder.path, release);
+  await cluster.start(1);
+  await using client = await cluster.connect();
+  const producer = client.producer();
+  const send = (topic: string) =>
+    producer.send({ topic, key: 'k', value: 'v', deduplicationId: 'id' });
+  for (const name of ['none', 'lookup', 'events'])
+    await client.admin().createTopic({ name, configs: { 'key.index': name } });
+  for (const topic of ['none', 'lookup']) {
+    await expect(send(topic)).rejects.toThrow('needs metadata.version 7');
+    expect(await valuesOf(client, topic)).toEqual([]);
+  }
+  for (const duplicate of [false, true])
+    expect(await send('events')).toMatchObject({ offset: 0, duplicate });
+});
+
 test('the upgrade carries an erasure of release ef47f196 to the dead letters that it has left', async () => {
   await using cluster = ClusterProcesses.alone(...OPTIONS, '--set', 'log.cleaner.backoff.ms=100');
   const node = cluster.node(1);

@@ -71,6 +71,50 @@ test('a skip waits for retention and compaction, and later records have the new 
   expect(await valuesOf(client)).toEqual(['new']);
 });
 
+test('a skip purges deleted topics, expires offsets and ids, and removes erased events', async () => {
+  const hooks = {
+    partitionCount: 1,
+    configs: { 'deduplication.window.ms': '1d', 'retention.ms': '-1' },
+  };
+  const settings = { ...options.settings, 'offsets.retention.minutes': '60' };
+  await using broker = await startBroker({ settings, topics: { mail: 1, hooks } });
+  await using client = await broker.connect();
+  const [admin, producer] = [client.admin(), client.producer()];
+  const hook = { topic: 'hooks', key: 'k', value: 'v', deduplicationId: 'id' };
+  await producer.sendBatch([hook, { topic, value: 'v' }]);
+  await admin.deleteTopic(topic);
+  const member = client.consumer({ group: 'g', topics: ['hooks'], commitIntervalMs: 10 });
+  void member.run(() => {});
+  await broker.caughtUp('g');
+  await member.close();
+  await admin.createEventStore('s', { partitionCount: 1 });
+  await client.eventStore('s').append('k', ['secret'], { expected: 'none' });
+  await client.eventStore('s').erase('k');
+  const remembered = async () => ({
+    topics: (await admin.listDeletedTopics()).length,
+    groups: (await admin.listGroups()).groups.length,
+    id: (await producer.send(hook)).duplicate,
+  });
+  await broker.skip(60_000);
+  expect(await remembered()).toEqual({ topics: 1, groups: 1, id: true });
+  expect(await valuesOf(client, 's')).toEqual(['secret', null]);
+  await broker.skip(60 * DAY);
+  expect(await remembered()).toEqual({ topics: 0, groups: 0, id: false });
+  await expect.poll(() => valuesOf(client, 's'), { timeout: 10_000 }).toEqual([null]);
+});
+
+test('a request that waits for a worker outlasts a skip', async () => {
+  await using broker = await startBroker(options);
+  await using client = await broker.connect();
+  await client.admin().createQueue('q', { topics: [topic] });
+  await client.admin().createTopic({ name: 'q.replies', partitionCount: 1 });
+  const reply = client.requester('q').request({ value: 'ping' });
+  await expect.poll(() => valuesOf(client), { timeout: 10_000 }).toEqual(['ping']);
+  await broker.skip(8 * DAY);
+  void client.queue('q').run(() => 'pong');
+  expect(await reply).toBe('pong');
+});
+
 test('a job that fails just before a skip is retried by it', async () => {
   await using broker = await startBroker(options);
   await using client = await broker.connect();

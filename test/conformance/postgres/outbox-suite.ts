@@ -1,4 +1,4 @@
-import { deepStrictEqual, match, rejects } from 'node:assert/strict';
+import { deepStrictEqual, match, ok, rejects } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startBroker } from '../../../src/testing/main.ts';
@@ -48,19 +48,26 @@ async function prepare(folder: string) {
   }
 
   /** @param frozenAt the relay hangs around the first statement that begins so, until its disposal */
-  async function relay(frozenAt?: 'SELECT' | 'DELETE') {
+  async function relay(frozenAt?: 'WITH' | 'DELETE') {
     await pool.query('UPDATE outbox_lease SET until = now()');
     const [frozen, thawed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const query = async (text: string, values: unknown[]) => {
       if (!text.startsWith(`${frozenAt}`)) return await pool.query(text, values);
-      const read = frozenAt === 'SELECT' ? await pool.query(text, values) : undefined;
+      const read = frozenAt === 'WITH' ? await pool.query(text, values) : undefined;
       frozen.resolve();
       await thawed.promise;
       return read ?? (await pool.query(text, values));
     };
     const errors: Error[] = [];
     const stopping = new AbortController();
-    const ended = relayOutbox({ query }, client, stopping.signal, (error) => errors.push(error));
+    const producer = client.producer({ key: 'string', value: 'string' });
+    const send: typeof producer.send = async (record, call) => {
+      if (record.key !== 'hangs') return await producer.send(record, call);
+      await thawed.promise;
+      return await producer.send(record);
+    };
+    const slowed = { producer: () => ({ send, close: () => producer.close() }) };
+    const ended = relayOutbox({ query }, slowed, stopping.signal, (error) => errors.push(error));
     if (frozenAt) await frozen.promise;
     const stop = () => {
       stopping.abort();
@@ -119,8 +126,31 @@ export const outboxSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       deepStrictEqual(await relayed(), ['first', 'other', 'mended', ...behind]);
     },
 
+    'backlogs of more keys than fit a page do not hold up another key': async (world) => {
+      const { add, relayed } = await world.outboxFor('fair');
+      await world.pool.query(`INSERT INTO outbox (topic, key, value)
+        SELECT 'fair', 'large' || n % 20, n / 20 FROM generate_series(0, 2019) n`);
+      await add('small', 'small');
+      await using _ = await world.relay();
+      const values = await relayed();
+      deepStrictEqual(values.length, 2021);
+      ok(values.indexOf('small') < values.indexOf(100), 'a large key has had a third turn first');
+    },
+
+    'other keys go on while the send of one hangs': async ({ outboxFor, relay }) => {
+      const { add, relayed } = await outboxFor('hanging');
+      await add('hangs', 'late');
+      await using running = await relay();
+      await add('b', '1');
+      await relayed(1);
+      await add('b', '2');
+      await relayed(1);
+      await running.stop();
+      deepStrictEqual(await relayed(), ['1', '2', 'late']);
+    },
+
     'a relay that wakes after its successor repeats nothing': async ({ outboxFor, relay }) => {
-      for (const statement of ['SELECT', 'DELETE'] as const) {
+      for (const statement of ['WITH', 'DELETE'] as const) {
         const { add, relayed } = await outboxFor(statement);
         await add('a', '1', '2');
         await using frozen = await relay(statement);

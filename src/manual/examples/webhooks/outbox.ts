@@ -15,18 +15,21 @@ interface Row {
 }
 
 const POLL_MS = 100;
-/** A partition without a leader holds up the other keys for this long. */
 const SEND_MS = 5_000;
+const KEYS_PER_PAGE = 200;
+const ROWS_PER_PAGE = 1_000;
+const ROWS_PER_KEY = 50;
+const MAX_SENDING_KEYS = 1_000;
 
 /** Put these statements into a migration. */
 export const OUTBOX_TABLES: string[] = [
   // The position cannot be the id, as a restored database uses positions again.
   `CREATE TABLE IF NOT EXISTS outbox (
-    position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-    id uuid NOT NULL DEFAULT gen_random_uuid(),
-    topic text NOT NULL, key text NOT NULL, value text NOT NULL,
+    position bigint GENERATED ALWAYS AS IDENTITY,
+    id uuid PRIMARY KEY DEFAULT gen_random_uuid(),
+    topic text NOT NULL CHECK (topic <> ''), key text NOT NULL, value text NOT NULL,
     added_at timestamptz NOT NULL DEFAULT now(), retry_at timestamptz, error text)`,
-  'CREATE INDEX IF NOT EXISTS outbox_failed ON outbox (retry_at) WHERE retry_at IS NOT NULL',
+  'CREATE INDEX IF NOT EXISTS outbox_keys ON outbox (topic, key, position)',
   `CREATE TABLE IF NOT EXISTS outbox_lease (id int PRIMARY KEY, holder uuid, until timestamptz)`,
   'INSERT INTO outbox_lease VALUES (1, NULL, now()) ON CONFLICT DO NOTHING',
 ];
@@ -46,13 +49,26 @@ export async function addToOutbox(
 const TAKE_LEASE = `UPDATE outbox_lease SET holder = $1, until = now() + interval '3 s'
   WHERE (holder = $1 OR until <= now()) AND EXISTS (SELECT FROM outbox) RETURNING id`;
 
-/** There is no cursor, which would skip a row that commits after a later one. */
-const OLDEST_ROWS = `SELECT position, id, topic, key, value FROM outbox
-  WHERE (topic, key) NOT IN (SELECT topic, key FROM outbox WHERE retry_at > now())
-  ORDER BY position LIMIT 500`;
+/**
+ * The oldest rows of the keys after a given one. It steps through the index from key to key, so a
+ * backlog does not slow it down. A cursor over positions would skip a row that commits late.
+ */
+const NEXT_PAGE = `WITH RECURSIVE heads (topic, key, is_due) AS (
+    SELECT $1::text, $2::text, false
+    UNION ALL
+    SELECT head.* FROM heads, LATERAL (
+      SELECT topic, key, retry_at IS NULL OR retry_at <= now() FROM outbox
+      WHERE (topic, key) > (heads.topic, heads.key) ORDER BY topic, key, position LIMIT 1) head),
+  due AS (
+    SELECT * FROM heads WHERE is_due AND topic || '/' || key <> ALL($3) LIMIT ${KEYS_PER_PAGE})
+  SELECT oldest.* FROM due, LATERAL (
+    SELECT position, id, topic, key, value FROM outbox
+    WHERE (topic, key) = (due.topic, due.key) ORDER BY position LIMIT ${ROWS_PER_KEY}) oldest
+  ORDER BY topic, key, position LIMIT ${ROWS_PER_PAGE}`;
 
-const NOTE_FAILURE = `UPDATE outbox SET retry_at = now() + interval '5 s', error = $3
-  WHERE position = $1 AND id = $2`;
+const BEFORE_ALL_KEYS = { topic: '', key: '' };
+
+const NOTE_FAILURE = `UPDATE outbox SET retry_at = now() + interval '5 s', error = $2 WHERE id = $1`;
 
 /** Sends and deletes the rows until the signal aborts. Run it in every instance. */
 export async function relayOutbox(
@@ -63,43 +79,64 @@ export async function relayOutbox(
 ): Promise<void> {
   const holder = crypto.randomUUID();
   const producer = client.producer({ key: 'string', value: 'string' });
+  let after = BEFORE_ALL_KEYS;
+  const sending = new Map<string, Promise<unknown>>();
+  /** The ids of the rows that are sent, and not yet deleted. */
+  const stored = new Set<string>();
 
-  /** Returns the rows that are stored. It stops at a failure, which no later row may overtake. */
-  async function sendInOrder(rows: Row[]): Promise<Row[]> {
-    for (const [at, { position, id, ...record }] of rows.entries()) {
+  /** It stops at a failure, which no later row may overtake. */
+  async function sendInOrder(rows: Row[]): Promise<void> {
+    for (const { position, id, ...record } of rows) {
+      if (stored.has(id)) continue;
       try {
         const call = { signal: AbortSignal.timeout(SEND_MS) };
         await producer.send({ ...record, deduplicationId: id }, call);
+        stored.add(id);
       } catch (cause) {
         onError(new Error(`outbox row ${position} is not sent, and its key waits`, { cause }));
-        await pool.query(NOTE_FAILURE, [position, id, `${cause}`]).catch(onError);
-        return rows.slice(0, at);
+        await pool.query(NOTE_FAILURE, [id, `${cause}`]).catch(onError);
+        return;
       }
     }
-    return rows;
   }
 
-  /** Returns how long to wait before the next page. */
-  async function relayPage(): Promise<number> {
-    if ((await pool.query(TAKE_LEASE, [holder])).rows.length === 0) return POLL_MS;
-    const { rows } = await pool.query<Row>(OLDEST_ROWS);
+  /** Starts to send the rows of the next keys. Returns a promise for each key. */
+  async function startPage(): Promise<Promise<unknown>[]> {
+    const hasLease = (await pool.query(TAKE_LEASE, [holder])).rows.length > 0;
+    if (!hasLease || sending.size >= MAX_SENDING_KEYS) return [];
+    const values = [after.topic, after.key, [...sending.keys()]];
+    const { rows } = await pool.query<Row>(NEXT_PAGE, values);
     const byKey = Map.groupBy(rows, ({ topic, key }) => `${topic}/${key}`);
-    const sent = (await Promise.all([...byKey.values()].map(sendInOrder))).flat();
-    if (sent.length === 0) return POLL_MS;
-    await pool.query('DELETE FROM outbox WHERE position = ANY($1) AND id = ANY($2)', [
-      sent.map(({ position }) => position),
-      sent.map(({ id }) => id),
-    ]);
-    return 0;
+    // Keys take turns, so neither a backlog nor many failing keys can starve the others.
+    const isFull = byKey.size === KEYS_PER_PAGE || rows.length === ROWS_PER_PAGE;
+    after = isFull ? rows.at(-1)! : BEFORE_ALL_KEYS;
+    return [...byKey].map(([name, ofKey]) => {
+      const sent = sendInOrder(ofKey).finally(() => sending.delete(name));
+      sending.set(name, sent);
+      return sent;
+    });
+  }
+
+  async function deleteStored(): Promise<void> {
+    if (stored.size === 0) return;
+    const ids = [...stored];
+    await pool.query('DELETE FROM outbox WHERE id = ANY($1)', [ids]);
+    for (const id of ids) stored.delete(id);
   }
 
   while (!signal.aborted) {
     try {
-      await sleep(await relayPage());
+      await deleteStored();
+      const page = await startPage();
+      const pause = sleep(POLL_MS);
+      // A slow key, as of a partition without a leader, goes on beside the next pages.
+      await (page.length > 0 ? Promise.race([Promise.all(page), pause]) : pause);
     } catch (error) {
       onError(error);
       await sleep(10 * POLL_MS);
     }
   }
+  await Promise.all(sending.values());
+  await deleteStored().catch(onError);
   await producer.close();
 }

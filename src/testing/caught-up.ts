@@ -73,11 +73,18 @@ async function unfinished(
   topics: readonly string[] | undefined,
   options: CallOptions,
 ): Promise<string | undefined> {
-  const { partitions, obstacles } = await admin.describeQueue(queue, options);
+  const described = await admin.describeQueue(queue, options);
+  const { partitions, obstacles, paused, retrying, waiting, rate, perKey } = described;
   const count = partitions
     .filter(({ topic }) => topics?.includes(topic) ?? true)
     .reduce((sum, each) => sum + each.waiting + each.running + each.retrying + each.dying, 0);
-  return obstacles[0] ?? (count > 0 ? `it is a queue with ${count} unfinished jobs` : undefined);
+  if (count === 0 || obstacles.length > 0) return obstacles[0];
+  const reasons = [`it is a queue with ${count} unfinished jobs`];
+  if (paused) reasons.push('it is paused');
+  if (retrying > 0) reasons.push(`${retrying} wait for a retry, and each skip() gives one`);
+  if (waiting + retrying > 0 && (rate || perKey?.rate))
+    reasons.push('its rate limit runs in real time despite skip(), so raise it with alterQueue');
+  return reasons.join('; ');
 }
 
 const clientIdOf = (members: readonly GroupMember[], place: TopicPartition): string | undefined =>

@@ -152,13 +152,18 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
   const topics = topicSpecs(options.topics);
   const access = testAccess(options);
   const { kafka = '' } = options;
+  const grpc = options.grpc ?? '127.0.0.1:0';
+  for (const [name, address] of Object.entries({ grpc, kafka })) {
+    if (typeof address !== 'string')
+      throw new Error(`\`${name}\` must be an address such as '127.0.0.1:0', not ${address}`);
+  }
   const clock = new TestClock();
   const machine = options.dataDir === undefined ? memoryEnv() : nodeEnv();
   const env: Env = { ...machine, clock: clock.join() };
   const onUnexpectedError = (err: unknown): void => logger.error({ err }, 'unexpected error');
   const settings = {
     ...testSettings,
-    'grpc.listener': options.grpc ?? '127.0.0.1:0',
+    'grpc.listener': grpc,
     'kafka.listeners': access && /^[^/]+$/.test(kafka) ? `SASL_PLAINTEXT://${kafka}` : kafka,
     ...settingTexts(options),
     ...access?.settings,

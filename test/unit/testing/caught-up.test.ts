@@ -49,6 +49,24 @@ test('a group that never comes, and wrong options, are errors', async () => {
   await expect(broker.caughtUp('g', { timeout: 1 } as never)).rejects.toThrow(/has no `timeout`/);
 });
 
+test('a timeout says what holds up the jobs of a queue', async () => {
+  const perKey = { rate: { jobs: 1, perMs: 86_400_000 } };
+  const backoff = { firstMs: 600_000 };
+  await client.admin().createQueue('limited', { topics: ['orders'], perKey, backoff });
+  await using queue = client.queue('limited');
+  void queue.run((job) => job.retry());
+  while ((await client.admin().describeQueue('limited')).retrying === 0);
+  await client.admin().pauseQueue('limited');
+  await expect(broker.caughtUp('limited', { timeoutMs: 20 })).rejects.toThrow(
+    /is paused; \d wait for a retry.*rate limit runs in real time/,
+  );
+});
+
+test('a listener that is no address is refused by its name', async () => {
+  await expect(startBroker({ kafka: true as never })).rejects.toThrow('`kafka` must be an address');
+  await expect(startBroker({ grpc: 0 as never })).rejects.toThrow('`grpc` must be an address');
+});
+
 test('a queue has caught up when no job is unfinished', async () => {
   await client.admin().createQueue('jobs', { topics: ['orders'] });
   await expect(broker.caughtUp('jobs', { timeoutMs: 20 })).rejects.toThrow('3 unfinished jobs');

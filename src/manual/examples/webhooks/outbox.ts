@@ -128,9 +128,9 @@ export async function relayOutbox(
     try {
       await deleteStored();
       const page = await startPage();
-      const pause = sleep(POLL_MS);
+      const awaited = page.length > 0 ? [Promise.all(page)] : sending.values();
       // A slow key, as of a partition without a leader, goes on beside the next pages.
-      await (page.length > 0 ? Promise.race([Promise.all(page), pause]) : pause);
+      await Promise.race([...awaited, sleep(POLL_MS)]);
     } catch (error) {
       onError(error);
       await sleep(10 * POLL_MS);

@@ -29,9 +29,15 @@ import { advance, refillWarnings } from './advance.ts';
 import { withoutCopies } from './copy.ts';
 import type { WantedTopic } from './match.ts';
 import { type Match, matchCopies, wantedTopics } from './match.ts';
-import { backupToPromote, checkOriginal, configsToPromote, newerBackupWarnings } from './rules.ts';
+import {
+  backupToPromote,
+  checkNotPruned,
+  checkOriginal,
+  configsToPromote,
+  newerBackupWarnings,
+} from './rules.ts';
 import { OvertakenError, StandbyWriter } from './standby-writer.ts';
-import { absentFrom, asideName, configSteps, excludedSteps, isExcluded } from './steps.ts';
+import { absentFrom, asideName, configSteps, isExcluded } from './steps.ts';
 
 /** With so little left to copy, the service does not stay down for the sake of uploads. */
 const UNPACED_BYTES = 256 * 1024 * 1024;
@@ -154,8 +160,7 @@ async function completePromotion(
   const left = topics.filter(({ name }) => topicByName(taken, name) === undefined);
   filling.archive = (await advance(filling, writer, manifest, left)).archive;
   await writeRecords(filling, await writeState(filling, facts, decision));
-  // Together, as no backup has the settings with which another run could undo this.
-  await writer.promote(excludedSteps((await writer.snapshot()).image, facts.options));
+  await writer.change({ isPromoted: true });
 }
 
 /** It also leases the standby's own backup, to fall back on when the follower has let go of it. */
@@ -165,7 +170,9 @@ async function chooseBackup(
   { backup, isDryRun }: RestoreOptions,
   lease: ReadLeases,
 ): Promise<string> {
-  const id = backupToPromote(standby, (await archive.someIds()).at(-1)!, backup);
+  const ids = await archive.someIds();
+  checkNotPruned(standby, ids, backup);
+  const id = backupToPromote(standby, ids.at(-1)!, backup);
   if (isDryRun) return id;
   await lease.keepOnly([standby.backup || id, id]);
   if ((await archive.ids()).at(-1) !== id) await lease.waitForPrune();
@@ -225,7 +232,7 @@ function* promotionWarnings(
     const { name, topicId } = copy.topic;
     if (!isExcluded(copy, manifest)) absent.push(name);
     else
-      yield `topic ${asideName(name, topicId)} opens with the records that the standby had before the exclusion, without groups, queues or schedules; its retention then applies, unless you add --config retention.ms=-1`;
+      yield `topic ${asideName(name, topicId)} opens with the records that the standby had before the exclusion, without groups, queues or schedules; it keeps them until you give it a retention`;
   }
   if (absent.length > 0)
     yield `the promotion removes ${nameList(absent)}, which this backup lacks; --topic then restores such a topic from the last backup that has it`;

@@ -56,6 +56,24 @@ export function backupToPromote(
   return id;
 }
 
+/** The lease of an interrupted promotion expires, and a prune leaves only newer backups then. */
+export function checkNotPruned(
+  { backup, promotion }: Standby,
+  ids: readonly string[],
+  asked: string | undefined,
+): void {
+  const newest = ids.at(-1)!;
+  if (promotion === '' || ids.includes(promotion) || newest < promotion) return;
+  const canSwitch = promotion !== backup;
+  if (canSwitch && asked !== undefined) return;
+  const advice = canSwitch
+    ? `promote the newest with --backup ${newest}`
+    : `restore the newest backup, ${newest}, into a new cluster`;
+  throw new BackupError(
+    `an interrupted promotion began with backup ${promotion}, and cannot complete because this source no longer has it (a prune may remove it after a day); if the source is right, ${advice}`,
+  );
+}
+
 /** The original may have gone on since a promotion was interrupted, as after an abandoned switch. */
 export function newerBackupWarnings({ backup, promotion }: Standby, newest: string): string[] {
   if (newest <= promotion) return [];

@@ -44,12 +44,6 @@ export class StandbyWriter {
       this.#state = standby;
     }
   }
-
-  /** Completes the promotion, in one request with the last of the steps. */
-  async promote(steps: readonly StandbyStep[]): Promise<void> {
-    const requests = [...inRequests(steps)];
-    for (const some of requests) await this.change({ isPromoted: some === requests.at(-1) }, some);
-  }
 }
 
 /** At least one. */

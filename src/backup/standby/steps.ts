@@ -8,7 +8,7 @@ import {
 } from '../../metadata/image.ts';
 import type { BeginRestoreRequest, StandbyStep } from '../../rpc/generated/varve/v1/backup.ts';
 import type { Manifest } from '../manifest.ts';
-import { type RestoreOptions, sourceText } from '../restore/options.ts';
+import { sourceText } from '../restore/options.ts';
 import type { TopicPlan } from '../restore/plan-topics.ts';
 import { changesOf } from '../restore/validate.ts';
 import { beginRequest } from '../restore/write-state.ts';
@@ -21,6 +21,7 @@ import type { Match, WantedTopic } from './match.ts';
 const ABSENT_MS = 24 * 3_600_000;
 const ASIDE = /\.standby-[\w-]{22}$/;
 const MAX_PREFIX = 218;
+const KEEP_ALL = { 'retention.ms': '-1', 'retention.bytes': '-1' };
 
 /** An original that was once promoted may have such a name itself, so the suffix is replaced. */
 export const asideName = (name: string, id: string): string =>
@@ -81,15 +82,6 @@ export function configSteps(image: MetadataImage, plans: readonly TopicPlan[]): 
   });
 }
 
-/** Gives `--config` to the copies that a promotion leaves, which are those of excluded topics. */
-export const excludedSteps = (image: MetadataImage, { configs }: RestoreOptions): StandbyStep[] =>
-  copiesIn(image).flatMap(({ topic }) => {
-    const request = asideRequest(topic, topic.restore!.source);
-    // The options have all of the follower's settings, except those that `--config KEY=` drops.
-    const own = [...topic.configs].filter(([key]) => !Object.hasOwn(image.standby!.configs, key));
-    return update(topic, { ...request, configs: { ...Object.fromEntries(own), ...configs } });
-  });
-
 /** The copies of topics that a backup lacks. */
 export function absentFrom({ topics }: Manifest, image: MetadataImage): Copy[] {
   const present = new Set<string>(topics.map(({ topicId }) => topicId));
@@ -115,7 +107,10 @@ function keepAbsent(copy: Copy, manifest: Manifest): StandbyStep[] {
 export const isExcluded = ({ originalId }: Copy, { excluded = [] }: Manifest): boolean =>
   excluded.some(({ topicId }) => topicId === originalId);
 
-/** No backup may be left of an excluded topic, so a promotion opens its copy under another name. */
+/**
+ * No backup may be left of an excluded topic, so a promotion opens its copy under another name. Nor
+ * does one tell its retention, which the `--config` of any run may have replaced, so it gets none.
+ */
 function endAbsent(copy: Copy, manifest: Manifest): StandbyStep[] {
   if (!isExcluded(copy, manifest)) return [remove(copy)];
   const { topic, extents } = copy;
@@ -124,7 +119,12 @@ function endAbsent(copy: Copy, manifest: Manifest): StandbyStep[] {
     ends: ends.map((end, at) => Math.min(end, extents[at]!.end)),
   }));
   const request = asideRequest(topic, sourceOf({ isCurrent: false, extents }));
-  return [{ topicId: topic.topicId, topic: { ...request, origins } }];
+  return [
+    {
+      topicId: topic.topicId,
+      topic: { ...request, origins, configs: { ...request.configs, ...KEEP_ALL } },
+    },
+  ];
 }
 
 function followRequest(wanted: WantedTopic, isCurrent: boolean): BeginRestoreRequest {

@@ -60,7 +60,7 @@ test('--config KEY= drops a setting of the follower from an excluded topic', asy
   await standby.pass(310_000);
   const { name, configs } = topicsOf(standby).find(({ name }) => name.startsWith('t.standby'))!;
   expect(await standby.read(name)).toEqual(['0:k=1']);
-  expect(configs.has('retention.ms')).toBe(false);
+  expect(configs.get('retention.ms')).toBe('-1');
 });
 
 test('an excluded topic does not keep the --config of an interrupted promotion', async () => {
@@ -72,4 +72,40 @@ test('an excluded topic does not keep the --config of an interrupted promotion',
   await standby.pass(310_000);
   const { name } = topicsOf(standby).find(({ name }) => name.startsWith('t.standby'))!;
   expect(await standby.read(name)).toEqual(['0:k=1']);
+});
+
+test('an excluded topic does not keep the retention of an earlier follower', async () => {
+  const { standby, follow, exclude } = await backedUp();
+  await follow({ configs: { 'retention.ms': '1000' } });
+  await exclude();
+  await follow();
+  await standby.restore();
+  await standby.pass(310_000);
+  const { name } = topicsOf(standby).find(({ name }) => name.startsWith('t.standby'))!;
+  expect(await standby.read(name)).toEqual(['0:k=1']);
+});
+
+test('--config KEY= leaves an excluded topic the retention of its original', async () => {
+  const { original, standby, sync, follow, exclude } = await backedUp();
+  await original.run(original.admin.alterConfigs([{ name: 't', set: { 'retention.ms': '-1' } }]));
+  await sync();
+  await exclude();
+  await follow({ configs: { 'retention.ms': '1000' } });
+  await standby.restore({ configs: { 'retention.ms': '' } });
+  const { configs } = topicsOf(standby).find(({ name }) => name.startsWith('t.standby'))!;
+  expect(configs.get('retention.ms')).toBe('-1');
+});
+
+test('a promotion whose backup was pruned names the way out', async () => {
+  const { original, standby, store, follow, kill } = await backedUp();
+  await follow();
+  await kill(Number.POSITIVE_INFINITY);
+  original.cluster.servers.scheduler.skippedMs += 2 * 86_400_000;
+  const { id } = await original.backUp();
+  for (const name of store.objects.keys()) if (name.includes('leases/')) store.objects.delete(name);
+  await original.prune();
+  for (const options of [{}, { backup: id }, { isDryRun: true }])
+    await expect(standby.restore(options)).rejects.toThrow(
+      new RegExp(`interrupted.*prune.*restore the newest backup, ${id}, into a new cluster`),
+    );
 });

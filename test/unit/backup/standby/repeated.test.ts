@@ -53,12 +53,12 @@ test('a repeated promotion adds the state that --records-only has left out', asy
   await promote();
 });
 
-test('the --config of a promotion keeps the old records of an excluded topic', async () => {
+test('a promotion keeps the old records of an excluded topic', async () => {
   const { standby, kill, exclude } = await followed();
   await exclude('t');
   await kill(AT_END);
   standby.cluster.servers.scheduler.skippedMs += 30 * 86_400_000;
-  await standby.restore({ configs: { 'retention.ms': '-1' } });
+  await standby.restore();
   await standby.pass(310_000);
   const { name } = topicsOf(standby).find(({ name }) => name.startsWith('t.'))!;
   expect(await standby.read(name)).toEqual(['0:k=1', '1:k=2']);

@@ -9,8 +9,12 @@ export class DecompressedTooLargeError extends CorruptError {
   }
 }
 
-/** Up to this size a loop over bytes is faster than a call that copies them. */
-const LOOP_BYTES = 16;
+/** Up to this size a loop over words is faster than a call that copies them. */
+const LOOP_BYTES = 128;
+/** A loop copies whole words. The extra bytes lie beyond the length, and are overwritten later. */
+const WORD_BYTES = 8;
+/** Sizes the first allocation. */
+const USUAL_RATIO = 6;
 
 /**
  * The output of an LZ77 decoder. It allocates at most twice the bytes that were really decoded, and
@@ -18,14 +22,17 @@ const LOOP_BYTES = 16;
  */
 export class BoundedOutput {
   readonly #maxBytes: number;
+  readonly #input: Uint8Array;
+  readonly #inputView: DataView;
   #bytes: Uint8Array;
   #view: DataView;
   #length = 0;
 
-  /** @param expectedBytes the first allocation; choose it in proportion to the real input */
-  constructor(expectedBytes: number, maxBytes: number) {
+  constructor(input: Uint8Array, maxBytes: number) {
     this.#maxBytes = maxBytes;
-    this.#bytes = new Uint8Array(Math.min(expectedBytes, maxBytes));
+    this.#input = input;
+    this.#inputView = new DataView(input.buffer, input.byteOffset, input.length);
+    this.#bytes = new Uint8Array(Math.min(USUAL_RATIO * input.length, maxBytes));
     this.#view = new DataView(this.#bytes.buffer);
   }
 
@@ -37,15 +44,12 @@ export class BoundedOutput {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** Appends `count` bytes of `source`. The caller has checked that they exist. */
-  literal(source: Uint8Array, start: number, count: number): void {
+  /** Appends `count` bytes of the input. The caller has checked that they exist. */
+  literal(start: number, count: number): void {
     const at = this.#reserve(count);
-    if (count > LOOP_BYTES) {
-      this.#bytes.set(source.subarray(start, start + count), at);
-      return;
-    }
-    const bytes = this.#bytes;
-    for (let i = 0; i < count; i++) bytes[at + i] = source[start + i]!;
+    if (this.#suitsLoop(count) && start + count + WORD_BYTES <= this.#input.length)
+      copyWords(this.#inputView, start, this.#view, at, count);
+    else this.#bytes.set(this.#input.subarray(start, start + count), at);
   }
 
   /**
@@ -54,29 +58,16 @@ export class BoundedOutput {
    * @param windowStart the first byte of the output that may be copied
    */
   repeat(distance: number, count: number, windowStart: number): void {
-    if (distance === 0 || distance > this.#length - windowStart) {
-      throw new CorruptError(
-        `a copy reaches ${distance} bytes back where ${this.#length - windowStart} may be reached`,
-      );
-    }
+    const reach = this.#length - windowStart;
+    if (distance === 0 || distance > reach) throw tooFar(distance, reach);
     const at = this.#reserve(count);
-    const bytes = this.#bytes;
-    const from = at - distance;
-    if (count <= LOOP_BYTES && distance >= LOOP_BYTES && at + LOOP_BYTES <= bytes.length) {
-      // Most copies are short, and leaving a loop costs as much as all its steps. The extra bytes
-      // lie beyond the length and are overwritten later.
-      const view = this.#view;
-      view.setInt32(at, view.getInt32(from));
-      view.setInt32(at + 4, view.getInt32(from + 4));
-      if (count > 8) {
-        view.setInt32(at + 8, view.getInt32(from + 8));
-        view.setInt32(at + 12, view.getInt32(from + 12));
-      }
-      return;
-    }
-    if (count > LOOP_BYTES && distance >= count) bytes.copyWithin(at, from, from + count);
-    else if (distance === 1) bytes.fill(bytes[from]!, at, at + count);
-    else for (let i = 0; i < count; i++) bytes[at + i] = bytes[from + i]!;
+    if (this.#suitsLoop(count) && distance >= WORD_BYTES)
+      copyWords(this.#view, at - distance, this.#view, at, count);
+    else copyRun(this.#bytes, at - distance, at, at + count);
+  }
+
+  #suitsLoop(count: number): boolean {
+    return count <= LOOP_BYTES && this.#length + WORD_BYTES <= this.#bytes.length;
   }
 
   #reserve(count: number): number {
@@ -97,3 +88,24 @@ export class BoundedOutput {
     this.#view = new DataView(bytes.buffer);
   }
 }
+
+/** V8 compiles this without allocating a BigInt. */
+function copyWords(
+  source: DataView,
+  from: number,
+  target: DataView,
+  to: number,
+  count: number,
+): void {
+  for (let i = 0; i < count; i += WORD_BYTES)
+    target.setBigInt64(to + i, source.getBigInt64(from + i, true), true);
+}
+
+/** A copy that overlaps its output repeats a pattern, which doubles with each step. */
+function copyRun(bytes: Uint8Array, from: number, to: number, end: number): void {
+  for (let at = to; at < end; at += at - from)
+    bytes.copyWithin(at, from, Math.min(at, from + end - at));
+}
+
+const tooFar = (distance: number, reach: number): CorruptError =>
+  new CorruptError(`a copy reaches ${distance} bytes back where ${reach} may be reached`);

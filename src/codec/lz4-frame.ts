@@ -37,7 +37,7 @@ interface FrameDescriptor {
 export function decodeLz4Frame(input: Uint8Array, maxBytes: number): Uint8Array {
   const reader = new ByteReader(input);
   const frame = readDescriptor(reader);
-  const output = new BoundedOutput(input.length * 4, maxBytes);
+  const output = new BoundedOutput(input, maxBytes);
   for (;;) {
     const word = reader.uint32le();
     if (word === 0) break;
@@ -100,13 +100,14 @@ function readBlock(
       `an lz4 block of ${size} bytes is in a frame of at most ${frame.maxBlockBytes}`,
     );
   }
+  const at = reader.position;
   const block = reader.view(size);
   if (frame.blockChecksums && reader.uint32le() !== xxhash32(block)) {
     throw new CorruptError('an lz4 block fails its checksum');
   }
   const start = output.length;
-  if (isStored) output.literal(block, 0, size);
-  else decodeBlock(block, output, frame.independentBlocks ? start : 0);
+  if (isStored) output.literal(at, size);
+  else decodeBlock(reader.bytes, at, at + size, output, frame.independentBlocks ? start : 0);
   if (output.length - start > frame.maxBlockBytes) {
     throw new CorruptError(
       `an lz4 block is longer than the ${frame.maxBlockBytes} bytes of its frame`,
@@ -120,28 +121,33 @@ function readBlock(
  * after its literals.
  * Hot path: positions only, no allocation per sequence.
  */
-function decodeBlock(block: Uint8Array, output: BoundedOutput, windowStart: number): void {
-  const end = block.length;
-  let at = 0;
+function decodeBlock(
+  input: Uint8Array,
+  start: number,
+  end: number,
+  output: BoundedOutput,
+  windowStart: number,
+): void {
+  let at = start;
   while (at < end) {
-    const token = block[at++]!;
+    const token = input[at++]!;
     let literals = token >>> 4;
     if (literals === 15) {
       let more = 255;
-      while (more === 255 && at < end) literals += more = block[at++]!;
+      while (more === 255 && at < end) literals += more = input[at++]!;
     }
     if (literals > end - at) throw new CorruptError('an lz4 block ends within its literals');
-    output.literal(block, at, literals);
+    output.literal(at, literals);
     at += literals;
     if (at === end) return;
 
     if (end - at < 2) break;
-    const distance = block[at]! | (block[at + 1]! << 8);
+    const distance = input[at]! | (input[at + 1]! << 8);
     at += 2;
     let count = (token & 15) + MIN_MATCH;
     if ((token & 15) === 15) {
       let more = 255;
-      while (more === 255 && at < end) count += more = block[at++]!;
+      while (more === 255 && at < end) count += more = input[at++]!;
     }
     output.repeat(distance, count, windowStart);
   }

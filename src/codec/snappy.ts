@@ -26,14 +26,14 @@ const XERIAL_CHUNK_BYTES = 32 * 1024;
 /** Decodes raw and xerial snappy. Throws `DecompressedTooLargeError` or `CorruptError`. */
 export function decodeSnappy(input: Uint8Array, maxBytes: number): Uint8Array {
   const reader = new ByteReader(input);
-  const output = new BoundedOutput(input.length * 4, maxBytes);
+  const output = new BoundedOutput(input, maxBytes);
   if (!isXerial(input)) {
-    decodeRaw(input, output);
+    decodeRaw(reader, input.length, output);
     return output.toBytes();
   }
   // The versions are ignored. Only version 1 exists, and the chunks can be read without them.
   reader.skip(XERIAL_MAGIC.length + 8);
-  while (reader.remaining > 0) decodeRaw(reader.view(reader.int32()), output);
+  while (reader.remaining > 0) decodeRaw(reader, reader.int32(), output);
   return output.toBytes();
 }
 
@@ -60,43 +60,47 @@ function isXerial(input: Uint8Array): boolean {
 }
 
 /** Appends the content of one raw block. Its copies may not reach back beyond its start. */
-function decodeRaw(input: Uint8Array, output: BoundedOutput): void {
-  const reader = new ByteReader(input);
+function decodeRaw(reader: ByteReader, size: number, output: BoundedOutput): void {
+  const block = new ByteReader(reader.view(size));
   // The claimed length is only compared at the end, so nothing is allocated for it.
-  const claimed = reader.uvarint();
+  const claimed = block.uvarint();
   const start = output.length;
-  decodeElements(reader, output, start);
+  decodeElements(reader.bytes, reader.position - block.remaining, reader.position, output);
   if (output.length - start !== claimed) {
     throw new CorruptError(`snappy claims ${claimed} bytes and holds ${output.length - start}`);
   }
 }
 
 /** Hot path: nothing is allocated for an element. */
-function decodeElements(reader: ByteReader, output: BoundedOutput, windowStart: number): void {
-  while (reader.remaining > 0) {
-    const tag = reader.uint8();
+function decodeElements(
+  input: Uint8Array,
+  start: number,
+  end: number,
+  output: BoundedOutput,
+): void {
+  const windowStart = output.length;
+  for (let at = start; at < end; ) {
+    const tag = input[at++]!;
     const kind = tag & 3;
-    let count = (tag >>> 2) + 1;
-    let distance = 0;
+    const count = (tag >>> 2) + 1;
+    const fieldBytes = kind === 0 ? Math.max(0, count - 60) : 1 << (kind - 1);
+    if (fieldBytes > end - at) throw new CorruptError('snappy ends within an element');
+    const field = littleEndian(input, at, fieldBytes);
+    at += fieldBytes;
     if (kind === 0) {
-      if (count > 60) count = readLittleEndian(reader, count - 60) + 1;
-    } else if (kind === 1) {
-      count = ((tag >>> 2) & 7) + 4;
-      distance = ((tag >>> 5) << 8) | reader.uint8();
+      const literals = count > 60 ? field + 1 : count;
+      if (literals > end - at) throw new CorruptError('snappy ends within a literal');
+      output.literal(at, literals);
+      at += literals;
     } else {
-      distance = readLittleEndian(reader, kind === 2 ? 2 : 4);
+      const distance = kind === 1 ? ((tag >>> 5) << 8) | field : field;
+      output.repeat(distance, kind === 1 ? ((tag >>> 2) & 7) + 4 : count, windowStart);
     }
-    if (kind === 0) output.literal(reader.bytes, reader.skip(count), count);
-    else output.repeat(distance, count, windowStart);
   }
 }
 
-function readLittleEndian(reader: ByteReader, bytes: number): number {
+function littleEndian(input: Uint8Array, at: number, bytes: number): number {
   let value = 0;
-  let scale = 1;
-  for (let i = 0; i < bytes; i++) {
-    value += reader.uint8() * scale;
-    scale *= 256;
-  }
-  return value;
+  for (let i = 0; i < bytes; i++) value |= input[at + i]! << (8 * i);
+  return value >>> 0;
 }

@@ -17,6 +17,13 @@ export interface ReadBack {
 
 export type TextEncoder = (value: unknown, topic: string) => string;
 
+/**
+ * Where reading back can only warn, it takes samples after the first values, as it costs as much as
+ * validating and encoding. A prime does not fall into step with a cycle of event types.
+ */
+const ALWAYS_READ_BACK = 1_000;
+const READ_BACK_EVERY = 61;
+
 const STORE_OUTPUT = "give `json(schema, { store: 'output' })` to store what the schema returns";
 const KEEP_INPUT = "`store: 'input'` keeps this, without the warning";
 const PLAIN_DATA = 'give plain JSON data, or a schema that converts it when reading';
@@ -96,9 +103,11 @@ export function schemaEncoder(
       );
     };
   }
+  let count = 0;
   return (value, topic) => {
     const output = outputOf(value);
     const text = jsonText(value, what);
+    if (!isStrict && ++count > ALWAYS_READ_BACK && count % READ_BACK_EVERY !== 0) return text;
     const made = differences(value, output);
     // A schema may take an undefined field, and refuse a missing one.
     if (made.length === 0 && survivesJson(value, 'nothing')) return text;

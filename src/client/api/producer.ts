@@ -24,6 +24,11 @@ export interface ProducerOptions<
    */
   readonly lingerMs?: number;
   /**
+   * True waits for `lingerMs` even if the broker has no request in flight. Fewer, larger requests
+   * cost the nodes less CPU and fewer disk writes. A loop that awaits each send gets that slow.
+   */
+  readonly alwaysLinger?: boolean;
+  /**
    * A batch is full at this size, before compression; 256 KiB by default. While its partition is at
    * the in-flight limit, it may grow to four times that, but not beyond 1 MiB.
    */

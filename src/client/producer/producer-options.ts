@@ -27,6 +27,7 @@ export const producerOptionNames: { readonly [name in keyof Required<ProducerOpt
   key: true,
   value: true,
   lingerMs: true,
+  alwaysLinger: true,
   batchBytes: true,
   compression: true,
   acks: true,
@@ -53,10 +54,18 @@ export function producerSettings(
       `maxInFlight is ${maxInFlight}; an idempotent producer can have ${REMEMBERED_BATCHES} at most, since brokers remember that many batches`,
     );
   }
+  const { alwaysLinger = false } = options;
+  if (typeof alwaysLinger !== 'boolean')
+    throw argumentError('alwaysLinger must be true or false; give the time as lingerMs');
+  if (alwaysLinger && lingerMs >= deliveryTimeoutMs)
+    throw argumentError(
+      `with alwaysLinger, lingerMs (${lingerMs}) must be below deliveryTimeoutMs (${deliveryTimeoutMs}), or records would expire before they are sent`,
+    );
   const fullBytes = Math.min(wholeNumber('batchBytes', batchBytes, { min: 1024 }), maxBatchBytes);
   const messageBytes = Math.min(MAX_MESSAGE_BYTES, maxBatchBytes);
   return {
     lingerMs: milliseconds('lingerMs', lingerMs, 0),
+    alwaysLinger,
     deliveryTimeoutMs: milliseconds('deliveryTimeoutMs', deliveryTimeoutMs, 1),
     requestTimeoutMs: wholeNumber('requestTimeoutMs', requestTimeoutMs, {
       min: 1,

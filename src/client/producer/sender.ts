@@ -23,6 +23,7 @@ import { ProducerIds } from './producer-ids.ts';
 import type { RecordAccumulator } from './record-accumulator.ts';
 
 export interface SenderSettings extends ProduceConnectionSettings {
+  readonly alwaysLinger: boolean;
   /** Batches for the same leader share a message up to this size. */
   readonly messageBytes: number;
   readonly isIdempotent: boolean;
@@ -246,8 +247,12 @@ export class Sender {
   #fill(connection: ProduceConnection, queues: readonly PartitionQueue[], nowMs: number): void {
     const { accumulator, metadata } = this.#deps;
     for (;;) {
-      const { isIdle: leaderIsIdle, isBusy: leaderIsBusy } = connection;
-      const urgency = { isFlushing: accumulator.isFlushing, leaderIsIdle, leaderIsBusy };
+      const { isFlushing } = accumulator;
+      const urgency = { isFlushing, leaderIsIdle: false, leaderIsBusy: connection.isBusy };
+      // Once one batch has lingered, the others share its request and its fsync.
+      urgency.leaderIsIdle =
+        connection.isIdle &&
+        (!this.#settings.alwaysLinger || queues.some((queue) => queue.next(nowMs, urgency)));
       const entries: ProduceEntry[] = [];
       let bytes = 0;
       for (const queue of queues) {

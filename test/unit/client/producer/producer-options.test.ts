@@ -8,6 +8,7 @@ const settings = (options: ProducerOptions) => producerSettings(options, limits)
 test('what is not given has the documented default', () => {
   expect(settings({})).toEqual({
     lingerMs: 5,
+    alwaysLinger: false,
     deliveryTimeoutMs: 120_000,
     requestTimeoutMs: 30_000,
     acks: 1,

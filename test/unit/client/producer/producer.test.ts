@@ -238,6 +238,29 @@ test('flush resolves when all that was sent before has an outcome, and nothing l
   await run(Promise.all([first, second]));
 });
 
+test('alwaysLinger holds back records for an idle leader, and sends its partitions together', async () => {
+  const { client, run, pass, wire } = await clientWorld();
+  await run(client.admin().createTopic({ name: 'orders', partitionCount: 2 }));
+  const producer = client.producer({ lingerMs: 1_000, alwaysLinger: true });
+  const send = (partition: number) => producer.send({ topic: 'orders', partition, value: 'a' });
+  let requests = 0;
+  wire.onProduce = () => void requests++;
+  const first = send(0);
+  await pass(500);
+  const second = send(1);
+  await pass(400);
+  expect(requests).toBe(0);
+  await run(Promise.all([first, second]));
+  expect(requests).toBe(1);
+  const flushed = Promise.all([send(0), producer.flush()]);
+  await pass(100);
+  expect(requests).toBe(2);
+  await run(flushed);
+  expect(() => client.producer({ lingerMs: 120_000, alwaysLinger: true })).toThrow(
+    'below deliveryTimeoutMs',
+  );
+});
+
 test('flush of nothing resolves, and so does a flush after a failure', async () => {
   const { cluster, client, run, failure, wire } = await clientWorld();
   await cluster.addTopic('orders');

@@ -1,7 +1,6 @@
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { sleep, timedPart } from '../load/clock.ts';
-import { cpuSecondsOf } from '../run/cpu-watch.ts';
 import { ClusterNodes, ENTRY } from './nodes.ts';
 import { buildRevision } from './pauses.ts';
 import { loopback } from './wires.ts';
@@ -31,17 +30,12 @@ export async function runIdle(folder: string, revision: string | undefined): Pro
     clusters.push({ name, nodes });
   }
   await sleep(SETTLE_MS);
-  const [before, end] = [clusters.map(({ nodes }) => cpuSeconds(nodes)), timedPart()];
+  const [before, end] = [clusters.map(({ nodes }) => nodes.cpuSeconds()), timedPart()];
   await sleep(IDLE_MS);
   const { seconds } = end();
   for (const [at, { name, nodes }] of clusters.entries()) {
-    const percent = (100 * (cpuSeconds(nodes) - before[at]!)) / seconds;
+    const percent = (100 * (nodes.cpuSeconds() - before[at]!)) / seconds;
     console.log(`${name}: three idle nodes take ${percent.toFixed(1)} % of a core`);
   }
   return 0;
 }
-
-const cpuSeconds = (nodes: ClusterNodes): number =>
-  nodes.ids
-    .map((id) => cpuSecondsOf(readFileSync(`/proc/${nodes.pid(id)}/stat`, 'utf8')))
-    .reduce((a, b) => a + b);

@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { runAccess } from './access.ts';
 import { runBackup } from './backup.ts';
+import { COSTS, costMeasures } from './costs.ts';
 import { runCuts } from './cuts.ts';
 import { DEGRADED_PARTS, runDegraded } from './degraded.ts';
+import { distanceMeasures } from './distance.ts';
 import { failover } from './failover.ts';
 import { runIdle } from './idle.ts';
 import { runJobs } from './jobs.ts';
@@ -22,9 +24,10 @@ import { runSchedules } from './schedules.ts';
 import { runStoreCopies } from './store-copies.ts';
 import { runTiers } from './tiers.ts';
 import { runUnary } from './unary.ts';
+import { compareVersions } from './versions.ts';
 import { loopback, NamespaceWires } from './wires.ts';
 
-const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
+const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--rounds 50] | degraded [PART… --rounds 5 --minutes 10 --compare COMMIT] | rolling [--rounds 2] | topics [--topics 10000 --partitions 10] | refill [--gib 2] | backup [--gib 2 --rounds 10] | groups [--groups 10000 --rounds 4] | keys [--keys 1000000 --rounds 9] | copy [EVENTS…] | jobs [PART… --percent 100] | schedules [--records 1000000 --compare COMMIT] | access [PART… --rounds 9] | unary [PART… --rounds 5] | tiers [GB… --rounds 3 --compare COMMIT] | distance [MS… --rounds 3 --compare COMMIT] | costs [PART… --rounds 3 --compare COMMIT] | idle [--compare COMMIT] | pauses [LOAD… --compare COMMIT]
   three nodes in processes of their own, the built package with its defaults
   failover  kills, freezes and cuts off (as root) the active controller; how soon topics are made again, and are any lost
   records   kills, freezes, cuts off and restarts each node in turn, and kills all at once, each --rounds times; how long partitions take no record, and are any lost
@@ -47,6 +50,9 @@ const USAGE = `npm run bench:cluster -- failover [--rounds 50] | records [--roun
   backup    backs up one node and restores it; speed beside a plain copy, and memory; then how long a cut holds producers, which --gib 0 measures alone
   tiers     with so many GB in MinIO (1 and 10): a cold replay beside a download, a producer beside it, memory, and a new disk
             also the CPU for a topic without tiers, beside nodes without a bucket, or those of --compare
+  distance  with round trips of so many ms (0, 30 and 100): the rates of producing, consuming, replicating and copying
+  costs     the CPU for single features
+            parts: ${Object.keys(COSTS).join(', ')}
   idle      the CPU of three empty nodes; --compare runs those of that commit beside them
   pauses    how long large work stops the event loop of a node; --compare measures the nodes of that commit instead
             loads: ${Object.keys(pauseLoads).join(', ')}`;
@@ -65,6 +71,8 @@ const MEASURES = [
   'jobs',
   'schedules',
   'access',
+  'distance',
+  'costs',
   'idle',
   'pauses',
   'unary',
@@ -108,6 +116,10 @@ async function main(): Promise<number> {
         minutes: Number(values.minutes),
         compare: values.compare,
       });
+    if (what === 'distance' || what === 'costs') {
+      const measures = what === 'costs' ? costMeasures(loads) : distanceMeasures(loads.map(Number));
+      return await compareVersions(folder, measures, Number(values.rounds ?? 3), values.compare);
+    }
     if (what === 'idle') return await runIdle(folder, values.compare);
     if (what === 'tiers')
       return await runTiers(folder, loads.map(Number), Number(values.rounds ?? 3), values.compare);

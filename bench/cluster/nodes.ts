@@ -1,8 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { createWriteStream } from 'node:fs';
+import { createWriteStream, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { cpuSecondsOf } from '../run/cpu-watch.ts';
 import type { Wires } from './wires.ts';
 
 export const ENTRY: string = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
@@ -15,6 +16,8 @@ export interface NodeOptions {
   /** The arguments of Node that run the command; the built package if they are missing. */
   readonly program?: readonly string[];
   readonly servesHttp?: boolean;
+  /** Where the nodes reach each other, if a proxy stands between them. */
+  readonly voterPort?: number;
 }
 
 /** Nodes of a cluster, a process each. */
@@ -45,13 +48,23 @@ export class ClusterNodes {
     return this.#processes.get(id)!.pid!;
   }
 
+  /** Of all nodes together, since their start. */
+  cpuSeconds(): number {
+    return this.ids
+      .map((id) => cpuSecondsOf(readFileSync(`/proc/${this.pid(id)}/stat`, 'utf8')))
+      .reduce((a, b) => a + b);
+  }
+
   isRunning(id: number): boolean {
     return this.#processes.has(id);
   }
 
   /** Resolves when the node serves. */
   async start(id: number): Promise<void> {
-    const voters = this.ids.map((each) => `${each}@${this.#wires.host(each)}:9093`).join(',');
+    const { voterPort = 9093 } = this.#options;
+    const voters = this.ids
+      .map((each) => `${each}@${this.#wires.host(each)}:${voterPort}`)
+      .join(',');
     const host = this.#wires.host(id);
     const { settings = [], program = [ENTRY], servesHttp = false } = this.#options;
     const [file, ...args] = [

@@ -11,6 +11,11 @@ export const MEMORY_SHARES = {
   waitingConnections: 0.5,
   /** Unread responses of unary calls. Past it, the largest owner loses its oldest. */
   unreadResponses: 0.5,
+  /**
+   * Beside the limit, for what distant clients send to paused calls. Within the limit it would keep
+   * the calls that wait for memory from ever going on.
+   */
+  unreadRequests: 0.25,
   /** One read of a fetch stream. */
   streamRead: 0.125,
   /** The most that one request to schedule records counts for. */

@@ -18,11 +18,6 @@ import type {
 const MESSAGE_BYTES = 1024 * 1024;
 /** The most bytes of one read of a partition, unless one batch is larger. */
 const READ_BYTES = 1024 * 1024;
-/**
- * The feed sends no old records while this many bytes of them are in flight, because new records
- * queue behind them.
- */
-const COPY_WINDOW_BYTES = 256 * 1024;
 /** Old records are read in the smallest pieces for which the log reuses buffers and reads ahead. */
 const COPY_READ_BYTES = 576 * 1024;
 /** A copy may exceed the window to stay this many times as fast as its partition grows. */
@@ -38,6 +33,8 @@ const OFFSETS_DELAY_MS = 50;
 /** What a feed needs of its broker. */
 export interface FeedDeps {
   readonly timers: Timers;
+  /** Of the connection to the follower. */
+  readonly roundTripMs?: (() => number) | undefined;
   /** Limits the rate of followers that copy old records; undefined for no limit. */
   readonly throttleOf?: ((partition: Partition, follower: NodeId) => CopyThrottle) | undefined;
   /** The partition, or why this broker does not lead it in that epoch. */
@@ -87,7 +84,7 @@ export class FollowerFeed {
   readonly #withStaleOffsets = new Set<Session>();
   /** Partitions with old records to send, which are served after the ready ones. */
   readonly #copying = new Set<Session>();
-  readonly #copyWindow = new CopyWindow();
+  readonly #copyWindow: CopyWindow;
   readonly #credit = new Credit();
   #gathered: ReplicaPush[] = [];
   #gatheredBytes = 0;
@@ -104,6 +101,7 @@ export class FollowerFeed {
     this.#follower = follower;
     this.#brokerEpoch = brokerEpoch;
     this.#deps = deps;
+    this.#copyWindow = new CopyWindow(deps.timers, deps.roundTripMs);
   }
 
   /** The follower grants credit for this many more bytes of records. */
@@ -285,8 +283,7 @@ export class FollowerFeed {
 
   #copyOldRecords(): void {
     for (const session of this.#copying) {
-      const isFull = this.#copyWindow.bytes >= COPY_WINDOW_BYTES;
-      if (isFull || !this.#canSend || this.#copier?.isReading) return;
+      if (this.#copyWindow.isFull || !this.#canSend || this.#copier?.isReading) return;
       this.#copier = session;
       session.lastServed = {
         follower: session.nextOffset,

@@ -125,8 +125,13 @@ export class ReplicaNetwork {
   }
 
   /** Accepts the stream of a broker that follows partitions which this one leads. */
-  accept(stream: TypedStream<ReplicateResponse>): TypedStreamEvents<ReplicateRequest> {
-    return new IncomingStream(stream, (subscriber, incoming) => this.#admit(subscriber, incoming));
+  accept(
+    stream: TypedStream<ReplicateResponse>,
+    roundTripMs?: () => number,
+  ): TypedStreamEvents<ReplicateRequest> {
+    return new IncomingStream(stream, (subscriber, incoming) =>
+      this.#admit(subscriber, incoming, roundTripMs),
+    );
   }
 
   close(): void {
@@ -167,7 +172,11 @@ export class ReplicaNetwork {
   }
 
   /** @throws ApiError if this broker cannot serve that follower */
-  #admit(subscriber: Subscriber, incoming: IncomingStream): FollowerFeed {
+  #admit(
+    subscriber: Subscriber,
+    incoming: IncomingStream,
+    roundTripMs?: () => number,
+  ): FollowerFeed {
     const { protocolVersion, clusterId, nodeId, brokerEpoch, leaderId } = subscriber;
     const self = this.#self;
     if (this.#isClosed) throw new ApiError(Errors.BROKER_STOPPING);
@@ -188,6 +197,7 @@ export class ReplicaNetwork {
     const { timers, throttleOf, logger, find, reported } = this.#deps;
     return new FollowerFeed(nodeId, brokerEpoch, {
       timers,
+      roundTripMs,
       throttleOf,
       find,
       reported,
@@ -202,10 +212,10 @@ export function serveReplicas(
   table: HandlerTable,
   network: () => ReplicaNetwork | undefined,
 ): void {
-  table.onStream(replicateMethod, (stream) => {
+  table.onStream(replicateMethod, (stream, { roundTripMs }) => {
     const current = network();
     // This is expected while the broker starts. The follower retries.
     if (current === undefined) throw new ApiError(Errors.LEADER_NOT_AVAILABLE);
-    return current.accept(stream);
+    return current.accept(stream, roundTripMs);
   });
 }

@@ -37,6 +37,8 @@ export interface ConnectOptions {
   readonly maxMessageBytes: number;
   /** Asked at the start of each call. No `authorization` leaves this machine without TLS. */
   readonly headers?: () => CallHeaders;
+  /** Keeps the receive window from growing with the round trip. A paused stream buffers all of it. */
+  readonly hasFixedWindow?: boolean;
   /** Told of a lasting obstacle that callers would only retry against. */
   readonly warn?: (text: string) => void;
 }
@@ -140,11 +142,13 @@ export interface MemoryAccount {
   hold(bytes: number): boolean;
   give(bytes: number): void;
   /** A stream stops when its client does not read, but unary calls can come without end. */
-  readonly unread?: MemoryPool<UnreadResponse>;
+  readonly unread?: MemoryPool<UnreadMessages>;
+  /** What wide windows let clients send to calls that the server does not read. */
+  readonly unreadRequests?: MemoryPool<UnreadMessages>;
 }
 
-/** The response of a unary call, while it waits for its caller to read it. */
-export interface UnreadResponse {
+/** What one side of a call has sent, while it waits for the other to read it. */
+export interface UnreadMessages {
   /** Ends its call, and gives its memory back. */
   destroy(): void;
 }
@@ -287,6 +291,8 @@ export interface CallContext {
    * to what the decoded request needs, and returns all the bytes that the call is then charged.
    */
   readonly lowerReserve?: ((bytes: number) => number) | undefined;
+  /** Of a stream's connection: the shortest round trip so far, or 0. Asking may take a sample. */
+  readonly roundTripMs?: (() => number) | undefined;
   /** Calls `left` once, when the response of a unary call has left the process, or never will. */
   readonly whenLeft?: ((left: () => void) => void) | undefined;
 }

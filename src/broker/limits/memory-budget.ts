@@ -1,7 +1,7 @@
 import { assert } from '../../model/assert.ts';
 import { MemoryPool } from '../../model/memory-pool.ts';
 import { MEMORY_SHARES } from '../../model/memory-shares.ts';
-import type { UnreadResponse } from '../../rpc/transport.ts';
+import type { UnreadMessages } from '../../rpc/transport.ts';
 
 /**
  * Counts the memory of the requests and responses of all listeners against
@@ -10,7 +10,8 @@ import type { UnreadResponse } from '../../rpc/transport.ts';
  */
 export class MemoryBudget {
   readonly limitBytes: number;
-  readonly unread: MemoryPool<UnreadResponse>;
+  readonly unread: MemoryPool<UnreadMessages>;
+  readonly unreadRequests: MemoryPool<UnreadMessages>;
   readonly #waitingLimitBytes: number;
   readonly #arrivingLimitBytes: number;
   readonly #leavingLimitBytes: number;
@@ -22,6 +23,7 @@ export class MemoryBudget {
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes;
     this.unread = new MemoryPool(MEMORY_SHARES.unreadResponses * limitBytes);
+    this.unreadRequests = new MemoryPool(MEMORY_SHARES.unreadRequests * limitBytes);
     this.#waitingLimitBytes = MEMORY_SHARES.waitingConnections * limitBytes;
     this.#arrivingLimitBytes = limitBytes + Math.floor(MEMORY_SHARES.arrivingExtra * limitBytes);
     this.#leavingLimitBytes = limitBytes + Math.floor(MEMORY_SHARES.leavingExtra * limitBytes);

@@ -44,10 +44,9 @@ import {
 } from './grpc-internals.ts';
 import { checkedGrpcLibrary, checkTimers, type GrpcLibrary } from './grpc-library.ts';
 import { fromGrpcStatus } from './grpc-status.ts';
+import { CLIENT_WINDOW_BYTES, windowOf } from './receive-window.ts';
 import { SendGauge } from './send-gauge.ts';
 
-/** Bytes that a broker may send before this client has read them. */
-const RECEIVE_WINDOW_BYTES = 4 * 1024 * 1024;
 /**
  * How long a call waits for its connection. A host that hangs accepts connections and never
  * answers, and grpc-js would wait for it until the call's deadline. grpc-js goes on connecting for
@@ -86,6 +85,7 @@ export class GrpcConnection implements Channel {
   readonly #headers: () => CallHeaders;
   /** Set if calls would send a secret in the clear. */
   readonly #exposure: RpcStatus | undefined;
+  readonly #hasFixedWindow: boolean;
   #isWatching = false;
   #closed = false;
 
@@ -93,6 +93,7 @@ export class GrpcConnection implements Channel {
     this.#clock = this.#grpc.clock ?? env.clock;
     this.#timers = env.timers;
     this.#reportUnexpected = env.reportUnexpected;
+    this.#hasFixedWindow = options.hasFixedWindow ?? false;
     const parsed = parseAddress(address);
     this.#headers = options.headers ?? (() => ({}));
     if (options.tls === undefined && !isLoopback(parsed.host)) this.#exposure = exposure(address);
@@ -171,6 +172,7 @@ export class GrpcConnection implements Channel {
       metadata,
     );
     const stream = new GrpcClientStream(call, events, this.#reportUnexpected);
+    if (!this.#hasFixedWindow) call.once('metadata', () => followRoundTrip(call));
     const connecting = this.#awaitConnection(call, (status) => stream.fail(status));
     this.#open.add(stream);
     if (connecting !== undefined) this.#early.add(stream);
@@ -233,6 +235,13 @@ const exposure = (address: string): RpcStatus => ({
   ),
   neverSent: true,
 });
+
+function followRoundTrip(call: ClientDuplexStream<Uint8Array, Uint8Array>): void {
+  const session = http2StreamOf(call)?.session;
+  if (session === undefined) return;
+  const window = windowOf(session, CLIENT_WINDOW_BYTES);
+  call.prependListener('data', ({ length }: Uint8Array) => window.arrived(length));
+}
 
 type Connecting = Pick<ClientUnaryCall, 'getPeer'>;
 
@@ -400,7 +409,7 @@ function clientOptions(maxMessageBytes: number): ClientOptions {
   return {
     'grpc.max_receive_message_length': maxMessageBytes,
     'grpc.max_send_message_length': -1,
-    'grpc-node.flow_control_window': RECEIVE_WINDOW_BYTES,
+    'grpc-node.flow_control_window': CLIENT_WINDOW_BYTES,
     'grpc.keepalive_time_ms': 30_000,
     'grpc.keepalive_timeout_ms': 10_000,
     'grpc.keepalive_permit_without_calls': 1,

@@ -25,13 +25,6 @@ import { FRAME_BYTES, MessageAssembler } from './message-assembler.ts';
  * tests then fail. So package.json allows only the version that is tested.
  */
 
-/**
- * Bytes that a client may send on one stream before the server reads them. On a paused stream they
- * wait in memory, unchecked. 2 MiB give the throughput of 4 MiB for the same CPU. 1 MiB costs 10 %
- * more CPU, 512 KiB 20 %, and HTTP/2's default of 64 KiB 100 %.
- */
-export const RECEIVE_WINDOW_BYTES: number = 2 * 1024 * 1024;
-
 /** The `http2.Server` that grpc-js makes for an address. */
 export type SocketServer = Pick<
   Http2Server,
@@ -61,9 +54,8 @@ const MANY_RESETS = { streamResetBurst: 1e9, streamResetRate: 1e6 };
 const MAX_HEADER_BYTES = 16 * 1024;
 
 /**
- * Sets what grpc-js has no options for on servers: the receive window, for each stream and for the
- * connection, the limits of HTTP/2, and optional client certificates. `onServer` gets each server
- * before it listens. Must be called before binding.
+ * Sets what grpc-js has no options for on servers: the limits of HTTP/2, and optional client
+ * certificates. `onServer` gets each server before it listens. Must be called before binding.
  */
 export function setUpSessions(
   server: Server,
@@ -85,12 +77,10 @@ export function setUpSessions(
   });
   options.settings = {
     ...options.settings,
-    initialWindowSize: RECEIVE_WINDOW_BYTES,
     maxHeaderListSize: MAX_HEADER_BYTES,
   };
   fields.createHttp2Server = (credentials) => {
     const http2Server = create.call(server, credentials);
-    http2Server.on('session', (session) => session.setLocalWindowSize(RECEIVE_WINDOW_BYTES));
     onServer(http2Server);
     return http2Server;
   };

@@ -41,6 +41,7 @@ import { GrpcServerStream, type StreamHandler } from './grpc-server-stream.ts';
 import { addStandardServices, isHealth, type StandardServices } from './grpc-standard-services.ts';
 import { toGrpcStatus } from './grpc-status.ts';
 import { MessageIntake } from './message-intake.ts';
+import { UnreadRequests } from './unread-requests.ts';
 import { SendQueue, STALL_TICKS, UnsentMessages } from './unsent-messages.ts';
 
 /**
@@ -202,7 +203,7 @@ class GrpcListener implements Listener {
         return this.#unaryCall(call, path, limits);
       const end = (error: ProtocolError, detail: string): void =>
         stream.fail(rpcStatusOfError(error, detail));
-      const intake = this.#makeIntake(call, limits, end);
+      const { intake, unread } = this.#makeIntake(call, limits, end);
       const stream = new GrpcServerStream(this.#timers, call, intake, this.#unsentOf(limits), {
         reportUnexpected: this.#reportUnexpected,
         onClosed: () => {
@@ -210,8 +211,9 @@ class GrpcListener implements Listener {
           this.#intakes.delete(intake);
         },
       });
+      const roundTripMs = (): number => unread.window?.roundTripMs() ?? 0;
       const handler: StreamHandler = (wire, context, headers) =>
-        service.streams.get(path)?.(wire, context) ??
+        service.streams.get(path)?.(wire, { ...context, roundTripMs }) ??
         this.#calls.serve(path, wire, context, {
           credentials: credentialsIn(call, headers),
           reportUnexpected: this.#reportUnexpected,
@@ -221,7 +223,7 @@ class GrpcListener implements Listener {
         this.#open.add(stream);
         this.#intakes.set(intake, end);
         intake.open();
-        this.#admit(call, headers, open, (status) => stream.fail(status));
+        this.#admit(call, headers, unread, open, (status) => stream.fail(status));
       });
       return intercept(call, { start: (next) => next(listener) });
     };
@@ -230,11 +232,16 @@ class GrpcListener implements Listener {
   #admit(
     call: ServerInterceptingCallInterface,
     headers: Metadata,
+    unread: UnreadRequests,
     onAdmitted: (admission: Admitted) => void,
     refuse: (status: RpcStatus) => void,
   ): void {
     const credentials = () => credentialsIn(call, headers);
-    admit(this.#service, credentials, onAdmitted, (error) => {
+    const begin = (admission: Admitted): void => {
+      unread.admit(admission && memoryOwnerOf(admission));
+      onAdmitted(admission);
+    };
+    admit(this.#service, credentials, begin, (error) => {
       if (!isOutcome(error)) this.#reportUnexpected(error);
       refuse(rpcStatusOf(error));
     });
@@ -248,7 +255,7 @@ class GrpcListener implements Listener {
     call: ServerInterceptingCallInterface,
     limits: CallLimits,
     end: (error: ProtocolError, detail: string) => void,
-  ): MessageIntake {
+  ): { readonly intake: MessageIntake; readonly unread: UnreadRequests } {
     const intake = new MessageIntake(limits, (error, detail) => {
       this.#options.onRefused(limitOf(error), peerName(call.getPeer()));
       end(error, detail);
@@ -256,7 +263,10 @@ class GrpcListener implements Listener {
     if (!replaceDecoder(call, intake)) {
       this.#reportUnexpected(new Error('messages are not bounded: grpc-js has changed inside'));
     }
-    return intake;
+    const unread = new UnreadRequests(streamOf(call), limits.memory.unreadRequests, () =>
+      intake.refuse(Errors.BROKER_OVERLOADED, 'unread requests take all the memory that they may'),
+    );
+    return { intake, unread };
   }
 
   #unsentOf(limits: CallLimits): UnsentMessages {
@@ -305,7 +315,7 @@ class GrpcListener implements Listener {
       call.sendStatus(toGrpcStatus(refusalOf(path, status)));
     const end = (error: ProtocolError, detail: string): void =>
       refuse(rpcStatusOfError(error, detail));
-    const intake = this.#makeIntake(call, limits, end);
+    const { intake, unread } = this.#makeIntake(call, limits, end);
     intake.isAwaited = isOurs;
     intake.isKept = isOurs;
     const destroy = (): void => {
@@ -335,7 +345,7 @@ class GrpcListener implements Listener {
               if (!isOver) pass(metadata);
             };
             if (isHealth(path)) pass(metadata);
-            else this.#admit(call, metadata, begin, refuse);
+            else this.#admit(call, metadata, unread, begin, refuse);
           },
           onReceiveMessage: (message, pass) => {
             // A request of our own services stays charged until it is answered.

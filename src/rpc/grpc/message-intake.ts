@@ -121,7 +121,7 @@ export class MessageIntake {
     this.#messageBytes = bytes;
     if (bytes > maxMessageBytes) {
       const detail = `a message of ${bytes} bytes is larger than the ${maxMessageBytes} that are accepted`;
-      this.#end(Errors.REQUEST_TOO_LARGE, detail);
+      this.refuse(Errors.REQUEST_TOO_LARGE, detail);
     } else {
       // The size of a compressed message is known only when it is unpacked, so the largest is
       // charged.
@@ -179,14 +179,14 @@ export class MessageIntake {
   /** Charges memory for the call. False if that was too much, which ends the call. */
   #hold(charge: MemoryCharge, bytes: number, reserveBytes = 0): boolean {
     if (charge.tryHold(bytes, reserveBytes)) return true;
-    this.#end(
+    this.refuse(
       Errors.BROKER_OVERLOADED,
       `requests and answers take all the memory that they may; ${bytes + reserveBytes} bytes more do not fit`,
     );
     return false;
   }
 
-  #end(error: ProtocolError, detail: string): void {
+  refuse(error: ProtocolError, detail: string): void {
     this.close();
     this.#refuse(error, detail);
   }

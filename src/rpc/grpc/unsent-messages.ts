@@ -1,7 +1,7 @@
 import { Errors } from '../../model/errors.ts';
 import type { MemoryOwner, MemoryPool } from '../../model/memory-pool.ts';
 import { rpcStatusOfError } from '../error-message.ts';
-import type { ListenOptions, RpcStatus, UnreadResponse } from '../transport.ts';
+import type { ListenOptions, RpcStatus, UnreadMessages } from '../transport.ts';
 
 type Limits = Pick<ListenOptions, 'memory' | 'stalledReaderMs' | 'onRefused'>;
 
@@ -23,7 +23,7 @@ interface UnsentMessage {
   readonly bytes: number;
   /** The tick in which it was handed over. */
   readonly tick: number;
-  unread: UnreadResponse | undefined;
+  unread: UnreadMessages | undefined;
 }
 
 /** A smaller response takes less memory than its open call does. */
@@ -171,7 +171,7 @@ export class SendQueue {
 }
 
 /** One response may pass the limit, so that no response is too large to be sent. */
-export function evictUnread(pool: MemoryPool<UnreadResponse>): void {
+export function evictUnread(pool: MemoryPool<UnreadMessages>): void {
   while (pool.freeBytes < 0) {
     const victim = pool.evictionOrder().next().value!;
     if (pool.freeBytes + pool.bytesOf(victim)! >= 0) return;

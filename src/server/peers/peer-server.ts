@@ -134,17 +134,18 @@ export class PeerServer {
     const tls = options.gate.peerTlsMode === 'accept' ? undefined : options.tls;
     const { incarnationId } = options;
     this.#address = advertised || (voters.get(this.#self.id) ?? listener);
-    const channelsFor = (maxMessageBytes: number): NodeChannels => {
+    const channelsFor = (maxMessageBytes: number, hasFixedWindow = false): NodeChannels => {
       const channels = new NodeChannels(
         deps.transport,
-        { maxMessageBytes, ...(tls === undefined ? {} : { tls }) },
+        { maxMessageBytes, hasFixedWindow, ...(tls === undefined ? {} : { tls }) },
         (id) => this.#peers.addressOf(id),
       );
       tls?.whenRenewed?.(() => channels.renew());
       return channels;
     };
     this.channels = channelsFor(PEER_MESSAGE_BYTES_MAX);
-    this.relayChannels = channelsFor(MAX_RESPONSE_BYTES);
+    // A client that does not read pauses these streams.
+    this.relayChannels = channelsFor(MAX_RESPONSE_BYTES, true);
     const own = {
       self: this.#self,
       address: this.#address,

@@ -9,9 +9,11 @@ import { closeOpened, echo, openGrpc, pem } from './grpc-world.ts';
 afterEach(closeOpened);
 
 describe('a listener', () => {
-  test('offers a receive window of 2 MiB on streams and connection', async () => {
+  test('offers an admitted caller a receive window of 2 MiB on streams and connection', async () => {
     const { listener, unexpected } = await openGrpc();
     const session = http2.connect(`http://${listener.address}`);
+    await once(session, 'remoteSettings');
+    session.request({ ':method': 'POST', ':path': STREAM, 'content-type': 'application/grpc' });
     await once(session, 'remoteSettings');
     expect(session.remoteSettings.initialWindowSize).toBe(2 * 1024 * 1024);
     expect(session.remoteSettings.maxConcurrentStreams).toBe(100);

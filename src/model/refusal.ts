@@ -6,6 +6,8 @@ export interface Refusal {
   readonly error: ProtocolError;
   /** Says what is wrong, with the given value, and what would be right. */
   readonly detail: string;
+  /** Of a batch: the indexes of the records that it is refused for. */
+  readonly invalidRecords?: readonly number[] | undefined;
 }
 
 /** A refusal as the outcome of an append or a read. */

@@ -3,6 +3,7 @@ import { CorruptError } from '../codec/reader.ts';
 import { Errors, type ProtocolError } from '../model/errors.ts';
 import type { Refusal } from '../model/refusal.ts';
 import { BatchAttribute, BatchField, BatchView, UnsupportedMagicError } from './batch-view.ts';
+import { refuseRecords } from './invalid-records.ts';
 import { type RecordTimes, readRecordTimes } from './record-times.ts';
 
 export interface ClientBatchLimits {
@@ -133,19 +134,29 @@ function checkRecords(batch: BatchView, limits: ClientBatchLimits): Refusal | nu
     return refuse(Errors.INVALID_RECORD, `the records cannot be read: ${error.message}`);
   }
   const { earliestMs, latestMs } = times;
-  for (const timestamp of [earliestMs, latestMs]) {
-    if (timestamp === -1) continue;
-    if (timestamp < 0) {
-      return refuse(Errors.INVALID_TIMESTAMP, `${timestamp} is not a timestamp; -1 and up are`);
-    }
-    if (timestamp < limits.earliestTimestampMs || timestamp > limits.latestTimestampMs) {
-      return refuse(
-        Errors.INVALID_TIMESTAMP,
-        `timestamp ${timestamp} is not from ${limits.earliestTimestampMs} to ${limits.latestTimestampMs}`,
-      );
-    }
-  }
+  const refusal = checkTimestamp(earliestMs, limits) ?? checkTimestamp(latestMs, limits);
+  if (refusal !== null)
+    return (
+      refuseRecords(
+        batch,
+        refusal,
+        ({ timestamp }) => checkTimestamp(timestamp, limits) !== null,
+      ) ?? refusal
+    );
   batch.setMaxTimestamp(latestMs);
+  return null;
+}
+
+function checkTimestamp(timestamp: number, limits: ClientBatchLimits): Refusal | null {
+  if (timestamp === -1) return null;
+  if (timestamp < 0)
+    return refuse(Errors.INVALID_TIMESTAMP, `${timestamp} is not a timestamp; -1 and up are`);
+  if (timestamp < limits.earliestTimestampMs || timestamp > limits.latestTimestampMs) {
+    return refuse(
+      Errors.INVALID_TIMESTAMP,
+      `timestamp ${timestamp} is not from ${limits.earliestTimestampMs} to ${limits.latestTimestampMs}`,
+    );
+  }
   return null;
 }
 

@@ -197,9 +197,9 @@ export class Partition {
 
   /** Whether no request can time out, and no follower can leave or join the ISR as time passes. */
   get isIdle(): boolean {
-    const { flushed, highWatermark, logStart } = this.#waiters;
+    const { flushed, highWatermark, lastStable, logStart } = this.#waiters;
     if (this.inSync?.isComplete(this.log.logEndOffset) === false) return false;
-    return !flushed.hasDeadline && !highWatermark.hasDeadline && !logStart.hasDeadline;
+    return ![flushed, highWatermark, lastStable, logStart].some(({ hasDeadline }) => hasDeadline);
   }
 
   /** Exclusive: where reads of that isolation level end. */
@@ -352,6 +352,7 @@ export class Partition {
   expire(nowMs: number): void {
     this.#waiters.flushed.expire(nowMs, Errors.REQUEST_TIMED_OUT);
     this.#waiters.highWatermark.expire(nowMs, Errors.REQUEST_TIMED_OUT);
+    this.#waiters.lastStable.expire(nowMs, Errors.REQUEST_TIMED_OUT);
     this.#waiters.logStart.expire(nowMs, Errors.REQUEST_TIMED_OUT);
   }
 

@@ -202,6 +202,26 @@ export function offsetForLeaderEpoch(
 }
 
 /**
+ * A commit is answered before its markers are written. This waits for those of the transactions
+ * that are open below `beforeOffset`, or until the deadline.
+ */
+export async function awaitMarkers(
+  lookup: PartitionLookup,
+  topic: string,
+  partition: number,
+  beforeOffset: number,
+  deadlineMs: number,
+): Promise<void> {
+  const found = lookup(claim(topic, partition));
+  if ('refusal' in found || beforeOffset < -1) return;
+  const { highWatermark } = found.partition.offsets;
+  const end = beforeOffset === -1 ? highWatermark : offset(Math.min(beforeOffset, highWatermark));
+  await new Promise((settle) => {
+    found.partition.whenReadable({ offset: end, deadlineMs, settle }, 'read_committed');
+  });
+}
+
+/**
  * Deletes the records below `beforeOffset`; -1 means the last stable offset. The new log start
  * survives a change of the leader. Rejects if the disk fails.
  *

@@ -47,6 +47,8 @@ export interface ProduceResult {
   logStartOffset: number;
   leaderId: number;
   leaderEpoch: LeaderEpoch;
+  /** As in `Refusal`. */
+  invalidRecords?: readonly number[] | undefined;
 }
 
 /** The memory that the unanswered batches of one partition take beside their bytes. */
@@ -276,6 +278,7 @@ export class Produce {
     if (!outcome.ok) {
       result.error = outcome.error;
       result.detail = outcome.detail;
+      result.invalidRecords = outcome.invalidRecords;
       result.logStartOffset = partition.log.logStartOffset;
       settled();
       return;

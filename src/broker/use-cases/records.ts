@@ -16,6 +16,7 @@ import {
   type FetchStart,
 } from '../fetch/fetch-session.ts';
 import {
+  awaitMarkers,
   deleteRecords,
   type EpochEnd,
   isStorageFailure,
@@ -82,6 +83,8 @@ export interface RecordUseCases {
  * sync.
  */
 const DELETE_TIMEOUT_MS = 30_000;
+/** Markers take milliseconds. A transaction that takes longer counts as open. */
+const MARKERS_MS = 500;
 
 export const recordUseCases: UseCaseTable<RecordUseCases> = {
   produce: {
@@ -192,21 +195,22 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     needs: (topic) => [onTopic('Delete', topic)],
     refused: ({ error, detail }) => refusedOffset(error, detail),
     changes: (topic, partition, before) => [{ topic, partition, before }],
-    run(
+    async run(
       { clock, groups, queues, transactions, lookup, logger, metadata },
       topic,
       partition,
       before,
     ) {
+      await awaitMarkers(lookup, topic, partition, before, clock.monotonicMs() + MARKERS_MS);
       const deadlineMs = clock.monotonicMs() + DELETE_TIMEOUT_MS;
       const isRepair =
         (topic === GROUPS_TOPIC && groups.hasFailed(partition)) ||
         (topic === TRANSACTIONS_TOPIC && transactions.hasFailed(partition)) ||
         (topic === QUEUE_STATE_TOPIC && queues.coordinator.hasFailed(partition));
       const refusal = checkRecordProtection(metadata.image, topic);
-      if (refusal !== null) return Promise.resolve(refusedOffset(refusal.error, refusal.detail));
+      if (refusal !== null) return refusedOffset(refusal.error, refusal.detail);
       const deleted = deleteRecords(lookup, topic, partition, before, deadlineMs, isRepair);
-      return orRefused(logger, 'delete records', deleted);
+      return await orRefused(logger, 'delete records', deleted);
     },
   },
   describeProducers: {

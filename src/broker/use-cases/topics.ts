@@ -7,7 +7,7 @@ import type {
 import type { CreatedTopic, NewTopic } from '../../controller/topics/create-topics.ts';
 import { rememberedTable, tableOfStore } from '../../controller/topics/snapshot-tables.ts';
 import {
-  isInternalTopic,
+  COORDINATOR_TOPICS,
   liveTopic,
   type MetadataImage,
   type PartitionImage,
@@ -16,6 +16,7 @@ import {
   topicsByName,
 } from '../../metadata/image.ts';
 import { isMoving, type ReplicaStates, replicaStates } from '../../metadata/partition-health.ts';
+import { queueOfRedriveTopic } from '../../metadata/queues.ts';
 import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
@@ -269,7 +270,8 @@ function checkDeletion(
 const viewOf = (image: MetadataImage, topic: TopicImage): TopicView => ({
   name: topic.name,
   topicId: topic.topicId,
-  isInternal: isInternalTopic(topic.name),
+  // Tools hide internal topics, and applications such as Debezium use the prefix too.
+  isInternal: COORDINATOR_TOPICS.has(topic.name) || queueOfRedriveTopic(topic.name) !== undefined,
   keyIndex: topic.configs.get('key.index'),
   restore: topic.restore,
   deletion: topic.deletion,

@@ -74,6 +74,7 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
         .map(({ topic, partition }) => ({ topic, partition, at: 'latest' as const }));
       const waitMs = ends.length === 0 ? 0 : Math.min(MARKERS_MS, Math.floor(timeoutMs / 2));
       const retry = new Retry(calls.env, { timeoutMs });
+      // Brokers before 0.4.0 do not wait for markers themselves.
       // The look-up waits until what was just committed is readable. The deletion tells all errors.
       if (waitMs > 0) {
         const limits = { ...options, isolation: 'read_committed', timeoutMs: waitMs } as const;

@@ -49,6 +49,19 @@ type Resource = Request['resources'][number];
 type Entry = ConfigEntry<string | null, GroupConfigSource>;
 type Config = MessageOf<typeof response>['results'][number]['configs'][number];
 
+/** Kafka UI takes a broker without this for Kafka 1.0, and then hides the editing of ACLs. */
+const PROTOCOL_VERSION: Entry = {
+  name: 'inter.broker.protocol.version',
+  value: '3.9-IV0',
+  type: 'STRING',
+  source: 'default',
+  synonyms: [],
+  isReadOnly: true,
+  isSensitive: false,
+  documentation:
+    'Only for tools that choose their features by it. Kafka 3.9 was the last with this setting.',
+};
+
 /** Reports the settings of topics, groups and this broker, and the source of each value. */
 export const describeConfigs: Api = api(
   { key: 32, name: 'DescribeConfigs', versions: '1-4', flexible: '4+', request, response },
@@ -94,7 +107,7 @@ function entriesOf(resource: Resource, context: RequestContext): readonly Entry[
   }
   if (resourceType !== TOPIC) {
     const entries = broker.describeBrokerConfigs();
-    return resourceName === '' ? entries.flatMap(ofAllBrokers) : entries;
+    return resourceName === '' ? entries.flatMap(ofAllBrokers) : [...entries, PROTOCOL_VERSION];
   }
   const entries = broker.describeTopicConfigs(resourceName, 'effective');
   if (entries !== undefined) return entries;

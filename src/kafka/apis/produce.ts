@@ -66,6 +66,8 @@ type PartitionResponse = Topic['partitionResponses'][number];
 const NO_ID = new Uint8Array(0);
 const QUOTA = 'producer_byte_rate';
 const SECOND_PROTOCOL = 12;
+/** The text is the same for all invalid records, and would make a large response. */
+const EXPLAINED_RECORDS = 100;
 const KNOWN_SINCE = { abortable: 11 };
 
 /**
@@ -155,7 +157,10 @@ function responseOf(index: number, result: ProduceResult, version: number): Part
     baseOffset: result.baseOffset,
     logAppendTimeMs: result.logAppendTimeMs,
     logStartOffset: result.logStartOffset,
-    recordErrors: [],
+    recordErrors: (result.invalidRecords ?? []).map((batchIndex, at) => ({
+      batchIndex,
+      batchIndexErrorMessage: at < EXPLAINED_RECORDS ? result.detail : null,
+    })),
     errorMessage: textOf(error, result.detail),
     currentLeader:
       error === Errors.NOT_LEADER_OR_FOLLOWER && leaderId !== -1 ? { leaderId, leaderEpoch } : null,

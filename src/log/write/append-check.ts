@@ -4,8 +4,8 @@ import type { LeaderEpoch, Offset } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import { readControlRecord } from '../../records/control-batch.ts';
-import { RecordCursor } from '../../records/record-cursor.ts';
-import { MAX_DECOMPRESSED_BYTES } from '../../records/record-times.ts';
+import { refuseRecords } from '../../records/invalid-records.ts';
+import type { RecordCursor } from '../../records/record-cursor.ts';
 import { checkClientBatch } from '../../records/validate-batch.ts';
 import { hasVersions, isCompacted, type TopicLogConfig } from '../topic-config.ts';
 
@@ -42,7 +42,11 @@ export function checkLedBatches(
     const isMarker = origin === 'coordinator' && batch.isControl;
     const refusal = isMarker ? checkMarker(batch) : checkClientBatch(batch, limits);
     if (refusal !== null) return refusal;
-    if (needsKeys && !isMarker && !hasAllKeys(batch)) return isKeyed ? NO_INDEXED_KEY : NO_KEY;
+    const keyless =
+      needsKeys && !isMarker
+        ? refuseRecords(batch, isKeyed ? NO_INDEXED_KEY : NO_KEY, lacksKey)
+        : null;
+    if (keyless !== null) return keyless;
     if (isKeyed && batch.isTransactional) return NO_TRANSACTIONS;
     if (origin === 'client' && batch.isTransactional) return NO_COORDINATOR;
     if (origin === 'transaction' && !isSameTransaction(batch, batches[0]!)) return MIXED;
@@ -111,12 +115,7 @@ const isSameTransaction = (batch: BatchView, first: BatchView): boolean =>
   batch.producerId === first.producerId &&
   batch.producerEpoch === first.producerEpoch;
 
-/** The records were read before, so none is malformed. */
-function hasAllKeys(batch: BatchView): boolean {
-  const cursor = new RecordCursor(batch, { maxDecompressedBytes: MAX_DECOMPRESSED_BYTES });
-  while (cursor.advance()) if (!cursor.hasKey) return false;
-  return true;
-}
+const lacksKey = ({ hasKey }: RecordCursor): boolean => !hasKey;
 
 /**
  * Checks a control batch. These come from Varve's own coordinators and leaders, so only their

@@ -96,7 +96,7 @@ test('topics are described by name, or all of them, with their partitions and th
   await grpc.world.createTopic('__own');
   const all = await grpc.call(adminMethods.describeTopics, { names: [] });
   expect(all.topics.map(({ name, internal }) => `${name} ${internal}`)).toEqual([
-    '__own true',
+    '__own false',
     't false',
   ]);
   expect(all.brokers).toHaveLength(1);

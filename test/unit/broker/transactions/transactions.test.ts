@@ -117,6 +117,14 @@ describe('a transaction', () => {
     });
   });
 
+  test('lets a deletion wait for its marker', async () => {
+    const producer = await t.producer();
+    await run(producer.send('a'));
+    const deleted = t.api.deleteRecords('orders', 0, 1);
+    await producer.finish(true);
+    expect(await run(deleted)).toMatchObject({ offset: 1, detail: '' });
+  });
+
   test('keeps its records from deletion', async () => {
     const producer = await t.producer();
     await run(producer.send('a'));

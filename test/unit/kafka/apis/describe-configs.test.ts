@@ -82,3 +82,10 @@ test('a broker tells of itself alone, what is not there is refused, and what sta
   expect(resultsOf(response).map(({ errorCode }) => errorCode)).toEqual([0, 42, 0, 42, 3, 17, 0]);
   expect(resultsOf(response)[2]!.configs).toEqual([]);
 });
+
+test('a broker names a protocol version, from which Kafka UI derives its features', async () => {
+  const world = await open();
+  const request = requestOf([resource(4, '1', ['inter.broker.protocol.version'])]);
+  const [result] = resultsOf(await world.ask('DescribeConfigs', 4, request));
+  expect(result!.configs).toMatchObject([{ value: '3.9-IV0', readOnly: true, configType: 2 }]);
+});

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Compression } from '../../../../src/codec/compression.ts';
+import { BatchBuilder } from '../../../../src/records/batch-builder.ts';
 import { BatchField } from '../../../../src/records/batch-view.ts';
 import { apiNamed, requestFrame } from '../../../support/kafka-requests.ts';
 import { sealed } from '../../grpc/sealed-batch.ts';
@@ -123,4 +124,19 @@ test('while there is no memory for more, a client is told to try again', async (
   expect(await produce(world, 9, makeBatch())).toMatchObject({ errorCode: 7 });
   world.memory.give(1024 * 1024);
   expect(await produce(world, 9, makeBatch())).toMatchObject({ errorCode: 0 });
+});
+
+test.for([
+  [{ key: null }, 87],
+  [{ timestampMs: 2 ** 50 }, 32],
+])('a response names the records with %j', async ([fault, errorCode]) => {
+  const configs = { 'cleanup.policy': 'compact', 'message.timestamp.after.max.ms': '1000' };
+  const world = await ConnectionWorld.open({}, (world) => world.createTopic('t', 1, configs));
+  const builder = new BatchBuilder({ compression: Compression.lz4 });
+  const sound = { key: Uint8Array.of(1), value: null, headers: [], timestampMs: 1 };
+  for (let index = 0; index < 5; index++) builder.append({ ...sound, ...(index % 2 && fault) });
+  expect(await produce(world, 9, builder.build())).toMatchObject({
+    errorCode,
+    recordErrors: [{ batchIndex: 1 }, { batchIndex: 3 }],
+  });
 });

@@ -95,3 +95,19 @@ test('the bucket follows the log start, and both buckets restore after the promo
     expect(await to.run(to.replay())).toEqual(numbers(45, end));
   }
 });
+
+test('a promotion keeps the evicted records of an excluded topic', async () => {
+  const { original, standby, depsOf, syncAndPassWeek } = await tieredSites();
+  const producer = original.client.producer(strings);
+  for (let n = 0; n < 20; n++)
+    await original.run(producer.send({ topic: 't', value: padded(`${n}`) }));
+  await syncAndPassWeek();
+  expect(standby.replica(1, 't').log.localStartOffset).toBeGreaterThan(0);
+  await original.run(createBackup({ ...depsOf(original), excluded: ['t'] }));
+  await standby.run(restoreBackup(depsOf(standby), { configs: { 'retention.ms': '1000' } }));
+  await standby.pass(2 * SWEPT_MS);
+  const names = (await standby.run(standby.admin.listTopics())).map(({ name }) => name);
+  const topics = names.filter((name) => name.startsWith('t.standby'));
+  const records = standby.client.consumer({ topics, from: 'earliest', until: 'end' });
+  expect(await standby.run(Array.fromAsync(records))).toHaveLength(20);
+});

@@ -1,6 +1,7 @@
 import { deepStrictEqual, match, ok, rejects } from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { connect } from '../../../src/client/main.ts';
 import { startBroker } from '../../../src/testing/main.ts';
 import { until } from '../../support/cluster-processes.ts';
 import { example } from '../../support/examples.ts';
@@ -48,8 +49,8 @@ async function prepare(folder: string) {
   }
 
   /** @param frozenAt the relay hangs around the first statement that begins so, until its disposal */
-  async function relay(frozenAt?: 'WITH' | 'DELETE') {
-    await pool.query('UPDATE outbox_lease SET until = now()');
+  async function relay(frozenAt?: 'WITH' | 'DELETE', { endsLease = true } = {}) {
+    if (endsLease) await pool.query('UPDATE outbox_lease SET until = now()');
     const [frozen, thawed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const query = async (text: string, values: unknown[]) => {
       if (!text.startsWith(`${frozenAt}`)) return await pool.query(text, values);
@@ -77,6 +78,28 @@ async function prepare(folder: string) {
     return { errors, stop, [Symbol.asyncDispose]: stop };
   }
 
+  /** A relay that has the lease, and reaches the database but no broker. */
+  async function cutOffRelay() {
+    const gone = await startBroker();
+    const cutOff = await connect({ brokers: [gone.address] });
+    await gone[Symbol.asyncDispose]();
+    await pool.query('UPDATE outbox_lease SET until = now()');
+    const [stopping, failed] = [new AbortController(), Promise.withResolvers<void>()];
+    let hasEnded = false;
+    void relayOutbox(pool, cutOff, stopping.signal, failed.resolve).then(() => {
+      hasEnded = true;
+    });
+    await failed.promise;
+    return {
+      async [Symbol.asyncDispose]() {
+        stopping.abort();
+        await until('the relay has ended', () => hasEnded).finally(() =>
+          cutOff.close({ signal: AbortSignal.abort() }),
+        );
+      },
+    };
+  }
+
   const runGuide = () =>
     execute(process.execPath, ['guide.ts'], { cwd: folder, env: { DATABASE_URL: url } });
   const owned = stack.move();
@@ -85,6 +108,7 @@ async function prepare(folder: string) {
     addToOutbox,
     outboxFor,
     relay,
+    cutOffRelay,
     runGuide,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
@@ -173,6 +197,14 @@ export const outboxSuite: Suite<Awaited<ReturnType<typeof prepare>>> = {
       await frozen.stop();
       await using _ = await world.relay();
       deepStrictEqual(await relayed(), ['before', 'after']);
+    },
+
+    'a relay that reaches no broker lets another take over, and can stop': async (world) => {
+      const { add, relayed } = await world.outboxFor('cut-off');
+      await add('a', '1', '2');
+      await using _cutOff = await world.cutOffRelay();
+      await using _healthy = await world.relay(undefined, { endsLease: false });
+      deepStrictEqual(await relayed(), ['1', '2']);
     },
   },
 };

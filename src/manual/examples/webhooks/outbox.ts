@@ -46,7 +46,7 @@ export async function addToOutbox(
 }
 
 /** The lease only saves work. The ids make it harmless if two relays run at once. */
-const TAKE_LEASE = `UPDATE outbox_lease SET holder = $1, until = now() + interval '3 s'
+const TAKE_LEASE = `UPDATE outbox_lease SET holder = $1, until = now() + $2::interval
   WHERE (holder = $1 OR until <= now()) AND EXISTS (SELECT FROM outbox) RETURNING id`;
 
 /**
@@ -78,7 +78,8 @@ export async function relayOutbox(
   onError: (error: unknown) => void = console.error,
 ): Promise<void> {
   const holder = crypto.randomUUID();
-  const producer = client.producer({ key: 'string', value: 'string' });
+  const producer = client.producer({ key: 'string', value: 'string', deliveryTimeoutMs: SEND_MS });
+  let hasLastSendFailed = false;
   let after = BEFORE_ALL_KEYS;
   const sending = new Map<string, Promise<unknown>>();
   /** The ids of the rows that are sent, and not yet deleted. */
@@ -89,10 +90,11 @@ export async function relayOutbox(
     for (const { position, id, ...record } of rows) {
       if (stored.has(id)) continue;
       try {
-        const call = { signal: AbortSignal.timeout(SEND_MS) };
-        await producer.send({ ...record, deduplicationId: id }, call);
+        await producer.send({ ...record, deduplicationId: id });
         stored.add(id);
+        hasLastSendFailed = false;
       } catch (cause) {
+        hasLastSendFailed = true;
         onError(new Error(`outbox row ${position} is not sent, and its key waits`, { cause }));
         await pool.query(NOTE_FAILURE, [id, `${cause}`]).catch(onError);
         return;
@@ -102,7 +104,9 @@ export async function relayOutbox(
 
   /** Starts to send the rows of the next keys. Returns a promise for each key. */
   async function startPage(): Promise<Promise<unknown>[]> {
-    const hasLease = (await pool.query(TAKE_LEASE, [holder])).rows.length > 0;
+    // Perhaps only this instance cannot reach the brokers, so it must not keep the others out.
+    const duration = hasLastSendFailed ? '0 s' : '3 s';
+    const hasLease = (await pool.query(TAKE_LEASE, [holder, duration])).rows.length > 0;
     if (!hasLease || sending.size >= MAX_SENDING_KEYS) return [];
     const values = [after.topic, after.key, [...sending.keys()]];
     const { rows } = await pool.query<Row>(NEXT_PAGE, values);

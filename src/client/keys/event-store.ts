@@ -1,3 +1,4 @@
+import { orAbort } from '../../env/abortable.ts';
 import type * as api from '../api/event-store.ts';
 import type {
   Appended,
@@ -191,7 +192,9 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       if (pause !== undefined) await pause;
       signal?.throwIfAborted();
       const decoded = codec.valueOf(record, partition);
-      const value = (isPromise(decoded) ? await decoded : decoded) as OutputOf<V>;
+      const value = (
+        isPromise(decoded) ? await orAbort(Promise.resolve(decoded), signal) : decoded
+      ) as OutputOf<V>;
       const headers = headersIn(record);
       const { offset, timestampMs } = record;
       yield { topic, partition, offset, timestampMs, key, value, headers };

@@ -1,4 +1,5 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
+import { orAbort } from '../../env/abortable.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { FindOptions } from '../api/keys.ts';
@@ -55,7 +56,10 @@ export function findByKey(
     const records = [];
     for (const record of best) {
       const { partition, offset, timestampMs } = record;
-      const value = await codec.valueOf(record, partition);
+      const value = await orAbort(
+        Promise.resolve(codec.valueOf(record, partition)),
+        options.signal,
+      );
       const headers = headersIn(record);
       records.push({
         topic: name,

@@ -1,8 +1,10 @@
+import { orAbort } from '../../env/abortable.ts';
 import type { Version, Written } from '../api/keys.ts';
 import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import type * as api from '../api/table.ts';
 import type { GetOptions, PutOptions, TableEntry } from '../api/table.ts';
 import { argumentError } from '../errors.ts';
+import { isPromise } from '../is-promise.ts';
 import { onlyKnown } from '../options.ts';
 import { Append, checkedExpected, writeNames } from './append.ts';
 import { type Key, type PendingBytes, shownKey } from './key-codec.ts';
@@ -74,7 +76,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
       if (page === undefined) return;
       if ((page.version ?? 'none') === seen) continue;
       seen = page.version ?? 'none';
-      yield await this.#entryOf(page);
+      yield await this.#entryOf(page, options.signal);
     }
   }
 
@@ -87,12 +89,18 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
 
   async #get(key: Key, options: GetOptions): Promise<TableEntry<OutputOf<V>>> {
     const page = await this.#topic.page(key, { stale: options.stale ?? false }, options);
-    return await this.#entryOf(page);
+    return await this.#entryOf(page, options.signal);
   }
 
-  async #entryOf({ records: [record], partition }: Page): Promise<TableEntry<OutputOf<V>>> {
+  async #entryOf(
+    { records: [record], partition }: Page,
+    signal: AbortSignal | undefined,
+  ): Promise<TableEntry<OutputOf<V>>> {
     if (record === undefined) return ABSENT;
-    const value = (await this.#topic.codec.valueOf(record, partition)) as OutputOf<V>;
+    const decoded = this.#topic.codec.valueOf(record, partition);
+    const value = (
+      isPromise(decoded) ? await orAbort(Promise.resolve(decoded), signal) : decoded
+    ) as OutputOf<V>;
     return { value, version: record.offset };
   }
 

@@ -45,6 +45,8 @@ export class Queue<
   readonly #deps: QueueDeps;
   readonly #warn: ReturnType<typeof failureWarnings>;
   readonly #workers = new Set<Worker>();
+  /** Each ends the wait for one job's asynchronous decoders. */
+  readonly #decoding = new Set<() => void>();
   readonly #done = quietResolvers<void>();
   #isStopped = false;
   #isClosed = false;
@@ -123,6 +125,7 @@ export class Queue<
   stop(): void {
     this.#isStopped = true;
     for (const worker of this.#workers) worker.stop();
+    for (const giveUp of this.#decoding) giveUp();
     if (this.#workers.size === 0) this.#done.resolve();
   }
 
@@ -255,7 +258,28 @@ export class Queue<
       void Promise.allSettled(parts);
       return reject(cause);
     }
-    return parts.some(isPromise) ? Promise.all(parts).then(begin, reject) : begin(parts);
+    if (!parts.some(isPromise)) return begin(parts);
+    return this.#decoded(parts, delivery).then(begin, reject);
+  }
+
+  /** A decoder may hang, so this resolves without the parts once the job can no longer begin. */
+  #decoded(parts: unknown[], delivery: Delivery): Promise<unknown[]> {
+    const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
+    const giveUp = (): void => resolve([]);
+    const { onAbort } = delivery;
+    delivery.onAbort = () => {
+      onAbort?.();
+      if (delivery.type === AcknowledgeType.retry)
+        this.#warn('a deserializer has not finished', delivery.signal.reason, delivery);
+      giveUp();
+    };
+    this.#decoding.add(giveUp);
+    Promise.all(parts).then(resolve, reject);
+    if (this.#isStopped || !delivery.isHeld) giveUp();
+    return promise.finally(() => {
+      this.#decoding.delete(giveUp);
+      delivery.onAbort = onAbort;
+    });
   }
 }
 

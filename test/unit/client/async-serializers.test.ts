@@ -335,6 +335,29 @@ describe('a reader', () => {
   });
 });
 
+test('an abort ends the reads of a key whose deserializer hangs', async () => {
+  const { client, admin, run, sleep } = await open();
+  await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
+  const value = {
+    serialize: (text) => Buffer.from(text),
+    deserialize: () => new Promise(() => {}),
+  };
+  const [table, store] = [client.table('rows', { value }), client.eventStore('events', { value })];
+  await run(Promise.all([table.put('k', 'v'), store.append('k', ['v'], { expected: 'any' })]));
+  const abort = new AbortController();
+  const call = { signal: abort.signal };
+  const loops = [table.watch('k', call), store.read('k', call), store.subscribe('k', call)];
+  const reads = [
+    table.get('k', call),
+    client.findByKey('rows', 'k', { value, ...call }),
+    ...loops.map((loop) => loop.next()),
+  ].map(outcomeOf);
+  await run(sleep(2_000));
+  abort.abort('aborted');
+  const outcomes = Promise.all(reads.map((read) => Promise.race([read, sleep(2_000)])));
+  expect(await run(outcomes)).toEqual(reads.map(() => 'aborted'));
+});
+
 describe('a worker', () => {
   test.each([
     [true, [2], []],
@@ -348,6 +371,35 @@ describe('a worker', () => {
     void client.queue('q', { value }).run(({ attempt }) => seen.push(attempt));
     await run(sleep(10_000));
     expect([seen, await read({ topics: ['q.dead-letters'] })]).toEqual([attempts, dead]);
+  });
+
+  describe('whose deserializer hangs once', () => {
+    async function hanging() {
+      const world = await open();
+      await world.run(world.admin.createQueue('q', { topics: ['t'] }));
+      await world.send([7]);
+      let calls = 0;
+      const deserialize = () => (calls++ === 0 ? new Promise(() => {}) : 7);
+      const queue = world.client.queue('q', { value: { serialize: Buffer.from, deserialize } });
+      return { ...world, queue };
+    }
+
+    test.each(['stop', 'close'])('leaves its loop at %s, and gives the job back', async (end) => {
+      const { queue, admin, run, sleep } = await hanging();
+      const jobs = Array.fromAsync(queue);
+      await run(sleep(2_000));
+      void queue[end]();
+      expect(await run(Promise.race([jobs, sleep(20_000)]))).toEqual([]);
+      expect(await run(admin.describeQueue('q'))).toMatchObject({ waiting: 1, running: 0 });
+    });
+
+    test('warns at the timeout of the job, and goes on', async () => {
+      const { queue, run, sleep, warnings } = await hanging();
+      const seen = [];
+      void queue.run({ timeoutMs: 1_000 }, ({ attempt }) => seen.push(attempt));
+      await run(sleep(10_000));
+      expect([seen, warnings()]).toEqual([[2], [expect.stringContaining('has not finished')]]);
+    });
   });
 
   test('a request is retried if its result cannot be serialized', async () => {

@@ -12,6 +12,7 @@ import {
   queueDeletionImpacts,
   topicSettingImpacts,
 } from '../operations/assess-impact.ts';
+import { impactsOfCompression } from '../operations/compression-impact.ts';
 import type { Impact } from '../operations/impact.ts';
 import {
   impactsOfAddingPartitions,
@@ -79,7 +80,7 @@ async function assess(asking: Asking, step: Step, state: ClusterState): Promise<
   switch (step.action) {
     case 'create-topic':
       await validate();
-      return [];
+      return textsOf(impactsOfCompression(name, Object.fromEntries(step.topic.configs)));
     case 'configure-topic':
       if (!topics.has(name)) return await validateAsNew({ configs: step.set });
       await validate();

@@ -5,6 +5,7 @@ import { MAX_FILE_BYTES, mistake, parseYaml, type Value } from '../config/yaml-v
 import { checkAcl } from '../controller/access/acls.ts';
 import { checkEntity } from '../controller/access/quotas.ts';
 import { checkQueueName, checkTopicCount } from '../controller/queues/queue-settings.ts';
+import { READ_ONLY_MARK } from '../controller/topics/compressed-topics.ts';
 import { checkDeduplication } from '../controller/topics/deduplicated-topics.ts';
 import { checkKeyedConfigs } from '../controller/topics/keyed-topics.ts';
 import { checkTopicName } from '../controller/topics/topic-name.ts';
@@ -13,6 +14,7 @@ import { ApiError } from '../model/errors.ts';
 import { aclsOf, type Grant } from '../model/grants.ts';
 import { canonicalAddress } from '../model/hosts.ts';
 import type { Refusal } from '../model/refusal.ts';
+import { COMPRESSION_ACTIVE } from '../model/topic-compression.ts';
 import { keyedKind } from '../model/topic-kinds.ts';
 import {
   type Configs,
@@ -134,6 +136,7 @@ function configOf(entry: Value, type: TopicType): string {
   if (typeof value !== 'string') entry.fail(value.detail);
   if (key === 'key.index' && (type !== 'topic' || keyedKind(value) !== undefined))
     entry.fail('the sections stores and tables set key.index; list the topic there, without it');
+  if (key === COMPRESSION_ACTIVE) demand(entry, READ_ONLY_MARK);
   if (isCopyState(key, value)) entry.fail(`"varve events copy" sets ${key}=${value}; leave it out`);
   demand(entry, checkKeyedConfigs(withKeyIndex(type, new Map()), new Map([[key, value]])));
   return value;

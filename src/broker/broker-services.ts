@@ -6,7 +6,14 @@ import type { EventLog } from '../controller/events/event-log.ts';
 import type { MetadataReplica } from '../controller/metadata-replica.ts';
 import { Semaphore } from '../env/concurrency.ts';
 import type { PauseStats } from '../env/pause-watch.ts';
-import type { Clock, FileSystem, PasswordHashing, Random, Timers } from '../env/ports.ts';
+import type {
+  Clock,
+  Compressor,
+  FileSystem,
+  PasswordHashing,
+  Random,
+  Timers,
+} from '../env/ports.ts';
 import type { LogDirectory } from '../log/log-directory.ts';
 import type { TopicLogConfig } from '../log/topic-config.ts';
 import type { LoginConfig } from '../login/login-config.ts';
@@ -47,6 +54,7 @@ import { askLogEnds, clusterEndOffsets, offsetRangesOf } from './offsets/end-off
 import { Departures } from './peers/departures.ts';
 import { PeerChannels } from './peers/peer-channels.ts';
 import { Peers, replicaSnapshotPeerMethods } from './peers/peer-services.ts';
+import { CompressionQueue } from './produce/compression-queue.ts';
 import { Produce } from './produce/produce.ts';
 import { ProducerIds } from './produce/producer-ids.ts';
 import { Queues } from './queues/queues.ts';
@@ -64,6 +72,7 @@ export interface BrokerDeps extends Pick<TierDeps, 'tierConfig' | 'remoteStore'>
   readonly timers: Timers;
   readonly random: Random;
   readonly hashing: PasswordHashing;
+  readonly compressor: Compressor;
   readonly files: Pick<FileSystem, 'readFile'>;
   /** The active controller, on whichever node it runs. */
   readonly controller: ControllerApi;
@@ -251,6 +260,7 @@ export function makeServices(
     meters: byPartition,
     partitionCount,
     gate,
+    compression: new CompressionQueue(deps),
     checkRedriven: (records) => redriveFence.refusal(replicas.image, records, 'client'),
   });
   const erasures: Erasures = new Erasures({

@@ -23,6 +23,22 @@ export const compressionName = (id: Compression): CompressionName => names[id]!;
 export const compressionByName = (name: string): Compression | undefined =>
   Object.hasOwn(Compression, name) ? Compression[name as CompressionName] : undefined;
 
+/** The codec for a topic's `compression.type`; undefined if producers choose. */
+export const codecOfTopic = (type = 'producer'): Compression | undefined =>
+  type === 'uncompressed' ? Compression.none : compressionByName(type);
+
+const usable: boolean[] = [];
+
+/** Some runtimes lack zstd, and a bundle may lack the WebAssembly package. */
+export function canCompress(type: Compression): boolean {
+  try {
+    usable[type] ??= compress(type, Uint8Array.of(0)).length > 0;
+  } catch {
+    usable[type] = false;
+  }
+  return usable[type];
+}
+
 /**
  * Compresses in the format of Kafka's Java client: gzip, xerial snappy, an LZ4 frame of independent
  * 64 KiB blocks, or a zstd frame. `none` returns `bytes` itself.

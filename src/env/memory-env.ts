@@ -2,6 +2,7 @@ import { FileTree } from './file-tree.ts';
 import { MemoryFiles } from './memory-files.ts';
 import { MemoryStores } from './memory-stores.ts';
 import { NodeClock } from './node-clock.ts';
+import { nodeCompressor } from './node-compressor.ts';
 import { nodeHashing } from './node-hashing.ts';
 import { NodeRandom } from './node-random.ts';
 import { NodeTimers } from './node-timers.ts';
@@ -21,5 +22,6 @@ export function memoryEnv(): Env {
     files: new MemoryFiles(clock, tree),
     stores: new MemoryStores(clock, tree),
     hashing: nodeHashing,
+    compressor: nodeCompressor,
   };
 }

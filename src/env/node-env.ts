@@ -1,4 +1,5 @@
 import { NodeClock } from './node-clock.ts';
+import { nodeCompressor } from './node-compressor.ts';
 import { nodeHashing } from './node-hashing.ts';
 import { NodeRandom } from './node-random.ts';
 import { NodeStores } from './node-stores.ts';
@@ -16,5 +17,6 @@ export function nodeEnv(): Env {
     files,
     stores: new NodeStores(files),
     hashing: nodeHashing,
+    compressor: nodeCompressor,
   };
 }

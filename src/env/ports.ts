@@ -10,6 +10,12 @@ export interface Env {
   readonly files: FileSystem;
   readonly stores: KeyValueStores;
   readonly hashing: PasswordHashing;
+  readonly compressor: Compressor;
+}
+
+export interface Compressor {
+  /** Off the event loop, unless the input is small. It shares the thread pool with the disk. */
+  compress(codec: 'gzip' | 'zstd', bytes: Uint8Array): Promise<Uint8Array>;
 }
 
 export interface PasswordHashing {

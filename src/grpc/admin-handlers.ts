@@ -241,6 +241,7 @@ const describeTopic = (topic: TopicView): messages.TopicDescription => ({
   topicId: topic.topicId,
   internal: topic.isInternal,
   keyIndex: topic.keyIndex,
+  compressionType: topic.compressionType,
   restore: topic.restore,
   partitions: topic.partitions.map((partition, index) => {
     const { inSync, offline, minInSync } = topic.healthOf(partition);

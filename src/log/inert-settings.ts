@@ -4,7 +4,7 @@ import { setting } from '../config/setting.ts';
 const FOR_EVER = Number.MAX_SAFE_INTEGER;
 
 const NO_FLUSH = 'No effect: `durability` says when records are fsynced.';
-const NO_LEVEL = 'No effect: a broker never compresses.';
+const NO_LEVEL = 'No effect: each codec runs at its default level.';
 
 const throttledReplicas = (key: string) =>
   setting.list({
@@ -66,5 +66,6 @@ const inertKeys: ReadonlySet<string> = new Set(
 );
 
 /** Whether a setting of a topic is only stored. */
-export const hasNoEffect = (key: string, value: string): boolean =>
-  inertKeys.has(key) || (key === 'compression.type' && value !== 'producer');
+export const hasNoEffect = (key: string, value: string, isCompressionActive = false): boolean =>
+  inertKeys.has(key) ||
+  (key === 'compression.type' && value !== 'producer' && !isCompressionActive);

@@ -1,5 +1,6 @@
 import { type Setting, SettingError, type SettingGroup, setting } from '../config/setting.ts';
 import { retentionCovering } from '../model/deduplication.ts';
+import { COMPRESSION_ACTIVE } from '../model/topic-compression.ts';
 import { type TopicTierConfig, topicTierSettings } from './tier-settings.ts';
 
 /**
@@ -45,6 +46,7 @@ export interface TopicLogConfig extends Partial<TopicTierConfig> {
   // Only a topic has these: there is no default for all topics.
   readonly keyIndex?: KeyIndexKind;
   readonly deduplicationWindowMs?: number;
+  readonly isCompressionActive?: boolean;
   readonly deletionProtection?: boolean;
   readonly hasDeadLetters?: boolean;
   readonly retentionIgnoredQueues?: readonly string[];
@@ -76,6 +78,7 @@ type OwnSetting =
   | keyof TopicTierConfig
   | 'keyIndex'
   | 'deduplicationWindowMs'
+  | 'isCompressionActive'
   | 'deletionProtection'
   | 'hasDeadLetters'
   | 'retentionIgnoredQueues'
@@ -116,7 +119,7 @@ function declare(keyOf: KeyOf, unitKeys: UnitKeys = {}): SettingGroup<TopicDefau
       key: keyOf('compression.type'),
       default: 'producer',
       values: ['producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'],
-      doc: 'No effect: with any value, batches stay as their producer compressed them.',
+      doc: 'The codec in which produced batches are stored. `producer` keeps them as they were sent. It takes effect only when it is set on a topic at `metadata.version` 7 or later; older values and the defaults of nodes have no effect.',
     }),
     durability: setting.oneOf({
       key: keyOf('durability'),
@@ -311,6 +314,11 @@ const ownTopicSettings: SettingGroup<Required<Pick<TopicLogConfig, OwnSetting>>>
     key: 'deduplication.window.ms',
     default: 0,
     doc: 'For this long after a record with a deduplication id, others with its key and id are dropped. With 0 the topic refuses ids. A window implies `key.index=lookup`, `LogAppendTime`, clean elections and at least as much retention, and rules out compaction and added partitions. It needs `metadata.version` 7.',
+  }),
+  isCompressionActive: setting.boolean({
+    key: COMPRESSION_ACTIVE,
+    default: false,
+    doc: 'Read-only: whether the topic’s `compression.type` is in effect.',
   }),
   keyIndex: setting.oneOf({
     key: 'key.index',

@@ -125,6 +125,9 @@ export const MISSED_TICKS_LEVEL = 7;
 /** From this level on, every leader checks the deduplication ids of ordinary topics. */
 export const DEDUPLICATION_LEVEL = 7;
 
+/** From this level on, setting a topic's `compression.type` takes effect. */
+export const COMPRESSION_LEVEL = 7;
+
 /** Nodes that know this level compare logs after a truncation, whatever the cluster's level. */
 export const HAND_OVER_LEVEL = 5;
 

@@ -16,6 +16,7 @@ import { UNDELETE_LEVEL } from '../model/features.ts';
 import { isHiddenName } from '../model/hidden-name.ts';
 import { partitionName, type TopicPartition } from '../model/ids.ts';
 import { nodesText } from '../model/problems.ts';
+import { impactsOfCompression } from './compression-impact.ts';
 import {
   endsWaits,
   type GivesUp,
@@ -70,6 +71,7 @@ export const topicSettingImpacts = async (
   topic: string,
   wanted: Wanted,
 ): Promise<Impact[]> => [
+  ...impactsOfCompression(topic, wanted.set),
   ...(await tierImpacts(asking, topic, wanted)),
   ...(await watchedImpacts(asking, topic, wanted)),
 ];

@@ -58,6 +58,17 @@ export function rebuildBatch(batch: BatchView, kept: KeptRecords): Uint8Array {
   return sealed(out);
 }
 
+/** Makes the same batch in another codec. It copies the header unread, valid or not. */
+export function withPayload(batch: BatchView, codec: Compression, payload: Uint8Array): Uint8Array {
+  const out = new ByteWriter(BATCH_HEADER_BYTES + payload.length);
+  out.bytes(batch.bytes.subarray(0, BatchField.attributes));
+  out.int16((batch.attributes & ~BatchAttribute.codecMask) | codec);
+  out.bytes(batch.bytes.subarray(out.length, BATCH_HEADER_BYTES));
+  out.bytes(payload);
+  out.setInt32(BatchField.batchLength, out.length - BATCH_LENGTH_PREFIX_BYTES);
+  return sealed(out);
+}
+
 /** Makes a batch without records that keeps the offsets and the producer of another one. */
 export function emptiedBatch(batch: BatchView): Uint8Array {
   const out = new ByteWriter(BATCH_HEADER_BYTES);

@@ -9,6 +9,7 @@ import {
 } from '../log/topic-config.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import type { NodeId } from '../model/ids.ts';
+import { activeCompression } from '../model/topic-compression.ts';
 
 export const copyRateSetting: Setting<number> = setting.bytes({
   key: 'leader.replication.throttled.rate',
@@ -85,6 +86,8 @@ export function logConfigOf(
   let config = topicLogConfig(own, texts, ({ key, message }) => {
     problems.push(configs.has(key) ? message : `the cluster's default for ${message}`);
   });
+  if (config.compressionType !== 'producer' && activeCompression(configs) === undefined)
+    config = Object.freeze({ ...config, compressionType: 'producer' });
   if (config.isTiered && !configs.has(topicLogSettings.segmentBytes.key))
     config = Object.freeze({ ...config, segmentBytes: tieredSegmentBytes(config) });
   if (problems.length === 0) return { config, problems };

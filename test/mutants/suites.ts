@@ -209,6 +209,10 @@ const all: readonly Suite[] = [
   vitest('schedules', ['test/unit/broker/schedules']),
   vitest('apply-rules', ['test/unit/apply', 'test/unit/cli/commands/apply.test.ts']),
   vitest('topic-kinds', ['test/unit/controller/topics/assign-kinds.test.ts']),
+  vitest('topic-compression', [
+    'test/unit/broker/produce/compression-queue.test.ts',
+    'test/unit/controller/topics/compressed-topics.test.ts',
+  ]),
   vitest('erased-jobs', ['test/unit/broker/erasures/job-guard.test.ts']),
   vitest('backups', ['test/unit/backup']),
   vitest('undelete', [

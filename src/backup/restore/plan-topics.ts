@@ -1,8 +1,10 @@
-import { topicByName } from '../../metadata/image.ts';
+import { activatesCompression } from '../../controller/topics/compressed-topics.ts';
+import { type MetadataImage, topicByName } from '../../metadata/image.ts';
 import { COPY_CUTOVER, COPY_SOURCE, parseCutover } from '../../model/cutover.ts';
 import { DEDUPLICATION_WINDOW, retentionCovering } from '../../model/deduplication.ts';
 import { nameList } from '../../model/name-list.ts';
 import { counted } from '../../model/quantities.ts';
+import { COMPRESSION_ACTIVE, COMPRESSION_TYPE } from '../../model/topic-compression.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { impactsOfSettings, promisesOf } from '../../operations/impact.ts';
 import { BackupError } from '../errors.ts';
@@ -117,8 +119,21 @@ export function originalConfigs(
   return { ...Object.fromEntries(inForce), ...configs };
 }
 
+/** Adds the settings of `--config`. Unlike those of the backup, they count as set now. */
+export function withGivenConfigs(
+  image: MetadataImage,
+  original: Configs,
+  given: Configs = {},
+): Configs {
+  const type = given[COMPRESSION_TYPE];
+  if (type === undefined) return { ...original, ...given };
+  const { [COMPRESSION_ACTIVE]: _, ...unmarked } = original;
+  const mark = activatesCompression(image, type) && { [COMPRESSION_ACTIVE]: 'true' };
+  return { ...unmarked, ...given, ...mark };
+}
+
 function planConfigs(
-  { selection, cluster: { topicDefaults }, options, nowMs }: Facts,
+  { selection, cluster: { image, topicDefaults }, options, nowMs }: Facts,
   { backup, name, histories, limits, firstTimes = [] }: SelectedTopic,
   warn: Warn,
 ): Configs {
@@ -126,7 +141,7 @@ function planConfigs(
   const original = originalConfigs(backup, around?.before ?? around?.after ?? manifest, {
     topicDefaults,
   });
-  const configs = { ...original, ...options.configs };
+  const configs = withGivenConfigs(image, original, options.configs);
   const withDefaults = (own: Configs) => new Map(Object.entries({ ...topicDefaults, ...own }));
   const after = withDefaults(configs);
   for (const { text } of impactsOfSettings([

@@ -4,7 +4,7 @@ import type { BackupDeps } from '../copies.ts';
 import { logEndOf } from '../restore/fill-partition.ts';
 import { epochBefore } from '../restore/history.ts';
 import type { RestoreOptions } from '../restore/options.ts';
-import { originalConfigs } from '../restore/plan-topics.ts';
+import { originalConfigs, withGivenConfigs } from '../restore/plan-topics.ts';
 import type { SelectedTopic, Selection } from '../restore/selection.ts';
 import { AT_A_TIME } from '../transfer.ts';
 import { type Copy, copiesIn, extentOf } from './copy.ts';
@@ -30,7 +30,11 @@ export const wantedTopics = (
 ): WantedTopic[] =>
   topics.map((topic) => ({
     ...topic,
-    configs: { ...originalConfigs(topic.backup, manifest, snapshot), ...options.configs },
+    configs: withGivenConfigs(
+      snapshot.image,
+      originalConfigs(topic.backup, manifest, snapshot),
+      options.configs,
+    ),
     replicationFactor: options.replicationFactor ?? topic.backup.replicationFactor,
   }));
 

@@ -11,6 +11,7 @@ import { isTiered } from '../../metadata/tiers.ts';
 import { kindDefaultsOf } from '../../metadata/topic-kinds.ts';
 import { MIN_IN_SYNC, minInSyncOf } from '../../metadata/topic-safety.ts';
 import { deduplicationDefaults, deduplicationWindowOf } from '../../model/deduplication.ts';
+import { activeCompression, COMPRESSION_ACTIVE } from '../../model/topic-compression.ts';
 import { logConfigOf } from '../../replication/dynamic-settings.ts';
 import { type ConfigEntry, type ConfigSynonym, configTypeOf, shownValue } from './config-entry.ts';
 
@@ -32,7 +33,11 @@ export function describeConfigs(
   const layers = { topic: ownConfigsOf(topic), kind };
   const withoutDefault = [...settingsWithoutDefault, ...Object.values(inertTopicSettings)]
     .filter(isWanted)
-    .map((setting) => describe(setting, layers, []));
+    .map((setting) =>
+      setting.key === COMPRESSION_ACTIVE
+        ? describeCompressionMark(topic)
+        : describe(setting, layers, []),
+    );
   return names
     .filter((name) => isWanted(topicLogSettings[name]))
     .map((name) => describe(topicLogSettings[name], layers, defaultsOf(name, image, own)))
@@ -44,6 +49,13 @@ export function describeConfigs(
     .concat(withoutDefault)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
+
+/** Shown as a default, or tools that copy or reconcile a topic's own settings would trip over it. */
+const describeCompressionMark = ({ configs }: TopicImage): ConfigEntry => ({
+  ...describe(topicLogSettings.isCompressionActive, { topic: new Map(), kind: new Map() }, []),
+  value: `${activeCompression(configs) !== undefined}`,
+  isReadOnly: true,
+});
 
 function impliedByWindow(image: MetadataImage, { configs }: TopicImage, own: TopicDefaults) {
   const implied = new Map(deduplicationDefaults(configs));

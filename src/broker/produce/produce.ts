@@ -25,6 +25,7 @@ import type {
   TransactionGate,
   TransactionTerms,
 } from '../transactions/transaction-gate.ts';
+import type { CompressionQueue } from './compression-queue.ts';
 
 /**
  * The batches for one partition. The log takes `records` over, which is a view of the request, and
@@ -89,6 +90,7 @@ export interface ProduceDeps {
   readonly budget: MemoryBudget;
   readonly meters: PartitionMeters;
   readonly gate: Pick<TransactionGate, 'admit'>;
+  readonly compression: CompressionQueue;
   partitionCount(topic: string): number;
   checkRedriven(records: Uint8Array): Refusal | null;
 }
@@ -99,8 +101,11 @@ interface Waiting {
   readonly deadlineMs: number;
   readonly numbersById: boolean;
   readonly guard: EraseGuard;
+  readonly transaction: TransactionTerms | undefined;
   /** Called once for each item. */
   settled(): void;
+  /** Ends the whole request with an unexpected error. */
+  failed(error: unknown): void;
 }
 
 /**
@@ -156,49 +161,89 @@ export class Produce {
       if (pending === 0) response.resolve(results);
     };
     const deadlineMs = this.#deps.clock.monotonicMs() + options.timeoutMs;
-    const { acks, numbersById = false } = options;
-    const waiting = { acks, deadlineMs, numbersById, guard, settled: settle };
-    for (const item of items) results.push(this.#append(item, waiting, options.transaction));
+    const { acks, numbersById = false, transaction } = options;
+    const waiting = {
+      acks,
+      deadlineMs,
+      numbersById,
+      guard,
+      transaction,
+      settled: settle,
+      failed: response.reject,
+    };
+    for (const item of items) {
+      const result = failedProduce(Errors.NONE, '');
+      results.push(result);
+      const partition = this.#find(item, result);
+      if (partition === undefined) settle();
+      else if (this.#deps.compression.mustQueue(partition, item.records))
+        this.#appendConverted(partition, item, waiting, result);
+      else this.#append(partition, item, waiting, result);
+    }
     settle();
     return response.promise;
   }
 
-  #append(
+  /** Returns the item's partition, or writes into the result why it takes no batches here. */
+  #find({ topic, partition, topicId }: ProduceItem, result: ProduceResult): Partition | undefined {
+    const kept = COORDINATOR_TOPICS.get(topic);
+    if (kept !== undefined) {
+      result.error = Errors.INVALID_TOPIC_EXCEPTION;
+      result.detail = `${topic} keeps ${kept}; only their coordinators write to it`;
+      return undefined;
+    }
+    const found = this.#deps.lookup({ topic, partition, topicId, leaderEpoch: NO_LEADER_EPOCH });
+    if (!('refusal' in found)) return found.partition;
+    const { error, detail, leaderId, leaderEpoch } = found.refusal;
+    Object.assign(result, { error, detail, leaderId, leaderEpoch });
+    return undefined;
+  }
+
+  /**
+   * Every check follows the conversion. So for sequences, transactions and elections, the wait is
+   * like a delay in the network.
+   */
+  #appendConverted(
+    partition: Partition,
     item: ProduceItem,
     waiting: Waiting,
-    transaction: TransactionTerms | undefined,
-  ): ProduceResult {
-    const { settled } = waiting;
-    const kept = COORDINATOR_TOPICS.get(item.topic);
-    if (kept !== undefined) {
-      settled();
-      const detail = `${item.topic} keeps ${kept}; only their coordinators write to it`;
-      return failedProduce(Errors.INVALID_TOPIC_EXCEPTION, detail);
-    }
-    const found = this.#deps.lookup({
-      topic: item.topic,
-      partition: item.partition,
-      topicId: item.topicId,
-      leaderEpoch: NO_LEADER_EPOCH,
-    });
-    if ('refusal' in found) {
-      settled();
-      const { error, detail, leaderId, leaderEpoch } = found.refusal;
-      return { ...failedProduce(error, detail), leaderId, leaderEpoch };
-    }
-    const { partition } = found;
+    result: ProduceResult,
+  ): void {
+    const { budget, clock, compression } = this.#deps;
+    const append = (converted: Uint8Array): void => {
+      const current = this.#find(item, result);
+      const isLate = waiting.acks === 'all' && clock.monotonicMs() > waiting.deadlineMs;
+      if (current !== partition || isLate) {
+        if (current !== undefined) Object.assign(result, isLate ? LATE : REPLACED);
+        waiting.settled();
+        return;
+      }
+      const growth = converted.length - item.records.length;
+      const takenBytes = growth > 0 && budget.tryTake(growth) ? growth : 0;
+      const records = growth > takenBytes ? item.records : converted;
+      const settled = (): void => {
+        budget.give(takenBytes);
+        waiting.settled();
+      };
+      this.#append(partition, { ...item, records }, { ...waiting, settled }, result);
+    };
+    compression.add(partition, item.records, append).catch(waiting.failed);
+  }
+
+  #append(partition: Partition, item: ProduceItem, waiting: Waiting, result: ProduceResult): void {
+    const { settled, transaction } = waiting;
     const wrong = this.#checkRecords(partition, item);
     if (wrong !== null) {
+      Object.assign(result, wrong);
       settled();
-      return failedProduce(wrong.error, wrong.detail);
+      return;
     }
-    const result = failedProduce(Errors.NONE, '');
     const first = transaction && firstOfProducer(item.records);
     if (transaction === undefined || !first?.isTransactional) {
       if (partition.log.config.keyIndex === 'events')
         this.#storeEvents(partition, item.records, waiting, result);
       else this.#store(partition, item.records, 'client', waiting, result);
-      return result;
+      return;
     }
     const claim = {
       ...transaction,
@@ -220,7 +265,6 @@ export class Produce {
     };
     if (hasVersions(partition.log.config)) proceed(noTransactions(item.topic));
     else this.#deps.gate.admit(partition, claim, proceed);
-    return result;
   }
 
   #checkRecords(
@@ -352,6 +396,16 @@ const OF_FORMER_NAME: Refused = {
   ok: false,
   error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER,
   detail: 'the producer has used this sequence while the topic had another name',
+};
+
+const LATE: Refusal = {
+  error: Errors.REQUEST_TIMED_OUT,
+  detail: "the batches waited too long for compression; let the producer use the topic's codec",
+};
+
+const REPLACED: Refusal = {
+  error: Errors.NOT_LEADER_OR_FOLLOWER,
+  detail: 'the partition was replaced while its batches were compressed',
 };
 
 const noTransactions = (topic: string): Refusal => ({

@@ -21,6 +21,7 @@ import { minInSyncOf } from '../../metadata/topic-safety.ts';
 import type { TopicId } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { snapshotTableOf } from '../../model/snapshot-table.ts';
+import { activeCompression } from '../../model/topic-compression.ts';
 import type { Change } from '../access/changes.ts';
 import { type MutationQuota, mutationQuota } from '../access/mutation-quota.ts';
 import { purgeInUse } from './purge-in-use.ts';
@@ -40,6 +41,7 @@ export interface TopicView {
    * settings.
    */
   readonly keyIndex: string | undefined;
+  readonly compressionType: string | undefined;
   readonly restore: TopicImage['restore'];
   readonly deletion: TopicImage['deletion'];
   /** By partition index. */
@@ -273,6 +275,7 @@ const viewOf = (image: MetadataImage, topic: TopicImage): TopicView => ({
   // Tools hide internal topics, and applications such as Debezium use the prefix too.
   isInternal: COORDINATOR_TOPICS.has(topic.name) || queueOfRedriveTopic(topic.name) !== undefined,
   keyIndex: topic.configs.get('key.index'),
+  compressionType: activeCompression(topic.configs),
   restore: topic.restore,
   deletion: topic.deletion,
   partitions: topic.partitions,

@@ -33,7 +33,7 @@ export interface ProducerOptions<
    * the in-flight limit, it may grow to four times that, but not beyond 1 MiB.
    */
   readonly batchBytes?: number;
-  /** `none` by default. */
+  /** `none` by default. A topic's `compression.type` overrides it. */
   readonly compression?: CompressionName;
   /**
    * `all` (the default): a record counts as stored when every in-sync replica has it; `leader`:

@@ -21,6 +21,8 @@ export interface TopicMetadata {
   readonly topicIdBytes: Uint8Array;
   /** The setting `key.index`. */
   readonly keyIndex: string;
+  /** Undefined if producers choose. */
+  readonly compressionType: string | undefined;
   /** By index. */
   readonly partitions: readonly PartitionLeader[];
   /** Monotonic time in ms of the request. Later changes may be missing. */
@@ -220,7 +222,7 @@ export class ClusterMetadata {
   }
 
   #take(topic: TopicDescription, askedMs: number): void {
-    const { name, topicId, keyIndex = 'none' } = topic;
+    const { name, topicId, keyIndex = 'none', compressionType } = topic;
     if (topic.error !== undefined) {
       this.#topics.delete(name);
       this.#failed(name, describeError(topic));
@@ -241,7 +243,15 @@ export class ClusterMetadata {
     // One and the same topic never has fewer partitions than before.
     const partitions = [...told, ...(same?.partitions.slice(told.length) ?? [])];
     const topicIdBytes = same?.topicIdBytes ?? new Uint8Array(Buffer.from(topicId, 'base64url'));
-    this.#topics.set(name, { name, topicId, topicIdBytes, keyIndex, partitions, askedMs });
+    this.#topics.set(name, {
+      name,
+      topicId,
+      topicIdBytes,
+      keyIndex,
+      compressionType,
+      partitions,
+      askedMs,
+    });
   }
 
   #isOverruled(

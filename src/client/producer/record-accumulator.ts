@@ -1,4 +1,4 @@
-import type { Compression } from '../../codec/compression.ts';
+import { type Compression, canCompress, codecOfTopic } from '../../codec/compression.ts';
 import type { Clock, Random } from '../../env/ports.ts';
 import type { NewRecord } from '../../records/record.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
@@ -193,13 +193,21 @@ export class RecordAccumulator {
     const { lastBatchBytes } = queue;
     const most = Math.max(lastBatchBytes, topic.mostBatchBytes);
     const capacity = Math.min(most, lastBatchBytes + (lastBatchBytes >>> 2));
-    const batch = new ProducerBatch(place, capacity, this.#context);
+    const batch = new ProducerBatch(place, capacity, this.#contextOf(topic));
     this.#unsettled.add(batch);
     topic.unsettled[partition] = (topic.unsettled[partition] ?? 0) + 1;
     this.#usedBytes += batch.plainBytes;
     queue.add(batch);
     this.active.add(queue);
     return batch;
+  }
+
+  /** The topic's codec wins, as the leader would convert any other. */
+  #contextOf({ metadata }: TopicQueues): ProducerBatchContext {
+    const compression = codecOfTopic(metadata.compressionType);
+    return compression !== undefined && canCompress(compression)
+      ? { ...this.#context, compression }
+      : this.#context;
   }
 
   #settled(batch: ProducerBatch): void {

@@ -11,6 +11,7 @@ import {
   topicSettingImpacts,
   whyNoneIsKept,
 } from '../../operations/assess-impact.ts';
+import { impactsOfCompression } from '../../operations/compression-impact.ts';
 import { impactsOfUndeleting } from '../../operations/impact.ts';
 import type { TopicChange } from '../api.ts';
 import { list, partition, partitionsOf, text, topic, whole } from '../inputs.ts';
@@ -57,6 +58,7 @@ export const topicChanges: Readonly<Record<TopicChange, Change>> = {
       return {
         summary: `Creates ${topic} with ${counted(made.partitionCount, 'partition')} and ${counted(made.replicationFactor, 'replica')} of each.`,
         table: [['Setting', 'Value'], ...Object.entries(configs)],
+        ...warningsOf(impactsOfCompression(topic, configs), topic),
         async apply() {
           await admin.createTopic(spec);
           return `Created ${topic}.`;

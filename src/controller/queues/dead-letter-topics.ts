@@ -36,7 +36,7 @@ export function ensureQueueTopics(plan: ChangePlan, queue: Queue, context: Decis
     const known = topicByName(plan.image, name);
     if (known === undefined) {
       const topic = { name, partitionCount: 1, replicationFactor: -1, configs: {} };
-      const outcome = createTopic(plan, topic, context, created);
+      const outcome = createTopic(plan, topic, context, { ofQueue: created });
       if ('detail' in outcome) orThrow(outcome);
     } else {
       orThrow(plan.add(adopt(plan.image, known, adopted)));

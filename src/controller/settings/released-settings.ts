@@ -5,6 +5,7 @@ import type { MetadataImage } from '../../metadata/image.ts';
 import { checkFeature } from '../../metadata/require-feature.ts';
 import {
   COMPACTION_LEVEL,
+  COMPRESSION_LEVEL,
   DEDUPLICATION_LEVEL,
   DEPLOYS_LEVEL,
   KAFKA_SETTINGS_LEVEL,
@@ -51,6 +52,7 @@ export function checkOlderNodes(
 function levelOf(key: string, value: string): number {
   if (key === topicLogSettings.copyCutover.key) return DEPLOYS_LEVEL;
   if (key === topicLogSettings.deduplicationWindowMs.key) return DEDUPLICATION_LEVEL;
+  if (key === topicLogSettings.isCompressionActive.key) return COMPRESSION_LEVEL;
   if (KEYS_OF_LEVEL_6.includes(key)) return LIFE_CYCLE_LEVEL;
   if (key === topicTierSettings.isTiered.key && value === 'true') return TIERS_LEVEL;
   if (Object.values(tierRateSettings).some((each) => each.key === key)) return TIERS_LEVEL;

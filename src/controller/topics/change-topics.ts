@@ -15,6 +15,7 @@ import { type Refusal, refuse, repeatedNames } from '../../model/refusal.ts';
 import { type ChangePlan, type DecisionContext, newPartitions } from '../change-plan.ts';
 import { type ConfigChanges, wantedConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
+import { withCompressionMark } from './compressed-topics.ts';
 import { checkPartitionCount } from './create-topics.ts';
 import { checkDeduplication } from './deduplicated-topics.ts';
 import { checkProtection } from './deletion-protection.ts';
@@ -172,15 +173,24 @@ export function createPartitions(
   });
 }
 
-/** Changes settings of topics. A setting that would not change makes no record. */
+/**
+ * Changes settings of topics. A setting that would not change makes no record.
+ *
+ * @param options `isRestored`: the settings come from a backup, and activate nothing
+ */
 export function alterTopicConfigs(
   plan: ChangePlan,
   changes: readonly ConfigChanges[],
   rules: TopicConfigRules,
+  options: { readonly isRestored?: boolean } = {},
 ): ChangedTopic[] {
   const results = changeEach(plan, changes, (topic, change) => {
     const { name, topicId, configs } = topic;
-    const wanted = wantedConfigs(change, configs, rules);
+    const given = wantedConfigs(change, configs, rules);
+    const wanted =
+      'error' in given || options.isRestored
+        ? given
+        : withCompressionMark(plan.image, configs, given, 'replacement' in change);
     if ('error' in wanted) return wanted;
     const kept = COORDINATOR_TOPICS.get(name);
     const policy = wanted.get('cleanup.policy');

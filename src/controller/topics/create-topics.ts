@@ -8,6 +8,7 @@ import type { ControllerConfig } from '../controller-config.ts';
 import { type ConfigText, initialConfigs } from '../settings/config-changes.ts';
 import { checkOlderNodes } from '../settings/released-settings.ts';
 import { settingRecords } from './assign-kinds.ts';
+import { withInitialCompressionMark } from './compressed-topics.ts';
 import { checkDeduplication } from './deduplicated-topics.ts';
 import { checkKeyedConfigs, hasVersions } from './keyed-topics.ts';
 import { assignReplicas, type ReplicaAssignment } from './manual-assignment.ts';
@@ -67,19 +68,26 @@ export function createTopics(
   });
 }
 
-/** @param ofQueue the kind of a topic that a queue creates for itself */
+interface Origin {
+  /** The kind of a topic that a queue creates for itself. */
+  readonly ofQueue?: TopicKind;
+  /** The settings come from a backup, and activate nothing. */
+  readonly isRestored?: boolean;
+}
+
 export function createTopic(
   plan: ChangePlan,
   topic: NewTopic,
   context: DecisionContext,
-  ofQueue?: TopicKind,
+  { ofQueue, isRestored }: Origin = {},
 ): CreatedTopic | Refusal {
   const { image } = plan;
   const { name } = topic;
   const { random, configRules } = context;
   const refusal = checkNewName(image, name, context.config);
   if (refusal !== null) return refusal;
-  const given = initialConfigs(topic.configs, configRules);
+  const asked = initialConfigs(topic.configs, configRules);
+  const given = 'error' in asked || isRestored ? asked : withInitialCompressionMark(image, asked);
   const configs = 'error' in given ? given : (checkKeyedConfigs(given, given) ?? given);
   // One partition gives one order, and lets any keys share an append.
   const isOne = topic.partitionCount === DEFAULT && !('error' in configs) && hasVersions(configs);

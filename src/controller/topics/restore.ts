@@ -102,7 +102,7 @@ export function createClosedTopic(
   const { configs, origins, firstEpoch } = closedTopicOf(request);
   const draft = new ChangePlan(plan.image, plan.position);
   const topic = { name, partitionCount, replicationFactor, configs };
-  const created = createTopic(draft, topic, context);
+  const created = createTopic(draft, topic, context, { isRestored: true });
   if ('detail' in created) throw errorOf(created);
   const topicId = created.topicId!;
   // A backup has the values in force, so that a cluster of any level can restore it.

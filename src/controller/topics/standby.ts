@@ -120,7 +120,7 @@ function updateTopic(
   const unset = [...topic.configs.keys()].filter((key) => !Object.hasOwn(configs, key));
   if (changed.length + unset.length > 0 || name !== topic.name) {
     const change = { name, set: Object.fromEntries(changed), unset };
-    orThrow(alterTopicConfigs(plan, [change], context.configRules)[0]!.error);
+    orThrow(alterTopicConfigs(plan, [change], context.configRules, { isRestored: true })[0]!.error);
     plan.addWithoutLimit(recognizeKind(plan.image, current()));
   }
 

@@ -3,6 +3,7 @@ import { partsOf } from '../../client/client.ts';
 import { VarveError } from '../../client/errors.ts';
 import type { KeyClient } from '../../client/keys/key-client.ts';
 import { Retry } from '../../client/retry.ts';
+import { COMPRESSION_TYPE, showsCompression } from '../../model/topic-compression.ts';
 import { copyMethods } from '../../rpc/api/services.ts';
 import type {
   FillStoreRequest,
@@ -41,7 +42,9 @@ export async function findTopic(deps: StoreDeps, name: string): Promise<Store | 
   const error = topic!.error ?? settings!.error;
   if (error?.code === 'UNKNOWN_TOPIC_OR_PARTITION') return undefined;
   if (error !== undefined) throw error;
-  const own = settings!.entries.filter(({ source }) => source === 'topic');
+  // On a copy, a `compression.type` that has no effect here would get one.
+  const inert = showsCompression(settings!.entries) ? undefined : COMPRESSION_TYPE;
+  const own = settings!.entries.filter((each) => each.source === 'topic' && each.name !== inert);
   const numberOf = (setting: string): number =>
     Number(settings!.entries.find((entry) => entry.name === setting)!.value);
   return new Store(deps, {

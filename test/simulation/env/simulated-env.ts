@@ -1,4 +1,5 @@
 import { pbkdf2Sync } from 'node:crypto';
+import { Compression, compress } from '../../../src/codec/compression.ts';
 import type { Env } from '../../../src/env/ports.ts';
 import { assert } from '../../../src/model/assert.ts';
 import type { DiskState } from './disk-state.ts';
@@ -87,12 +88,22 @@ export class SimulatedMachine {
   #begin(): Env {
     const incarnation = this.#incarnation;
     const random = this.#random.fork(`life ${this.#lives++}`);
+    const timers = new SimulatedTimers(this.scheduler, incarnation, random, this.clock.rate);
     return {
       clock: this.clock,
-      timers: new SimulatedTimers(this.scheduler, incarnation, random, this.clock.rate),
+      timers,
       random: random.fork('process'),
       files: new SimulatedFiles(this.disk, incarnation),
       stores: new SimulatedStores(this.disk, incarnation, random),
+      compressor: {
+        // Uneven delays let markers, elections and other batches come in between.
+        compress: (codec, bytes) =>
+          new Promise((resolve) => {
+            timers.after(1 + (bytes.length % 20), () =>
+              resolve(compress(Compression[codec], bytes)),
+            );
+          }),
+      },
       hashing: {
         pbkdf2: async (password, salt, iterations, { digest, bytes }) =>
           pbkdf2Sync(password, salt, iterations, bytes, digest),

@@ -78,7 +78,7 @@ function replyOf({ partitions }: ShareResponse): ShareReply {
   const jobs: SharedJob[] = [];
   for (const { partition, acquired } of partitions) {
     for (const batch of acquired?.batches.flatMap((bytes) => [...splitBatches(bytes)]) ?? []) {
-      const cursor = new RecordCursor(batch, { maxDecompressedBytes: 0 });
+      const cursor = new RecordCursor(batch, { maxDecompressedBytes: 1 << 20 });
       while (cursor.advance()) {
         const { offset, timestamp: timestampMs } = cursor;
         jobs.push({

@@ -12,6 +12,7 @@ import type { Violation } from '../checkers/all.ts';
 import type { ClusterLoad } from '../cluster/cluster-load.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
 import type { ReplicaCheck } from '../cluster/compare-replicas.ts';
+import { drawCompression } from '../cluster/draw-compression.ts';
 import { BrokerCalls, type Call } from './broker-calls.ts';
 import { fetchAsKafka, fetchStored, readReplica } from './committed-reads.ts';
 import { copyLedger } from './copier.ts';
@@ -143,9 +144,11 @@ export class TransactionLoad implements ClusterLoad {
 
   async #makeTopics(): Promise<void> {
     const admin = this.#client.admin();
+    const compression = drawCompression(this.#scene.random);
     for (const topic of TOPICS) {
+      const configs = { ...topic.configs, ...compression() };
       await answered(this.#scene, (options) =>
-        admin.createTopic({ ...topic, replicationFactor: 3 }, options),
+        admin.createTopic({ ...topic, configs, replicationFactor: 3 }, options),
       ).catch((error) => {
         if (!VarveError.is(error) || error.code !== 'TOPIC_ALREADY_EXISTS') throw error;
       });

@@ -4,6 +4,7 @@ import { emptyImage, type MetadataImage } from '../../../src/metadata/image.ts';
 import { connected, type Scene, sleep } from '../actors/scene.ts';
 import type { Violation } from '../checkers/all.ts';
 import type { ClusterWorld } from '../cluster/cluster-world.ts';
+import { drawCompression } from '../cluster/draw-compression.ts';
 import type { SimulatedRandom } from '../env/simulated-random.ts';
 import { describeEntry, type Entry, Model } from './model.ts';
 import { type Event, pairsOf } from './pairs.ts';
@@ -45,6 +46,7 @@ export class Company {
   readonly storePartitions: number;
   /** Draws the settings of tiered storage for a new topic. */
   tierConfigs: () => object = () => ({});
+  readonly compressionConfigs: () => object;
   isDiskFull = false;
   readonly #hasCallers: boolean;
   #newest = emptyImage;
@@ -56,6 +58,7 @@ export class Company {
     this.world = world;
     world.cluster.admin = { username: 'operator', password: passwordOf('operator') };
     this.random = world.scene.random.fork('company');
+    this.compressionConfigs = drawCompression(world.scene.random);
     this.storePartitions = this.random.pick([1, 1, 2]);
     this.model = new Model(() => world.scene.env.clock.wallMs());
   }

@@ -39,13 +39,18 @@ function ensure(company: Company, name: Name): Promise<void> {
   const tiers = name === CUSTOMERS || name === ORDERS ? company.tierConfigs() : {};
   const window = name === ORDERS &&
     company.random.chance(0.4) && { 'deduplication.window.ms': WINDOW_MS };
+  // Not for the store: the scan of the disks looks for erased events in plain text.
+  const codec = company.compressionConfigs();
   const create = (client: Client) => {
     const admin = client.admin();
     const partitionCount = company.storePartitions;
     if (name === CUSTOMERS)
       return admin.createEventStore(name, { snapshots: true, partitionCount, configs: tiers });
     if (name === PRICES) return admin.createTable(name);
-    return admin.createTopic({ name, configs: { ...CONFIGS[name], ...tiers, ...window } });
+    return admin.createTopic({
+      name,
+      configs: { ...CONFIGS[name], ...tiers, ...window, ...codec },
+    });
   };
   return company.change('shop', create, EXISTS);
 }

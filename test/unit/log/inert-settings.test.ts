@@ -35,10 +35,12 @@ test('a topic takes all settings of Kafka, and has the same defaults but one', a
     'errors.deadletterqueue.group.enable': 'false',
     'retention.ignored.queues': '',
     'allowed.writes': 'all',
+    'compression.active': 'false',
     'copy.source': '',
     'copy.source.end': '',
     'copy.cutover': '',
     'copy.incomplete': 'false',
+    'deduplication.window.ms': '0',
   };
   expect((await described(KAFKA)).values).toEqual(all);
   expect((await described({})).values).toEqual({ ...all, 'min.insync.replicas': '2' });

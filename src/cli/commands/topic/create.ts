@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { Admin, CreatedTopic } from '../../../client/main.ts';
 import { tierImpacts } from '../../../operations/assess-impact.ts';
+import { impactsOfCompression } from '../../../operations/compression-impact.ts';
 import { addAdminOptions, type OptionsOf } from '../../arguments/declare.ts';
 import { addKeyValue, wholeNumber } from '../../arguments/option-values.ts';
 import type { KeyIndex } from '../../cluster/keyed-topics.ts';
@@ -29,7 +30,7 @@ export function addCreate(noun: Command, context: CommandContext): void {
   addAdminOptions(create).action((name, options) =>
     withAdmin(context, options, async (admin, call) => {
       const topic = await admin.createTopic({ name, ...specOf(options) }, call);
-      await warnOfTiers(admin, name, options, context);
+      await warnOfSettings(admin, name, options, context);
       return resultOf(`created topic ${name}`, topic);
     }),
   );
@@ -58,13 +59,13 @@ export function addKeyedCreate(
       const topic = await (kind === 'events'
         ? admin.createEventStore(name, { ...spec, snapshots })
         : admin.createTable(name, spec));
-      await warnOfTiers(admin, name, options, context);
+      await warnOfSettings(admin, name, options, context);
       return resultOf(`topic ${name} is ready`, topic);
     });
   });
 }
 
-async function warnOfTiers(
+async function warnOfSettings(
   admin: Admin,
   name: string,
   { config }: CreateOptions,
@@ -72,7 +73,7 @@ async function warnOfTiers(
 ): Promise<void> {
   const impacts = await tierImpacts(askingOf(admin, context), name, { set: config });
   await warnOfImpact(
-    impacts.filter(({ deletes }) => !deletes),
+    [...impactsOfCompression(name, config), ...impacts.filter(({ deletes }) => !deletes)],
     { yes: true },
     context,
   );

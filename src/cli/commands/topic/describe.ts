@@ -10,6 +10,7 @@ import type {
 import { hasNoEffect } from '../../../log/inert-settings.ts';
 import { printable } from '../../../model/printable.ts';
 import { sizeText } from '../../../model/quantities.ts';
+import { showsCompression } from '../../../model/topic-compression.ts';
 import { addAdminOptions } from '../../arguments/declare.ts';
 import { withAdmin } from '../../cluster/with-admin.ts';
 import type { CommandContext } from '../../command-context.ts';
@@ -124,7 +125,7 @@ const topicJson = ({ topic, waitOf, entries, sizes, heldBy }: Described) => ({
     name,
     value,
     source,
-    ...(hasNoEffect(name, value) ? { noEffect: true } : {}),
+    ...(hasNoEffect(name, value, showsCompression(entries)) ? { noEffect: true } : {}),
   })),
 });
 
@@ -137,7 +138,7 @@ function topicText({ topic, waitOf, entries, sizes, heldBy }: Described): string
     .map(({ name, value, source }) => [
       name,
       value,
-      hasNoEffect(name, value) ? `${source} (no effect)` : source,
+      hasNoEffect(name, value, showsCompression(entries)) ? `${source} (no effect)` : source,
     ]);
   const partitions = topic.partitions.map(
     ({ partition, leaderId, leaderEpoch, replicaIds, isrIds, offlineIds }) => [

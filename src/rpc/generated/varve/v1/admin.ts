@@ -199,6 +199,7 @@ export interface TopicDescription {
   readonly internal: boolean;
   readonly partitions: readonly PartitionDescription[];
   readonly keyIndex?: string | undefined;
+  readonly compressionType?: string | undefined;
   readonly restore?: TopicRestore | undefined;
 }
 

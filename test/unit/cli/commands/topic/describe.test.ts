@@ -56,3 +56,26 @@ test('a setting that changes nothing here is marked', async () => {
     /flush.ms +5 +topic \(no effect\)/,
   );
 });
+
+test("a topic's codec has an effect, and a default has none; all but gzip warn", async () => {
+  const set = async (verb: string, codec: string) =>
+    (
+      await run([
+        'topic',
+        verb,
+        'packed',
+        '--config',
+        `compression.type=${codec}`,
+        ...(verb === 'alter' ? ['--yes'] : []),
+      ])
+    ).stderr;
+  expect(await set('create', 'lz4')).toContain('kafkajs');
+  expect(await set('alter', 'zstd')).toContain('kafkajs');
+  expect(await set('alter', 'gzip')).toBe('');
+  await run(['config', 'set', 'compression.type=lz4']);
+  const { stdout } = await run(['topic', 'describe', 'packed', 'plain']);
+  expect(stdout.match(/compression.*/g).map((line) => line.replace(/ +/g, ' '))).toEqual([
+    'compression.type gzip topic',
+    'compression.type lz4 cluster (no effect)',
+  ]);
+});

@@ -1,0 +1,116 @@
+import { Compression, codecOfTopic, compress, decompress } from '../../codec/compression.ts';
+import { CorruptError } from '../../codec/reader.ts';
+import type { Env } from '../../env/ports.ts';
+import { TimeSlices } from '../../env/time-slices.ts';
+import type { TopicLogConfig } from '../../log/topic-config.ts';
+import type { BatchView } from '../../records/batch-view.ts';
+import { withPayload } from '../../records/rebuild-batch.ts';
+import { splitBatches } from '../../records/validate-batch.ts';
+import type { Partition } from '../../replication/partition.ts';
+
+/** These two bound the memory for decompressed records, and leave threads for the disk. */
+const MAX_RUNNING = 4;
+const MAX_CONTENT_BYTES = 16 * 1024 * 1024;
+
+type Deps = Pick<Env, 'clock' | 'timers' | 'compressor'>;
+
+/**
+ * Converts produced batches to the `compression.type` of their topic, in order for each partition.
+ * It refuses nothing: a batch that cannot be converted passes as it is, and the log judges it.
+ */
+export class CompressionQueue {
+  readonly #compressor: Deps['compressor'];
+  readonly #slices: TimeSlices;
+  /** Resolves when the partition's last queued write is done. */
+  readonly #tails = new Map<Partition, Promise<void>>();
+  /** At most one for each partition, so partitions take turns. */
+  readonly #waiting: (() => void)[] = [];
+  #running = 0;
+
+  constructor({ clock, timers, compressor }: Deps) {
+    this.#compressor = compressor;
+    this.#slices = new TimeSlices(clock, timers);
+  }
+
+  /** Whether the batches need converting, or would overtake some that do. */
+  // Hot path: other topics pay two comparisons.
+  mustQueue(partition: Partition, records: Uint8Array): boolean {
+    if (this.#tails.size > 0 && this.#tails.has(partition)) return true;
+    const { compressionType } = partition.log.config;
+    if (compressionType === 'producer') return false;
+    const codec = codecOfTopic(compressionType);
+    return unlessCorrupt(() => splitBatches(records))?.some(isNot(codec)) ?? false;
+  }
+
+  /** Calls `append` with the converted batches. Rejects only for an unexpected error. */
+  async add(
+    partition: Partition,
+    records: Uint8Array,
+    append: (converted: Uint8Array) => void,
+  ): Promise<void> {
+    const previous = this.#tails.get(partition);
+    const done = Promise.withResolvers<void>();
+    this.#tails.set(partition, done.promise);
+    await previous;
+    if (this.#running < MAX_RUNNING) this.#running++;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    try {
+      const converted = await this.#convertAll(records, partition.log.config);
+      await this.#slices.run(() => append(converted));
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#running--;
+      else next();
+      if (this.#tails.get(partition) === done.promise) this.#tails.delete(partition);
+      done.resolve();
+    }
+  }
+
+  async #convertAll(records: Uint8Array, config: TopicLogConfig): Promise<Uint8Array> {
+    const codec = codecOfTopic(config.compressionType);
+    const batches = unlessCorrupt(() => splitBatches(records));
+    if (codec === undefined || !batches?.some(isNot(codec))) return records;
+    // As in Kafka, the limit also counts for a batch as it was sent.
+    if (batches.some(({ sizeInBytes }) => sizeInBytes > config.maxMessageBytes)) return records;
+    // Growth must not cause a refusal: the batch may be the retry of one that is stored.
+    let spareBytes = Math.min(config.maxMessageBytes, config.segmentBytes) - records.length;
+    const parts: Uint8Array[] = [];
+    for (const batch of batches) {
+      const converted = await this.#slices.run(() => this.#convert(batch, codec));
+      const growth = Math.max(0, converted.length - batch.sizeInBytes);
+      // Every reader understands a plain batch, so that changes only if it saves space.
+      const fits = growth === 0 || (batch.compression !== Compression.none && growth <= spareBytes);
+      if (fits) spareBytes -= growth;
+      parts.push(fits ? converted : batch.bytes);
+    }
+    return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+  }
+
+  async #convert(batch: BatchView, codec: Compression): Promise<Uint8Array> {
+    // A new checksum would hide the damage.
+    if (batch.compression === codec || !batch.isCrcValid()) return batch.bytes;
+    const content = unlessCorrupt(() =>
+      decompress(batch.compression, batch.payload, MAX_CONTENT_BYTES),
+    );
+    if (content === undefined) return batch.bytes;
+    return withPayload(batch, codec, await this.#compress(codec, content));
+  }
+
+  /** lz4 and snappy take about as long as the log's check of a batch, so they need no thread. */
+  #compress(codec: Compression, content: Uint8Array): Uint8Array | Promise<Uint8Array> {
+    if (codec === Compression.gzip) return this.#compressor.compress('gzip', content);
+    if (codec === Compression.zstd) return this.#compressor.compress('zstd', content);
+    return compress(codec, content);
+  }
+}
+
+const isNot = (codec: Compression | undefined) => (batch: BatchView) => batch.compression !== codec;
+
+function unlessCorrupt<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return undefined;
+  }
+}

@@ -22,7 +22,7 @@ export const DEDUPLICATION_NEEDS: readonly { key: string; value: string; reason:
 
 /** 0 if the topic has none. */
 export const deduplicationWindowOf = (configs: Configs): number =>
-  Number(configs.get(DEDUPLICATION_WINDOW) ?? 0);
+  Number(configs.get(DEDUPLICATION_WINDOW)) || 0;
 
 /** Like the defaults of a topic's kind, these are not stored. They go when the window goes. */
 export const deduplicationDefaults = (configs: Configs): Configs =>

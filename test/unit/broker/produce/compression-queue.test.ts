@@ -10,8 +10,7 @@ const { none, gzip, lz4 } = Compression;
 const batch = (compression = none, bytes = 2000, baseSequence = undefined) =>
   keyedBatch([['k', 'x'.repeat(bytes)]], {
     compression,
-    producer:
-      baseSequence === undefined ? undefined : { id: 7, epoch: 0, baseSequence },
+    producer: baseSequence === undefined ? undefined : { id: 7, epoch: 0, baseSequence },
   });
 
 async function open(type: string, configs = {}, settings = {}) {

@@ -96,8 +96,9 @@ const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from
  * @param one of the node that stopped first
  */
 function difference(one: Copy, other: Copy): string | undefined {
-  const [a, b] = [one.mark.endOffset, other.mark.endOffset];
   const mayGrow = isInternalTopic(one.mark.topicPartition.topic);
+  // A leader that stops may keep a write of its own that its successor never got.
+  const [a, b] = [mayGrow ? one.mark.highWatermark : one.mark.endOffset, other.mark.endOffset];
   if (a > b || (a < b && !mayGrow)) return `one ends at offset ${a}, the other at ${b}`;
   const start = Math.max(localStartOf(one.mark), localStartOf(other.mark));
   const offsets = new Set([...one.batches.keys(), ...other.batches.keys()]);

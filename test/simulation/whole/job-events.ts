@@ -1,4 +1,5 @@
 import type { Client } from '../../../src/client/api/client.ts';
+import { hostOf } from '../../support/server-cluster.ts';
 import { textOf } from '../queues/queue-history.ts';
 import { type Company, passing, STRINGS, violationsFor } from './company.ts';
 import type { Entry, QueueProgress } from './model.ts';
@@ -33,9 +34,12 @@ async function listJobs(company: Company, client: Client, queue: QueueProgress) 
   report('a list has no erased event', ({ state }) => state === 'erased');
   report('a list has only jobs', (one) => !queue.takes(one) || one.state === 'aborted');
   report('a list has no deleted topic', (one) => isOwn(one) && one.topic.state !== 'live');
+  // Like a fetch, a list may come from a leader that is cut off, and does not know its successor.
+  const { ids, cluster } = company.world;
+  const mayBeStale = ids.some((a) => ids.some((b) => cluster.wires.isCut(hostOf(a), hostOf(b))));
   report(
     'a list has no finished job',
-    (one) => isOwn(one) && (queue.finished.has(one) || queue.dropped.has(one)),
+    (one) => !mayBeStale && isOwn(one) && (queue.finished.has(one) || queue.dropped.has(one)),
   );
   report('a job has its own error', (one, error) =>
     model.entriesIn(error).some((quoted) => quoted !== one),

@@ -56,7 +56,9 @@ export function parseArguments(argv: readonly string[], today: string): Argument
   const { compare } = values;
   // The service is a comparison, so whoever names it gets its peers.
   const usual =
-    splitLists(chosen).includes('service') && compare === undefined ? ['kafka,nats'] : [];
+    splitLists(chosen).some((name) => /^(service|zones|curve)/.test(name)) && compare === undefined
+      ? ['kafka,nats']
+      : [];
   const peers = values.peers ?? (full || wantsAims ? [PEERS.join()] : usual);
   const whole = chosenScenarios(needed);
   const named = wantsAims && !full ? whole.map(narrowedToAims) : whole;

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { freePort } from '../test/support/ports.ts';
 import { type CommitResult, commitMeasurement } from './commit-scenarios.ts';
 import { eventMeasurement } from './event-scenarios.ts';
@@ -27,10 +28,12 @@ import type {
   ProduceScenario,
   RestartScenario,
   Scenario,
+  ServiceScenario,
   StartupScenario,
   TransactionScenario,
 } from './scenario.ts';
 import {
+  curveMeasurement,
   NO_LIMIT,
   SERVICE_WARMUP_SECONDS,
   serviceMeasurement,
@@ -46,6 +49,7 @@ import {
   throughput,
 } from './system.ts';
 import { type TransactionResult, transactionMeasurement } from './transaction-scenarios.ts';
+import { type Certificate, delayLinks, makeCertificate } from './zones.ts';
 
 /** A way to start the server and the load of one system; the rest is the same for all. */
 export interface Driver {
@@ -71,6 +75,8 @@ export interface Place {
   readonly port: number;
   /** Where it is one of a cluster; otherwise it is alone. */
   readonly member?: Member;
+  /** Set if it has TLS, and stands behind a proxy. */
+  readonly tls?: Certificate | undefined;
 }
 
 export interface Member {
@@ -103,7 +109,7 @@ export function brokerMeasures(workspace: Workspace, driver: () => Driver): Meas
     group: (scenario, run) => bench(scenario, run).group(scenario),
     events: (scenario, run) => bench(scenario, run).events(scenario),
     queue: (scenario, run) => bench(scenario, run).queue(),
-    service: (scenario, run) => bench(scenario, run).service(),
+    service: (scenario, run) => bench(scenario, run).service(scenario),
     commits: (scenario, run) => bench(scenario, run).commits(),
     transactions: (scenario, run) => bench(scenario, run).transactions(scenario),
     memory: (scenario, run) => bench(scenario, run).memory(scenario),
@@ -134,6 +140,7 @@ class BrokerBench {
   readonly #settings: readonly string[];
   readonly #nodes: number;
   readonly #isCounted: boolean;
+  readonly #zones: { readonly tls: Certificate; readonly roundTripMs: number } | undefined;
   /** What jobs are told if they are not told otherwise. */
   readonly #job: Omit<LoadJob, 'work' | 'server'>;
 
@@ -144,7 +151,13 @@ class BrokerBench {
     this.#settings = ('settings' in scenario && scenario.settings) || [];
     this.#nodes = scenario.nodes ?? 1;
     this.#isCounted = scenario.kind === 'commits';
+    if ('roundTripMs' in scenario)
+      this.#zones = {
+        tls: makeCertificate(workspace.makeFolder('tls')),
+        roundTripMs: scenario.roundTripMs,
+      };
     this.#job = {
+      ca: this.#zones && readFileSync(this.#zones.tls.certFile, 'utf8'),
       mode: run.mode,
       recordBytes: 100,
       partitions: 1,
@@ -185,11 +198,12 @@ class BrokerBench {
     );
   }
 
-  async service(): Promise<Measurement> {
+  async service({ curveRates }: ServiceScenario): Promise<Measurement> {
     const ratePerSecond = this.#run.mostPerSecond ?? NO_LIMIT;
     const how = { ratePerSecond, warmupSeconds: SERVICE_WARMUP_SECONDS };
     return await this.#withServer(async ({ server, pids }) => {
       const load = this.#startLoad('service', server, how);
+      if (curveRates) return await this.#curve(load, pids);
       using resident = watchResident(pids);
       const { metrics, ...rest } = withCpuPerEvent(
         await this.#withCores(load, pids, serviceMeasurement),
@@ -197,6 +211,17 @@ class BrokerBench {
       const memory: Metric = { name: 'loaded_rss', value: resident.mostBytes / 1e6, unit: 'MB' };
       return { ...rest, metrics: [...metrics, memory] };
     });
+  }
+
+  async #curve(load: Child, pids: readonly number[]): Promise<Measurement> {
+    const watch = new CpuWatch(load.pid, ...pids);
+    try {
+      return curveMeasurement(await this.#workspace.resultOf(load), (part) =>
+        watch.coresDuring(part),
+      );
+    } finally {
+      watch.stop();
+    }
   }
 
   async commits(): Promise<Measurement> {
@@ -425,11 +450,12 @@ class BrokerBench {
       const peerPorts = await Promise.all(folders.map(freePort));
       const places = await Promise.all(
         folders.map(async (folder, i): Promise<Place> => {
-          const place = { folder, port: await freePort() };
+          const place = { folder, port: await freePort(), tls: this.#zones?.tls };
           return count === 1 ? place : { ...place, member: { id: i + 1, peerPorts } };
         }),
       );
       await Promise.all(places.map((place) => this.#driver.format(place, this.#deadlineMs)));
+      await using _ = this.#zones && (await delayLinks(places, this.#zones.roundTripMs));
       return await use(places);
     } finally {
       this.#workspace.killAll();

@@ -173,6 +173,10 @@ export interface QueueScenario extends ScenarioBase, Records {
  */
 export interface ServiceScenario extends ScenarioBase, Records {
   readonly kind: 'service';
+  /** Measures the latency at each of these rates that the system reaches, in place of one rate. */
+  readonly curveRates?: readonly number[];
+  /** Gives all links TLS and this round trip. */
+  readonly roundTripMs?: number;
   readonly outstandingRecords: number;
   readonly batchRecords: number;
 }

@@ -12,7 +12,7 @@ import type {
   Scenario,
   SystemName,
 } from './scenario.ts';
-import { SERVICE } from './service-scenario.ts';
+import { CURVES, SERVICE, SERVICE_IN_ZONES } from './service-scenario.ts';
 import { TRANSACTION_SCENARIOS } from './transaction-scenarios.ts';
 
 const KIB = 1024;
@@ -302,6 +302,8 @@ export const scenarios: readonly Scenario[] = [
   ...EVENT_SCENARIOS,
   ...QUEUE_SCENARIOS,
   SERVICE,
+  SERVICE_IN_ZONES,
+  ...CURVES,
   ...TRANSACTION_SCENARIOS,
   {
     name: 'startup',

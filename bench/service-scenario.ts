@@ -1,3 +1,4 @@
+import type { TimedPart } from './load/clock.ts';
 import { type LatencySummary, latencyMetrics } from './load/latency-summary.ts';
 import type { SteadyRun } from './load/saturation.ts';
 import type { ServiceScenario } from './scenario.ts';
@@ -24,6 +25,43 @@ export const SERVICE: ServiceScenario = {
   batchRecords: 500,
 };
 
+/** Kafka has the faster of its two clients. */
+const FASTEST: ServiceScenario['systems'] = ['nats-fsync', 'nats', 'platformatic', 'varve'];
+
+export const SERVICE_IN_ZONES: ServiceScenario = {
+  ...SERVICE,
+  name: 'zones',
+  group: 'zones',
+  title: 'the service with TLS and a round trip of 2 ms on all links',
+  systems: FASTEST,
+  roundTripMs: 2,
+};
+
+const CURVE_RATES = [100, 300, 1_000, 3_000, 10_000, 30_000, 60_000];
+export const CURVE_FIGURES = {
+  p50: 'p50, ms',
+  p99: 'p99, ms',
+  cpu: 'CPU for an event, µs',
+} as const;
+export const curveMetric = (figure: string, rate: number): string => `${figure}_at_${rate}`;
+
+export const CURVES: readonly ServiceScenario[] = [1, 12].map((partitions) => ({
+  ...SERVICE,
+  name: `curve-${partitions}`,
+  group: 'curve',
+  title: `the service from 100 events a second up to saturation; partitions: ${partitions}`,
+  systems: FASTEST,
+  columns: [
+    'throughput',
+    ...Object.keys(CURVE_FIGURES).flatMap((figure) =>
+      CURVE_RATES.map((rate) => curveMetric(figure, rate)),
+    ),
+  ],
+  partitions,
+  clients: Math.min(partitions, SERVICE.clients),
+  curveRates: CURVE_RATES,
+}));
+
 /** The same for all systems. On two cores, three JVMs reach their rate after about 10 s. */
 export const SERVICE_WARMUP_SECONDS = 12;
 
@@ -33,6 +71,35 @@ export interface ServiceResult extends SteadyRun {
   readonly steadyRate: number;
   readonly endToEnd: LatencySummary;
 }
+
+export interface CurveResult extends SteadyRun {
+  readonly steps: readonly (TimedPart & {
+    readonly rate: number;
+    readonly endToEnd: LatencySummary;
+  })[];
+}
+
+/** @param coresDuring of the clients and all servers */
+export const curveMeasurement = (
+  { records, seconds, steps }: CurveResult,
+  coresDuring: (part: TimedPart) => number | undefined,
+): Measurement => ({
+  records,
+  seconds,
+  metrics: [
+    { name: 'throughput', value: records / seconds, unit: 'events/s' },
+    ...steps.flatMap(({ rate, endToEnd, ...part }): Metric[] => {
+      const cores = coresDuring(part);
+      return [
+        { name: curveMetric('p50', rate), value: endToEnd.p50!, unit: 'ms' },
+        { name: curveMetric('p99', rate), value: endToEnd.p99!, unit: 'ms' },
+        ...(cores
+          ? [{ name: curveMetric('cpu', rate), value: (cores * 1e6) / rate, unit: 'µs' } as const]
+          : []),
+      ];
+    }),
+  ],
+});
 
 export const serviceMeasurement = (result: ServiceResult): Measurement => ({
   records: result.records,

@@ -11,6 +11,7 @@ import type { Counts } from './run/counts-probe.ts';
 import { announced, parseEvent, type Workspace } from './run/workspace.ts';
 import type { EmbeddedScenario, SystemName } from './scenario.ts';
 import { type Measurement, type Measures, median, type System } from './system.ts';
+import { listeningHost } from './zones.ts';
 
 type Api = 'grpc' | 'kafka';
 
@@ -68,13 +69,15 @@ export class Varve implements System, Driver {
   }
 
   /** `api`: which one the load expects at the address. */
-  #start({ folder, port, member, settings, isCounted, deadlineMs }: ServerStart, api: Api): Child {
+  #start(start: ServerStart, api: Api): Child {
+    const { folder, port, member, settings, isCounted, deadlineMs } = start;
+    const host = listeningHost(start);
     const command = ['start', '--data-dir', join(folder, 'data'), '--json'];
-    const address = `127.0.0.1:${port}`;
+    const address = `${host}:${port}`;
     const [grpc, kafka] = api === 'grpc' ? [address, ''] : ['127.0.0.1:0', address];
     const listeners = ['--grpc', grpc, '--http', '127.0.0.1:0', '--kafka', kafka];
-    const cluster = member === undefined ? [] : clusterArguments(member);
-    const set = settings.flatMap((setting) => ['--set', setting]);
+    const cluster = member === undefined ? [] : clusterArguments(member, host);
+    const set = [...settings, ...zoneSettings(start)].flatMap((setting) => ['--set', setting]);
     return this.#workspace.startNode({
       name: 'varve start',
       role: 'broker',
@@ -132,10 +135,23 @@ export class Varve implements System, Driver {
   }
 }
 
-function clusterArguments({ id, peerPorts }: Member): string[] {
+function clusterArguments({ id, peerPorts }: Member, host: string): string[] {
   const addresses = peerPorts.map((port) => `127.0.0.1:${port}`);
   const voters = addresses.map((address, i) => `${i + 1}@${address}`).join();
-  return ['--node-id', `${id}`, '--peer', addresses[id - 1]!, '--voters', voters];
+  return ['--node-id', `${id}`, '--peer', `${host}:${peerPorts[id - 1]}`, '--voters', voters];
+}
+
+function zoneSettings({ tls, port, member }: ServerStart): string[] {
+  if (tls === undefined) return [];
+  const ports = { grpc: port, peer: member!.peerPorts[member!.id - 1] };
+  return [
+    `peer.tls.ca.file=${tls.certFile}`,
+    ...Object.entries(ports).flatMap(([link, own]) => [
+      `${link}.advertised.listener=127.0.0.1:${own}`,
+      `${link}.tls.cert.file=${tls.certFile}`,
+      `${link}.tls.key.file=${tls.keyFile}`,
+    ]),
+  ];
 }
 
 /** Builds the ES modules of the package, beside the packages that are already here. */

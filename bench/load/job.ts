@@ -64,6 +64,9 @@ export interface LoadJob {
   readonly keyIndex?: 'events';
   readonly by: 'record' | 'batch';
   readonly compression?: 'zstd';
+  readonly curveRates?: readonly number[];
+  /** The PEM text of the authority, if the servers have TLS. */
+  readonly ca?: string | undefined;
   readonly ratePerSecond: number;
   readonly warmupSeconds: number;
   readonly seconds: number;

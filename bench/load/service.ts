@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { createHistogram } from 'node:perf_hooks';
 import { Worker } from 'node:worker_threads';
-import type { ServiceResult } from '../service-scenario.ts';
+import type { CurveResult, ServiceResult } from '../service-scenario.ts';
+import type { TimedPart } from './clock.ts';
 import { nowUs, sleep, timedPart } from './clock.ts';
 import type { LoadJob } from './job.ts';
 import { summarize } from './latency-summary.ts';
@@ -15,6 +16,8 @@ import { untilNone } from './until-none.ts';
 const CALLS_PER_SECOND = 1_000;
 /** Small batches take other paths than large ones do, and those need a warm-up of their own. */
 const STEADY_WARMUP_SHARE = 1 / 3;
+/** Nearer to saturation a queue only grows, and the latency tells the length of the run. */
+const MAX_LOAD = 0.9;
 
 /**
  * The work `service`, the same for every system. Half of the time is for the rate, and half for the
@@ -27,7 +30,7 @@ export async function runService(
   module: URL,
   job: LoadJob,
   maxWaitMs = 30_000,
-): Promise<ServiceResult> {
+): Promise<ServiceResult | CurveResult> {
   const { client } = (await import(module.href)) as { readonly client: ServiceClient };
   const sender = await client.openSender(job);
   const events = new Events(sender, maxWaitMs);
@@ -38,13 +41,25 @@ export async function runService(
     const member = new Worker(new URL('./service-member.ts', import.meta.url), { workerData });
     return member.on('error', events.failure.reject);
   });
-  const run = async (): Promise<ServiceResult> => {
+  const atRate = async (rate: number, warmupSeconds: number) => {
+    latencies.reset();
+    const part = await atSteadyRate(events, rate, warmupSeconds, job.seconds / 2);
+    return { ...part, rate, endToEnd: summarize(latencies) };
+  };
+  const run = async (): Promise<ServiceResult | CurveResult> => {
     await Promise.all(members.map((member) => once(member, 'message')));
     const full = await atFullSpeed(events, job);
-    const steadyRate = Math.min(job.ratePerSecond, Math.ceil(full.records / full.seconds / 2));
-    await atSteadyRate(events, job, steadyRate);
+    const fullRate = full.records / full.seconds;
+    const steadyRate = Math.min(job.ratePerSecond, Math.ceil(fullRate / 2));
+    const rates = job.curveRates?.filter((rate) => rate < MAX_LOAD * fullRate) ?? [steadyRate];
+    const steps = [];
+    // Downwards, as the lowest rate would take minutes to warm up the paths of small batches.
+    for (const [at, rate] of rates.toReversed().entries())
+      steps.push(await atRate(rate, at === 0 ? job.warmupSeconds * STEADY_WARMUP_SHARE : 1));
     await untilNone('events were not committed', () => sender.uncommitted(), maxWaitMs);
-    return { ...full, steadyRate, endToEnd: summarize(latencies) };
+    return job.curveRates
+      ? { ...full, steps }
+      : { ...full, steadyRate, endToEnd: steps[0]!.endToEnd };
   };
   try {
     return await Promise.race([run(), events.failure.promise]);
@@ -72,16 +87,25 @@ async function atFullSpeed(events: Events, job: LoadJob): Promise<SteadyRun> {
 }
 
 /** An open loop. The members time each event from when it was due to be sent. */
-async function atSteadyRate(events: Events, job: LoadJob, perSecond: number): Promise<void> {
-  const warmupSeconds = job.warmupSeconds * STEADY_WARMUP_SHARE;
-  const loop = new OpenLoop(CALLS_PER_SECOND, warmupSeconds + job.seconds / 2);
-  const dueBefore = (call: number): number => Math.floor((call * perSecond) / CALLS_PER_SECOND);
+async function atSteadyRate(
+  events: Events,
+  perSecond: number,
+  warmupSeconds: number,
+  seconds: number,
+): Promise<TimedPart> {
+  const callsPerSecond = Math.min(CALLS_PER_SECOND, perSecond);
+  const loop = new OpenLoop(callsPerSecond, warmupSeconds + seconds);
+  let end: (() => TimedPart) | undefined;
+  const dueBefore = (call: number): number => Math.floor((call * perSecond) / callsPerSecond);
   await loop.run((call) => {
     const count = dueBefore(call + 1) - dueBefore(call);
-    const isTimed = call >= warmupSeconds * CALLS_PER_SECOND;
+    const isTimed = call >= warmupSeconds * callsPerSecond;
+    if (isTimed) end ??= timedPart();
     if (count > 0) events.send(count, isTimed ? Math.round(nowUs() - loop.age(call) * 1_000) : 0);
   });
+  const part = (end ?? timedPart())();
   await events.settled();
+  return part;
 }
 
 /** Numbers the events, and knows how many are on their way. */

@@ -7,7 +7,7 @@ const formats = { key: 'string', value: json<OrderEvent>() } as const;
 /** Varve's client with its defaults. */
 export const client: ServiceClient = {
   async openSender(job) {
-    const varve = await connect({ brokers: [job.server] });
+    const varve = await connect({ brokers: [job.server], ...(job.ca && { tls: { ca: job.ca } }) });
     await ensureTopic(varve, job);
     const producer = varve.producer(formats);
     return {
@@ -24,7 +24,7 @@ export const client: ServiceClient = {
   },
 
   async join(job, _, handle) {
-    const varve = await connect({ brokers: [job.server] });
+    const varve = await connect({ brokers: [job.server], ...(job.ca && { tls: { ca: job.ca } }) });
     const member = varve.consumer({ group: GROUP, topics: [TOPIC], ...formats });
     void (async () => {
       for await (const { value } of member) handle(value!);

@@ -1,4 +1,4 @@
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePort } from '../../test/support/ports.ts';
 import { brokerMeasures, type Driver, type Place, type ServerStart } from '../broker-measures.ts';
@@ -7,6 +7,7 @@ import type { Child } from '../run/child.ts';
 import type { Workspace } from '../run/workspace.ts';
 import type { SystemName } from '../scenario.ts';
 import type { Measures, System } from '../system.ts';
+import { type Certificate, listeningHost } from '../zones.ts';
 import { installKafka, KafkaJvm } from './kafka-jvm.ts';
 import { JavaLoad, type KafkaLoad } from './kafka-load.ts';
 
@@ -48,11 +49,13 @@ export class Kafka implements System, Driver {
     const isAlone = place.member === undefined;
     const broker = `127.0.0.1:${port}`;
     const controllers = peerPorts.map((each) => `127.0.0.1:${each}`);
+    const [protocol, host] = [place.tls ? 'SSL' : 'PLAINTEXT', listeningHost(place)];
     const lines = [
       'process.roles=broker,controller',
       `node.id=${id}`,
-      `listeners=PLAINTEXT://${broker},CONTROLLER://${controllers[id - 1]}`,
-      `advertised.listeners=PLAINTEXT://${broker}`,
+      `listeners=${protocol}://${host}:${port},CONTROLLER://${host}:${peerPorts[id - 1]}`,
+      `advertised.listeners=${protocol}://${broker}`,
+      ...(place.tls ? tlsProperties(place.tls) : []),
       'controller.listener.names=CONTROLLER',
       isAlone
         ? `controller.quorum.bootstrap.servers=${controllers[0]}`
@@ -92,6 +95,19 @@ export class Kafka implements System, Driver {
     if (this.#jvm === undefined) throw new Error('prepare() was not called');
     return this.#jvm;
   }
+}
+
+function tlsProperties({ certFile, keyFile }: Certificate): string[] {
+  const pem = (file: string): string => readFileSync(file, 'utf8').replaceAll('\n', ' ');
+  return [
+    'listener.security.protocol.map=SSL:SSL,CONTROLLER:SSL',
+    'inter.broker.listener.name=SSL',
+    'ssl.keystore.type=PEM',
+    `ssl.keystore.key=${pem(keyFile)}`,
+    `ssl.keystore.certificate.chain=${pem(certFile)}`,
+    'ssl.truststore.type=PEM',
+    `ssl.truststore.location=${certFile}`,
+  ];
 }
 
 /** 16 bytes, the same for all servers. */

@@ -31,14 +31,15 @@ interface Message {
 }
 
 // Otherwise the client takes a stack trace for each request.
-const open = (servers: string) => connect({ servers, noAsyncTraces: true });
+const open = (servers: string, ca?: string) =>
+  connect({ servers, noAsyncTraces: true, ...(ca && { tls: { ca } }) });
 
 /**
  * A partition is a subject of one stream. Each member has a durable consumer for its share of them.
  */
 export const client: ServiceClient = {
-  async openSender({ server, replicas, partitions, clients, mode }) {
-    const connection = await open(server);
+  async openSender({ ca, server, replicas, partitions, clients, mode }) {
+    const connection = await open(server, ca);
     const manager = await jetstreamManager(connection, { checkAPI: false });
     await whenElected(() =>
       manager.streams.add({
@@ -108,8 +109,11 @@ export const client: ServiceClient = {
     };
   },
 
-  async join({ server, partitions, clients }, index, handle) {
-    const consumer = await jetstream(await open(server)).consumers.get(STREAM, `${GROUP}-${index}`);
+  async join({ ca, server, partitions, clients }, index, handle) {
+    const consumer = await jetstream(await open(server, ca)).consumers.get(
+      STREAM,
+      `${GROUP}-${index}`,
+    );
     let newest: Message | undefined;
     const callback = (message: Message): void => {
       handle(message.json());

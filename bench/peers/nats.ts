@@ -6,6 +6,7 @@ import type { Child } from '../run/child.ts';
 import type { Workspace } from '../run/workspace.ts';
 import type { Mode } from '../scenario.ts';
 import type { Measures, System } from '../system.ts';
+import { type Certificate, listeningHost } from '../zones.ts';
 import { installNats, type NatsPrograms } from './nats-install.ts';
 import { nodeClients } from './node-clients.ts';
 
@@ -36,16 +37,17 @@ export class Nats implements System, Driver {
 
   async format(): Promise<void> {}
 
-  startServer({ folder, port, member, mode, deadlineMs }: ServerStart): Child {
+  startServer({ folder, port, member, mode, tls, deadlineMs }: ServerStart): Child {
     const config = join(folder, 'nats.conf');
     const sync = this.#modeIn(mode) === 'fsync' ? 'always' : '"2m"';
     writeFileSync(
       config,
       [
-        `listen: "127.0.0.1:${port}"`,
+        `listen: "${listeningHost({ tls })}:${port}"`,
+        ...(tls ? [`client_advertise: "127.0.0.1:${port}"`, tlsBlock(tls)] : []),
         // Records of 1 MiB need more than the default, which is that.
         'max_payload: 2MB',
-        ...(member === undefined ? [] : clusterBlock(member)),
+        ...(member === undefined ? [] : clusterBlock(member, tls)),
         `jetstream { store_dir: ${JSON.stringify(join(folder, 'data'))}, sync_interval: ${sync} }`,
         '',
       ].join('\n'),
@@ -91,11 +93,15 @@ const NODE_LOADS: Readonly<Partial<Record<Work, string>>> = {
   service: './service-load.ts',
 };
 
-function clusterBlock({ id, peerPorts }: Member): string[] {
-  const [own, ...others] = [peerPorts[id - 1], ...peerPorts].map((port) => `127.0.0.1:${port}`);
-  const routes = others.map((address) => `"nats://${address}"`).join();
+const tlsBlock = ({ certFile, keyFile }: Certificate): string =>
+  `tls ${JSON.stringify({ cert_file: certFile, key_file: keyFile, ca_file: certFile })}`;
+
+function clusterBlock({ id, peerPorts }: Member, tls: Certificate | undefined): string[] {
+  const own = peerPorts[id - 1];
+  const routes = peerPorts.map((port) => `"nats://127.0.0.1:${port}"`).join();
+  const inZones = tls ? `, advertise: "127.0.0.1:${own}", ${tlsBlock(tls)}` : '';
   return [
     `server_name: node-${id}`,
-    `cluster { name: bench, listen: "${own}", routes: [${routes}] }`,
+    `cluster { name: bench, listen: "${listeningHost({ tls })}:${own}", routes: [${routes}]${inZones} }`,
   ];
 }

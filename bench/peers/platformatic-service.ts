@@ -11,26 +11,30 @@ import { nodeClients } from './node-clients.ts';
 const kafka = nodeClients()('@platformatic/kafka');
 const topic = 'bench';
 
-const optionsOf = (server: string) => ({ clientId: 'bench', bootstrapBrokers: [server] });
+const optionsOf = (server: string, ca?: string) => ({
+  clientId: 'bench',
+  bootstrapBrokers: [server],
+  ...(ca && { tls: { ca } }),
+});
 const sumOf = (offsets: ReadonlyMap<string, readonly bigint[]>): number =>
   offsets.get(topic)!.reduce((sum, offset) => sum + Math.max(0, Number(offset)), 0);
 
 export const client: ServiceClient = {
-  async openSender({ server, partitions, replicas }) {
-    await new kafka.Admin(optionsOf(server)).createTopics({
+  async openSender({ ca, server, partitions, replicas }) {
+    await new kafka.Admin(optionsOf(server, ca)).createTopics({
       topics: [topic],
       partitions,
       replicas,
     });
     const serializers = { ...kafka.stringSerializers, value: kafka.jsonSerializer };
-    const producer = new kafka.Producer({ ...optionsOf(server), serializers });
+    const producer = new kafka.Producer({ ...optionsOf(server, ca), serializers });
     const messageOf = (value: OrderEvent) => ({
       topic,
       key: value.customer,
       value,
       headers: HEADERS,
     });
-    const observer = new kafka.Consumer({ ...optionsOf(server), groupId: GROUP });
+    const observer = new kafka.Consumer({ ...optionsOf(server, ca), groupId: GROUP });
     const topics = [{ topic, partitions: Array.from({ length: partitions }, (_, at) => at) }];
     return {
       send: gathering((events) =>
@@ -42,9 +46,13 @@ export const client: ServiceClient = {
     };
   },
 
-  async join({ server }, _, handle) {
+  async join({ ca, server }, _, handle) {
     const deserializers = { key: kafka.stringDeserializer, value: kafka.jsonDeserializer };
-    const consumer = new kafka.Consumer({ ...optionsOf(server), groupId: GROUP, deserializers });
+    const consumer = new kafka.Consumer({
+      ...optionsOf(server, ca),
+      groupId: GROUP,
+      deserializers,
+    });
     const stream = await consumer.consume({
       topics: [topic],
       mode: 'committed',

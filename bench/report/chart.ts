@@ -27,7 +27,11 @@ export function renderChart(panels: readonly Panel[]): string {
     parts.push(drawPanel(panel, y));
     y += heightOf(panel);
   }
-  return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${y}" viewBox="0 0 ${WIDTH} ${y}" role="img" font-family="system-ui, sans-serif" font-size="13">
+  return svgOf(parts, y);
+}
+
+export function svgOf(parts: readonly string[], height: number): string {
+  return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}" role="img" font-family="system-ui, sans-serif" font-size="13">
 ${parts.join('\n')}
 </svg>
 `;
@@ -49,21 +53,21 @@ function drawPanel({ title, unit, bars }: Panel, top: number): string {
   return [heading, ...lines].join('\n');
 }
 
-function text(x: number, y: number, content: string, more = ''): string {
+export function text(x: number, y: number, content: string, more = ''): string {
   return `<text x="${Number(x.toFixed(1))}" y="${y}" fill="${INK}"${more}>${escapeMarkup(content)}</text>`;
 }
 
 const heightOf = ({ bars }: Panel): number => TITLE_PX + bars.length * BAR_PX + GAP_PX;
 
-const WIDTH = 880;
+export const WIDTH = 880;
 const LABEL_PX = 150;
 const MAX_PX = WIDTH - LABEL_PX - 90;
 const TITLE_PX = 28;
 const BAR_PX = 20;
 const GAP_PX = 12;
 /** In the middle between black and white. */
-const INK = '#77808a';
-const COLOURS: Readonly<Record<SystemName, string>> = {
+export const INK = '#77808a';
+export const COLOURS: Readonly<Record<SystemName, string>> = {
   varve: '#e0702f',
   'varve-kafka': '#e8a27a',
   'varve-perf': '#e8a27a',

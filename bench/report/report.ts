@@ -1,11 +1,13 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Row } from '../rows.ts';
-import type { Mode, Scenario, SystemName } from '../scenario.ts';
+import type { Mode, Scenario, ServiceScenario, SystemName } from '../scenario.ts';
 import { groups, scenarios } from '../scenarios.ts';
+import { CURVE_FIGURES, curveMetric } from '../service-scenario.ts';
 import { median } from '../system.ts';
 import { formatNumber } from '../table.ts';
 import { type Bar, type Panel, renderChart } from './chart.ts';
+import { type Plot, renderCurves } from './curve-chart.ts';
 
 /**
  * Writes `summary.md` and a chart a group; returns their paths. Rows of scenarios no longer known
@@ -27,7 +29,11 @@ export function renderReport(rows: readonly Row[]): Map<string, string> {
       .map((scenario) => ({ scenario, rows: newestOf(scenario, rows) }))
       .filter((one) => one.rows.length > 0);
     if (measured.length === 0) continue;
-    files.set(`${group}.svg`, renderChart(measured.flatMap(panelsOf)));
+    const chart =
+      group === 'curve'
+        ? renderCurves(measured.flatMap(plotsOf))
+        : renderChart(measured.flatMap(panelsOf));
+    files.set(`${group}.svg`, chart);
     sections.push(`## ${group}\n\n![${group}](${group}.svg)\n\n${table(measured)}`);
   }
   files.set('summary.md', `${HEAD}\n\n${sections.join('\n\n')}\n`);
@@ -76,6 +82,24 @@ function panelsOf({ scenario, rows: all }: Measured): Panel[] {
     const title = `${name}: ${metric.replaceAll('_', ' ')}${extent}`;
     return bars.length === 0 ? [] : [{ title, unit: own[0]!.unit, bars }];
   });
+}
+
+function plotsOf({ scenario, rows }: Measured): Plot[] {
+  const { partitions, curveRates = [] } = scenario as ServiceScenario;
+  const systems = scenario.systems.toSorted((a, b) => order(a) - order(b));
+  return Object.entries(CURVE_FIGURES).map(([figure, title]) => ({
+    title: `${partitions} ${partitions === 1 ? 'partition' : 'partitions'}: ${title}`,
+    curves: systems.map((system) => ({
+      system,
+      label: titles[system],
+      points: curveRates.flatMap((rate) => {
+        const own = rows.filter(
+          (row) => row.system === system && row.metric === curveMetric(figure, rate),
+        );
+        return own.length === 0 ? [] : { rate, value: median(own.map(({ value }) => value)) };
+      }),
+    })),
+  }));
 }
 
 /** In this order, so that what is loaded by the same client stands side by side. */

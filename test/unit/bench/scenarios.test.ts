@@ -7,7 +7,11 @@ import { latencyMetrics } from '../../../bench/load/latency-summary.ts';
 import { queueMeasurement } from '../../../bench/queue-scenarios.ts';
 import type { Scenario, SystemName } from '../../../bench/scenario.ts';
 import { groups, scenarios } from '../../../bench/scenarios.ts';
-import { serviceMeasurement, withCpuPerEvent } from '../../../bench/service-scenario.ts';
+import {
+  curveMeasurement,
+  serviceMeasurement,
+  withCpuPerEvent,
+} from '../../../bench/service-scenario.ts';
 import { restart, startup, throughput } from '../../../bench/system.ts';
 import { transactionMeasurement } from '../../../bench/transaction-scenarios.ts';
 
@@ -59,6 +63,8 @@ function metricsOf(scenario: Scenario): string[] {
       ];
     case 'service': {
       const run = { records: 1, seconds: 1, fromUs: 0, steadyRate: 1, endToEnd: summary };
+      const steps = scenario.curveRates?.map((rate) => ({ ...run, rate }));
+      if (steps) return namesOf(curveMeasurement({ ...run, steps }, () => 1).metrics);
       const { metrics, ...rest } = serviceMeasurement(run);
       const cores = ['client_cpu', 'server_cpu'].map(
         (name) => ({ name, value: 1, unit: 'cores' }) as const,

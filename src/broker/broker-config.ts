@@ -4,6 +4,8 @@ import { copyRateSetting } from '../replication/dynamic-settings.ts';
 /** Limits and defaults of the use cases. */
 export interface BrokerConfig {
   readonly requestMemoryBytes: number;
+  readonly fetchSessionsMax: number;
+  readonly fetchSessionPartitionsMax: number;
   readonly deleteTopicEnabled: boolean;
   readonly deletedRetentionMs: number;
   readonly deletedPartitionsMax: number;
@@ -31,6 +33,18 @@ export const brokerSettings: SettingGroup<BrokerConfig> = {
     default: 256 * 1024 * 1024,
     min: 1024 * 1024,
     doc: 'What all requests and responses may take in memory at a time: arriving, being worked on, waiting to be sent, and 16 KiB for each call that is open. Above it, the broker refuses produce requests with BROKER_OVERLOADED. At 125 % it ends streams that send more. At 150 % it ends the streams whose clients have left a response unread longest. Unread responses of unary calls and of HTTP may take half; beyond that, the program with most of them loses its oldest.',
+  }),
+  fetchSessionsMax: setting.int({
+    key: 'max.incremental.fetch.session.cache.slots',
+    default: 1_000,
+    min: 0,
+    doc: 'The most fetch sessions of Kafka clients at this broker; 0 for none. At the limit, the user with the most sessions loses one or gets no more. A client without a session names all its partitions in every fetch.',
+  }),
+  fetchSessionPartitionsMax: setting.int({
+    key: 'max.incremental.fetch.session.cache.partitions',
+    default: 200_000,
+    min: 1,
+    doc: 'The most partitions in all fetch sessions together. At the limit, the user with the most partitions loses a session or gets no more.',
   }),
   deleteTopicEnabled: setting.boolean({
     key: 'delete.topic.enable',

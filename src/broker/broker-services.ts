@@ -40,6 +40,7 @@ import { Erasures } from './erasures/erasures.ts';
 import { RedriveFence } from './erasures/redrive-fence.ts';
 import { SnapshotEraser } from './erasures/snapshot-eraser.ts';
 import { findKeyJobs } from './erasures/unfinished-jobs.ts';
+import { FetchSessionCache } from './fetch/fetch-session-cache.ts';
 import type { GroupConfig } from './groups/group-config.ts';
 import { GroupCoordinator } from './groups/group-coordinator.ts';
 import { GroupMeters } from './groups/group-meters.ts';
@@ -144,6 +145,7 @@ export interface BrokerServices extends BrokerDeps, BrokerSettings {
   readonly commitHold: CommitHold;
   readonly cuts: Cuts;
   readonly peerChannels: PeerChannels;
+  readonly fetchSessions: FetchSessionCache;
   readonly shareGroups: ShareGroups;
   readonly shareSessions: ShareSessions;
   readonly uncleanElections: UncleanElections;
@@ -331,6 +333,7 @@ export function makeServices(
     topicListeners,
     commitHold,
     cuts,
+    fetchSessions: new FetchSessionCache(config, { ...deps, ending: life.ending }),
     shareGroups: new ShareGroups({ ...deps, nodeId, groups, queues, image }),
     shareSessions: new ShareSessions({ ...deps, replicas, queues }),
     partitionMeters: byPartition,

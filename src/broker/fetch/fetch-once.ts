@@ -36,6 +36,18 @@ export interface PartitionFetchRequest extends PartitionClaim {
   readonly maxBytes: number;
 }
 
+/** The partitions of one round of reads. */
+export interface FetchSelection {
+  readonly requests: readonly PartitionFetchRequest[];
+  /** Partitions that are known to have nothing new. The fetch only waits for them. */
+  readonly idle: readonly PartitionEnd[];
+  /** Tells the replica that has served `requests[at]`. */
+  onRead?(at: number, replica: Partition): void;
+}
+
+/** The same partitions for each round of reads, or a function that selects them. */
+export type FetchSource = readonly PartitionFetchRequest[] | (() => FetchSelection);
+
 /** Limits for all partitions of a request together. */
 export interface FetchTerms {
   /** The fetch waits for this many bytes, but never for more than `maxBytes`. */
@@ -105,16 +117,17 @@ type Skipping = PartitionFetchRequest & { readonly skippedFrom?: number };
  */
 export class FetchOnce {
   /**
-   * In the order of the requests; empty after `cancel`. The caller must release the buffers of the
+   * In the order of `requests`; empty after `cancel`. The caller must release the buffers of the
    * responses. Rejects only for an unexpected error.
    */
   readonly answered: Promise<readonly FetchResult[]>;
   readonly #timers: Timers;
   readonly #clock: Clock;
   readonly #lookup: PartitionLookup;
-  readonly #requests: readonly PartitionFetchRequest[];
+  readonly #select: () => FetchSelection;
   readonly #terms: FetchTerms;
-  readonly #beganMs: number;
+  #deadlineMs: number;
+  #selection: FetchSelection = { requests: [], idle: [] };
   #wait: FetchWait | null = null;
   #isCancelled = false;
   /** The loads from the bucket that the last round of reads has met. */
@@ -124,16 +137,27 @@ export class FetchOnce {
     timers: Timers,
     clock: Clock,
     lookup: PartitionLookup,
-    requests: readonly PartitionFetchRequest[],
+    source: FetchSource,
     terms: FetchTerms,
   ) {
     this.#timers = timers;
     this.#clock = clock;
     this.#lookup = lookup;
-    this.#requests = requests;
+    this.#select = typeof source === 'function' ? source : () => ({ requests: source, idle: [] });
     this.#terms = terms;
-    this.#beganMs = clock.monotonicMs();
+    this.#deadlineMs = clock.monotonicMs() + terms.maxWaitMs;
     this.answered = this.#respond();
+  }
+
+  /** Those of the latest round of reads. */
+  get requests(): readonly PartitionFetchRequest[] {
+    return this.#selection.requests;
+  }
+
+  /** Responds with what there is, as if `maxWaitMs` were over. */
+  stopWaiting(): void {
+    this.#deadlineMs = Number.NEGATIVE_INFINITY;
+    this.#wait?.stop();
   }
 
   /** Call it when the client has gone. It does nothing after the response. */
@@ -147,7 +171,9 @@ export class FetchOnce {
     const missingBytes = this.#missingBytes(readings);
     if (missingBytes > 0 && !this.#isCancelled) {
       release(readings);
-      const ends = readings.flatMap(({ end, isCold }) => (isCold ? [] : (end ?? [])));
+      const ends = readings
+        .flatMap(({ end, isCold }) => (isCold ? [] : (end ?? [])))
+        .concat(this.#selection.idle);
       this.#wait = new FetchWait(this.#timers, ends, missingBytes, this.#restMs);
       for (const load of this.#loads) void load.then(() => this.#wait!.stop());
       await this.#wait.ended;
@@ -160,12 +186,12 @@ export class FetchOnce {
   }
 
   get #restMs(): number {
-    return this.#terms.maxWaitMs - (this.#clock.monotonicMs() - this.#beganMs);
+    return this.#deadlineMs - this.#clock.monotonicMs();
   }
 
   /** How many more bytes to wait for; 0 or less to answer now. */
   #missingBytes(readings: readonly Reading[]): number {
-    if (readings.length === 0 || this.#restMs <= 0) return 0;
+    if (readings.length + this.#selection.idle.length === 0 || this.#restMs <= 0) return 0;
     let bytes = 0;
     let hasMore = false;
     for (const reading of readings) {
@@ -187,14 +213,16 @@ export class FetchOnce {
     let bytes = 0;
     let wasted = 0;
     this.#loads = [];
+    this.#selection = this.#select();
     try {
-      for (const request of this.#requests) {
+      for (const request of this.requests) {
         let step: Step = wasted < MAX_WASTED_READS ? request : { ...request, maxBytes: 0 };
         while (!('response' in step)) {
           if (this.#isCancelled) return readings;
           const next: Step | Promise<Step> = this.#read(step, bytes);
           step = next instanceof Promise ? await next : next;
         }
+        if (step.end !== null) this.#selection.onRead?.(readings.length, step.end.partition);
         readings.push(step);
         bytes += step.response.bytes;
         if (step.isWasted) wasted++;

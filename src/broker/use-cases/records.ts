@@ -1,20 +1,27 @@
 import { producerCommand } from '../../access/wording.ts';
 import { checkRecordProtection } from '../../controller/topics/deletion-protection.ts';
 import { RemoteReadError } from '../../log/remote-logs.ts';
-import { GROUPS_TOPIC, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
+import { GROUPS_TOPIC, liveTopic, TRANSACTIONS_TOPIC } from '../../metadata/image.ts';
 import { QUEUE_STATE_TOPIC } from '../../metadata/queues.ts';
 import { Errors } from '../../model/errors.ts';
 import { NO_LEADER_EPOCH, type ProducerId, type TopicId } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { PartitionClaim } from '../../replication/partition-lookup.ts';
 import type { Logger } from '../../telemetry/logger.ts';
-import { FetchOnce, type FetchTerms, type PartitionFetchRequest } from '../fetch/fetch-once.ts';
+import {
+  FetchOnce,
+  type FetchSource,
+  type FetchTerms,
+  type PartitionFetchRequest,
+} from '../fetch/fetch-once.ts';
 import {
   type FetchLimits,
   FetchSession,
   type FetchSink,
   type FetchStart,
 } from '../fetch/fetch-session.ts';
+import type { SessionFetch, SessionRequest } from '../fetch/fetch-session-cache.ts';
+import type { SessionReader } from '../fetch/incremental-fetch.ts';
 import {
   awaitMarkers,
   deleteRecords,
@@ -57,6 +64,12 @@ export interface RecordUseCases {
   produce(items: readonly ProduceItem[], options: ProduceOptions): Promise<ProduceResult[]>;
   /** Reads partitions once, as Kafka's Fetch does. */
   fetchOnce(requests: readonly PartitionFetchRequest[], terms: FetchTerms): FetchOnce;
+  /** The same in one of Kafka's fetch sessions; undefined if the caller gets none. */
+  fetchInSession(
+    request: SessionRequest,
+    terms: FetchTerms,
+    nearby: SessionReader['nearby'],
+  ): SessionFetch | undefined;
   /** Opens a session that reads partitions into `sink`, as a gRPC stream does. */
   openFetch(limits: FetchLimits, sink: FetchSink): OpenFetch;
   beginFetch(session: OpenFetch, start: FetchStart): void;
@@ -112,32 +125,22 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
   fetchOnce: {
     isSync: true,
     needs: EACH_ITEM,
-    run(context, requests, terms) {
-      const { timers, clock, replicas, meters, refusals } = context;
-      observeFetch(context, requests, terms);
-      const fetch = new FetchOnce(
-        timers,
-        clock,
-        // A fetch looks its partitions up again after its wait, so it meets a revocation then.
-        (claim) => {
-          const refusal = refusalToRead(context, claim);
-          if (refusal === undefined) return replicas.findById(claim);
-          return { refusal: { ...refusal, leaderId: -1, leaderEpoch: NO_LEADER_EPOCH } };
-        },
-        requests,
-        terms,
+    run: startFetch,
+  },
+  fetchInSession: {
+    isSync: true,
+    needs: EACH_ITEM,
+    run(context, request, terms, nearby) {
+      const { fetchSessions, caller, access, metadata, replicas } = context;
+      const reader: SessionReader = {
+        isolation: terms.isolation,
+        nearby,
+        nameOf: (id) => liveTopic(replicas.image, id)?.name ?? '',
+        lookupInputs: () => [caller, access.staleness, metadata.image, replicas.image],
+      };
+      return fetchSessions.fetch(caller.principal, request, (partitions) =>
+        startFetch(context, () => partitions.select(reader), terms),
       );
-      fetch.answered.then(
-        (responses) => {
-          responses.forEach((response, at) => {
-            if (response.source !== undefined) meters.fetched(response.source, response.batches);
-            refusals.notePartition('Fetch', response, requests[at]!);
-          });
-        },
-        // The listener waits for the same promise, and handles its errors.
-        () => {},
-      );
-      return fetch;
     },
   },
   openFetch: {
@@ -239,6 +242,34 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
     },
   },
 };
+
+function startFetch(context: Context, source: FetchSource, terms: FetchTerms): FetchOnce {
+  const { timers, clock, replicas, meters, refusals } = context;
+  const fetch = new FetchOnce(
+    timers,
+    clock,
+    // A fetch looks its partitions up again after its wait, so it meets a revocation then.
+    (claim) => {
+      const refusal = refusalToRead(context, claim);
+      if (refusal === undefined) return replicas.findById(claim);
+      return { refusal: { ...refusal, leaderId: -1, leaderEpoch: NO_LEADER_EPOCH } };
+    },
+    source,
+    terms,
+  );
+  observeFetch(context, fetch.requests, terms);
+  fetch.answered.then(
+    (responses) => {
+      responses.forEach((response, at) => {
+        if (response.source !== undefined) meters.fetched(response.source, response.batches);
+        refusals.notePartition('Fetch', response, fetch.requests[at]!);
+      });
+    },
+    // The listener waits for the same promise, and handles its errors.
+    () => {},
+  );
+  return fetch;
+}
 
 function observeFetch(
   { meters: { observer }, replicas, caller }: Context,

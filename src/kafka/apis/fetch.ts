@@ -1,6 +1,16 @@
-import type { FetchResult, PartitionFetchRequest } from '../../broker/fetch/fetch-once.ts';
+import type {
+  FetchResult,
+  FetchTerms,
+  PartitionFetchRequest,
+} from '../../broker/fetch/fetch-once.ts';
+import {
+  NO_SESSION_EPOCH,
+  type SessionFetch,
+  type SessionRequest,
+} from '../../broker/fetch/fetch-session-cache.ts';
+import type { SessionReader } from '../../broker/fetch/incremental-fetch.ts';
 import { Errors } from '../../model/errors.ts';
-import type { NodeId } from '../../model/ids.ts';
+import type { NodeId, TopicId } from '../../model/ids.ts';
 import { hasRecordFrom, withoutEmptyBatches } from '../../records/compacted-batches.ts';
 import { blankMarker } from '../../records/control-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
@@ -18,10 +28,11 @@ import {
   taggedStruct,
   uuid,
 } from '../fields.ts';
+import { groupByTopic } from '../group-by-topic.ts';
 import { codeOf } from '../kafka-errors.ts';
 import { leaderEndpoints, nodeEndpoints } from '../node-endpoints.ts';
 import type { RequestContext } from '../request-context.ts';
-import { idText, isTopic, topicWithId } from '../topics.ts';
+import { idBytes, idText, isTopic, topicWithId } from '../topics.ts';
 import { INT32 } from '../wire-types.ts';
 
 const request = {
@@ -100,7 +111,8 @@ const response = {
 };
 
 type Request = MessageOf<typeof request>;
-type PartitionResponse = MessageOf<typeof response>['responses'][number]['partitions'][number];
+type Response = MessageOf<typeof response>;
+type PartitionResponse = Response['responses'][number]['partitions'][number];
 
 const IDS_SINCE = 13;
 const STORAGE_ERROR_SINCE = 6;
@@ -108,15 +120,10 @@ const STORAGE_ERROR_SINCE = 6;
 const BLANK_MARKER_SINCE = 11;
 const READ_COMMITTED = 1;
 const NO_ID = new Uint8Array(0);
-/**
- * The session epochs with which a client asks for all partitions that it names: 0 begins a new
- * session, and -1 uses none.
- */
-const FULL: ReadonlySet<number> = new Set([0, -1]);
 
 /**
- * Reads whole batches, and sends those with records as they are in the log. The response never
- * opens a fetch session, as KIP-227 allows, so clients name all their partitions in every request.
+ * Reads whole batches, and sends those with records as they are in the log. In a fetch session
+ * (KIP-227), requests and responses name only the partitions that have changed.
  */
 export const fetch: Api = api(
   {
@@ -129,61 +136,123 @@ export const fetch: Api = api(
     request,
     response,
   },
-  async (given, context) => {
-    if (!FULL.has(given.sessionEpoch)) return sessionUnknown;
-    const { broker, config } = context;
-    const requests = requestsOf(given, context);
-    const isCommitted = given.isolationLevel === READ_COMMITTED;
-    const fetching = broker.fetchOnce(requests, {
+  (given, context) => {
+    const terms: FetchTerms = {
       minBytes: given.minBytes,
-      maxBytes: Math.min(given.maxBytes, config.fetchMaxBytes),
+      maxBytes: Math.min(given.maxBytes, context.config.fetchMaxBytes),
       maxWaitMs: Math.min(given.maxWaitMs, context.login.leftMs),
-      isolation: isCommitted ? 'read_committed' : 'read_uncommitted',
-    });
-    context.whenClosed(() => fetching.cancel());
-    const results = await fetching.answered;
-    // The client has gone and the fetch was cancelled.
-    if (results.length < requests.length) return nothing;
-    let sentBytes = 0;
-    for (const { release, bytes } of results) {
-      if (release !== undefined) context.whenSent(release);
-      sentBytes += bytes;
-    }
-    const throttleTimeMs = context.charge('consumer_byte_rate', sentBytes);
-    let next = 0;
-    const responses = given.topics.map(({ topic, topicId, partitions }) => ({
-      topic,
-      topicId,
-      partitions: partitions.map((asked) =>
-        responseOf(asked, results[next++]!, context.version, isCommitted),
-      ),
-    }));
-    return {
-      ...nothing,
-      throttleTimeMs,
-      responses,
-      nodeEndpoints: leaderEndpoints(responses, context),
+      isolation: given.isolationLevel === READ_COMMITTED ? 'read_committed' : 'read_uncommitted',
     };
+    const isSessionless = given.sessionId === 0 && given.sessionEpoch === NO_SESSION_EPOCH;
+    const session = isSessionless
+      ? undefined
+      : context.broker.fetchInSession(
+          sessionRequestOf(given, context),
+          terms,
+          nearbyOf(given, context),
+        );
+    return session === undefined
+      ? withoutSession(given, terms, context)
+      : inSession(session, terms, context);
   },
 );
 
-const nothing = {
-  throttleTimeMs: 0,
-  errorCode: Errors.NONE.code,
-  sessionId: 0,
-  responses: [],
-  nodeEndpoints: [],
-};
+async function withoutSession(
+  given: Request,
+  terms: FetchTerms,
+  context: RequestContext,
+): Promise<Response> {
+  const requests = requestsOf(given, context);
+  const fetching = context.broker.fetchOnce(requests, terms);
+  context.whenClosed(() => fetching.cancel());
+  const results = await fetching.answered;
+  // The client has gone and the fetch was cancelled.
+  if (results.length < requests.length) return finish([], [], context);
+  let next = 0;
+  const responses = given.topics.map(({ topic, topicId, partitions }) => ({
+    topic,
+    topicId,
+    partitions: partitions.map(() =>
+      responseOf(requests[next]!, results[next++]!, context.version, terms),
+    ),
+  }));
+  return finish(responses, results, context);
+}
 
-const sessionUnknown = { ...nothing, errorCode: Errors.FETCH_SESSION_ID_NOT_FOUND.code };
+async function inSession(
+  fetching: SessionFetch,
+  terms: FetchTerms,
+  context: RequestContext,
+): Promise<Response> {
+  const { version } = context;
+  context.whenClosed(fetching.cancel);
+  const { error, id, results } = await fetching.response;
+  const responses = groupByTopic(results).map(({ name, partitions }) => ({
+    ...(version >= IDS_SINCE
+      ? { topic: '', topicId: idBytes(name as TopicId) }
+      : { topic: name, topicId: NO_ID }),
+    partitions: partitions.map((each) => responseOf(each, each.result, version, terms)),
+  }));
+  const sent = results.map(({ result }) => result);
+  return { ...finish(responses, sent, context), errorCode: error.code, sessionId: id };
+}
 
-function requestsOf(
-  { topics, rackId: rack }: Request,
-  { broker, version, endpoints }: RequestContext,
-): PartitionFetchRequest[] {
+/** Charges the quota for `results`, and releases their buffers once they are sent. */
+function finish(
+  responses: Response['responses'],
+  results: readonly FetchResult[],
+  context: RequestContext,
+): Response {
+  let sentBytes = 0;
+  for (const { release, bytes } of results) {
+    if (release !== undefined) context.whenSent(release);
+    sentBytes += bytes;
+  }
+  return {
+    throttleTimeMs: context.charge('consumer_byte_rate', sentBytes),
+    errorCode: Errors.NONE.code,
+    sessionId: 0,
+    responses,
+    nodeEndpoints: leaderEndpoints(responses, context),
+  };
+}
+
+function sessionRequestOf(given: Request, { version }: RequestContext): SessionRequest {
+  const usesIds = version >= IDS_SINCE;
+  return {
+    id: given.sessionId,
+    epoch: given.sessionEpoch,
+    usesIds,
+    positions: given.topics.flatMap(({ topic: name, topicId, partitions }) => {
+      const topic = usesIds ? idText(topicId) : name;
+      return partitions.map((each) => ({
+        topic,
+        partition: each.partition,
+        leaderEpoch: each.currentLeaderEpoch,
+        offset: each.fetchOffset,
+        maxBytes: each.partitionMaxBytes,
+      }));
+    }),
+    forgotten: given.forgottenTopicsData.flatMap(({ topic: name, topicId, partitions }) => {
+      const topic = usesIds ? idText(topicId) : name;
+      return partitions.map((partition) => ({ topic, partition }));
+    }),
+  };
+}
+
+function nearbyOf(
+  { rackId: rack }: Request,
+  { endpoints }: RequestContext,
+): SessionReader['nearby'] {
   // A broker without a listener of the same name is not in the client's metadata.
   const canReach = (node: NodeId): boolean => endpoints().some(({ nodeId }) => nodeId === node);
-  return topics.flatMap(({ topic, topicId, partitions }) => {
+  return rack === '' ? undefined : { rack, canReach };
+}
+
+function requestsOf(given: Request, context: RequestContext): PartitionFetchRequest[] {
+  const { broker, version } = context;
+  const nearby = nearbyOf(given, context);
+  return given.topics.flatMap(({ topic, topicId, partitions }) => {
     const hasId = version >= IDS_SINCE;
     // With an empty name the broker looks the id up for each partition, and tells what is wrong
     // with it.
@@ -196,16 +265,16 @@ function requestsOf(
       leaderEpoch: currentLeaderEpoch,
       offset: fetchOffset,
       maxBytes: partitionMaxBytes,
-      nearby: rack === '' ? undefined : { rack, offset: fetchOffset, canReach },
+      nearby: nearby && { ...nearby, offset: fetchOffset },
     }));
   });
 }
 
 function responseOf(
-  { partition, fetchOffset }: Request['topics'][number]['partitions'][number],
+  { partition, offset }: Pick<PartitionFetchRequest, 'partition' | 'offset'>,
   { error, offsets, batches, aborts = [], leaderId, leaderEpoch, nearbyId }: FetchResult,
   version: number,
-  isCommitted: boolean,
+  { isolation }: FetchTerms,
 ): PartitionResponse {
   const isOld = error === Errors.KAFKA_STORAGE_ERROR && version < STORAGE_ERROR_SINCE;
   return {
@@ -217,9 +286,9 @@ function responseOf(
     divergingEpoch: null,
     currentLeader: leaderId === -1 ? null : { leaderId, leaderEpoch },
     snapshotId: null,
-    abortedTransactions: isCommitted ? aborts : null,
+    abortedTransactions: isolation === 'read_committed' ? aborts : null,
     preferredReadReplica: nearbyId ?? -1,
-    records: batchesToSend(batches, fetchOffset, version),
+    records: batchesToSend(batches, offset, version),
   };
 }
 

@@ -158,8 +158,8 @@ test('an id that no topic has is told as such', async () => {
   expect(first(await fetch(world, 13, request)).errorCode).toBe(100);
 });
 
-test('there are no sessions: who goes on with one is told so, who ends or begins one is answered', async () => {
-  const world = await open();
+test('with sessions turned off: who goes on with one is told so, who ends or begins one is answered', async () => {
+  const world = await open({ 'max.incremental.fetch.session.cache.slots': '0' });
   for (const sessionId of [0, 5]) {
     const going = await fetch(world, 12, requestOf([{}], { sessionId, sessionEpoch: 1 }));
     expect(going).toMatchObject({ errorCode: 70, responses: [] });

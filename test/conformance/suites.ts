@@ -14,6 +14,7 @@ import { securitySuite } from './deploy/security.ts';
 import { celerySuite } from './examples/celery.ts';
 import { exampleSuite } from './examples/commands.ts';
 import { schemaRegistrySuite } from './examples/schema-registry.ts';
+import { fetchSessionSuite } from './kafka/access/fetch-sessions.ts';
 import { accessSuite } from './kafka/access/suite.ts';
 import { besideKafkaSuite } from './kafka/beside-kafka/suite.ts';
 import { CLIENTS } from './kafka/clients.ts';
@@ -121,6 +122,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     dump: of(dumpSuite),
     'group-rules': of(groupRulesSuite),
     access: of(accessSuite),
+    'fetch-sessions': of(fetchSessionSuite),
     'beside-kafka': of(besideKafkaSuite),
     cluster: of(clusterSuite),
     'event-store': of(eventStoreSuite),

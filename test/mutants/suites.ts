@@ -271,6 +271,10 @@ const all: readonly Suite[] = [
   property('group-cluster', 5, 4),
   property('kafka-connection', 1),
   property('kafka-log', 1),
+  vitest('fetch-sessions', [
+    'test/property/kafka-fetch-sessions',
+    'test/unit/kafka/apis/fetch-sessions',
+  ]),
   property('kafka-messages', 1),
   property('key-index', 120),
   vitest('keys', ['test/unit/broker/keys']),

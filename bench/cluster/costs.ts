@@ -3,6 +3,7 @@ import type { Client } from '../../src/client/main.ts';
 import { OpenLoop } from '../load/open-loop.ts';
 import { Saturation } from '../load/saturation.ts';
 import { orderEvent } from '../load/service-events.ts';
+import { IDLE_PARTITIONS } from './idle-partitions.ts';
 import type { ClusterNodes } from './nodes.ts';
 import type { Figures, Measure } from './versions.ts';
 
@@ -17,6 +18,7 @@ export const COSTS: Record<string, Measure> = {
   snappy: { nodes: 1, run: (client, nodes) => decoding(client, nodes, 'snappy') },
   linger: { nodes: 3, run: lingering },
   zod: { nodes: 1, run: validating },
+  ...IDLE_PARTITIONS,
 };
 
 export const costMeasures = (parts: readonly string[]): [string, Measure][] =>

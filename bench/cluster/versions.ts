@@ -14,6 +14,7 @@ export type Figures = Record<string, number>;
 
 export interface Measure {
   readonly nodes: number;
+  readonly settings?: readonly string[];
   /** The connections that pass a delaying proxy. */
   readonly far?: { readonly link: keyof typeof PORTS; readonly roundTripMs: number };
   /** The client is that of the nodes' version. */
@@ -58,7 +59,7 @@ async function onCluster(parent: string, entry: string, measure: Measure): Promi
   if (roundTripMs > 0) cleanup.use(await startDelayProxy(routes));
   const nodes = new ClusterNodes(folder, ids, loopback, {
     program: [entry],
-    settings: [`${link}.advertised.listener=HOST:${port}`],
+    settings: [`${link}.advertised.listener=HOST:${port}`, ...(measure.settings ?? [])],
     ...(link === 'peer' && { voterPort: port }),
   });
   cleanup.defer(() => nodes.close());

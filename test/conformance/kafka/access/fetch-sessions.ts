@@ -2,6 +2,7 @@ import { deepStrictEqual, doesNotMatch, notStrictEqual, strictEqual } from 'node
 import { spawn } from 'node:child_process';
 import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '../../../../src/client/main.ts';
 import { ClusterProcesses, LONG_SESSIONS, until } from '../../../support/cluster-processes.ts';
 import { KafkaCaller } from '../../../support/kafka-caller.ts';
 import { KafkaFetcher } from '../../../support/kafka-fetcher.ts';
@@ -20,7 +21,7 @@ const here = import.meta.dirname;
 const PARTITIONS = [0, 1, 2, 3];
 
 /** Each takes a server and a topic, and prints `value …` and `error …` until it is killed. */
-const READERS: Record<string, () => Promise<Program>> = {
+export const READERS: Record<string, () => Promise<Program>> = {
   async Java() {
     const classPath = javaClassPath(join(here, 'java/')).join(delimiter);
     return { file: 'java', args: [...JVM_FLAGS, '-cp', classPath, 'Tail'] };
@@ -48,9 +49,13 @@ async function prepare() {
     node.kafkaAddress = `PLAINTEXT://${node.kafkaAddress},SASL_PLAINTEXT://${sasl.get(id)}`;
   }
   await cluster.start(1, 2);
-  const client = stack.use(await cluster.connect());
-  await client.admin().createUser('rival', PASSWORD);
-  await client.admin().grant({ user: '*', admin: true });
+  await using anonymous = await cluster.connect();
+  await anonymous.admin().createUser('rival', PASSWORD);
+  await anonymous.admin().grant(['rival', 'ANONYMOUS'].map((user) => ({ user, admin: true })));
+  const brokers = [cluster.node(1).address];
+  const client = stack.use(
+    await connect({ brokers, auth: { username: 'rival', password: PASSWORD } }),
+  );
   await client.admin().alterBrokerConfigs({ set: { 'access.mode': 'enforce' } });
   const owned = stack.move();
   return { cluster, client, sasl, [Symbol.asyncDispose]: () => owned.disposeAsync() };
@@ -122,18 +127,16 @@ async function readThrough(topic: string, { cluster, client, sasl }: Prepared): 
   await readsAll('at first');
   for (const round of [1, 2]) {
     await hasSession();
+    // If franz-go asked while the cache is full, it would never ask for a session again.
+    child.kill('SIGSTOP');
     await evict(sasl.get(1)!, topic);
+    child.kill('SIGCONT');
     await readsAll(`after eviction ${round}`);
-  }
-  await evict(sasl.get(2)!, topic);
-  for (const id of [2, 1]) {
-    await moveTo(id);
-    await readsAll(`from node ${id}`);
   }
   await hasSession();
   doesNotMatch(output.text, /^error/m);
 
-  const denial = { user: '*', operation: 'Read', topic, deny: true } as const;
+  const denial = { user: 'ANONYMOUS', operation: 'Read', topic, deny: true } as const;
   await admin.grant(denial);
   await until('the idle reader is refused', () => /^error.*authoriz/im.test(output.text));
   await write();
@@ -141,6 +144,12 @@ async function readThrough(topic: string, { cluster, client, sasl }: Prepared): 
   strictEqual(values().length, sent.length - PARTITIONS.length);
   await admin.revoke(denial);
   await readsAll('with the right again');
+
+  await evict(sasl.get(2)!, topic);
+  for (const id of [2, 1]) {
+    await moveTo(id);
+    await readsAll(`from node ${id}`);
+  }
 }
 
 export const fetchSessionSuite: Suite<Prepared> = {

@@ -8,6 +8,7 @@ import {
   NO_LEADER_EPOCH,
   type NodeId,
   type Offset,
+  offsetAfter,
   type TopicId,
   type TopicPartition,
 } from '../model/ids.ts';
@@ -92,6 +93,8 @@ export class Partition {
     lastStable: new OffsetWaiters(),
     logStart: new OffsetWaiters(),
   };
+  /** Made on demand, as most partitions never have one. */
+  #startWatchers: Set<OffsetWaiter> | undefined;
   #leader: LeaderRole | null = null;
   /** The response while this broker does not lead. */
   #notLedError: ProtocolError = Errors.NOT_LEADER_OR_FOLLOWER;
@@ -120,6 +123,7 @@ export class Partition {
       this.#advance();
       this.follower.onProgress();
       this.#leader?.offsetsMoved();
+      for (const watcher of [...(this.#startWatchers ?? [])]) watcher.settle(null);
     };
     log.mayDropTombstones = (endOffset) => this.#leader?.mayDropTombstones(endOffset) ?? true;
   }
@@ -340,6 +344,31 @@ export class Partition {
     this.#waiters.logStart.add(waiter);
     this.onBusy();
     this.#advance();
+  }
+
+  /**
+   * Calls `listener` once, when one of `offsets` moves or readers are no longer served. The
+   * returned function cancels that.
+   */
+  whenChanged(listener: OffsetWaiter['settle']): () => void {
+    const cancel = (): void => {
+      this.stopWaiting(waiter);
+      this.#startWatchers!.delete(waiter);
+    };
+    const waiter: OffsetWaiter = {
+      // The last stable offset moves only with one of the other two.
+      offset: offsetAfter(this.highWatermark, 1),
+      deadlineMs: Number.POSITIVE_INFINITY,
+      settle: (error) => {
+        if (!this.#startWatchers!.has(waiter)) return;
+        cancel();
+        listener(error);
+      },
+    };
+    this.#startWatchers ??= new Set();
+    this.#startWatchers.add(waiter);
+    this.whenReadable(waiter, 'read_uncommitted');
+    return cancel;
   }
 
   /** Forgets a reader that no longer waits. */

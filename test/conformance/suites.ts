@@ -151,6 +151,7 @@ export const LONG: readonly string[] = [
   'more-clients',
   'group-rules',
   'access',
+  'fetch-sessions',
   'copied-store',
   'pipeline',
   'queue',

@@ -39,8 +39,8 @@ export interface PartitionFetchRequest extends PartitionClaim {
 /** The partitions of one round of reads. */
 export interface FetchSelection {
   readonly requests: readonly PartitionFetchRequest[];
-  /** Partitions that are known to have nothing new. The fetch only waits for them. */
-  readonly idle: readonly PartitionEnd[];
+  /** Set if idle partitions were left out. It adds each of them to `wait` once it has changed. */
+  readonly watchIdle?: ((wait: Pick<FetchWait, 'add'>) => void) | undefined;
   /** Tells the replica that has served `requests[at]`. */
   onRead?(at: number, replica: Partition): void;
 }
@@ -127,7 +127,7 @@ export class FetchOnce {
   readonly #select: () => FetchSelection;
   readonly #terms: FetchTerms;
   #deadlineMs: number;
-  #selection: FetchSelection = { requests: [], idle: [] };
+  #selection: FetchSelection = { requests: [] };
   #wait: FetchWait | null = null;
   #isCancelled = false;
   /** The loads from the bucket that the last round of reads has met. */
@@ -143,7 +143,7 @@ export class FetchOnce {
     this.#timers = timers;
     this.#clock = clock;
     this.#lookup = lookup;
-    this.#select = typeof source === 'function' ? source : () => ({ requests: source, idle: [] });
+    this.#select = typeof source === 'function' ? source : () => ({ requests: source });
     this.#terms = terms;
     this.#deadlineMs = clock.monotonicMs() + terms.maxWaitMs;
     this.answered = this.#respond();
@@ -171,10 +171,9 @@ export class FetchOnce {
     const missingBytes = this.#missingBytes(readings);
     if (missingBytes > 0 && !this.#isCancelled) {
       release(readings);
-      const ends = readings
-        .flatMap(({ end, isCold }) => (isCold ? [] : (end ?? [])))
-        .concat(this.#selection.idle);
-      this.#wait = new FetchWait(this.#timers, ends, missingBytes, this.#restMs);
+      const ends = readings.flatMap(({ end, isCold }) => (isCold ? [] : (end ?? [])));
+      this.#wait = new FetchWait(this.#timers, ends, missingBytes, Math.max(0, this.#restMs));
+      this.#selection.watchIdle?.(this.#wait);
       for (const load of this.#loads) void load.then(() => this.#wait!.stop());
       await this.#wait.ended;
       if (this.#isCancelled) return [];
@@ -191,7 +190,8 @@ export class FetchOnce {
 
   /** How many more bytes to wait for; 0 or less to answer now. */
   #missingBytes(readings: readonly Reading[]): number {
-    if (readings.length + this.#selection.idle.length === 0 || this.#restMs <= 0) return 0;
+    const isEmpty = readings.length === 0 && this.#selection.watchIdle === undefined;
+    if (isEmpty || this.#restMs <= 0) return 0;
     let bytes = 0;
     let hasMore = false;
     for (const reading of readings) {

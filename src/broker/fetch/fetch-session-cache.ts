@@ -108,7 +108,7 @@ export class FetchSessionCache {
   }
 
   /** Returns undefined if the request is to be served without a session. */
-  fetch(
+  serve(
     owner: string,
     request: SessionRequest,
     read: (partitions: IncrementalFetch) => FetchOnce,
@@ -225,6 +225,7 @@ export class FetchSessionCache {
   #close({ id, owner, partitions, pending }: Session): void {
     this.#sessions.delete(id);
     this.#count(owner, -1, -partitions.size);
+    partitions.close();
     // A waiting fetch would keep memory that no limit counts any more.
     pending?.stopWaiting();
   }

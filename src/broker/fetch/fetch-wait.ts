@@ -37,6 +37,12 @@ export class FetchWait {
     for (const end of ends) this.#park(end);
   }
 
+  /** Also waits for a partition that was idle so far; null for one that is no longer served. */
+  add(end: PartitionEnd | null): void {
+    if (end === null) this.#stopSoon();
+    else this.#park(end);
+  }
+
   /** Ends the waiting now. */
   stop(): void {
     this.#isOver = true;

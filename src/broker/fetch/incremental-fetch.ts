@@ -1,9 +1,9 @@
 import { Errors } from '../../model/errors.ts';
-import type { LeaderEpoch, Offset, TopicId } from '../../model/ids.ts';
+import type { Offset, TopicId } from '../../model/ids.ts';
 import type { Isolation, Partition, PartitionOffsets } from '../../replication/partition.ts';
 import type { NearbyClaim } from '../../replication/partition-lookup.ts';
 import type { FetchResult, FetchSelection, PartitionFetchRequest } from './fetch-once.ts';
-import type { PartitionEnd } from './fetch-wait.ts';
+import type { FetchWait, PartitionEnd } from './fetch-wait.ts';
 
 export interface SessionPartition {
   /** The topic's id in a session that uses ids, else its name. */
@@ -36,9 +36,10 @@ interface Entry {
   position: SessionPosition;
   /** What the client was last told; null if the next response must have the partition. */
   reported: PartitionOffsets | null;
-  /** The result of the last lookup, while its inputs are unchanged. */
+  /** The replica that has served the last read. */
   replica: Partition | null;
-  replicaEpoch: LeaderEpoch | null;
+  /** Set while the partition is idle. */
+  unwatch: (() => void) | null;
 }
 
 const NO_ID = new Uint8Array(0);
@@ -46,14 +47,20 @@ const keyOf = ({ topic, partition }: SessionPartition): string => `${partition}/
 
 /**
  * The partitions of one of Kafka's fetch sessions (KIP-227). It decides which of them a fetch must
- * read, and which its response must have. Between requests no partition refers to it.
+ * read, and which its response must have. A partition is idle while the client is at its end and
+ * knows its offsets. It then costs a fetch nothing.
  */
 export class IncrementalFetch {
   readonly usesIds: boolean;
-  /** In the order of reading. */
   readonly #entries = new Map<string, Entry>();
+  /** Those that are not idle, in the order of reading. */
+  readonly #due = new Set<Entry>();
   #lookupInputs: readonly unknown[] = [];
+  #isolation: Isolation = 'read_uncommitted';
   #selected: Entry[] = [];
+  /** Is told of the idle partitions that change after the last selection. */
+  #wait: Pick<FetchWait, 'add'> | undefined;
+  #isClosed = false;
 
   constructor(usesIds: boolean) {
     this.usesIds = usesIds;
@@ -66,36 +73,51 @@ export class IncrementalFetch {
   update(positions: readonly SessionPosition[], forgotten: readonly SessionPartition[]): void {
     for (const position of positions) {
       const key = keyOf(position);
-      const reported = this.#entries.get(key)?.reported ?? null;
-      this.#entries.set(key, { position, reported, replica: null, replicaEpoch: null });
+      const entry = this.#entries.get(key) ?? {
+        position,
+        reported: null,
+        replica: null,
+        unwatch: null,
+      };
+      entry.position = position;
+      this.#entries.set(key, entry);
+      this.#wake(entry);
     }
-    for (const each of forgotten) this.#entries.delete(keyOf(each));
+    for (const key of forgotten.map(keyOf)) {
+      const entry = this.#entries.get(key);
+      if (entry === undefined) continue;
+      entry.unwatch?.();
+      this.#due.delete(entry);
+      this.#entries.delete(key);
+    }
+  }
+
+  /** Stops watching the partitions. A fetch that has begun can still finish. */
+  close(): void {
+    this.#isClosed = true;
+    this.#wakeAll();
   }
 
   /** Leaves out the partitions whose read would tell the client nothing new. */
   select(reader: SessionReader): FetchSelection {
-    const { isolation } = reader;
-    const inputs = [...reader.lookupInputs(), reader.nearby?.rack];
-    const isSame = inputs.every((input, at) => input === this.#lookupInputs[at]);
+    const inputs = [...reader.lookupInputs(), reader.nearby?.rack, reader.isolation];
+    if (inputs.some((input, at) => input !== this.#lookupInputs[at])) this.#wakeAll();
     this.#lookupInputs = inputs;
-    const selected: Entry[] = [];
-    const idle: PartitionEnd[] = [];
-    for (const entry of this.#entries.values()) {
-      if (isSame && isIdle(entry, isolation)) {
-        const nextOffset = entry.position.offset as Offset;
-        idle.push({ partition: entry.replica!, nextOffset, isolation });
-      } else {
-        entry.replica = null;
-        selected.push(entry);
-      }
-    }
+    this.#isolation = reader.isolation;
+    const selected = [...this.#due];
     this.#selected = selected;
+    // Partitions may change during the reads, before the fetch begins to wait.
+    const early: (PartitionEnd | null)[] = [];
+    this.#wait = { add: (end) => early.push(end) };
+    const watchIdle: FetchSelection['watchIdle'] = (wait) => {
+      this.#wait = wait;
+      for (const end of early) wait.add(end);
+    };
     return {
       requests: selected.map(({ position }) => this.#requestOf(position, reader)),
-      idle,
+      watchIdle: selected.length < this.size ? watchIdle : undefined,
       onRead(at, replica) {
         selected[at]!.replica = replica;
-        selected[at]!.replicaEpoch = replica.readableEpoch;
       },
     };
   }
@@ -109,14 +131,41 @@ export class IncrementalFetch {
       entry.reported = isServed ? result.offsets : null;
       if (result.bytes > 0) {
         // It is read last next time, so that it cannot use up `maxBytes` again and again.
-        this.#entries.delete(keyOf(position));
-        this.#entries.set(keyOf(position), entry);
-      } else if (areEqual(reported, entry.reported)) {
+        this.#due.delete(entry);
+        this.#due.add(entry);
+      }
+      this.#parkIfIdle(entry);
+      if (result.bytes === 0 && areEqual(reported, entry.reported)) {
         result.release?.();
         return [];
       }
       return { ...position, result };
     });
+  }
+
+  #parkIfIdle(entry: Entry): void {
+    const { replica, position, reported } = entry;
+    const isolation = this.#isolation;
+    entry.replica = null;
+    if (this.#isClosed || replica === null) return;
+    const isAtEnd = replica.readableEnd(isolation) === position.offset;
+    if (!isAtEnd || !areEqual(reported, replica.offsets)) return;
+    this.#due.delete(entry);
+    entry.unwatch = replica.whenChanged((error) => {
+      this.#wake(entry);
+      const end = { partition: replica, nextOffset: position.offset as Offset, isolation };
+      this.#wait?.add(error === null ? end : null);
+    });
+  }
+
+  #wake(entry: Entry): void {
+    entry.unwatch?.();
+    entry.unwatch = null;
+    this.#due.add(entry);
+  }
+
+  #wakeAll(): void {
+    for (const entry of this.#entries.values()) this.#wake(entry);
   }
 
   #requestOf(position: SessionPosition, { nearby, nameOf }: SessionReader): PartitionFetchRequest {
@@ -133,13 +182,6 @@ export class IncrementalFetch {
     };
   }
 }
-
-const isIdle = ({ position, reported, replica, replicaEpoch }: Entry, isolation: Isolation) =>
-  replica !== null &&
-  replicaEpoch !== null &&
-  replica.readableEpoch === replicaEpoch &&
-  replica.readableEnd(isolation) === position.offset &&
-  areEqual(reported, replica.offsets);
 
 const areEqual = (a: PartitionOffsets | null, b: PartitionOffsets | null): boolean =>
   a !== null &&

@@ -138,7 +138,7 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
         nameOf: (id) => liveTopic(replicas.image, id)?.name ?? '',
         lookupInputs: () => [caller, access.staleness, metadata.image, replicas.image],
       };
-      return fetchSessions.fetch(caller.principal, request, (partitions) =>
+      return fetchSessions.serve(caller.principal, request, (partitions) =>
         startFetch(context, () => partitions.select(reader), terms),
       );
     },

@@ -97,6 +97,22 @@ test('a full fetch, or forgetting all partitions, closes the session', async () 
   }
 });
 
+test('forgotten partitions and evicted sessions leave no watcher behind', async () => {
+  const { session, waitIn, replicas } = await open({ [`${CACHE}.partitions`]: '2' });
+  const watchers = new Set();
+  for (const partition of [0, 1])
+    vi.spyOn(replicas.partition('t', partition), 'whenChanged').mockImplementation((listener) => {
+      watchers.add(listener);
+      return () => watchers.delete(listener);
+    });
+  const ann = await session('ann', at(0, 1));
+  await ann.fetch(at(2), {}, at(1));
+  await waitIn(ann);
+  expect(watchers.size).toBe(1);
+  await session('bob', at(2));
+  expect(watchers.size).toBe(0);
+});
+
 test('partitions take turns under maxBytes', async () => {
   const { session, write } = await open();
   const ann = await session();

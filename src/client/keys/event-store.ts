@@ -186,7 +186,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     signal: AbortSignal | undefined,
   ): AsyncGenerator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, void, undefined> {
     const { codec, client, name: topic } = this.#topic;
-    const key = (await codec.decodeKey(bytes)) as OutputOf<K>;
+    const key = (await orAbort(Promise.resolve(codec.decodeKey(bytes)), signal)) as OutputOf<K>;
     for (const record of records) {
       const pause = client.deps.yielder.pause();
       if (pause !== undefined) await pause;

@@ -53,20 +53,18 @@ export function findByKey(
       const found = await findIn(topic, key, { ...search, partition }, deadline);
       best = merged(best, found, search.backwards).slice(0, search.limit);
     });
+    const decoded = (part: unknown) => orAbort(Promise.resolve(part), options.signal);
     const records = [];
     for (const record of best) {
       const { partition, offset, timestampMs } = record;
-      const value = await orAbort(
-        Promise.resolve(codec.valueOf(record, partition)),
-        options.signal,
-      );
+      const value = await decoded(codec.valueOf(record, partition));
       const headers = headersIn(record);
       records.push({
         topic: name,
         partition,
         offset,
         timestampMs,
-        key: await codec.decodeKey(key.bytes),
+        key: await decoded(codec.decodeKey(key.bytes)),
         value,
         headers,
       });

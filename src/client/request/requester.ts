@@ -116,7 +116,8 @@ export class Requester<
     this.#wasUsed = true;
     this.#send(job, id, deadlineMs, deadline).catch((error: unknown) => deadline.end(error));
     try {
-      return (await this.#resultOf(await deadline.race(replied), deadline)) as OutputOf<R> | null;
+      const reply = await deadline.race(replied);
+      return (await orAbort(this.#resultOf(reply, deadline), signal)) as OutputOf<R> | null;
     } finally {
       deadline.dispose();
       this.#pending.delete(id);

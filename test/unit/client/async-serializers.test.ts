@@ -349,6 +349,7 @@ test('an abort ends the reads of a key whose deserializer hangs', async () => {
   const loops = [table.watch('k', call), store.read('k', call), store.subscribe('k', call)];
   const reads = [
     table.get('k', call),
+    store.entity({ initial: 0, apply: (count) => count + 1 }).load('k', call),
     client.findByKey('rows', 'k', { value, ...call }),
     ...loops.map((loop) => loop.next()),
   ].map(outcomeOf);
@@ -356,6 +357,36 @@ test('an abort ends the reads of a key whose deserializer hangs', async () => {
   abort.abort('aborted');
   const outcomes = Promise.all(reads.map((read) => Promise.race([read, sleep(2_000)])));
   expect(await run(outcomes)).toEqual(reads.map(() => 'aborted'));
+});
+
+test('an abort ends a read whose key deserializer hangs', async () => {
+  const { client, admin, run, sleep } = await open();
+  await run(admin.createEventStore('events'));
+  const key = { serialize: (text) => Buffer.from(text), deserialize: () => new Promise(() => {}) };
+  const store = client.eventStore('events', { key, value: 'string' });
+  await run(store.append('k', ['v'], { expected: 'any' }));
+  const abort = new AbortController();
+  const call = { signal: abort.signal };
+  const reads = [
+    store.read('k', call).next(),
+    store.subscribe('k', call).next(),
+    client.findByKey('events', 'k', { key, ...call }),
+  ].map(outcomeOf);
+  await run(sleep(2_000));
+  abort.abort('aborted');
+  const outcomes = Promise.all(reads.map((read) => Promise.race([read, sleep(2_000)])));
+  expect(await run(outcomes)).toEqual(reads.map(() => 'aborted'));
+});
+
+test("an abort ends a request whose result's deserializer hangs", async () => {
+  const { client, admin, run, sleep } = await open();
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  void client.queue('q', { result: 'string' }).run(() => 'done');
+  const abort = new AbortController();
+  const deserialize = () => new Promise(() => abort.abort('aborted'));
+  const requester = client.requester('q', { result: { serialize: Buffer.from, deserialize } });
+  const outcome = outcomeOf(requester.request({ value: 'v' }, { signal: abort.signal }));
+  expect(await run(Promise.race([outcome, sleep(20_000)]))).toBe('aborted');
 });
 
 describe('a worker', () => {

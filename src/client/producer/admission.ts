@@ -318,6 +318,7 @@ export class Admission {
       this.#awaitsSpace = false;
       this.#admit();
     });
+    this.#sender.wake();
   }
 
   /** False if the buffer is full. */

@@ -73,6 +73,11 @@ export class RecordAccumulator {
     return this.#usedBytes;
   }
 
+  /** True while a record waits for buffer space. */
+  get isFull(): boolean {
+    return this.#spaceFreed !== undefined;
+  }
+
   /** True while a flush is waiting. */
   get isFlushing(): boolean {
     return this.#flushes.size > 0;

@@ -246,13 +246,14 @@ export class Sender {
    */
   #fill(connection: ProduceConnection, queues: readonly PartitionQueue[], nowMs: number): void {
     const { accumulator, metadata } = this.#deps;
+    // In a full buffer no batch can grow.
+    const lingers = this.#settings.alwaysLinger && !accumulator.isFull;
     for (;;) {
       const { isFlushing } = accumulator;
       const urgency = { isFlushing, leaderIsIdle: false, leaderIsBusy: connection.isBusy };
       // Once one batch has lingered, the others share its request and its fsync.
       urgency.leaderIsIdle =
-        connection.isIdle &&
-        (!this.#settings.alwaysLinger || queues.some((queue) => queue.next(nowMs, urgency)));
+        connection.isIdle && (!lingers || queues.some((queue) => queue.next(nowMs, urgency)));
       const entries: ProduceEntry[] = [];
       let bytes = 0;
       for (const queue of queues) {

@@ -261,6 +261,16 @@ test('alwaysLinger holds back records for an idle leader, and sends its partitio
   );
 });
 
+test('alwaysLinger does not hold back a full buffer', async () => {
+  const { cluster, client, run } = await clientWorld();
+  await cluster.addTopic('orders');
+  const limits = { bufferBytes: 64 * 1024, deliveryTimeoutMs: 5_000 };
+  const producer = client.producer({ lingerMs: 1_000, alwaysLinger: true, ...limits });
+  const record = { topic: 'orders', value: new Uint8Array(20_000) };
+  const sent = Array.from({ length: 30 }, () => producer.send(record));
+  expect(await run(Promise.all(sent))).toHaveLength(30);
+});
+
 test('flush of nothing resolves, and so does a flush after a failure', async () => {
   const { cluster, client, run, failure, wire } = await clientWorld();
   await cluster.addTopic('orders');

@@ -236,6 +236,7 @@ const all: readonly Suite[] = [
   vitest('rebalance', ['test/property/rebalance', 'test/unit/cli/commands/cluster/rebalance']),
   vitest('transaction-rules', ['test/unit/transaction']),
   vitest('transaction-shards', ['test/unit/broker/transactions']),
+  vitest('windows', ['test/unit/rpc/grpc/receive-window', 'test/unit/replication/copy-window']),
   vitest('requests', ['test/unit/client/request']),
   vitest('pipelines', ['test/unit/client/transaction/pipeline']),
   property('transaction-log', 60),

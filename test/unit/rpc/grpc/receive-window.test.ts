@@ -36,6 +36,16 @@ test.for([
   },
 );
 
+test('a destroyed connection is neither resized nor pinged, which would throw', async () => {
+  const { listener } = await openGrpc();
+  const session = http2.connect(`http://${listener.address}`);
+  await once(session, 'remoteSettings');
+  session.destroy();
+  const window = new ReceiveWindow(session, 2 * MIB);
+  window.arrived(2 * MIB);
+  expect(window.roundTripMs()).toBe(0);
+});
+
 test('a connection has a small window until one of its calls is admitted', async () => {
   const { transport } = await openGrpc();
   const admit = ({ authorization }) => {
@@ -87,6 +97,8 @@ test('what a distant client sends to a paused call is charged, and a full pool e
   server.stream.pause();
   pool.reserve({ destroy: expect.unreachable }, ['a smaller owner'], 3 * MIB);
   send(stream, 16);
+  await until('the pool has filled', () => client.closes.length > 0 || pool.freeBytes < 0);
+  expect(pool.freeBytes).toBeGreaterThanOrEqual(0);
   expect((await client.closed()).errorCode).toBe(Errors.BROKER_OVERLOADED.code);
   expect(pool.usedBytes()).toBe(3 * MIB);
 });

@@ -37,6 +37,7 @@ export function windowOf(session: Session, bytes: number): ReceiveWindow {
 export class ReceiveWindow {
   readonly #session: Session;
   #bytes = 0;
+  #maxBytes = MAX_WINDOW_BYTES;
   /** Since the last ping. */
   #arrivedBytes = 0;
   /** Longer samples have waited behind data, or for a busy peer. */
@@ -58,6 +59,14 @@ export class ReceiveWindow {
     });
   }
 
+  /** Limits the windows of streams from now on. That of the connection buffers nothing. */
+  limitTo(bytes: number): void {
+    this.#maxBytes = bytes;
+    if (this.#bytes <= bytes || !this.#isOpen) return;
+    this.#bytes = bytes;
+    this.#session.settings({ initialWindowSize: bytes });
+  }
+
   /** As in `CallContext`. */
   roundTripMs(): number {
     if (this.#shortestMs >= 1) this.#ping(() => {});
@@ -65,7 +74,7 @@ export class ReceiveWindow {
   }
 
   get #isNarrow(): boolean {
-    return this.#bytes < Math.min(MAX_WINDOW_BYTES, this.#shortestMs * WINDOW_BYTES_PER_MS);
+    return this.#bytes < Math.min(this.#maxBytes, this.#shortestMs * WINDOW_BYTES_PER_MS);
   }
 
   get #isOpen(): boolean {

@@ -46,6 +46,8 @@ export class UnreadRequests implements UnreadMessages {
 
   destroy(): void {
     this.#isDestroyed = true;
+    // Otherwise a throttled client would send it all again at once, and lose its next call, too.
+    this.window?.limitTo(SERVER_WINDOW_BYTES);
     this.#endCall();
     while (this.#stream.read() !== null);
     this.#pool?.release(this);

@@ -8,7 +8,7 @@ import { ReceiveWindow } from '../../../../src/rpc/grpc/receive-window.ts';
 import { until } from '../../../support/cluster-processes.ts';
 import { freePort } from '../../../support/ports.ts';
 import { connectOptions, handlers, listenOptions, Recorder, STREAM } from '../transport-world.ts';
-import { closeOpened, opened, openGrpc } from './grpc-world.ts';
+import { closeOpened, echo, opened, openGrpc } from './grpc-world.ts';
 
 afterEach(closeOpened);
 
@@ -74,7 +74,7 @@ async function distant() {
   const client = new Recorder();
   const stream = channel.stream(STREAM, client);
   await until('the stream is open', () => streams.length > 0);
-  return { pool: memory.unreadRequests, client, stream, server: streams[0]! };
+  return { pool: memory.unreadRequests, channel, streams, client, stream, server: streams[0]! };
 }
 
 function send(stream, mib: number, sent = () => {}): void {
@@ -101,6 +101,25 @@ test('what a distant client sends to a paused call is charged, and a full pool e
   expect(pool.freeBytes).toBeGreaterThanOrEqual(0);
   expect((await client.closed()).errorCode).toBe(Errors.BROKER_OVERLOADED.code);
   expect(pool.usedBytes()).toBe(3 * MIB);
+});
+
+test('a connection that has overfilled the pool gets the usual window, and its other calls go on', async () => {
+  const { pool, channel, streams, stream, server } = await distant();
+  send(stream, 30);
+  await until('the window is wide', () => server.messages.length === 30);
+  const evicted = new Recorder();
+  const second = channel.stream(STREAM, evicted);
+  await until('the stream is open', () => streams.length === 2);
+  streams[1]!.stream.pause();
+  send(second, 16);
+  await until('the call has ended', () => evicted.closes.length > 0);
+  send(stream, 10);
+  await until('all is read', () => server.messages.length === 40);
+
+  server.stream.pause();
+  send(stream, 7);
+  for (let count = 0; count < 8; count++) await echo(channel);
+  expect(pool.usedBytes()).toBeLessThan(MIB);
 });
 
 test('a distant server may send more than the usual window ahead', async () => {

@@ -56,6 +56,8 @@ export interface FetchTerms {
   /** The longest wait; 0 or more. */
   readonly maxWaitMs: number;
   readonly isolation: Isolation;
+  /** As in Kafka, the topic's `compression.type` decides, and not the codecs of its batches. */
+  readonly refusesZstd?: boolean;
 }
 
 /** The response for one partition. */
@@ -239,6 +241,10 @@ export class FetchOnce {
     const found = this.#lookup(request);
     if ('refusal' in found) return refused(found.refusal);
     const { partition, nearbyId } = found;
+    if (this.#terms.refusesZstd && partition.log.config.compressionType === 'zstd') {
+      const detail = `topic ${partition.topicPartition.topic} has compression.type=zstd, which needs Fetch version 10 or later`;
+      return refused({ error: Errors.UNSUPPORTED_COMPRESSION_TYPE, detail });
+    }
     if (nearbyId !== undefined) {
       return { response: { ...success(partition), nearbyId }, end: null, hasMore: false };
     }

@@ -136,7 +136,13 @@ export const recordUseCases: UseCaseTable<RecordUseCases> = {
         isolation: terms.isolation,
         nearby,
         nameOf: (id) => liveTopic(replicas.image, id)?.name ?? '',
-        lookupInputs: () => [caller, access.staleness, metadata.image, replicas.image],
+        lookupInputs: () => [
+          caller,
+          access.staleness,
+          metadata.image,
+          replicas.image,
+          terms.refusesZstd,
+        ],
       };
       return fetchSessions.serve(caller.principal, request, (partitions) =>
         startFetch(context, () => partitions.select(reader), terms),

@@ -115,6 +115,7 @@ type Response = MessageOf<typeof response>;
 type PartitionResponse = Response['responses'][number]['partitions'][number];
 
 const IDS_SINCE = 13;
+const ZSTD_SINCE = 10;
 const STORAGE_ERROR_SINCE = 6;
 /** The version of kafkajs. A client with an older one may take a marker for a record. */
 const BLANK_MARKER_SINCE = 11;
@@ -142,6 +143,7 @@ export const fetch: Api = api(
       maxBytes: Math.min(given.maxBytes, context.config.fetchMaxBytes),
       maxWaitMs: Math.min(given.maxWaitMs, context.login.leftMs),
       isolation: given.isolationLevel === READ_COMMITTED ? 'read_committed' : 'read_uncommitted',
+      refusesZstd: context.version < ZSTD_SINCE,
     };
     const isSessionless = given.sessionId === 0 && given.sessionEpoch === NO_SESSION_EPOCH;
     const session = isSessionless

@@ -210,3 +210,18 @@ test('no session keeps memory beyond the limit: by growth, long names or a waiti
   await session('bob', at(0));
   expect(responses).toMatchObject([{ error: Errors.NONE, results: [] }]);
 });
+
+test('a zstd topic needs version 10, with or without a session', async () => {
+  const { world, connect } = await open();
+  await world.createTopic('z', 1, { 'compression.type': 'zstd' });
+  const both = [{ topic: 'z', partition: 0 }, ...at(0)];
+  const codes = async (fetcher: KafkaFetcher, ...args) =>
+    (await fetcher.fetch(...args)).partitions.map(({ errorCode }) => errorCode);
+  const { code } = Errors.UNSUPPORTED_COMPRESSION_TYPE;
+  for (const version of [4, 9])
+    expect(await codes(connect('ann', version), both)).toEqual([code, 0]);
+  const ann = connect('ann', 10);
+  expect(await codes(ann, both)).toEqual([0, 0]);
+  ann.version = 9;
+  expect(await codes(ann)).toEqual([code]);
+});

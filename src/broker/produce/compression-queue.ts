@@ -7,19 +7,20 @@ import type { BatchView } from '../../records/batch-view.ts';
 import { withPayload } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
+import type { Logger } from '../../telemetry/logger.ts';
 
 /** These two bound the memory for decompressed records, and leave threads for the disk. */
 const MAX_RUNNING = 4;
 const MAX_CONTENT_BYTES = 16 * 1024 * 1024;
 
-type Deps = Pick<Env, 'clock' | 'timers' | 'compressor'>;
+type Deps = Pick<Env, 'clock' | 'timers' | 'compressor'> & { readonly logger: Logger };
 
 /**
  * Converts produced batches to the `compression.type` of their topic, in order for each partition.
  * It refuses nothing: a batch that cannot be converted passes as it is, and the log judges it.
  */
 export class CompressionQueue {
-  readonly #compressor: Deps['compressor'];
+  readonly #deps: Deps;
   readonly #slices: TimeSlices;
   /** Resolves when the partition's last queued write is done. */
   readonly #tails = new Map<Partition, Promise<void>>();
@@ -27,9 +28,9 @@ export class CompressionQueue {
   readonly #waiting: (() => void)[] = [];
   #running = 0;
 
-  constructor({ clock, timers, compressor }: Deps) {
-    this.#compressor = compressor;
-    this.#slices = new TimeSlices(clock, timers);
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#slices = new TimeSlices(deps.clock, deps.timers);
   }
 
   /** Whether the batches need converting, or would overtake some that do. */
@@ -42,10 +43,15 @@ export class CompressionQueue {
     return unlessCorrupt(() => splitBatches(records))?.some(isNot(codec)) ?? false;
   }
 
-  /** Calls `append` with the converted batches. Rejects only for an unexpected error. */
+  /**
+   * Calls `append` with the converted batches. Rejects only if that throws.
+   *
+   * @param beginByMs after this monotonic time they pass as they are, so that a backlog drains
+   */
   async add(
     partition: Partition,
     records: Uint8Array,
+    beginByMs: number,
     append: (converted: Uint8Array) => void,
   ): Promise<void> {
     const previous = this.#tails.get(partition);
@@ -55,7 +61,13 @@ export class CompressionQueue {
     if (this.#running < MAX_RUNNING) this.#running++;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
-      const converted = await this.#convertAll(records, partition.log.config);
+      const { clock, logger } = this.#deps;
+      let converted = records;
+      if (clock.monotonicMs() <= beginByMs)
+        converted = await this.#convertAll(records, partition.log.config).catch((err: unknown) => {
+          logger.warn({ err, ...partition.topicPartition }, 'could not compress a batch');
+          return records;
+        });
       await this.#slices.run(() => append(converted));
     } finally {
       const next = this.#waiting.shift();
@@ -98,8 +110,8 @@ export class CompressionQueue {
 
   /** lz4 and snappy take about as long as the log's check of a batch, so they need no thread. */
   #compress(codec: Compression, content: Uint8Array): Uint8Array | Promise<Uint8Array> {
-    if (codec === Compression.gzip) return this.#compressor.compress('gzip', content);
-    if (codec === Compression.zstd) return this.#compressor.compress('zstd', content);
+    if (codec === Compression.gzip) return this.#deps.compressor.compress('gzip', content);
+    if (codec === Compression.zstd) return this.#deps.compressor.compress('zstd', content);
     return compress(codec, content);
   }
 }

@@ -201,7 +201,8 @@ export class Produce {
 
   /**
    * Every check follows the conversion. So for sequences, transactions and elections, the wait is
-   * like a delay in the network.
+   * like a delay in the network. A late batch is appended too: if it is its producer's first, no
+   * sequence check would keep the next one from overtaking it.
    */
   #appendConverted(
     partition: Partition,
@@ -212,9 +213,8 @@ export class Produce {
     const { budget, clock, compression } = this.#deps;
     const append = (converted: Uint8Array): void => {
       const current = this.#find(item, result);
-      const isLate = waiting.acks === 'all' && clock.monotonicMs() > waiting.deadlineMs;
-      if (current !== partition || isLate) {
-        if (current !== undefined) Object.assign(result, isLate ? LATE : REPLACED);
+      if (current !== partition) {
+        if (current !== undefined) Object.assign(result, REPLACED);
         waiting.settled();
         return;
       }
@@ -227,7 +227,9 @@ export class Produce {
       };
       this.#append(partition, { ...item, records }, { ...waiting, settled }, result);
     };
-    compression.add(partition, item.records, append).catch(waiting.failed);
+    // Half of the timeout is left for replication.
+    const beginByMs = (clock.monotonicMs() + waiting.deadlineMs) / 2;
+    compression.add(partition, item.records, beginByMs, append).catch(waiting.failed);
   }
 
   #append(partition: Partition, item: ProduceItem, waiting: Waiting, result: ProduceResult): void {
@@ -396,11 +398,6 @@ const OF_FORMER_NAME: Refused = {
   ok: false,
   error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER,
   detail: 'the producer has used this sequence while the topic had another name',
-};
-
-const LATE: Refusal = {
-  error: Errors.REQUEST_TIMED_OUT,
-  detail: "the batches waited too long for compression; let the producer use the topic's codec",
 };
 
 const REPLACED: Refusal = {

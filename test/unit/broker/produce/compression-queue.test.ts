@@ -117,14 +117,31 @@ test('four partitions are compressed at a time', async () => {
   expect(await outcomes(...begun)).toEqual(begun.map(() => '0 NONE'));
 });
 
-test('a batch is not appended after its timeout, nor to a new topic of the same name', async () => {
-  const { world, begin, outcomes, hold, send } = await open('gzip');
-  let release = hold();
-  const late = begin(batch(), { timeoutMs: 100 });
+// A log takes any first sequence, so it would not notice that a producer's first batch is missing.
+test('a batch keeps its place after its timeout', async () => {
+  const { world, begin, outcomes, hold, stored } = await open('gzip');
+  const release = hold();
+  const begun = [begin(batch(none, 2000, 0), { timeoutMs: 100 }), begin(batch(none, 2000, 1))];
   await world.pass(200);
   release();
-  expect(await outcomes(late, begin(batch()))).toEqual(['-1 REQUEST_TIMED_OUT', '0 NONE']);
-  release = hold();
+  await outcomes(...begun);
+  expect((await stored()).map(({ baseSequence }) => baseSequence)).toEqual([0, 1]);
+  expect(await outcomes(begin(batch(none, 2000, 0)))).toEqual(['0 NONE']);
+});
+
+test('a batch that has waited half of its timeout is stored as sent', async () => {
+  const { world, begin, outcomes, hold, codecs } = await open('gzip');
+  const release = hold();
+  const begun = [begin(batch()), begin(batch(), { timeoutMs: 1000 }), begin(batch())];
+  await world.pass(600);
+  release();
+  expect(await outcomes(...begun)).toEqual(['0 NONE', '1 NONE', '2 NONE']);
+  expect(await codecs()).toEqual([gzip, none, gzip]);
+});
+
+test('a batch is not appended to a new topic of the same name', async () => {
+  const { world, begin, outcomes, hold, send } = await open('gzip');
+  const release = hold();
   const orphan = begin(batch());
   await world.run(world.useCases.deleteTopics([{ name: 't' }]));
   await world.createTopic('t');
@@ -133,11 +150,11 @@ test('a batch is not appended after its timeout, nor to a new topic of the same 
   expect(await send(batch())).toEqual(['0 NONE']);
 });
 
-test('a failed compression fails only its request', async () => {
-  const { send, spy } = await open('gzip');
+test('a batch keeps its place if its compression fails', async () => {
+  const { send, spy, codecs } = await open('gzip');
   spy.mockRejectedValueOnce(new Error('no memory'));
-  await expect(send(batch())).rejects.toThrow('no memory');
-  expect(await send(batch())).toEqual(['0 NONE']);
+  expect(await send(batch(none, 2000, 0), batch(none, 2000, 1))).toEqual(['0 NONE', '1 NONE']);
+  expect(await codecs()).toEqual([none, gzip]);
 });
 
 test("a node's default has no effect", async () => {

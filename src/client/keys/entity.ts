@@ -1,4 +1,3 @@
-import { orAbort } from '../../env/abortable.ts';
 import { type Backoff, backoffMs } from '../../env/backoff.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/entity.ts';
@@ -55,8 +54,8 @@ export class Entity<State, KeyInput, EventInput, Event>
     onlyKnown('`load`', options, { stale: true, signal: true, timeoutMs: true });
     const { client, codec, name } = this.#topic;
     const query = { stale: options.stale ?? false, appendId: '', waitsForSchema: true };
-    const { known } = await client.run('read', `a load from ${name}`, options, (deadline) =>
-      orAbort(this.#states.load(codec.key(key), query, deadline), options.signal),
+    const { known } = await client.run('read', `a load from ${name}`, options, async (deadline) =>
+      client.decoding.wait(this.#states.load(codec.key(key), query, deadline), options.signal),
     );
     return { state: this.#states.reducer.handOut(known), version: known.version };
   }

@@ -1,4 +1,3 @@
-import { orAbort } from '../../env/abortable.ts';
 import type * as api from '../api/event-store.ts';
 import type {
   Appended,
@@ -130,7 +129,11 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       if (page === undefined) return;
       const { erasedVersion = -1 } = page;
       if (after !== undefined && erasedVersion > after) await onErase(erasedVersion);
-      yield* this.#recordsOf(encoded, page, options.signal);
+      try {
+        yield* this.#recordsOf(encoded, page, options.signal);
+      } catch (error) {
+        this.#topic.client.decoding.throwUnlessClosed(error);
+      }
       const last = page.records.at(-1)?.offset ?? page.erasedVersion;
       if (last !== undefined) after = Math.max(last, after ?? 0);
     }
@@ -186,15 +189,13 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     signal: AbortSignal | undefined,
   ): AsyncGenerator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, void, undefined> {
     const { codec, client, name: topic } = this.#topic;
-    const key = (await orAbort(Promise.resolve(codec.decodeKey(bytes)), signal)) as OutputOf<K>;
+    const key = (await client.decoding.wait(codec.decodeKey(bytes), signal)) as OutputOf<K>;
     for (const record of records) {
       const pause = client.deps.yielder.pause();
       if (pause !== undefined) await pause;
       signal?.throwIfAborted();
-      const decoded = codec.valueOf(record, partition);
-      const value = (
-        isPromise(decoded) ? await orAbort(Promise.resolve(decoded), signal) : decoded
-      ) as OutputOf<V>;
+      const decoded = client.decoding.wait(codec.valueOf(record, partition), signal);
+      const value = (isPromise(decoded) ? await decoded : decoded) as OutputOf<V>;
       const headers = headersIn(record);
       const { offset, timestampMs } = record;
       yield { topic, partition, offset, timestampMs, key, value, headers };

@@ -1,5 +1,4 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
-import { orAbort } from '../../env/abortable.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { FindOptions } from '../api/keys.ts';
@@ -53,7 +52,7 @@ export function findByKey(
       const found = await findIn(topic, key, { ...search, partition }, deadline);
       best = merged(best, found, search.backwards).slice(0, search.limit);
     });
-    const decoded = (part: unknown) => orAbort(Promise.resolve(part), options.signal);
+    const decoded = (part: unknown) => client.decoding.wait(part, options.signal);
     const records = [];
     for (const record of best) {
       const { partition, offset, timestampMs } = record;

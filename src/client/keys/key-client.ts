@@ -6,6 +6,7 @@ import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { Deadline } from '../deadline.ts';
+import { DecodeWaits } from '../decode-waits.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
@@ -39,6 +40,7 @@ export class KeyClient {
   readonly deps: KeyDeps;
   readonly router: KeyRouter;
   readonly warnOnce: (text: string, topic: string) => void;
+  readonly decoding: DecodeWaits = new DecodeWaits();
   readonly appendMutex: KeyedMutex = new KeyedMutex();
   readonly commandMutex: KeyedMutex = new KeyedMutex();
   /** The `apply` whose states are the snapshots of a topic, name and schema. */
@@ -142,6 +144,7 @@ export class KeyClient {
     };
     const giveUp = (): void => end(write);
     end(read);
+    this.decoding.close(closedError('client'));
     if (signal?.aborted) giveUp();
     signal?.addEventListener('abort', giveUp);
     if (write.size > 0) await this.#written.promise;

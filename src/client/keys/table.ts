@@ -1,10 +1,8 @@
-import { orAbort } from '../../env/abortable.ts';
 import type { Version, Written } from '../api/keys.ts';
 import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import type * as api from '../api/table.ts';
 import type { GetOptions, PutOptions, TableEntry } from '../api/table.ts';
 import { argumentError } from '../errors.ts';
-import { isPromise } from '../is-promise.ts';
 import { onlyKnown } from '../options.ts';
 import { Append, checkedExpected, writeNames } from './append.ts';
 import { type Key, type PendingBytes, shownKey } from './key-codec.ts';
@@ -76,7 +74,11 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
       if (page === undefined) return;
       if ((page.version ?? 'none') === seen) continue;
       seen = page.version ?? 'none';
-      yield await this.#entryOf(page, options.signal);
+      try {
+        yield await this.#entryOf(page, options.signal);
+      } catch (error) {
+        this.#topic.client.decoding.throwUnlessClosed(error);
+      }
     }
   }
 
@@ -98,9 +100,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
   ): Promise<TableEntry<OutputOf<V>>> {
     if (record === undefined) return ABSENT;
     const decoded = this.#topic.codec.valueOf(record, partition);
-    const value = (
-      isPromise(decoded) ? await orAbort(Promise.resolve(decoded), signal) : decoded
-    ) as OutputOf<V>;
+    const value = (await this.#topic.client.decoding.wait(decoded, signal)) as OutputOf<V>;
     return { value, version: record.offset };
   }
 

@@ -9,6 +9,7 @@ import type { ClientEnv } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { headerText } from '../consumer/record-headers.ts';
 import { Deadline } from '../deadline.ts';
+import { DecodeWaits } from '../decode-waits.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { milliseconds, onlyKnown, text } from '../options.ts';
@@ -57,6 +58,7 @@ export class Requester<
   readonly #idPrefix: string;
   /** By id. A second reply finds no entry, or one that has its reply. */
   readonly #pending = new Map<string, Pending>();
+  readonly #decoding = new DecodeWaits();
   readonly #closing = new Closing();
   readonly #stopWatching: () => void;
   #reader: ReplyReader | undefined;
@@ -117,7 +119,8 @@ export class Requester<
     this.#send(job, id, deadlineMs, deadline).catch((error: unknown) => deadline.end(error));
     try {
       const reply = await deadline.race(replied);
-      return (await orAbort(this.#resultOf(reply, deadline), signal)) as OutputOf<R> | null;
+      const result = this.#resultOf(reply, deadline);
+      return (await this.#decoding.wait(result, signal)) as OutputOf<R> | null;
     } finally {
       deadline.dispose();
       this.#pending.delete(id);
@@ -224,6 +227,7 @@ export class Requester<
       timer.cancel();
     }
     this.#endAll(closedError('requester'));
+    this.#decoding.close(closedError('requester'));
     this.#stopWatching();
     // Nobody waits for the jobs that it still has.
     await this.#producer.close({ signal: AbortSignal.abort() });

@@ -1,3 +1,4 @@
+import { orAbort } from '../../env/abortable.ts';
 import type { Clock } from '../../env/ports.ts';
 import { unskippedMs } from '../../env/test-time.ts';
 import { AcknowledgeType } from '../../rpc/api/queue-service.ts';
@@ -69,10 +70,11 @@ export class Responder {
     return unskippedMs(this.#deps.env.clock) > deadlineMs;
   }
 
-  async sendResult(request: Request, result: unknown): Promise<void> {
+  async sendResult(request: Request, result: unknown, delivery: Delivery): Promise<void> {
     const isNothing = result === undefined || result === null;
     const bytes = isNothing ? null : this.#encode(result, this.#topic);
-    await this.#send(request, isPromise(bytes) ? await resultBytes(bytes) : bytes, {});
+    const value = isPromise(bytes) ? await orAbort(resultBytes(bytes), delivery.signal) : bytes;
+    await this.#send(request, value, {});
   }
 
   /** Never rejects: the job has its outcome whether its caller hears of it or not. */
@@ -135,14 +137,18 @@ export class Reply {
     this.#delivery = delivery;
     this.#request = request;
     this.#responder = responder;
-    // The worker itself fails a job that takes too long. One that may have crashed it returns.
     delivery.onAbort = () => {
-      const { outcome } = delivery;
-      if (this.type !== undefined || outcome?.type !== AcknowledgeType.retry) return;
-      if (delivery.isLastAttempt && !outcome.crashed)
-        void responder.sendError(request, outcome.error);
-      else responder.reportAttempt(request, outcome.error);
+      if (this.type === undefined) this.#reportAbort();
     };
+  }
+
+  /** The worker itself fails a job that takes too long. One that may have crashed it returns. */
+  #reportAbort(): void {
+    const { outcome, isLastAttempt } = this.#delivery;
+    if (outcome?.type !== AcknowledgeType.retry) return;
+    if (isLastAttempt && !outcome.crashed)
+      void this.#responder.sendError(this.#request, outcome.error);
+    else this.#responder.reportAttempt(this.#request, outcome.error);
   }
 
   /**
@@ -161,8 +167,12 @@ export class Reply {
 
   async #accept(result: unknown): Promise<Error | undefined> {
     try {
-      await this.#responder.sendResult(this.#request, result);
+      await this.#responder.sendResult(this.#request, result, this.#delivery);
     } catch (cause) {
+      if (this.#delivery.isAborted && cause === this.#delivery.signal.reason) {
+        this.#reportAbort();
+        return undefined;
+      }
       this.#responder.warn({ err: cause }, 'a worker cannot store a reply');
       const isPassing = VarveError.is(cause) && (cause.retriable || PASSING.has(cause.code));
       // The work is done, and nobody waits for its result any more.

@@ -5,6 +5,7 @@ import { RecordPuller } from '../consumer/consumer-pullers.ts';
 import { DecodeRetries } from '../consumer/decode-retries.ts';
 import type { Puller } from '../consumer/pull-iterator.ts';
 import { RecordDecoder } from '../consumer/record-decoder.ts';
+import { Deadline } from '../deadline.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { GroupDriver } from '../group/group-driver.ts';
 import { groupSettings } from '../group/group-options.ts';
@@ -133,7 +134,7 @@ export class RunningPipeline {
     try {
       await this.#handler(record, out);
       out.isOver = true;
-      const records = out.records.some(isPromise) ? await Promise.all(out.records) : out.records;
+      const records = out.records.some(isPromise) ? await this.#serialized(out) : out.records;
       this.#results.set(held, record.offset, records as EncodedRecord[]);
     } finally {
       out.isOver = true;
@@ -143,6 +144,15 @@ export class RunningPipeline {
     // One half is committed while the other one fills.
     if (this.#results.bytes >= this.#transactor.settings.bufferBytes / 2)
       void this.#driver.commits.store();
+  }
+
+  /** A serializer that hangs would stop the commits of its partition for ever. */
+  #serialized({ records, signal }: Output): Promise<EncodedRecord[]> {
+    const { deliveryTimeoutMs } = this.#transactor.settings;
+    const subject = "the serializer of a pipeline's output";
+    const deadline = new Deadline(subject, deliveryTimeoutMs, this.#env.timers, signal);
+    deadline.advice = 'the limit is `output.deliveryTimeoutMs`';
+    return deadline.race(Promise.all(records)).finally(() => deadline.dispose());
   }
 
   /**

@@ -441,3 +441,61 @@ describe('a worker', () => {
     expect(await run(requester.request({ value: 40 }))).toBe(42);
   });
 });
+
+describe('a promise that never settles', () => {
+  const never = () => new Promise(() => {});
+  const unreadable = { serialize: (text) => Buffer.from(text), deserialize: never };
+  const unwritable = { serialize: never, deserialize: String };
+
+  test('holds no read of a key after `close`', async () => {
+    const { client, admin, run, sleep } = await open();
+    await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
+    const options = { value: unreadable };
+    const [table, store] = [client.table('rows', options), client.eventStore('events', options)];
+    await run(Promise.all([table.put('k', 'v'), store.append('k', ['v'], { expected: 'any' })]));
+    const reads = [
+      Array.fromAsync(table.watch('k')),
+      Array.fromAsync(store.subscribe('k')),
+      store.read('k').next(),
+      table.get('k'),
+      store.entity({ initial: 0, apply: (count) => count + 1 }).load('k'),
+      client.findByKey('rows', 'k', options),
+    ].map(outcomeOf);
+    await run(sleep(2_000));
+    await run(client.close());
+    const outcomes = Promise.all(reads.map((read) => Promise.race([read, sleep(2_000)])));
+    expect(await run(outcomes)).toEqual(['ok', 'ok', 'CLOSED', 'CLOSED', 'CLOSED', 'CLOSED']);
+  });
+
+  test('holds no request after `close`', async () => {
+    const { client, admin, run, sleep } = await open();
+    await run(admin.createQueue('q', { topics: ['t'] }));
+    void client.queue('q', { result: 'string' }).run(() => 'done');
+    const requester = client.requester('q', { result: unreadable });
+    const outcome = outcomeOf(requester.request({ value: 'v' }));
+    await run(sleep(5_000));
+    await run(requester.close({ signal: AbortSignal.abort() }));
+    expect(await run(Promise.race([outcome, sleep(2_000)]))).toBe('CLOSED');
+  });
+
+  test("fails a pipeline at its output's `deliveryTimeoutMs`", async () => {
+    const { client, run, send, sleep } = await open();
+    await send([1]);
+    const output = { value: unwritable, deliveryTimeoutMs: 40_000 };
+    const { done } = client.pipeline({ group: 'g', topics: ['t'], output }, (_, out) =>
+      out.send({ topic: 't', value: 1 }),
+    );
+    expect(await run(Promise.race([outcomeOf(done), sleep(90_000)]))).toBe('REQUEST_TIMED_OUT');
+  });
+
+  test("fails each attempt at a request's result, and the caller is told", async () => {
+    const { client, admin, run } = await open();
+    await run(admin.createQueue('q', { topics: ['t'], attempts: 2 }));
+    const failed = [];
+    const onError = (_, { attempt }) => void failed.push(attempt);
+    const queue = client.queue('q', { result: unwritable });
+    void queue.run({ concurrency: 1, timeoutMs: 1_000, onError }, () => 'done');
+    const outcome = outcomeOf(client.requester('q').request({ value: 'v' }));
+    expect([await run(outcome), failed]).toEqual(['JOB_FAILED', [1, 2]]);
+  });
+});

@@ -92,6 +92,27 @@ test.for([
   },
 );
 
+test('a cancellation waits for an interrupted plain restore, too', async () => {
+  const { original, standby: target } = await twoSites();
+  await original.cluster.addTopic('t');
+  await original.run(
+    original.producer.schedule({ topic: 't', id: 'a', key: 'k', value: 'a', delayMs: 60_000 }),
+  );
+  await original.backUp();
+  const deps = target.depsOf(target.client);
+  beforeCalls(
+    deps.cluster,
+    ({ path }) => path.endsWith('FinishRestore') && Promise.reject(new Error('killed')),
+  );
+  await expect(target.run(restoreBackup(deps, {}))).rejects.toThrow('killed');
+  const cancelled = target.producer.cancel({ topic: 't', id: 'a' });
+  await target.pass(10_000);
+  await target.restore();
+  await target.run(cancelled);
+  await target.pass(90_000);
+  expect(await target.read('t')).toEqual([]);
+});
+
 test('a cancellation and a replacement that wait at a standby outlast the promotion', async () => {
   const { original, standby, sync, kill } = await followed();
   const record = { topic: 't', key: 'k', delayMs: 60_000 };

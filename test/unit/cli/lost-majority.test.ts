@@ -64,10 +64,10 @@ test('a move that cannot end says why, and what its count lacks', async () => {
 
 test('silent brokers lead nothing, and health begins with the topics of users', async () => {
   const { cluster, admin, run, loseMajority } = await world();
-  await cluster.run(admin.createTopic({ name: '__own', partitionCount: 1 }));
+  await cluster.run(admin.createTopic({ name: '__redrive.q', partitionCount: 1 }));
   loseMajority();
   const brokers = JSON.parse((await run('broker list --json')).stdout);
   expect(brokers.slice(1)).toMatchObject([{ leads: 0 }, { leads: 0 }]);
   const { partitions } = JSON.parse((await run('cluster health --json')).stdout);
-  expect(partitions.map(({ topic }) => topic)).toEqual(['t', 't', 't', '__own']);
+  expect(partitions.map(({ topic }) => topic)).toEqual(['t', 't', 't', '__redrive.q']);
 });

@@ -1,4 +1,5 @@
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
+import type { CallOptions } from '../api/calls.ts';
 import type { Version } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
 import { wholeNumber } from '../options.ts';
@@ -17,8 +18,8 @@ export interface Loaded<State> {
 }
 
 interface LoadQuery extends Pick<Query, 'stale' | 'appendId' | 'maxWaitMs'> {
-  /** True to wait beyond the deadline. A command must not, as it holds up its key and `close`. */
-  readonly waitsForSchema?: boolean;
+  /** Set to wait beyond the deadline. A command must not, as it holds up its key and `close`. */
+  readonly waitsForSchema?: Pick<CallOptions, 'signal'>;
 }
 
 /**
@@ -95,8 +96,12 @@ export class EntityStates<State, Event> {
       const keep = (next: Known<State>): Known<State> =>
         isKept ? this.keep(key, next, !more) : next;
       if (records.length === 0) known = keep(known);
-      else if (waitsForSchema) known = keep(await this.after(key, known, records, partition));
-      else known = await deadline.race(this.after(key, known, records, partition).then(keep));
+      else {
+        const next = this.after(key, known, records, partition).then(keep);
+        known = await (waitsForSchema
+          ? this.#topic.client.decoding.wait(next, waitsForSchema.signal)
+          : deadline.race(next));
+      }
       if (!more) return { known, version: known.version, partition, appendVersion };
     }
   }

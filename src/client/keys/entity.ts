@@ -53,9 +53,9 @@ export class Entity<State, KeyInput, EventInput, Event>
   ): Promise<EntityState<State>> {
     onlyKnown('`load`', options, { stale: true, signal: true, timeoutMs: true });
     const { client, codec, name } = this.#topic;
-    const query = { stale: options.stale ?? false, appendId: '', waitsForSchema: true };
-    const { known } = await client.run('read', `a load from ${name}`, options, async (deadline) =>
-      client.decoding.wait(this.#states.load(codec.key(key), query, deadline), options.signal),
+    const query = { stale: options.stale ?? false, appendId: '', waitsForSchema: options };
+    const { known } = await client.run('read', `a load from ${name}`, options, (deadline) =>
+      this.#states.load(codec.key(key), query, deadline),
     );
     return { state: this.#states.reducer.handOut(known), version: known.version };
   }

@@ -133,6 +133,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
         yield* this.#recordsOf(encoded, page, options.signal);
       } catch (error) {
         this.#topic.client.decoding.throwUnlessClosed(error);
+        return;
       }
       const last = page.records.at(-1)?.offset ?? page.erasedVersion;
       if (last !== undefined) after = Math.max(last, after ?? 0);

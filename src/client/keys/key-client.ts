@@ -6,7 +6,7 @@ import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { Deadline } from '../deadline.ts';
-import { DecodeWaits } from '../decode-waits.ts';
+import type { DecodeWaits } from '../decode-waits.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
@@ -24,11 +24,15 @@ const MAX_TIMEOUT_MS = 300_000;
 /** How long `close` waits for snapshots. They only save time. */
 const LAST_SAVES_MS = 5_000;
 
+/** How long a read may take to decode a record that it has fetched before `close`. */
+const LAST_DECODE_MS = 1_000;
+
 export interface KeyDeps {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly logger: Logger;
+  readonly decoding: DecodeWaits;
   readonly yielder: EventLoopYielder;
   readonly limits: ProducerLimits;
 }
@@ -40,7 +44,7 @@ export class KeyClient {
   readonly deps: KeyDeps;
   readonly router: KeyRouter;
   readonly warnOnce: (text: string, topic: string) => void;
-  readonly decoding: DecodeWaits = new DecodeWaits();
+  readonly decoding: DecodeWaits;
   readonly appendMutex: KeyedMutex = new KeyedMutex();
   readonly commandMutex: KeyedMutex = new KeyedMutex();
   /** The `apply` whose states are the snapshots of a topic, name and schema. */
@@ -58,6 +62,7 @@ export class KeyClient {
 
   constructor(deps: KeyDeps) {
     this.deps = deps;
+    this.decoding = deps.decoding;
     this.warnOnce = readBackWarnings(deps.logger);
     this.router = new KeyRouter(deps.env, deps.channels, deps.metadata, deps.limits.maxBatchBytes);
   }
@@ -144,7 +149,7 @@ export class KeyClient {
     };
     const giveUp = (): void => end(write);
     end(read);
-    this.decoding.close(closedError('client'));
+    this.decoding.close(closedError('client'), LAST_DECODE_MS);
     if (signal?.aborted) giveUp();
     signal?.addEventListener('abort', giveUp);
     if (write.size > 0) await this.#written.promise;

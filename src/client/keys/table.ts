@@ -78,6 +78,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
         yield await this.#entryOf(page, options.signal);
       } catch (error) {
         this.#topic.client.decoding.throwUnlessClosed(error);
+        return;
       }
     }
   }

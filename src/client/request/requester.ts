@@ -58,7 +58,7 @@ export class Requester<
   readonly #idPrefix: string;
   /** By id. A second reply finds no entry, or one that has its reply. */
   readonly #pending = new Map<string, Pending>();
-  readonly #decoding = new DecodeWaits();
+  readonly #decoding: DecodeWaits;
   readonly #closing = new Closing();
   readonly #stopWatching: () => void;
   #reader: ReplyReader | undefined;
@@ -84,6 +84,7 @@ export class Requester<
     if (queue === '') throw argumentError('the name of a queue must not be empty');
     this.#env = env;
     this.#deps = deps;
+    this.#decoding = new DecodeWaits(env.timers);
     this.#decode = decoderOf(result, 'result');
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
     this.#topics = new QueueTopics(queue, env, deps);
@@ -227,7 +228,7 @@ export class Requester<
       timer.cancel();
     }
     this.#endAll(closedError('requester'));
-    this.#decoding.close(closedError('requester'));
+    this.#decoding.close(closedError('requester'), 0);
     this.#stopWatching();
     // Nobody waits for the jobs that it still has.
     await this.#producer.close({ signal: AbortSignal.abort() });

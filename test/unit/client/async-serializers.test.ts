@@ -467,6 +467,20 @@ describe('a promise that never settles', () => {
     expect(await run(outcomes)).toEqual(['ok', 'ok', 'CLOSED', 'CLOSED', 'CLOSED', 'CLOSED']);
   });
 
+  test('holds no `close` that waits for the read of a projection', async () => {
+    const { client, admin, run, send, sleep } = await open();
+    await run(admin.createTable('rows'));
+    const table = client.table('rows', { value: unreadable });
+    await run(table.put('k', 'v'));
+    await send([1]);
+    const saved = [];
+    const store = { load: async () => undefined, save: async (one) => void saved.push(one) };
+    client.projection('t', { initial: 0, apply: () => table.get('k'), store });
+    await run(sleep(2_000));
+    expect(await run(Promise.race([outcomeOf(client.close()), sleep(90_000)]))).toBe('ok');
+    expect(saved).toEqual([]);
+  });
+
   test('holds no request after `close`', async () => {
     const { client, admin, run, sleep } = await open();
     await run(admin.createQueue('q', { topics: ['t'] }));
@@ -498,4 +512,16 @@ describe('a promise that never settles', () => {
     const outcome = outcomeOf(client.requester('q').request({ value: 'v' }));
     expect([await run(outcome), failed]).toEqual(['JOB_FAILED', [1, 2]]);
   });
+});
+
+test('`close` lets a read decode the events that it has fetched', async () => {
+  const { client, admin, run, sleep, slow } = await open();
+  await run(admin.createEventStore('events'));
+  const value = { ...slow, deserialize: (bytes) => sleep(20).then(() => numberOf(bytes)) };
+  const store = client.eventStore('events', { value });
+  await run(store.append('k', [1, 2, 3], { expected: 'any' }));
+  const events = store.read('k');
+  await run(events.next());
+  await run(client.close());
+  expect(await run(Array.fromAsync(events, (event) => event.value))).toEqual([2, 3]);
 });

@@ -37,9 +37,4 @@ export class DecodeWaits {
     this.#graceMs = graceMs;
     for (const restart of this.#restarts) restart();
   }
-
-  /** For subscriptions, which end without an error at `close`. */
-  throwUnlessClosed(error: unknown): void {
-    if (this.#closed === undefined || error !== this.#closed) throw error;
-  }
 }

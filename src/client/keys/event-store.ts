@@ -132,7 +132,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       try {
         yield* this.#recordsOf(encoded, page, options.signal);
       } catch (error) {
-        this.#topic.client.decoding.throwUnlessClosed(error);
+        this.#topic.client.throwUnlessClosed(error);
         return;
       }
       const last = page.records.at(-1)?.offset ?? page.erasedVersion;

@@ -71,6 +71,14 @@ export class KeyClient {
     return this.#isClosed;
   }
 
+  /**
+   * Subscriptions end without an error at `close`, but not while it waits for handlers: a handler
+   * would return as if it had done its work, and its record would be committed.
+   */
+  throwUnlessClosed(error: unknown): void {
+    if (!this.#isClosed || Object(error).code !== 'CLOSED') throw error;
+  }
+
   /** An id that no other write has. Random bytes for each write would take a tenth of its time. */
   newId(): string {
     this.#idPrefix ??= Buffer.from(this.deps.env.random.bytes(12)).toString('base64url');

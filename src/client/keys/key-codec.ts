@@ -2,6 +2,7 @@ import type { RecordHeader } from '../../records/record.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { EventHeaders, KeyedOptions } from '../api/keys.ts';
 import type { Serialization } from '../api/serialization.ts';
+import type { DecodeWaits } from '../decode-waits.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import type { ReadBack } from '../json-encoders.ts';
@@ -116,11 +117,15 @@ export class KeyCodec {
     return { values, headers };
   }
 
-  async valuesOf(records: readonly KeyRecord[], partition: number): Promise<unknown[]> {
+  async valuesOf(
+    records: readonly KeyRecord[],
+    partition: number,
+    waits?: DecodeWaits,
+  ): Promise<unknown[]> {
     const values = [];
     for (const record of records) {
       const value = this.valueOf(record, partition);
-      values.push(isPromise(value) ? await value : value);
+      values.push(isPromise(value) ? await (waits?.wait(value, undefined) ?? value) : value);
     }
     return values;
   }

@@ -77,7 +77,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
       try {
         yield await this.#entryOf(page, options.signal);
       } catch (error) {
-        this.#topic.client.decoding.throwUnlessClosed(error);
+        this.#topic.client.throwUnlessClosed(error);
         return;
       }
     }

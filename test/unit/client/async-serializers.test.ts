@@ -481,6 +481,27 @@ describe('a promise that never settles', () => {
     expect(saved).toEqual([]);
   });
 
+  test.each(['watch', 'subscribe'])('skips no record whose handler is in `%s`', async (call) => {
+    const { client, admin, run, send, sleep } = await open();
+    await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
+    const options = { value: unreadable };
+    const [table, events] = [client.table('rows', options), client.eventStore('events', options)];
+    await run(Promise.all([table.put('k', 'v'), events.append('k', ['v'], { expected: 'any' })]));
+    await send([1]);
+    const saved = [];
+    const store = { load: async () => undefined, save: async (one) => void saved.push(one) };
+    const apply = async (state) => {
+      for await (const { value } of call === 'watch' ? table.watch('k') : events.subscribe('k')) {
+        state.push(value);
+        break;
+      }
+    };
+    client.projection('t', { initial: [], apply, store });
+    await run(sleep(2_000));
+    await run(client.close());
+    expect(saved).toEqual([]);
+  });
+
   test('holds no request after `close`', async () => {
     const { client, admin, run, sleep } = await open();
     await run(admin.createQueue('q', { topics: ['t'] }));
@@ -524,4 +545,16 @@ test('`close` lets a read decode the events that it has fetched', async () => {
   await run(events.next());
   await run(client.close());
   expect(await run(Array.fromAsync(events, (event) => event.value))).toEqual([2, 3]);
+});
+
+test('`close` lets a load decode a long page', async () => {
+  const { client, admin, run, sleep, slow } = await open();
+  await run(admin.createEventStore('events'));
+  const value = { ...slow, deserialize: (bytes) => sleep(50).then(() => numberOf(bytes)) };
+  const store = client.eventStore('events', { value });
+  await run(store.append('k', numbers(0, 100), { expected: 'any' }));
+  const loading = store.entity({ initial: 0, apply: (count) => count + 1 }).load('k');
+  await run(sleep(1_000));
+  const [{ state }] = await run(Promise.all([loading, client.close()]));
+  expect(state).toBe(100);
 });

@@ -72,16 +72,16 @@ test('the views count more partitions than one call asks for', async () => {
 
 test('the problems of users come before those of internal topics', async () => {
   const { call, make, pass, cluster } = await consoleWorld([1, 2, 3]);
-  await make('createTopic', { topic: '__own', partitions: 3, replicationFactor: 1 });
+  await make('createTopic', { topic: '__redrive.q', partitions: 3, replicationFactor: 1 });
   cluster.crash(3);
   await pass(15_000);
   const { troubled } = await call('cluster', {});
-  expect(troubled.map(({ topic }) => topic)).toEqual(['t', 't', 't', '__own']);
+  expect(troubled.map(({ topic }) => topic)).toEqual(['t', 't', 't', '__redrive.q']);
   expect((await call('health', {})).problems).toMatchObject([
     { kind: 'partition-offline' },
     { kind: 'under-replicated' },
     { kind: 'broker-down' },
-    { kind: 'few-copies', partitions: ['__own-0', '__own-1', '__own-2'] },
+    { kind: 'few-copies', partitions: ['__redrive.q-0', '__redrive.q-1', '__redrive.q-2'] },
   ]);
 });
 

@@ -6,6 +6,8 @@ import { AsyncLocalStorage } from 'node:async_hooks';
  */
 export interface AsyncScope {
   readonly isOver: boolean;
+  /** Whether the code is running, and its return would be committed even after `close`. */
+  mayCommit?(): boolean;
 }
 
 const storage = new AsyncLocalStorage<readonly AsyncScope[]>();

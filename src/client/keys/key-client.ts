@@ -1,4 +1,5 @@
 import { orAbort } from '../../env/abortable.ts';
+import { currentScopes } from '../../env/async-scopes.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
@@ -72,11 +73,12 @@ export class KeyClient {
   }
 
   /**
-   * Subscriptions end without an error at `close`, but not while it waits for handlers: a handler
-   * would return as if it had done its work, and its record would be committed.
+   * Subscriptions end without an error at `close`, but not while it waits for handlers, nor in
+   * one that outlasts it: the handler would return as if it had done its work, and be committed.
    */
   throwUnlessClosed(error: unknown): void {
     if (!this.#isClosed || Object(error).code !== 'CLOSED') throw error;
+    if (currentScopes().some((scope) => scope.mayCommit?.())) throw error;
   }
 
   /** An id that no other write has. Random bytes for each write would take a tenth of its time. */

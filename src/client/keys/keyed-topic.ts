@@ -3,7 +3,7 @@ import { beginsAppend } from '../../records/append-id.ts';
 import type { KeyRead, KeyRecord, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { Deadline } from '../deadline.ts';
-import { argumentError, VarveError } from '../errors.ts';
+import { argumentError, closedError, VarveError } from '../errors.ts';
 import { topicName } from '../options.ts';
 import { Retry } from '../retry.ts';
 import type { KeyClient } from './key-client.ts';
@@ -162,6 +162,7 @@ export class KeyedTopic {
         this.#isInterrupted = true;
       }
     }
+    this.client.throwUnlessClosed(closedError('client'));
     return undefined;
   }
 

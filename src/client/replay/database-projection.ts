@@ -47,7 +47,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   readonly #milestones = new Milestones();
   readonly #stop = new AbortController();
   /** All that the writer calls runs within it. */
-  readonly #scope = { isOver: false };
+  readonly #scope = { isOver: false, mayCommit: (): boolean => !this.#scope.isOver };
 
   /** `Client.databaseProjection` makes them. */
   constructor(options: AnyDatabaseOptions, deps: ProjectionDeps) {
@@ -78,7 +78,13 @@ export class DatabaseProjection implements api.DatabaseProjection {
       ? new ElectedWriter(options, { ...deps, ...writerDeps })
       : new SoleWriter(options, { ...deps, ...writerDeps });
     const running = runInScope(this.#scope, () => this.#writer.run());
-    running.then(this.#milestones.done.resolve, (error: unknown) => this.#failed(error));
+    running.then(
+      () => {
+        this.#scope.isOver = true;
+        this.#milestones.done.resolve();
+      },
+      (error: unknown) => this.#failed(error),
+    );
   }
 
   get isActive(): boolean {

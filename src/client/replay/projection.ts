@@ -89,7 +89,7 @@ export class Projection<State> implements api.Projection<State> {
   readonly #whole: WholeState<State>;
   readonly #running: Promise<void>;
   /** All that `#run` calls runs within it. */
-  readonly #scope = { isOver: false };
+  readonly #scope = { isOver: false, mayCommit: (): boolean => this.#isApplying };
   readonly #closing = new Closing();
   #replay: AnyReplay | undefined;
   #state: State;

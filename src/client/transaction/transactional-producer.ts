@@ -23,6 +23,10 @@ class TransactionScope implements AsyncScope {
   constructor(producer: object) {
     this.producer = producer;
   }
+
+  mayCommit(): boolean {
+    return !this.isOver;
+  }
 }
 
 /** Whether the current code runs within the function of a transaction of this producer. */

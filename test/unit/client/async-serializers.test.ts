@@ -502,6 +502,24 @@ describe('a promise that never settles', () => {
     expect(saved).toEqual([]);
   });
 
+  test('fails a member whose handler is in `watch`', async () => {
+    const { client, admin, run, send, sleep } = await open();
+    await run(admin.createTable('rows'));
+    const table = client.table('rows', { value: unreadable });
+    await run(table.put('k', 'v'));
+    await send([1]);
+    const member = client.consumer({
+      group: 'g',
+      topics: ['t'],
+      from: 'earliest',
+      closeTimeoutMs: 90_000,
+    });
+    const outcome = outcomeOf(member.run(() => table.watch('k').next()));
+    await run(sleep(5_000));
+    await run(client.close());
+    expect(await run(outcome)).toBe('CLOSED');
+  });
+
   test('holds no request after `close`', async () => {
     const { client, admin, run, sleep } = await open();
     await run(admin.createQueue('q', { topics: ['t'] }));
@@ -557,4 +575,65 @@ test('`close` lets a load decode a long page', async () => {
   await run(sleep(1_000));
   const [{ state }] = await run(Promise.all([loading, client.close()]));
   expect(state).toBe(100);
+});
+
+describe.each([
+  ['its deserializer', () => new Promise(() => {})],
+  ['a change', String],
+])('`close` cuts short a subscription that waits for %s', (_, deserialize) => {
+  async function waiting() {
+    const world = await open();
+    const { client, admin, run, send } = world;
+    await run(admin.createTable('rows'));
+    const value = { serialize: (text) => Buffer.from(text), deserialize };
+    const table = client.table('rows', { value });
+    await run(table.put('k', 'pending'));
+    await send([1]);
+    const untilReady = async () => {
+      for await (const { value } of table.watch('k')) if (value === 'ready') break;
+    };
+    return { ...world, untilReady };
+  }
+
+  test('without an error if the handler that started it has returned', async () => {
+    const { client, run, sleep, untilReady } = await waiting();
+    const outcomes = [];
+    const start = () => void outcomes.push(outcomeOf(untilReady()));
+    client.projection('t', { initial: [], apply: start });
+    client.databaseProjection('t', { load() {}, write: start, clear() {} });
+    await run(client.producer({ transactionalId: 'x' }).transaction(start));
+    await run(sleep(2_000));
+    await run(client.close());
+    expect(await run(Promise.all(outcomes))).toEqual(['ok', 'ok', 'ok']);
+  });
+
+  test('and its transaction is not committed', async () => {
+    const { client, run, sleep, untilReady } = await waiting();
+    const outcome = outcomeOf(
+      client.producer({ transactionalId: 'x' }).transaction(async (tx) => {
+        await tx.commitOffsets('g', [{ topic: 't', partition: 0, nextOffset: 1 }]);
+        await untilReady();
+      }),
+    );
+    await run(sleep(2_000));
+    await run(client.close());
+    expect(await run(outcome)).toBe('CLOSED');
+  });
+
+  test.each(['memory', 'database'])(
+    'and its abandoned %s projection saves nothing',
+    async (kind) => {
+      const { client, run, sleep, untilReady } = await waiting();
+      const saved = [];
+      const load = async () => undefined;
+      const save = async (one) => void saved.push(one);
+      const write = (records) => untilReady().then(() => save(records));
+      if (kind === 'database') client.databaseProjection('t', { load, write, clear() {} });
+      else client.projection('t', { initial: [], apply: untilReady, store: { load, save } });
+      await run(sleep(12_000));
+      await run(client.close({ signal: AbortSignal.abort() }));
+      await run(sleep(5_000));
+      expect(saved).toEqual([]);
+    },
+  );
 });

@@ -52,7 +52,10 @@ test('tiered records stay readable through both rounds, and verify tells when th
   const verify = async () => (await cluster.try(1, 'tier', 'verify', '--quick')).stdout;
   await upload();
   await roll(OLD + NEW);
-  expect(await verify()).toContain('(number 2 in the key file) is needed by none');
+  // While the claim is being replaced, every key counts as needed.
+  await until('the new key is unused', async () =>
+    (await verify()).includes('(number 2 in the key file) is needed by none'),
+  );
   await roll(NEW + OLD);
   expect(await verify()).toContain('(number 2 in the key file) is needed by t\n');
   await upload();

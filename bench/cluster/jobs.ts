@@ -1,7 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { type Client, connect } from '../../src/client/main.ts';
 import { sleep, timedPart } from '../load/clock.ts';
-import { cpuSecondsOf } from '../run/cpu-watch.ts';
+import { readCpuSeconds } from '../run/cpu-watch.ts';
 import type { ClusterNodes } from './nodes.ts';
 import { tenants } from './tenants.ts';
 
@@ -85,8 +84,7 @@ const parts: Readonly<Record<string, Part>> = {
 
   async idle(nodes, client) {
     const pids = [process.pid, ...nodes.ids.map((id) => nodes.pid(id))];
-    const cpu = (): number[] =>
-      pids.map((pid) => cpuSecondsOf(readFileSync(`/proc/${pid}/stat`, 'utf8')));
+    const cpu = (): number[] => pids.map((pid) => readCpuSeconds(pid));
     const shares = async (): Promise<number[]> => {
       await sleep(SETTLE_MS);
       const [before, end] = [cpu(), timedPart()];

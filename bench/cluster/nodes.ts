@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { createWriteStream, readFileSync } from 'node:fs';
+import { createWriteStream } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { cpuSecondsOf } from '../run/cpu-watch.ts';
+import { readCpuSeconds } from '../run/cpu-watch.ts';
 import type { Wires } from './wires.ts';
 
 export const ENTRY: string = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
@@ -50,9 +50,7 @@ export class ClusterNodes {
 
   /** Of all nodes together, since their start. */
   cpuSeconds(): number {
-    return this.ids
-      .map((id) => cpuSecondsOf(readFileSync(`/proc/${this.pid(id)}/stat`, 'utf8')))
-      .reduce((a, b) => a + b);
+    return readCpuSeconds(...this.ids.map((id) => this.pid(id)));
   }
 
   isRunning(id: number): boolean {

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Client, connect } from '../../src/client/main.ts';
 import { partitionForKey } from '../../src/codec/murmur2.ts';
@@ -11,7 +11,7 @@ import { createTarget } from '../../src/operations/stores/filling.ts';
 import { EVENTS_OF_A_KEY } from '../event-scenarios.ts';
 import { timedPart } from '../load/clock.ts';
 import { keyName } from '../load/keys.ts';
-import { cpuSecondsOf } from '../run/cpu-watch.ts';
+import { readCpuSeconds } from '../run/cpu-watch.ts';
 import { residentBytes } from '../run/resident.ts';
 import { type ClusterNodes, ENTRY } from './nodes.ts';
 
@@ -37,7 +37,7 @@ export async function runStoreCopies(
       (name) => `${name}-${count}`,
     ) as [string, string, string, string];
     await fill(client, old, count);
-    const usedCpu = (): number => cpuOf(process.pid) + cpuOf(nodes.pid(1));
+    const usedCpu = (): number => readCpuSeconds(process.pid, nodes.pid(1));
     const before = usedCpu();
     const sent = Math.min(count, MAX_PRODUCED);
     const rate = sent / (await produce(client, plain, sent));
@@ -47,12 +47,12 @@ export async function runStoreCopies(
       `${count} events; a plain producer: ${rate.toFixed(0)}/s, ${((cpu / count) * 1e6).toFixed(1)} µs of CPU an event with the node`,
     );
     const measure = async (line: string, output?: string): Promise<void> => {
-      const before = cpuOf(nodes.pid(1));
+      const before = readCpuSeconds(nodes.pid(1));
       const { seconds, peakBytes, cpuSeconds } = await command(
         `${line} --brokers ${nodes.address(1)}`,
         output,
       );
-      const used = cpuSeconds + cpuOf(nodes.pid(1)) - before;
+      const used = cpuSeconds + readCpuSeconds(nodes.pid(1)) - before;
       console.log(
         `  ${line.split(' ')[0]}: ${(count / seconds).toFixed(0)}/s, ${(count / seconds / rate).toFixed(2)} of the producer (${(cpu / used).toFixed(2)} by CPU time), at most ${(peakBytes / 1e6).toFixed(0)} MB`,
       );
@@ -89,8 +89,6 @@ async function produce(client: Client, topic: string, count: number): Promise<nu
   await before;
   return end().seconds;
 }
-
-const cpuOf = (pid: number): number => cpuSecondsOf(readFileSync(`/proc/${pid}/stat`, 'utf8'));
 
 const keyOf = (index: number, count: number): string => keyName(index % (count / EVENTS_OF_A_KEY));
 
@@ -133,7 +131,7 @@ async function command(line: string, output?: string) {
   const watch = setInterval(() => {
     try {
       peakBytes = Math.max(peakBytes, residentBytes(child.pid!));
-      cpuSeconds = cpuOf(child.pid!);
+      cpuSeconds = readCpuSeconds(child.pid!);
     } catch {
       // It has just ended.
     }

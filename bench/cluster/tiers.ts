@@ -9,7 +9,7 @@ import { untilEvicted, untilInSync } from '../../test/support/tier-progress.ts';
 import { sleep, timedPart } from '../load/clock.ts';
 import { Saturation } from '../load/saturation.ts';
 import { ValuePool } from '../load/value-pool.ts';
-import { cpuSecondsOf } from '../run/cpu-watch.ts';
+import { readCpuSeconds } from '../run/cpu-watch.ts';
 import { watchResident } from '../run/resident.ts';
 import { ENTRY } from './nodes.ts';
 import { buildRevision } from './pauses.ts';
@@ -192,10 +192,7 @@ async function produce(
 }
 
 const cpuSeconds = (cluster: ClusterProcesses): number =>
-  IDS.reduce(
-    (sum, id) => sum + cpuSecondsOf(readFileSync(`/proc/${cluster.node(id).pid}/stat`, 'utf8')),
-    0,
-  );
+  readCpuSeconds(...IDS.map((id) => cluster.node(id).pid));
 
 async function fetchedBytes(cluster: ClusterProcesses): Promise<number> {
   const name = 'varve_tier_transferred_bytes_total{operation="get"}';

@@ -9,7 +9,7 @@ import { recordMethods } from '../../src/rpc/api/record-service.ts';
 import { GrpcTransport } from '../../src/rpc/grpc/grpc-transport.ts';
 import { call, type Method } from '../../src/rpc/method.ts';
 import type { Channel } from '../../src/rpc/transport.ts';
-import { cpuSecondsOf } from '../run/cpu-watch.ts';
+import { readCpuSeconds } from '../run/cpu-watch.ts';
 import { residentBytes } from '../run/resident.ts';
 import { ClusterNodes, ENTRY } from './nodes.ts';
 import { loopback } from './wires.ts';
@@ -214,7 +214,6 @@ async function idlePolls(nodes: ClusterNodes, client: Client, file: string): Pro
     );
     await ask(channels[0]!, read, { topic });
     const pid = nodes.pid(1);
-    const cpuSeconds = (): number => cpuSecondsOf(readFileSync(`/proc/${pid}/stat`, 'utf8'));
     const memory = async (): Promise<number[]> => [
       residentBytes(pid),
       await liveBytes(nodes, file),
@@ -228,9 +227,9 @@ async function idlePolls(nodes: ClusterNodes, client: Client, file: string): Pro
         ({ cursor } = await poll(channels[at % channels.length]!, cursor, at));
     });
     await Promise.race([polling, sleep(15_000)]);
-    const cpuBefore = cpuSeconds();
+    const cpuBefore = readCpuSeconds(pid);
     await Promise.race([polling, sleep(waitMs)]);
-    const cores = (1000 * (cpuSeconds() - cpuBefore)) / waitMs;
+    const cores = (1000 * (readCpuSeconds(pid) - cpuBefore)) / waitMs;
     const [resident, live] = (await memory()).map((bytes, at) =>
       Math.round((bytes - before[at]!) / 1e6),
     );

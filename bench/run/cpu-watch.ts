@@ -35,9 +35,7 @@ export class CpuWatch {
 
   #look(pids: readonly number[]): void {
     try {
-      const cpuSeconds = pids
-        .map((pid) => cpuSecondsOf(readFileSync(`/proc/${pid}/stat`, 'utf8')))
-        .reduce((sum, each) => sum + each, 0);
+      const cpuSeconds = readCpuSeconds(...pids);
       this.#samples.push({ atUs: Number(now() / 1_000n), cpuSeconds });
     } catch {
       // One has ended.
@@ -58,6 +56,10 @@ export function coresDuring(
   if (first === undefined || last === undefined || first === last) return undefined;
   return (last.cpuSeconds - first.cpuSeconds) / ((last.atUs - first.atUs) / 1e6);
 }
+
+/** The CPU time of running processes together, since their start. Linux only. */
+export const readCpuSeconds = (...pids: readonly number[]): number =>
+  pids.reduce((sum, pid) => sum + cpuSecondsOf(readFileSync(`/proc/${pid}/stat`, 'utf8')), 0);
 
 /**
  * Of the text of `/proc/PID/stat`: its fields 14 and 15. The second is a name in brackets that may

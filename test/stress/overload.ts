@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
+import { readCpuSeconds } from '../../bench/run/cpu-watch.ts';
 import { connect } from '../../src/client/main.ts';
 import { BrokerProcess, TemporaryFolder } from '../support/processes.ts';
 import { BATCH_BYTES, OfferedLoad, type Phase, RECORDS_PER_BATCH } from './offered-load.ts';
@@ -101,9 +102,9 @@ async function measured(
   pid: number,
   run: () => Promise<Phase>,
 ): Promise<{ readonly phase: Phase; readonly perCpuSecond: number }> {
-  const before = cpuSeconds(pid);
+  const before = readCpuSeconds(pid);
   const phase = await run();
-  return { phase, perCpuSecond: phase.acknowledged / (cpuSeconds(pid) - before) };
+  return { phase, perCpuSecond: phase.acknowledged / (readCpuSeconds(pid) - before) };
 }
 
 /** Whether acknowledgements took as long as what may be unanswered explains. */
@@ -152,14 +153,6 @@ function pin(pid: number, core: number): void {
   const { status } = spawnSync('taskset', ['-a', '-c', '-p', String(core), String(pid)]);
   if (status !== 0) throw new Error(`taskset could not give core ${core} to process ${pid}`);
 }
-
-/** CPU time of all threads of a process. */
-function cpuSeconds(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
-}
-
-const TICKS_PER_SECOND = 100;
 
 function peakMemoryMib(pid: number): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');

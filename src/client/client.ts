@@ -34,7 +34,6 @@ import { LeaderCalls } from './cluster/leader-calls.ts';
 import { Consumer, type ConsumerDeps } from './consumer/consumer.ts';
 import { EventLoopYielder } from './consumer/event-loop-yielder.ts';
 import { OffsetLookup } from './consumer/offset-lookup.ts';
-import { DecodeWaits } from './decode-waits.ts';
 import { argumentError, closedError } from './errors.ts';
 import { Election } from './group/election.ts';
 import { GroupConsumer } from './group/group-consumer.ts';
@@ -92,7 +91,6 @@ class Client implements api.Client {
   readonly #leaders: LeaderCalls;
   readonly #admin: Admin;
   readonly #yielder: EventLoopYielder;
-  readonly #decoding: DecodeWaits;
   readonly #unknown: UnknownOptions;
   readonly #open = new Set<Closable>();
   #keys: KeyClient | undefined;
@@ -124,7 +122,6 @@ class Client implements api.Client {
     this.#metadata = deps.metadata;
     this.#logger = deps.logger;
     this.#yielder = new EventLoopYielder(env);
-    this.#decoding = new DecodeWaits(env.timers);
     this.#unknown = new UnknownOptions(deps.logger);
     this.#leaders = new LeaderCalls(env, deps.channels, deps.metadata);
     this.#admin = createAdmin(
@@ -362,7 +359,6 @@ class Client implements api.Client {
           channels: this.#channels,
           metadata: this.#metadata,
           logger: this.#logger.child({ component: 'keys' }),
-          decoding: this.#decoding,
           yielder: this.#yielder,
           limits: this.#limits,
         }),
@@ -454,8 +450,6 @@ class Client implements api.Client {
     ofWorkers: Promise<PromiseSettledResult<void>[]> | undefined,
     signal: AbortSignal,
   ): Promise<void> {
-    // A projection waits for its handler without a limit, and the handler may be reading a key.
-    this.#decoding.close(closedError('client'), this.#limits.requestTimeoutMs);
     const outcomes = ofWorkers === undefined ? [] : await ofWorkers;
     if (this.#keys?.hasTasks) await this.#keys.finishTasks(signal);
     this.#isClosed = true;

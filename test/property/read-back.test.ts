@@ -89,7 +89,12 @@ function normal(value) {
 /** Writes a value and reads it twice. `outputOf` says what a reader should get. */
 function outcomeOf(value, serialization, outputOf) {
   const warnings = [];
-  const codec = new KeyCodec('t', { value: serialization }, (text) => warnings.push(text));
+  const codec = new KeyCodec(
+    't',
+    { value: serialization },
+    (text) => warnings.push(text),
+    (decode) => decode,
+  );
   let bytes: Uint8Array;
   try {
     bytes = codec.value(value);

@@ -3,7 +3,6 @@ import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { Version } from '../api/keys.ts';
 import type { Deadline } from '../deadline.ts';
-import type { DecodeWaits } from '../decode-waits.ts';
 import { wholeNumber } from '../options.ts';
 import type { Key } from './key-codec.ts';
 import type { KeyedTopic, Query } from './keyed-topic.ts';
@@ -99,8 +98,7 @@ export class EntityStates<State, Event> {
         isKept ? this.keep(key, next, !more) : next;
       if (records.length === 0) known = keep(known);
       else {
-        const waits = waitsForSchema && this.#topic.client.decoding;
-        const next = this.after(key, known, records, partition, waits).then(keep);
+        const next = this.after(key, known, records, partition).then(keep);
         known = await (waitsForSchema ? orAbort(next, waitsForSchema.signal) : deadline.race(next));
       }
       if (!more) return { known, version: known.version, partition, appendVersion };
@@ -113,9 +111,8 @@ export class EntityStates<State, Event> {
     known: Known<State>,
     records: readonly KeyRecord[],
     partition: number,
-    waits?: DecodeWaits,
   ): Promise<Known<State>> {
-    const events = (await this.#topic.codec.valuesOf(records, partition, waits)) as Event[];
+    const events = (await this.#topic.codec.valuesOf(records, partition)) as Event[];
     // Another load may have applied some of them meanwhile.
     const cached = this.#cache.get(key.name);
     const isAhead = cached !== undefined && offsetOf(cached) > offsetOf(known);

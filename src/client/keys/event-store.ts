@@ -14,7 +14,7 @@ import type { EventHeaders, EventOptions } from '../api/keys.ts';
 import type { ConsumerRecord } from '../api/records.ts';
 import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
-import { isPromise } from '../is-promise.ts';
+import { abortable, isPromise } from '../is-promise.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { Append, type Change, checkedExpected, eventNames } from './append.ts';
 import { Entity } from './entity.ts';
@@ -129,12 +129,7 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
       if (page === undefined) return;
       const { erasedVersion = -1 } = page;
       if (after !== undefined && erasedVersion > after) await onErase(erasedVersion);
-      try {
-        yield* this.#recordsOf(encoded, page, options.signal);
-      } catch (error) {
-        this.#topic.client.throwUnlessClosed(error);
-        return;
-      }
+      yield* this.#recordsOf(encoded, page, options.signal);
       const last = page.records.at(-1)?.offset ?? page.erasedVersion;
       if (last !== undefined) after = Math.max(last, after ?? 0);
     }
@@ -190,12 +185,12 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     signal: AbortSignal | undefined,
   ): AsyncGenerator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, void, undefined> {
     const { codec, client, name: topic } = this.#topic;
-    const key = (await client.decoding.wait(codec.decodeKey(bytes), signal)) as OutputOf<K>;
+    const key = (await abortable(codec.decodeKey(bytes), signal)) as OutputOf<K>;
     for (const record of records) {
       const pause = client.deps.yielder.pause();
       if (pause !== undefined) await pause;
       signal?.throwIfAborted();
-      const decoded = client.decoding.wait(codec.valueOf(record, partition), signal);
+      const decoded = abortable(codec.valueOf(record, partition), signal);
       const value = (isPromise(decoded) ? await decoded : decoded) as OutputOf<V>;
       const headers = headersIn(record);
       const { offset, timestampMs } = record;

@@ -6,6 +6,7 @@ import type { ConsumerRecord } from '../api/records.ts';
 import type { Serialization } from '../api/serialization.ts';
 import type { Deadline } from '../deadline.ts';
 import { argumentError } from '../errors.ts';
+import { abortable } from '../is-promise.ts';
 import { wholeNumber } from '../options.ts';
 import { headersIn, type Key } from './key-codec.ts';
 import type { KeyedTopic } from './keyed-topic.ts';
@@ -52,7 +53,7 @@ export function findByKey(
       const found = await findIn(topic, key, { ...search, partition }, deadline);
       best = merged(best, found, search.backwards).slice(0, search.limit);
     });
-    const decoded = (part: unknown) => client.decoding.wait(part, options.signal);
+    const decoded = (part: unknown) => abortable(part, options.signal);
     const records = [];
     for (const record of best) {
       const { partition, offset, timestampMs } = record;

@@ -1,5 +1,4 @@
 import { orAbort } from '../../env/abortable.ts';
-import { currentScopes } from '../../env/async-scopes.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { ClientEnv } from '../client-env.ts';
@@ -7,7 +6,6 @@ import type { BrokerChannels } from '../cluster/broker-channels.ts';
 import type { ClusterMetadata } from '../cluster/cluster-metadata.ts';
 import type { EventLoopYielder } from '../consumer/event-loop-yielder.ts';
 import { Deadline } from '../deadline.ts';
-import type { DecodeWaits } from '../decode-waits.ts';
 import { argumentError, closedError } from '../errors.ts';
 import { milliseconds } from '../options.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
@@ -25,15 +23,11 @@ const MAX_TIMEOUT_MS = 300_000;
 /** How long `close` waits for snapshots. They only save time. */
 const LAST_SAVES_MS = 5_000;
 
-/** How long a read may take to decode a record that it has fetched before `close`. */
-const LAST_DECODE_MS = 1_000;
-
 export interface KeyDeps {
   readonly env: ClientEnv;
   readonly channels: BrokerChannels;
   readonly metadata: ClusterMetadata;
   readonly logger: Logger;
-  readonly decoding: DecodeWaits;
   readonly yielder: EventLoopYielder;
   readonly limits: ProducerLimits;
 }
@@ -45,7 +39,6 @@ export class KeyClient {
   readonly deps: KeyDeps;
   readonly router: KeyRouter;
   readonly warnOnce: (text: string, topic: string) => void;
-  readonly decoding: DecodeWaits;
   readonly appendMutex: KeyedMutex = new KeyedMutex();
   readonly commandMutex: KeyedMutex = new KeyedMutex();
   /** The `apply` whose states are the snapshots of a topic, name and schema. */
@@ -63,22 +56,12 @@ export class KeyClient {
 
   constructor(deps: KeyDeps) {
     this.deps = deps;
-    this.decoding = deps.decoding;
     this.warnOnce = readBackWarnings(deps.logger);
     this.router = new KeyRouter(deps.env, deps.channels, deps.metadata, deps.limits.maxBatchBytes);
   }
 
   get isClosed(): boolean {
     return this.#isClosed;
-  }
-
-  /**
-   * Subscriptions end without an error at `close`, but not while it waits for handlers, nor in
-   * one that outlasts it: the handler would return as if it had done its work, and be committed.
-   */
-  throwUnlessClosed(error: unknown): void {
-    if (!this.#isClosed || Object(error).code !== 'CLOSED') throw error;
-    if (currentScopes().some((scope) => scope.mayCommit?.())) throw error;
   }
 
   /** An id that no other write has. Random bytes for each write would take a tenth of its time. */
@@ -159,7 +142,6 @@ export class KeyClient {
     };
     const giveUp = (): void => end(write);
     end(read);
-    this.decoding.close(closedError('client'), LAST_DECODE_MS);
     if (signal?.aborted) giveUp();
     signal?.addEventListener('abort', giveUp);
     if (write.size > 0) await this.#written.promise;

@@ -2,7 +2,6 @@ import type { RecordHeader } from '../../records/record.ts';
 import type { KeyRecord } from '../../rpc/generated/varve/v1/key.ts';
 import type { EventHeaders, KeyedOptions } from '../api/keys.ts';
 import type { Serialization } from '../api/serialization.ts';
-import type { DecodeWaits } from '../decode-waits.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { isPromise } from '../is-promise.ts';
 import type { ReadBack } from '../json-encoders.ts';
@@ -55,7 +54,12 @@ export class KeyCodec {
    */
   readonly #isConverted: boolean;
 
-  constructor(topic: string, options: CodecOptions, warn: ReadBack['warn']) {
+  constructor(
+    topic: string,
+    options: CodecOptions,
+    warn: ReadBack['warn'],
+    timed: (decode: Decoder) => Decoder,
+  ) {
     const { key = 'string', value = 'bytes' } = options;
     this.#topic = topic;
     this.#isConverted = value === 'bytes' || '~standard' in Object(value);
@@ -63,8 +67,8 @@ export class KeyCodec {
     // An entity never reads its key back, so one that its schema cannot read may be meant.
     this.#encodeKey = encoderOf(key, 'key', { isStrict: false, warn });
     this.#encodeValue = encoderOf(value, 'value', { isStrict: true, warn });
-    this.decodeKey = decoderOf(key, 'key');
-    this.decodeValue = decoderOf(value, 'value');
+    this.decodeKey = timed(decoderOf(key, 'key'));
+    this.decodeValue = timed(decoderOf(value, 'value'));
     this.retriable = {
       key: retriableDecoderOf(key, 'key'),
       value: retriableDecoderOf(value, 'value'),
@@ -97,7 +101,6 @@ export class KeyCodec {
     try {
       const key = this.decodeKey(Buffer.from(bytes));
       if (!isPromise(key)) return key;
-      key.catch(() => {});
     } catch {
       // An entity works with a key that cannot be read back.
     }
@@ -117,15 +120,11 @@ export class KeyCodec {
     return { values, headers };
   }
 
-  async valuesOf(
-    records: readonly KeyRecord[],
-    partition: number,
-    waits?: DecodeWaits,
-  ): Promise<unknown[]> {
+  async valuesOf(records: readonly KeyRecord[], partition: number): Promise<unknown[]> {
     const values = [];
     for (const record of records) {
       const value = this.valueOf(record, partition);
-      values.push(isPromise(value) ? await (waits?.wait(value, undefined) ?? value) : value);
+      values.push(isPromise(value) ? await value : value);
     }
     return values;
   }

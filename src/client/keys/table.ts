@@ -3,6 +3,7 @@ import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import type * as api from '../api/table.ts';
 import type { GetOptions, PutOptions, TableEntry } from '../api/table.ts';
 import { argumentError } from '../errors.ts';
+import { abortable } from '../is-promise.ts';
 import { onlyKnown } from '../options.ts';
 import { Append, checkedExpected, writeNames } from './append.ts';
 import { type Key, type PendingBytes, shownKey } from './key-codec.ts';
@@ -74,12 +75,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
       if (page === undefined) return;
       if ((page.version ?? 'none') === seen) continue;
       seen = page.version ?? 'none';
-      try {
-        yield await this.#entryOf(page, options.signal);
-      } catch (error) {
-        this.#topic.client.throwUnlessClosed(error);
-        return;
-      }
+      yield await this.#entryOf(page, options.signal);
     }
   }
 
@@ -101,7 +97,7 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
   ): Promise<TableEntry<OutputOf<V>>> {
     if (record === undefined) return ABSENT;
     const decoded = this.#topic.codec.valueOf(record, partition);
-    const value = (await this.#topic.client.decoding.wait(decoded, signal)) as OutputOf<V>;
+    const value = (await abortable(decoded, signal)) as OutputOf<V>;
     return { value, version: record.offset };
   }
 

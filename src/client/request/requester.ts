@@ -9,7 +9,6 @@ import type { ClientEnv } from '../client-env.ts';
 import { Closing } from '../closing.ts';
 import { headerText } from '../consumer/record-headers.ts';
 import { Deadline } from '../deadline.ts';
-import { DecodeWaits } from '../decode-waits.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
 import { every } from '../every.ts';
 import { milliseconds, onlyKnown, text } from '../options.ts';
@@ -17,6 +16,7 @@ import { headersOf } from '../producer/outbox.ts';
 import { Producer } from '../producer/producer.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
+import { timedDecoder } from '../timed-decoder.ts';
 import { QueueTopics } from './queue-topics.ts';
 import { ReplyReader, type ReplyReaderDeps } from './reply-reader.ts';
 import {
@@ -58,7 +58,6 @@ export class Requester<
   readonly #idPrefix: string;
   /** By id. A second reply finds no entry, or one that has its reply. */
   readonly #pending = new Map<string, Pending>();
-  readonly #decoding: DecodeWaits;
   readonly #closing = new Closing();
   readonly #stopWatching: () => void;
   #reader: ReplyReader | undefined;
@@ -84,8 +83,7 @@ export class Requester<
     if (queue === '') throw argumentError('the name of a queue must not be empty');
     this.#env = env;
     this.#deps = deps;
-    this.#decoding = new DecodeWaits(env.timers);
-    this.#decode = decoderOf(result, 'result');
+    this.#decode = timedDecoder(decoderOf(result, 'result'), deps.requestTimeoutMs, env.timers);
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
     this.#topics = new QueueTopics(queue, env, deps);
     this.#producer = new Producer(writing, env, { ...deps, onClosed() {} });
@@ -121,7 +119,7 @@ export class Requester<
     try {
       const reply = await deadline.race(replied);
       const result = this.#resultOf(reply, deadline);
-      return (await this.#decoding.wait(result, signal)) as OutputOf<R> | null;
+      return (await orAbort(result, signal)) as OutputOf<R> | null;
     } finally {
       deadline.dispose();
       this.#pending.delete(id);
@@ -228,7 +226,6 @@ export class Requester<
       timer.cancel();
     }
     this.#endAll(closedError('requester'));
-    this.#decoding.close(closedError('requester'), 0);
     this.#stopWatching();
     // Nobody waits for the jobs that it still has.
     await this.#producer.close({ signal: AbortSignal.abort() });

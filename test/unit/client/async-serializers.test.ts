@@ -447,7 +447,7 @@ describe('a promise that never settles', () => {
   const unreadable = { serialize: (text) => Buffer.from(text), deserialize: never };
   const unwritable = { serialize: never, deserialize: String };
 
-  test('holds no read of a key after `close`', async () => {
+  test.each([false, true])('fails each read of a key (closed: %s)', async (closes) => {
     const { client, admin, run, sleep } = await open();
     await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
     const options = { value: unreadable };
@@ -462,9 +462,9 @@ describe('a promise that never settles', () => {
       client.findByKey('rows', 'k', options),
     ].map(outcomeOf);
     await run(sleep(2_000));
-    await run(client.close());
-    const outcomes = Promise.all(reads.map((read) => Promise.race([read, sleep(2_000)])));
-    expect(await run(outcomes)).toEqual(['ok', 'ok', 'CLOSED', 'CLOSED', 'CLOSED', 'CLOSED']);
+    if (closes) await run(client.close());
+    const outcomes = Promise.all(reads.map((read) => Promise.race([read, sleep(31_000)])));
+    expect(await run(outcomes)).toEqual(reads.map(() => 'SERIALIZATION_FAILED'));
   });
 
   test('holds no `close` that waits for the read of a projection', async () => {
@@ -517,10 +517,10 @@ describe('a promise that never settles', () => {
     const outcome = outcomeOf(member.run(() => table.watch('k').next()));
     await run(sleep(5_000));
     await run(client.close());
-    expect(await run(outcome)).toBe('CLOSED');
+    expect(await run(outcome)).toBe('SERIALIZATION_FAILED');
   });
 
-  test('holds no request after `close`', async () => {
+  test('fails a request, also after `close`', async () => {
     const { client, admin, run, sleep } = await open();
     await run(admin.createQueue('q', { topics: ['t'] }));
     void client.queue('q', { result: 'string' }).run(() => 'done');
@@ -528,7 +528,7 @@ describe('a promise that never settles', () => {
     const outcome = outcomeOf(requester.request({ value: 'v' }));
     await run(sleep(5_000));
     await run(requester.close({ signal: AbortSignal.abort() }));
-    expect(await run(Promise.race([outcome, sleep(2_000)]))).toBe('CLOSED');
+    expect(await run(Promise.race([outcome, sleep(31_000)]))).toBe('SERIALIZATION_FAILED');
   });
 
   test("fails a pipeline at its output's `deliveryTimeoutMs`", async () => {
@@ -577,16 +577,12 @@ test('`close` lets a load decode a long page', async () => {
   expect(state).toBe(100);
 });
 
-describe.each([
-  ['its deserializer', () => new Promise(() => {})],
-  ['a change', String],
-])('`close` cuts short a subscription that waits for %s', (_, deserialize) => {
+describe('`close` cuts short a subscription', () => {
   async function waiting() {
     const world = await open();
     const { client, admin, run, send } = world;
     await run(admin.createTable('rows'));
-    const value = { serialize: (text) => Buffer.from(text), deserialize };
-    const table = client.table('rows', { value });
+    const table = client.table('rows', { value: 'string' });
     await run(table.put('k', 'pending'));
     await send([1]);
     const untilReady = async () => {
@@ -605,6 +601,16 @@ describe.each([
     await run(sleep(2_000));
     await run(client.close());
     expect(await run(Promise.all(outcomes))).toEqual(['ok', 'ok', 'ok']);
+  });
+
+  test('with a warning in the running handler of a member', async () => {
+    const { client, run, sleep, untilReady, warnings } = await waiting();
+    void outcomeOf(
+      client.consumer({ group: 'g', topics: ['t'], from: 'earliest' }).run(untilReady),
+    );
+    await run(sleep(5_000));
+    await run(client.close());
+    expect(warnings()).toContainEqual(expect.stringContaining('its handler still runs'));
   });
 
   test('and its transaction is not committed', async () => {

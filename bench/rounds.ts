@@ -27,6 +27,7 @@ function medians(outcomes: readonly Outcome[]): Outcome {
   );
   return {
     ...first,
+    rounds: outcomes.length,
     load: [first.load[0], outcomes.at(-1)!.load[1]],
     measurement: {
       metrics: [...byName.values()].map((same) => ({

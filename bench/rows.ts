@@ -21,6 +21,8 @@ export interface Row {
    * count.
    */
   readonly load?: LoadAverages;
+  /** Set if the value is the median of several rounds. */
+  readonly rounds?: number;
 }
 
 /** Load average of a minute, before and after. */
@@ -36,11 +38,12 @@ export interface Outcome {
   readonly mode: Mode;
   readonly measurement: Measurement;
   readonly load: LoadAverages;
+  readonly rounds?: number;
 }
 
 /** A row for every metric, and two that say how much stands behind them. */
 export function toRows(outcome: Outcome, run: RunIdentity): Row[] {
-  const { scenario, system, mode, measurement, load } = outcome;
+  const { scenario, system, mode, measurement, load, rounds = 1 } = outcome;
   return [
     ...measurement.metrics,
     { name: 'records', value: measurement.records, unit: 'records' as const },
@@ -56,6 +59,7 @@ export function toRows(outcome: Outcome, run: RunIdentity): Row[] {
     machine: run.machine,
     time: run.time,
     load,
+    ...(rounds > 1 && { rounds }),
   }));
 }
 

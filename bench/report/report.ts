@@ -62,7 +62,12 @@ function newestOf({ name }: Scenario, rows: readonly Row[]): Row[] {
   );
 }
 
-const runsIn = (rows: readonly Row[]): number => new Set(rows.map(({ time }) => time)).size;
+/** Each round counts as a run. */
+const runsIn = (rows: readonly Row[]): number =>
+  [...Map.groupBy(rows, ({ time }) => time).values()].reduce(
+    (sum, run) => sum + Math.max(...run.map(({ rounds = 1 }) => rounds)),
+    0,
+  );
 
 function panelsOf({ scenario, rows: all }: Measured): Panel[] {
   const { name, columns, chartedColumns = 1 } = scenario;

@@ -51,6 +51,32 @@ test('chart and table have the median of the runs of a commit', () => {
   expect(renderReport(runs).get('summary.md')).toContain('| 444 |');
 });
 
+test('rounds count as runs', () => {
+  expect(renderReport([row({ rounds: 3 })]).get('summary.md')).toContain('up to 3 runs');
+});
+
+test('a curve has logarithmic axes, and ends at the last rate that its system reached', () => {
+  const points = [
+    ['varve', 100, 1],
+    ['varve', 1_000, 10],
+    ['varve', 10_000, 100],
+    ['nats', 100, 10],
+  ];
+  const measured = points.flatMap(([system, rate, value]) =>
+    ['p50', 'p99', 'cpu'].map((figure) =>
+      row({ scenario: 'curve-1', mode: 'default', system, metric: `${figure}_at_${rate}`, value }),
+    ),
+  );
+  const chart = renderReport(measured).get('curve.svg')!;
+  const [varve, nats] = [...chart.matchAll(/points="([^"]+)"/g)].map(([, line]) =>
+    line.split(' ').map((point) => point.split(',').map(Number)),
+  );
+  for (const axis of [0, 1])
+    expect(Math.abs(varve[0][axis] + varve[2][axis] - 2 * varve[1][axis])).toBeLessThan(2);
+  expect(nats).toEqual([[varve[0][0], varve[1][1]]]);
+  expect(chart).not.toMatch(/NaN|Infinity/);
+});
+
 test('rows of scenarios that are no longer there are left out', () => {
   expect([...renderReport([row({ scenario: 'gone' })]).keys()]).toEqual(['summary.md']);
 });

@@ -208,7 +208,7 @@ class Client implements api.Client {
       const deps = this.#consumerDeps(onClosed);
       return 'group' in options
         ? new GroupConsumer(options, this.#env, { ...deps, admin: this.#admin })
-        : new Consumer(options, this.#env, deps);
+        : new Consumer(options, this.#env, { ...deps, isClientClosed: () => this.#isClosed });
     });
   }
 
@@ -388,6 +388,7 @@ class Client implements api.Client {
           return new Consumer(consuming, this.#env, {
             ...events,
             isMerged,
+            isClientClosed: () => this.#isClosed,
             ...this.#consumerDeps(onClosed),
           });
         }),

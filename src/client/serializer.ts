@@ -84,6 +84,10 @@ export class TransientFailure {
   }
 }
 
+/** The serializer's own error. */
+export const causeOf = (failure: unknown): unknown =>
+  failure instanceof TransientFailure ? failure.cause : failure;
+
 /** Whether to retry after a serializer's promise was rejected with this. */
 export const isTransient = (cause: unknown): boolean => Object(cause).retriable !== false;
 
@@ -118,10 +122,12 @@ export function promisedBytes(promise: Promise<unknown>, subject: string): Promi
 }
 
 /** Wraps whatever a serializer threw. */
-export function serializationError(cause: unknown, subject: string): VarveError {
+export function serializationError(failure: unknown, subject: string): VarveError {
+  const cause = causeOf(failure);
   if (VarveError.is(cause)) return cause;
   const text = cause instanceof Error ? cause.message : String(cause);
-  return new VarveError('SERIALIZATION_FAILED', `${subject}: ${text}`, { cause });
+  const retriable = failure instanceof TransientFailure;
+  return new VarveError('SERIALIZATION_FAILED', `${subject}: ${text}`, { cause, retriable });
 }
 
 // `Buffer.from` takes short texts from a pool, which is several times cheaper than `TextEncoder`.

@@ -6,8 +6,10 @@ import { AsyncLocalStorage } from 'node:async_hooks';
  */
 export interface AsyncScope {
   readonly isOver: boolean;
-  /** Whether the code is running, and its return would be committed even after `close`. */
-  mayCommit?(): boolean;
+  /** For the work of a member or worker: whether it was given up, so that it no longer counts. */
+  readonly isAborted?: boolean;
+  /** Identifies the call that is running, if its return would be committed even after `close`. */
+  committingCall?(): unknown;
 }
 
 const storage = new AsyncLocalStorage<readonly AsyncScope[]>();
@@ -19,6 +21,19 @@ export const currentScopes = (): readonly AsyncScope[] => storage.getStore() ?? 
 /** Runs `work`, and all that it starts, within `scope`. */
 export const runInScope = <T>(scope: AsyncScope, work: () => T): T =>
   storage.run(withScope(scope), work);
+
+/** Runs `work` as one call whose return is committed even after `close`. */
+export async function runCommitting<T>(work: () => Promise<T>): Promise<T> {
+  const scope = {
+    isOver: false,
+    committingCall: (): unknown => (scope.isOver ? undefined : scope),
+  };
+  try {
+    return await runInScope(scope, work);
+  } finally {
+    scope.isOver = true;
+  }
+}
 
 /** The rest of the current async function runs within `scope`. */
 export const enterScope = (scope: AsyncScope): void => storage.enterWith(withScope(scope));

@@ -7,6 +7,7 @@ import type { OutputOf, Serialization } from '../api/serialization.ts';
 import type { ClientEnv } from '../client-env.ts';
 import type { TopicMetadata } from '../cluster/cluster-metadata.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
+import { loopGuard } from '../loop-guard.ts';
 import { partitionIndex, topicName, type UnknownOptions } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { LEADERLESS_WARNING } from '../warnings.ts';
@@ -33,6 +34,8 @@ export interface ConsumerDeps extends FetcherDeps {
   readonly unknown: UnknownOptions;
   readonly requestTimeoutMs: number;
   readonly onClosed: () => void;
+  /** Given if the application runs the loop. */
+  readonly isClientClosed?: () => boolean;
   /**
    * Called when a loop has consumed all buffered records and asks for more. The loop waits for its
    * promise.
@@ -66,6 +69,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   #isIterating = false;
   #isStopped = false;
   #closed = false;
+  #isCutShort = false;
 
   constructor(options: ConsumerOptions<K, V>, env: ClientEnv, deps: ConsumerDeps) {
     this.#settings = consumerSettings(options, deps);
@@ -112,7 +116,9 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
       const keyIndex = this.#deps.metadata.topic(topic)?.keyIndex;
       return keyIndex !== 'none' && keyIndex !== 'lookup';
     };
-    const puller = new AppendPuller(this.#source(), this.#decoder, hasAppends, before);
+    // A projection commits only the records that it got, so its loop needs no guard.
+    const source = this.#source(() => {});
+    const puller = new AppendPuller(source, this.#decoder, hasAppends, before);
     return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
   }
 
@@ -170,6 +176,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    this.#isCutShort = this.#isIterating && this.#deps.isClientClosed?.() === true;
     for (const stop of this.#stops) stop();
     this.#end();
     this.#done.resolve();
@@ -187,13 +194,17 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#isIterating = true;
   }
 
-  #source(): BatchSource {
+  #source(cutShort: () => void = loopGuard(this.#deps.logger)): BatchSource {
     return {
       take: () => {
         this.#signal?.throwIfAborted();
         return this.#fetcher?.buffer.take();
       },
-      wait: () => this.#wait(),
+      wait: async () => {
+        const hasMore = await this.#wait();
+        if (!hasMore && this.#isCutShort) cutShort();
+        return hasMore;
+      },
       advance: (reader, offset) => this.#fetcher?.buffer.advance(reader, offset),
       end: (failure) => {
         this.#end();

@@ -6,6 +6,7 @@ import type { ClientEnv } from '../client-env.ts';
 import { milliseconds } from '../options.ts';
 import { Retry } from '../retry.ts';
 import { TransientFailure } from '../serializer.ts';
+import { SLOW_DECODE, SLOW_DECODE_MS } from '../watched-decoder.ts';
 
 /** The longest pause is also how long a reader that was stopped takes to notice. */
 const BACKOFF: Backoff = { firstMs: 100, maxMs: 1_000 };
@@ -80,11 +81,7 @@ export class DecodeRetries {
       for (const pending of this.#pending) {
         pending.waitedMs += BACKOFF.maxMs;
         if (!pending.isWanted()) pending.reject(new Error('the record is no longer wanted'));
-        else if (pending.waitedMs > BETWEEN_WARNINGS_MS)
-          this.#warn(
-            'a deserializer has not finished, and its reader waits; give it a timeout',
-            pending.place,
-          );
+        else if (pending.waitedMs > SLOW_DECODE_MS) this.#warn(SLOW_DECODE, pending.place);
       }
       this.#checkLater();
     });

@@ -15,6 +15,7 @@ type Item = AnyRecord | ConsumedBatch<unknown, unknown>;
 export class GroupLoop<T extends Item> implements Puller<T>, View, AsyncScope {
   readonly kind = 'in order';
   isOver = false;
+  readonly isAborted = false;
   readonly #driver: GroupDriver;
   readonly #items: Puller<T>;
   #inHand: Work | undefined;

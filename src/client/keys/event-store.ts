@@ -15,6 +15,7 @@ import type { ConsumerRecord } from '../api/records.ts';
 import type { InputOf, OutputOf, Serialization } from '../api/serialization.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { abortable, isPromise } from '../is-promise.ts';
+import { loopGuard } from '../loop-guard.ts';
 import { onlyKnown, wholeNumber } from '../options.ts';
 import { Append, type Change, checkedExpected, eventNames } from './append.ts';
 import { Entity } from './entity.ts';
@@ -122,11 +123,12 @@ export class EventStore<V extends Serialization = 'bytes', K extends Serializati
     const { onErase = () => {} } = options;
     if (typeof onErase !== 'function') throw argumentError('option `onErase` must be a function');
     const encoded = this.#topic.codec.key(key);
+    const cutShort = loopGuard(this.#topic.client.deps.logger);
     for (let after = afterOf(options); ; ) {
       // A stale response can only lack the newest events, and the next poll brings them.
       const query = { after, stale: true, maxWaitMs: POLLS.waitMs };
       const page = await this.#topic.poll(encoded, query, options.signal);
-      if (page === undefined) return;
+      if (page === undefined) return cutShort();
       const { erasedVersion = -1 } = page;
       if (after !== undefined && erasedVersion > after) await onErase(erasedVersion);
       yield* this.#recordsOf(encoded, page, options.signal);

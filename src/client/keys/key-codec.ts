@@ -7,8 +7,8 @@ import { isPromise } from '../is-promise.ts';
 import type { ReadBack } from '../json-encoders.ts';
 import { headersOf } from '../producer/outbox.ts';
 import {
+  causeOf,
   type Decoder,
-  decoderOf,
   type Encoder,
   encoderOf,
   promisedBytes,
@@ -41,11 +41,12 @@ export interface EncodedEvents {
 
 /** Turns the keys and values of one topic into bytes and back. */
 export class KeyCodec {
-  readonly decodeKey: Decoder;
+  /** Pass its failures to `serializationError`. */
   readonly decodeValue: Decoder;
   /** For views, which retry. */
   readonly retriable: { readonly key: Decoder; readonly value: Decoder };
   readonly #topic: string;
+  readonly #decodeKey: Decoder;
   readonly #encodeKey: Encoder;
   readonly #encodeValue: Encoder;
   readonly #eventHeaders: EventHeaders<never> | undefined;
@@ -58,7 +59,7 @@ export class KeyCodec {
     topic: string,
     options: CodecOptions,
     warn: ReadBack['warn'],
-    timed: (decode: Decoder) => Decoder,
+    watched: (decode: Decoder) => Decoder,
   ) {
     const { key = 'string', value = 'bytes' } = options;
     this.#topic = topic;
@@ -67,12 +68,12 @@ export class KeyCodec {
     // An entity never reads its key back, so one that its schema cannot read may be meant.
     this.#encodeKey = encoderOf(key, 'key', { isStrict: false, warn });
     this.#encodeValue = encoderOf(value, 'value', { isStrict: true, warn });
-    this.decodeKey = timed(decoderOf(key, 'key'));
-    this.decodeValue = timed(decoderOf(value, 'value'));
     this.retriable = {
       key: retriableDecoderOf(key, 'key'),
       value: retriableDecoderOf(value, 'value'),
     };
+    this.#decodeKey = watched(this.retriable.key);
+    this.decodeValue = watched(this.retriable.value);
   }
 
   key(given: unknown): Key {
@@ -99,12 +100,21 @@ export class KeyCodec {
   /** The key as readers get it, however the application has spelled it. */
   keyOf({ bytes, given }: Key): unknown {
     try {
-      const key = this.decodeKey(Buffer.from(bytes));
+      const key = this.#decodeKey(Buffer.from(bytes));
       if (!isPromise(key)) return key;
     } catch {
       // An entity works with a key that cannot be read back.
     }
     return given;
+  }
+
+  /** A promise if the decoder is asynchronous. */
+  decodeKey(bytes: Uint8Array): unknown {
+    const key = this.#decodeKey(bytes);
+    if (!isPromise(key)) return key;
+    return key.catch((failure: unknown) => {
+      throw serializationError(failure, `a key of ${this.#topic} cannot be read`);
+    });
   }
 
   events(events: readonly unknown[], ofCall: EventHeaders<never> | undefined): EncodedEvents {
@@ -142,11 +152,16 @@ export class KeyCodec {
     }
   }
 
-  unreadable(cause: unknown, partition: number, offset: number): VarveError {
+  unreadable(failure: unknown, partition: number, offset: number): VarveError {
     const topic = this.#topic;
     const subject = `the record at offset ${offset} of ${topic}-${partition} cannot be read`;
-    const { code, message } = serializationError(cause, subject);
-    return new VarveError(code, message, { cause, record: { topic, partition, offset } });
+    const { code, message, retriable } = serializationError(failure, subject);
+    const cause = causeOf(failure);
+    return new VarveError(code, message, {
+      cause,
+      retriable,
+      record: { topic, partition, offset },
+    });
   }
 
   #encode(encode: Encoder, given: unknown, what: string): PendingBytes {

@@ -1,19 +1,15 @@
 import { partitionForKey } from '../../codec/murmur2.ts';
-import { currentScopes } from '../../env/async-scopes.ts';
 import { beginsAppend } from '../../records/append-id.ts';
 import type { KeyRead, KeyRecord, KeyRecords } from '../../rpc/generated/varve/v1/key.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type { Deadline } from '../deadline.ts';
-import { argumentError, closedError, VarveError } from '../errors.ts';
+import { argumentError, VarveError } from '../errors.ts';
 import { topicName } from '../options.ts';
 import { Retry } from '../retry.ts';
-import { timedDecoder } from '../timed-decoder.ts';
+import { watchedDecoder } from '../watched-decoder.ts';
 import type { KeyClient } from './key-client.ts';
 import { type CodecOptions, type Key, KeyCodec } from './key-codec.ts';
 import { ITEM_BYTES, POLLS, READS } from './key-stream.ts';
-
-const ENDED_IN_HANDLER =
-  'a subscription has ended with its client while its handler still runs; close the consumer or worker first, or its unfinished work may count as done';
 
 /** The values of the topic setting `key.index`. */
 export type KeyIndex = 'events' | 'table' | 'lookup';
@@ -70,9 +66,9 @@ export class KeyedTopic {
   constructor(name: string, kind: KeyIndex, options: CodecOptions, client: KeyClient) {
     this.name = topicName(name);
     this.client = client;
-    const { limits, env } = client.deps;
+    const { env, logger } = client.deps;
     this.codec = new KeyCodec(name, options, client.warnOnce, (decode) =>
-      timedDecoder(decode, limits.requestTimeoutMs, env.timers),
+      watchedDecoder(decode, env, logger, { topic: name }),
     );
     this.#kind = kind;
   }
@@ -170,11 +166,6 @@ export class KeyedTopic {
         this.#isInterrupted = true;
       }
     }
-    // After a silent end, a running handler returns as if it had done its work.
-    const running = currentScopes().filter(({ isOver }) => !isOver);
-    if (running.some((scope) => scope.mayCommit?.())) throw closedError('client');
-    if (running.some((scope) => scope.mayCommit === undefined))
-      this.client.deps.logger.warn({ topic: this.name }, ENDED_IN_HANDLER);
     return undefined;
   }
 

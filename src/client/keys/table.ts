@@ -4,6 +4,7 @@ import type * as api from '../api/table.ts';
 import type { GetOptions, PutOptions, TableEntry } from '../api/table.ts';
 import { argumentError } from '../errors.ts';
 import { abortable } from '../is-promise.ts';
+import { loopGuard } from '../loop-guard.ts';
 import { onlyKnown } from '../options.ts';
 import { Append, checkedExpected, writeNames } from './append.ts';
 import { type Key, type PendingBytes, shownKey } from './key-codec.ts';
@@ -68,11 +69,12 @@ export class Table<V extends Serialization = 'bytes', K extends Serialization = 
   ): AsyncGenerator<TableEntry<OutputOf<V>>, void, undefined> {
     onlyKnown('`watch`', options, { signal: true });
     const encoded = this.#topic.codec.key(key);
+    const cutShort = loopGuard(this.#topic.client.deps.logger);
     for (let seen: Version | undefined; ; ) {
       const after = seen === 'none' ? undefined : seen;
       const query = seen === undefined ? {} : { after, maxWaitMs: POLLS.waitMs };
       const page = await this.#topic.poll(encoded, query, options.signal);
-      if (page === undefined) return;
+      if (page === undefined) return cutShort();
       if ((page.version ?? 'none') === seen) continue;
       seen = page.version ?? 'none';
       yield await this.#entryOf(page, options.signal);

@@ -1,3 +1,4 @@
+import { runCommitting } from '../../env/async-scopes.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { RecordWaits } from './record-waits.ts';
@@ -82,7 +83,7 @@ export class DatabaseFeed {
     const batch = { records: this.#records, isDivisible: this.#isDivisible };
     this.#isDivisible = false;
     this.#records = [];
-    this.#writing = this.#write(batch, this.replay);
+    this.#writing = runCommitting(() => this.#write(batch, this.replay));
     return this.#writing;
   }
 }

@@ -1,4 +1,3 @@
-import { orAbort } from '../../env/abortable.ts';
 import { currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { CallOptions } from '../api/calls.ts';
 import type * as api from '../api/projection.ts';
@@ -10,6 +9,7 @@ import { ElectedWriter, type NamedOptions } from './elected-writer.ts';
 import { Milestones } from './milestones.ts';
 import { checkVersion, type ProjectionDeps, replayNames } from './projection.ts';
 import { RecordWaits } from './record-waits.ts';
+import { awaitEnd } from './slow-close.ts';
 import { type SoleOptions, SoleWriter } from './sole-writer.ts';
 
 export type AnyDatabaseOptions = SoleOptions | NamedOptions;
@@ -47,7 +47,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
   readonly #milestones = new Milestones();
   readonly #stop = new AbortController();
   /** All that the writer calls runs within it. */
-  readonly #scope = { isOver: false, mayCommit: (): boolean => !this.#scope.isOver };
+  readonly #scope = { isOver: false };
 
   /** `Client.databaseProjection` makes them. */
   constructor(options: AnyDatabaseOptions, deps: ProjectionDeps) {
@@ -78,13 +78,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
       ? new ElectedWriter(options, { ...deps, ...writerDeps })
       : new SoleWriter(options, { ...deps, ...writerDeps });
     const running = runInScope(this.#scope, () => this.#writer.run());
-    running.then(
-      () => {
-        this.#scope.isOver = true;
-        this.#milestones.done.resolve();
-      },
-      (error: unknown) => this.#failed(error),
-    );
+    running.then(this.#milestones.done.resolve, (error: unknown) => this.#failed(error));
   }
 
   get isActive(): boolean {
@@ -117,7 +111,7 @@ export class DatabaseProjection implements api.DatabaseProjection {
     this.#stop.abort();
     // After the signal, `done` does not wait for `write` either.
     if (!isWithin)
-      await orAbort(this.#milestones.done.promise, options?.signal).catch(() =>
+      await awaitEnd(this.#milestones.done.promise, options?.signal, this.#deps).catch(() =>
         this.#milestones.done.resolve(),
       );
     await this.#writer.release?.();

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { nextTurn, orAbort } from '../../env/abortable.ts';
+import { nextTurn } from '../../env/abortable.ts';
 import { currentScopes, runInScope } from '../../env/async-scopes.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
@@ -20,6 +20,7 @@ import { milliseconds, onlyKnown, type UnknownOptions } from '../options.ts';
 import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
 import { MissedTombstones, type Replay } from './replay.ts';
+import { awaitEnd } from './slow-close.ts';
 import { WholeState } from './whole-state.ts';
 
 /** An option for views. It gets the records of an append, and changes the state in one step. */
@@ -89,7 +90,10 @@ export class Projection<State> implements api.Projection<State> {
   readonly #whole: WholeState<State>;
   readonly #running: Promise<void>;
   /** All that `#run` calls runs within it. */
-  readonly #scope = { isOver: false, mayCommit: (): boolean => this.#isApplying };
+  readonly #scope = {
+    isOver: false,
+    committingCall: (): unknown => (this.#isApplying ? this.#applyCount : undefined),
+  };
   readonly #closing = new Closing();
   #replay: AnyReplay | undefined;
   #state: State;
@@ -101,6 +105,7 @@ export class Projection<State> implements api.Projection<State> {
   #hasChanged = false;
   /** A record or an append is being applied: the checkpoint includes it, and the state does not. */
   #isApplying = false;
+  #applyCount = 0;
   /** `close` has stopped waiting for `apply`. */
   #isAbandoned = false;
   /** A caller that asks for a save while a record is applied waits until that is done. */
@@ -217,7 +222,7 @@ export class Projection<State> implements api.Projection<State> {
     const { store } = this.#options;
     this.#timer?.cancel();
     await this.#replay?.close();
-    await orAbort(this.#running, signal).catch(() => {});
+    await awaitEnd(this.#running, signal, this.#deps).catch(() => {});
     this.#isAbandoned = true;
     try {
       await this.#saving?.catch(() => {});
@@ -284,6 +289,7 @@ export class Projection<State> implements api.Projection<State> {
     try {
       for await (const write of records.atomicWrites()) {
         this.#isApplying = true;
+        this.#applyCount++;
         if (this.#saving !== undefined) await this.#saving.catch(() => {});
         if ('records' in write) {
           if (!(await this.#applyAppend(write.records)))

@@ -16,7 +16,7 @@ import { headersOf } from '../producer/outbox.ts';
 import { Producer } from '../producer/producer.ts';
 import type { ProducerLimits } from '../producer/producer-options.ts';
 import { type Decoder, decoderOf, serializationError } from '../serializer.ts';
-import { timedDecoder } from '../timed-decoder.ts';
+import { watchedDecoder } from '../watched-decoder.ts';
 import { QueueTopics } from './queue-topics.ts';
 import { ReplyReader, type ReplyReaderDeps } from './reply-reader.ts';
 import {
@@ -83,7 +83,7 @@ export class Requester<
     if (queue === '') throw argumentError('the name of a queue must not be empty');
     this.#env = env;
     this.#deps = deps;
-    this.#decode = timedDecoder(decoderOf(result, 'result'), deps.requestTimeoutMs, env.timers);
+    this.#decode = watchedDecoder(decoderOf(result, 'result'), env, deps.logger);
     this.#closeTimeoutMs = milliseconds('closeTimeoutMs', closeTimeoutMs, 0);
     this.#topics = new QueueTopics(queue, env, deps);
     this.#producer = new Producer(writing, env, { ...deps, onClosed() {} });

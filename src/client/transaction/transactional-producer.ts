@@ -24,8 +24,8 @@ class TransactionScope implements AsyncScope {
     this.producer = producer;
   }
 
-  mayCommit(): boolean {
-    return !this.isOver;
+  committingCall(): unknown {
+    return this.isOver ? undefined : this;
   }
 }
 

@@ -447,89 +447,26 @@ describe('a promise that never settles', () => {
   const unreadable = { serialize: (text) => Buffer.from(text), deserialize: never };
   const unwritable = { serialize: never, deserialize: String };
 
-  test.each([false, true])('fails each read of a key (closed: %s)', async (closes) => {
-    const { client, admin, run, sleep } = await open();
-    await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
-    const options = { value: unreadable };
-    const [table, store] = [client.table('rows', options), client.eventStore('events', options)];
-    await run(Promise.all([table.put('k', 'v'), store.append('k', ['v'], { expected: 'any' })]));
-    const reads = [
-      Array.fromAsync(table.watch('k')),
-      Array.fromAsync(store.subscribe('k')),
-      store.read('k').next(),
-      table.get('k'),
-      store.entity({ initial: 0, apply: (count) => count + 1 }).load('k'),
-      client.findByKey('rows', 'k', options),
-    ].map(outcomeOf);
-    await run(sleep(2_000));
-    if (closes) await run(client.close());
-    const outcomes = Promise.all(reads.map((read) => Promise.race([read, sleep(31_000)])));
-    expect(await run(outcomes)).toEqual(reads.map(() => 'SERIALIZATION_FAILED'));
-  });
-
-  test('holds no `close` that waits for the read of a projection', async () => {
-    const { client, admin, run, send, sleep } = await open();
-    await run(admin.createTable('rows'));
-    const table = client.table('rows', { value: unreadable });
-    await run(table.put('k', 'v'));
-    await send([1]);
-    const saved = [];
-    const store = { load: async () => undefined, save: async (one) => void saved.push(one) };
-    client.projection('t', { initial: 0, apply: () => table.get('k'), store });
-    await run(sleep(2_000));
-    expect(await run(Promise.race([outcomeOf(client.close()), sleep(90_000)]))).toBe('ok');
-    expect(saved).toEqual([]);
-  });
-
-  test.each(['watch', 'subscribe'])('skips no record whose handler is in `%s`', async (call) => {
-    const { client, admin, run, send, sleep } = await open();
-    await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
-    const options = { value: unreadable };
-    const [table, events] = [client.table('rows', options), client.eventStore('events', options)];
-    await run(Promise.all([table.put('k', 'v'), events.append('k', ['v'], { expected: 'any' })]));
-    await send([1]);
-    const saved = [];
-    const store = { load: async () => undefined, save: async (one) => void saved.push(one) };
-    const apply = async (state) => {
-      for await (const { value } of call === 'watch' ? table.watch('k') : events.subscribe('k')) {
-        state.push(value);
-        break;
-      }
-    };
-    client.projection('t', { initial: [], apply, store });
-    await run(sleep(2_000));
-    await run(client.close());
-    expect(saved).toEqual([]);
-  });
-
-  test('fails a member whose handler is in `watch`', async () => {
-    const { client, admin, run, send, sleep } = await open();
-    await run(admin.createTable('rows'));
-    const table = client.table('rows', { value: unreadable });
-    await run(table.put('k', 'v'));
-    await send([1]);
-    const member = client.consumer({
-      group: 'g',
-      topics: ['t'],
-      from: 'earliest',
-      closeTimeoutMs: 90_000,
-    });
-    const outcome = outcomeOf(member.run(() => table.watch('k').next()));
-    await run(sleep(5_000));
-    await run(client.close());
-    expect(await run(outcome)).toBe('SERIALIZATION_FAILED');
-  });
-
-  test('fails a request, also after `close`', async () => {
-    const { client, admin, run, sleep } = await open();
-    await run(admin.createQueue('q', { topics: ['t'] }));
-    void client.queue('q', { result: 'string' }).run(() => 'done');
-    const requester = client.requester('q', { result: unreadable });
-    const outcome = outcomeOf(requester.request({ value: 'v' }));
-    await run(sleep(5_000));
-    await run(requester.close({ signal: AbortSignal.abort() }));
-    expect(await run(Promise.race([outcome, sleep(31_000)]))).toBe('SERIALIZATION_FAILED');
-  });
+  test.each(['get', 'read', 'request'])(
+    'is warned of in `%s`, and holds no `close`',
+    async (call) => {
+      const { client, admin, run, sleep, warnings } = await open();
+      await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
+      await run(admin.createQueue('q', { topics: ['t'] }));
+      void client.queue('q').run(() => 'done');
+      const table = client.table('rows', { value: unreadable });
+      const store = client.eventStore('events', { key: unreadable });
+      await run(Promise.all([table.put('k', 'v'), store.append('k', ['v'], { expected: 'any' })]));
+      void {
+        get: () => table.getMany(['k', 'k']),
+        read: () => store.read('k').next(),
+        request: () => client.requester('q', { result: unreadable }).request({ value: 'v' }),
+      }[call]();
+      await run(sleep(20_000));
+      expect(warnings()).toEqual([expect.stringContaining('has not finished')]);
+      expect(await run(Promise.race([outcomeOf(client.close()), sleep(20_000)]))).toBe('ok');
+    },
+  );
 
   test("fails a pipeline at its output's `deliveryTimeoutMs`", async () => {
     const { client, run, send, sleep } = await open();
@@ -577,69 +514,18 @@ test('`close` lets a load decode a long page', async () => {
   expect(state).toBe(100);
 });
 
-describe('`close` cuts short a subscription', () => {
-  async function waiting() {
-    const world = await open();
-    const { client, admin, run, send } = world;
-    await run(admin.createTable('rows'));
-    const table = client.table('rows', { value: 'string' });
-    await run(table.put('k', 'pending'));
-    await send([1]);
-    const untilReady = async () => {
-      for await (const { value } of table.watch('k')) if (value === 'ready') break;
-    };
-    return { ...world, untilReady };
-  }
-
-  test('without an error if the handler that started it has returned', async () => {
-    const { client, run, sleep, untilReady } = await waiting();
-    const outcomes = [];
-    const start = () => void outcomes.push(outcomeOf(untilReady()));
-    client.projection('t', { initial: [], apply: start });
-    client.databaseProjection('t', { load() {}, write: start, clear() {} });
-    await run(client.producer({ transactionalId: 'x' }).transaction(start));
-    await run(sleep(2_000));
-    await run(client.close());
-    expect(await run(Promise.all(outcomes))).toEqual(['ok', 'ok', 'ok']);
-  });
-
-  test('with a warning in the running handler of a member', async () => {
-    const { client, run, sleep, untilReady, warnings } = await waiting();
-    void outcomeOf(
-      client.consumer({ group: 'g', topics: ['t'], from: 'earliest' }).run(untilReady),
-    );
-    await run(sleep(5_000));
-    await run(client.close());
-    expect(warnings()).toContainEqual(expect.stringContaining('its handler still runs'));
-  });
-
-  test('and its transaction is not committed', async () => {
-    const { client, run, sleep, untilReady } = await waiting();
-    const outcome = outcomeOf(
-      client.producer({ transactionalId: 'x' }).transaction(async (tx) => {
-        await tx.commitOffsets('g', [{ topic: 't', partition: 0, nextOffset: 1 }]);
-        await untilReady();
-      }),
-    );
-    await run(sleep(2_000));
-    await run(client.close());
-    expect(await run(outcome)).toBe('CLOSED');
-  });
-
-  test.each(['memory', 'database'])(
-    'and its abandoned %s projection saves nothing',
-    async (kind) => {
-      const { client, run, sleep, untilReady } = await waiting();
-      const saved = [];
-      const load = async () => undefined;
-      const save = async (one) => void saved.push(one);
-      const write = (records) => untilReady().then(() => save(records));
-      if (kind === 'database') client.databaseProjection('t', { load, write, clear() {} });
-      else client.projection('t', { initial: [], apply: untilReady, store: { load, save } });
-      await run(sleep(12_000));
-      await run(client.close({ signal: AbortSignal.abort() }));
-      await run(sleep(5_000));
-      expect(saved).toEqual([]);
-    },
-  );
+test('the read of a key is retriable in an outage, but not if the record is refused', async () => {
+  const { client, admin, run, down } = await open();
+  await run(admin.createEventStore('events'));
+  await run(client.eventStore('events').append('1', ['1'], { expected: 'any' }));
+  const failureOf = (options) =>
+    run(client.eventStore('events', options).read('1').next()).catch((error) => error);
+  const cause = new Error('registry is down');
+  const failing = { ...down(60_000, cause), serialize: (text) => Buffer.from(text) };
+  const code = 'SERIALIZATION_FAILED';
+  for (const part of ['key', 'value'])
+    expect(await failureOf({ [part]: failing })).toMatchObject({ code, cause, retriable: true });
+  const schema = { '~standard': { validate: () => Promise.reject(cause) } };
+  for (const value of [schema, down(60_000, { retriable: false })])
+    expect(await failureOf({ value })).toMatchObject({ code, retriable: false });
 });

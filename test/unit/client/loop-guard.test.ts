@@ -1,0 +1,89 @@
+import { describe, expect, test } from 'vitest';
+import { anotherClient } from '../../support/client-world.ts';
+import { groupWorld } from './group/group-world.ts';
+
+const outcomeOf = (call) =>
+  call.then(
+    () => 'ok',
+    (error) => error.code,
+  );
+const load = async () => undefined;
+
+describe.each([
+  ['watch', (client) => client.table('rows').watch('k')],
+  ['subscribe', (client) => client.eventStore('events').subscribe('k')],
+  ['a consumer', (client) => client.consumer({ topics: ['t'] })],
+  ['a replay', (client) => client.replay('t')],
+])('`close` cuts short %s', (_, loopOf) => {
+  async function open() {
+    const world = await groupWorld();
+    const { client, admin, run, send } = world;
+    await run(Promise.all([admin.createTable('rows'), admin.createEventStore('events')]));
+    await send([1]);
+    return { ...world, loop: () => Array.fromAsync(loopOf(client)) };
+  }
+
+  test('without an error if its handler has returned, even while a later one runs', async () => {
+    const world = await open();
+    const { client, run, send, sleep, loop, warnings } = world;
+    const other = await anotherClient(world);
+    const outcomes = [];
+    const start = () =>
+      outcomes.length < 3 ? void outcomes.push(outcomeOf(loop())) : sleep(5_000);
+    other.projection('t', { initial: [], apply: start });
+    other.databaseProjection('t', { load, write: start, clear() {} });
+    await run(other.producer({ transactionalId: 'x' }).transaction(start));
+    await run(sleep(2_000));
+    await send([2]);
+    await run(sleep(2_000));
+    await run(client.close());
+    expect([await run(Promise.all(outcomes)), warnings()]).toEqual([['ok', 'ok', 'ok'], []]);
+  });
+
+  test.each([true, false])(
+    'with a warning only for a member of another client: %s',
+    async (isOther) => {
+      const world = await open();
+      const { client, run, sleep, loop, warnings } = world;
+      const owner = isOther ? await anotherClient(world) : client;
+      void outcomeOf(owner.consumer({ group: 'g', topics: ['t'], from: 'earliest' }).run(loop));
+      await run(sleep(5_000));
+      await run(client.close());
+      expect(warnings().some((text) => text.includes('its handler still runs'))).toBe(isOther);
+    },
+  );
+
+  test('and its transaction is not committed', async () => {
+    const { client, run, sleep, loop } = await open();
+    const outcome = outcomeOf(
+      client.producer({ transactionalId: 'x' }).transaction(async (tx) => {
+        await tx.commitOffsets('g', [{ topic: 't', partition: 0, nextOffset: 1 }]);
+        await loop();
+      }),
+    );
+    await run(sleep(2_000));
+    await run(client.close());
+    expect(await run(outcome)).toBe('CLOSED');
+  });
+
+  test.each(['memory', 'database'])(
+    'and its %s projection warns, and saves nothing',
+    async (kind) => {
+      const { client, run, sleep, loop, warnings } = await open();
+      const saved = [];
+      const save = async (one) => void saved.push(one);
+      const write = (records) => loop().then(() => save(records));
+      if (kind === 'database') client.databaseProjection('t', { load, write, clear() {} });
+      else client.projection('t', { initial: [], apply: loop, store: { load, save } });
+      await run(sleep(2_000));
+      const abort = new AbortController();
+      const closed = client.close({ signal: abort.signal });
+      await run(sleep(12_000));
+      expect(warnings()).toContainEqual(expect.stringContaining('`close` still waits'));
+      abort.abort();
+      await run(closed);
+      await run(sleep(5_000));
+      expect(saved).toEqual([]);
+    },
+  );
+});

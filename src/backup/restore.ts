@@ -1,5 +1,5 @@
 import { argumentError } from '../client/errors.ts';
-import { isInternalTopic } from '../metadata/image.ts';
+import { isInternalTopic, type MetadataImage } from '../metadata/image.ts';
 import { type BackupDeps, leaseDeps } from './create.ts';
 import type { Manifest } from './manifest.ts';
 import { whileReading } from './read-leases.ts';
@@ -33,18 +33,20 @@ export async function restoreBackup(
     await onPlan?.(plan);
     for (const text of plan.warnings) deps.warn(text);
   };
-  const isPromotion =
-    options.topic === undefined && (await deps.cluster.snapshot()).image.standby !== undefined;
-  const { manifest, plan } = await (isPromotion ? promote : restore)(deps, options, show);
+  const { image } = await deps.cluster.snapshot();
+  const { manifest, plan } =
+    options.topic === undefined && image.standby !== undefined
+      ? await promote(deps, options, show)
+      : await restore(deps, image, options, show);
   return { manifest, plan, topics: options.isDryRun ? [] : plan.topics.map(({ name }) => name) };
 }
 
 async function restore(
   deps: BackupDeps,
+  image: MetadataImage,
   options: RestoreOptions,
   onPlan: (plan: Plan) => Promise<void>,
 ): Promise<Omit<Restored, 'topics'>> {
-  const { image } = await deps.cluster.snapshot();
   refuseStandby(image);
   const { clusterId } = image.cluster!;
   const holder = [clusterId, options.as ?? options.topic].join();

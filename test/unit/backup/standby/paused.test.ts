@@ -87,7 +87,7 @@ test.for(['promotion', 'restore'].flatMap((kind) => FATES.map((fate) => [kind, f
     const methods: string[] = [];
     const isPromotion = kind === 'promotion';
     // Until its plan has read the cluster, a restore is like one that starts later.
-    const first = isPromotion ? 0 : 3;
+    const first = isPromotion ? 0 : 2;
     for (;;) {
       const standby = await (isPromotion ? standbyOf(original) : original.another({ seed: 2 }));
       const { run, admin, producer } = standby;

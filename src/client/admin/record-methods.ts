@@ -4,14 +4,10 @@ import type { OffsetSpec, RecordMethods } from '../api/admin-records.ts';
 import { MarkerWait } from '../consumer/marker-wait.ts';
 import { argumentError, VarveError } from '../errors.ts';
 import { topicName, wholeNumber } from '../options.ts';
-import { Retry } from '../retry.ts';
 import { type AdminCalls, moving, outcome } from './admin-calls.ts';
 
-/** The most time that a deletion gives to the wait for markers. */
-const MARKERS_MS = 1_000;
-
 export function recordMethods(calls: AdminCalls): RecordMethods {
-  const methods: RecordMethods = {
+  return {
     async listOffsets(partitions, options = {}) {
       calls.check('listOffsets', options, 'isolation', 'confirmed');
       const asked = partitions.map(({ topic, partition, at, countFrom }) => ({
@@ -68,28 +64,15 @@ export function recordMethods(calls: AdminCalls): RecordMethods {
       // Protobuf would encode a missing offset as 0, and nothing would be deleted.
       for (const { beforeOffset } of partitions)
         if (beforeOffset === undefined) wholeNumber('`beforeOffset`', beforeOffset, { min: -1 });
-      const { timeoutMs = calls.timeoutMs } = options;
-      const ends = partitions
-        .filter(({ beforeOffset }) => beforeOffset === -1)
-        .map(({ topic, partition }) => ({ topic, partition, at: 'latest' as const }));
-      const waitMs = ends.length === 0 ? 0 : Math.min(MARKERS_MS, Math.floor(timeoutMs / 2));
-      const retry = new Retry(calls.env, { timeoutMs });
-      // Brokers before 0.4.0 do not wait for markers themselves.
-      // The look-up waits until what was just committed is readable. The deletion tells all errors.
-      if (waitMs > 0) {
-        const limits = { ...options, isolation: 'read_committed', timeoutMs: waitMs } as const;
-        await methods.listOffsets(ends, limits).catch(() => {});
-      }
       const responses = await calls.callLeaders(
         adminMethods.deleteRecords,
         partitions,
         (some) => ({ partitions: some }),
-        { ...options, timeoutMs: Math.ceil(retry.leftMs) },
+        options,
       );
       return responses.map((one) => outcome(one, `${one.topic}-${one.partition}`));
     },
   };
-  return methods;
 }
 
 function offsetSpec(

@@ -3,7 +3,7 @@ import type { TopicConfigs } from '../client/api/admin-configs.ts';
 import type { TopicDescription } from '../client/api/admin-topics.ts';
 import type { Outcome } from '../client/api/calls.ts';
 import { VarveError } from '../client/errors.ts';
-import { isInternalTopic } from '../metadata/image.ts';
+import { hasReservedPrefix } from '../metadata/image.ts';
 import { COPY_INCOMPLETE, COPY_SOURCE } from '../model/cutover.ts';
 import { DEAD_LETTERS_SETTING, keyedKind, kindDefaults } from '../model/topic-kinds.ts';
 import { type Asking, inParts, whyNoneIsKept } from '../operations/assess-impact.ts';
@@ -20,7 +20,7 @@ export async function readCluster(
   const deadLetters = new Set(queues.map((queue) => queue.deadLetters));
   const topics = new Map<string, ExistingTopic>();
   for await (const page of topicPages(admin, call)) {
-    const some = page.filter(({ name }) => !isInternalTopic(name));
+    const some = page.filter(({ name }) => !hasReservedPrefix(name));
     const settings = await inParts(
       some.map(({ name }) => name),
       (names) => admin.describeConfigs(names, call),

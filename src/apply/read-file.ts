@@ -9,7 +9,7 @@ import { READ_ONLY_MARK } from '../controller/topics/compressed-topics.ts';
 import { checkDeduplication } from '../controller/topics/deduplicated-topics.ts';
 import { checkKeyedConfigs } from '../controller/topics/keyed-topics.ts';
 import { checkTopicName } from '../controller/topics/topic-name.ts';
-import { isInternalTopic } from '../metadata/image.ts';
+import { hasReservedPrefix } from '../metadata/image.ts';
 import { ApiError } from '../model/errors.ts';
 import { aclsOf, type Grant } from '../model/grants.ts';
 import { canonicalAddress } from '../model/hosts.ts';
@@ -112,7 +112,7 @@ function checkUnique<T extends Located>(items: readonly T[], keyOf: (item: T) =>
 
 function topicName(value: Value, name: string): string {
   demand(value, checkTopicName(name));
-  return isInternalTopic(name)
+  return hasReservedPrefix(name)
     ? value.fail(`${name} begins with __, which is for internal topics`)
     : name;
 }

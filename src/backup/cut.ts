@@ -6,7 +6,7 @@ import { randomId } from '../env/random-id.ts';
 import {
   COORDINATOR_TOPICS,
   hasLifeCycleLevel,
-  isInternalTopic,
+  hasReservedPrefix,
   type MetadataImage,
   SCHEDULED_TOPIC,
   type TopicImage,
@@ -126,7 +126,7 @@ async function fixMoment(
 
 /** The end of a message about a topic that stops a backup. */
 export const excludeHint = ({ name }: TopicImage): string =>
-  isInternalTopic(name) ? '' : `; --exclude ${name} backs up the other topics`;
+  hasReservedPrefix(name) ? '' : `; --exclude ${name} backs up the other topics`;
 
 const placesOf = (image: MetadataImage, excluded: readonly string[]): Place[] =>
   topicsByName(image)

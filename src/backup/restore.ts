@@ -1,5 +1,5 @@
 import { argumentError } from '../client/errors.ts';
-import { isInternalTopic, type MetadataImage } from '../metadata/image.ts';
+import { hasReservedPrefix, type MetadataImage } from '../metadata/image.ts';
 import { type BackupDeps, leaseDeps } from './create.ts';
 import type { Manifest } from './manifest.ts';
 import { whileReading } from './read-leases.ts';
@@ -27,7 +27,7 @@ export async function restoreBackup(
   options: RestoreOptions,
   onPlan?: (plan: Plan) => Promise<void>,
 ): Promise<Restored> {
-  if (options.as !== undefined && isInternalTopic(options.as))
+  if (options.as !== undefined && hasReservedPrefix(options.as))
     throw argumentError(`--as ${options.as}: names that begin with __ belong to the brokers`);
   const show = async (plan: Plan): Promise<void> => {
     await onPlan?.(plan);

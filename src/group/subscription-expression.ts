@@ -1,5 +1,5 @@
 import { ExpressionError, linearExpression } from '../codec/linear-expression.ts';
-import { isInternalTopic } from '../metadata/image.ts';
+import { hasReservedPrefix } from '../metadata/image.ts';
 import { ApiError, Errors } from '../model/errors.ts';
 
 /** The names in a list that an expression matched. */
@@ -43,7 +43,9 @@ function filter(expression: string, names: readonly string[]): readonly string[]
   try {
     const matching = names.filter(linearExpression(expression));
     // A subscription to `.*` does not mean the broker's internal topics.
-    return expression.includes('__') ? matching : matching.filter((name) => !isInternalTopic(name));
+    return expression.includes('__')
+      ? matching
+      : matching.filter((name) => !hasReservedPrefix(name));
   } catch (cause) {
     if (!(cause instanceof ExpressionError)) throw cause;
     throw new ApiError(

@@ -298,15 +298,18 @@ export const ownConfigsOf = (topic: TopicImage): ReadonlyMap<string, string> =>
 export const isEventStore = ({ configs }: TopicImage): boolean =>
   configs.get('key.index') === 'events';
 
-/** Names of internal topics begin with two underscores, as in Kafka. */
-export const isInternalTopic = (name: string): boolean => name.startsWith('__');
+/**
+ * True of all internal topics, but also of some that applications create, such as Debezium's
+ * heartbeats. `TopicView.isInternal` tells them apart.
+ */
+export const hasReservedPrefix = (name: string): boolean => name.startsWith('__');
 
 /**
  * Orders the names of topics for people: the many partitions of internal topics must not bury those
  * of users.
  */
 export const usersFirst = (a: string, b: string): number =>
-  Number(isInternalTopic(a)) - Number(isInternalTopic(b));
+  Number(hasReservedPrefix(a)) - Number(hasReservedPrefix(b));
 
 /** The topic that has this name, or a name that collides with it. */
 export function collidingTopic(image: MetadataImage, name: string): TopicImage | undefined {

@@ -1,7 +1,7 @@
 import { orNothing } from '../../client/admin/briefly.ts';
 import { argumentError, VarveError } from '../../client/errors.ts';
 import { forEachLimited } from '../../env/concurrency.ts';
-import { isInternalTopic, topicByName } from '../../metadata/image.ts';
+import { hasReservedPrefix, topicByName } from '../../metadata/image.ts';
 import { jobTopicsOf } from '../../metadata/queues.ts';
 import { nameList } from '../../model/name-list.ts';
 import type { Store } from '../../object-store/store.ts';
@@ -43,7 +43,7 @@ export async function restoreBucket(
   options: BucketOptions,
   onPlan?: (plan: Plan) => Promise<void>,
 ): Promise<Plan> {
-  if (options.as !== undefined && isInternalTopic(options.as))
+  if (options.as !== undefined && hasReservedPrefix(options.as))
     throw argumentError(`--as ${options.as}: names that begin with __ belong to the brokers`);
   const { cluster, store } = deps;
   const warn = (text: string): void => cluster.warnOnce(text);

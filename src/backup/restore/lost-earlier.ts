@@ -1,4 +1,4 @@
-import { isInternalTopic } from '../../metadata/image.ts';
+import { hasReservedPrefix } from '../../metadata/image.ts';
 import { counted } from '../../model/quantities.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
 import { type Promises, promisesOf } from '../../operations/impact.ts';
@@ -50,7 +50,7 @@ export async function findLosses(
   for await (const manifest of unread.readableManifests(earlier.reverse())) {
     for (const older of manifest.topics) {
       const { name, topicId, configs } = older;
-      const isRoutine = isInternalTopic(name) || configs[DEAD_LETTERS_SETTING] === 'true';
+      const isRoutine = hasReservedPrefix(name) || configs[DEAD_LETTERS_SETTING] === 'true';
       if (topic === undefined ? isRoutine : name !== topic) continue;
       const records = lostRecords(older, later.get(topicId) ?? later.get(`/${name}`));
       const loss = { topic: name, backup: manifest.id, records };

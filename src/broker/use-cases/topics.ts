@@ -35,6 +35,7 @@ export type PartitionView = PartitionImage;
 export interface TopicView {
   readonly name: string;
   readonly topicId: TopicId;
+  /** Whether the brokers keep it for themselves. */
   readonly isInternal: boolean;
   /**
    * The topic's `key.index`, if it has set one. Clients need it without the right to read all

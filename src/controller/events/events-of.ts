@@ -1,4 +1,4 @@
-import { isInternalTopic, type MetadataImage } from '../../metadata/image.ts';
+import { hasReservedPrefix, type MetadataImage } from '../../metadata/image.ts';
 import type { MetadataRecord } from '../../metadata/metadata-records.ts';
 import { isOnline } from '../../metadata/partition-health.ts';
 import { type NodeId, partitionName } from '../../model/ids.ts';
@@ -79,7 +79,7 @@ function leaderEvents({ topics }: MetadataImage, records: readonly MetadataRecor
     if (was === undefined || topic!.deletion !== undefined) continue;
     const event = found[leader === null ? 1 : 0]!;
     event.count++;
-    const named = isInternalTopic(topic!.name) ? event.internal : event.changes;
+    const named = hasReservedPrefix(topic!.name) ? event.internal : event.changes;
     if (named.length >= NAMED_MAX) continue;
     const name = partitionName({ topic: topic!.name, partition });
     named.push({ name, before: was?.toString(), after: leader?.toString() });

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Subject } from '../../access/decision.ts';
-import { type MetadataImage, topicByName } from '../../metadata/image.ts';
+import { hasReservedPrefix, type MetadataImage, topicByName } from '../../metadata/image.ts';
 import type { MetadataRecord, QueueStart } from '../../metadata/metadata-records.ts';
 import {
   holdsRetentionOf,
@@ -267,7 +267,7 @@ function checkTopics(image: MetadataImage, { name, topics, deadLetters }: QueueS
   const invalid = (detail: string): ApiError =>
     refused('INVALID_CONFIG', `queue "${name}" ${detail}`);
   if (topics.length > MAX_TOPICS) throw invalid(`cannot read more than ${MAX_TOPICS} topics`);
-  const internal = [...topics, deadLetters].find((topic) => topic.startsWith('__'));
+  const internal = [...topics, deadLetters].find(hasReservedPrefix);
   if (internal !== undefined) throw invalid(`cannot use "${internal}", which is an internal topic`);
   if (topics.includes(deadLetters)) throw invalid('cannot read its own dead letters');
   for (const other of image.queues.values()) {

@@ -1,4 +1,4 @@
-import { isInternalTopic } from '../../metadata/image.ts';
+import { hasReservedPrefix } from '../../metadata/image.ts';
 import {
   DEDUPLICATION_NEEDS,
   DEDUPLICATION_WINDOW,
@@ -24,7 +24,7 @@ export function checkDeduplication(
   if (windowMs === 0) return null;
   const invalid = (problem: string): Refusal =>
     refuse('INVALID_CONFIG', `a topic with ${DEDUPLICATION_WINDOW}=${windowMs} ${problem}`);
-  if (isInternalTopic(name)) return invalid('cannot be an internal one');
+  if (hasReservedPrefix(name)) return invalid('cannot be an internal one');
   if (hasVersions(configs))
     return invalid('cannot be an event store or a table; those take ids without this setting');
   for (const { key, value, reason } of DEDUPLICATION_NEEDS)

@@ -1,4 +1,4 @@
-import { isInternalTopic, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
+import { hasReservedPrefix, type MetadataImage, type TopicImage } from '../../metadata/image.ts';
 import { hasRemoteRecords, isTiered } from '../../metadata/tiers.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
 import { DEAD_LETTERS_SETTING } from '../../model/topic-kinds.ts';
@@ -24,7 +24,7 @@ export function checkTieredConfigs(
 
 function whyNotTiered({ queues }: MetadataImage, { name, configs }: Topic): string | undefined {
   const cannot = `${name} cannot have remote.storage.enable=true`;
-  if (isInternalTopic(name)) return `${cannot}: it is an internal topic`;
+  if (hasReservedPrefix(name)) return `${cannot}: it is an internal topic`;
   if (configs.get('cleanup.policy')?.includes('compact'))
     return `${cannot} together with cleanup.policy=compact: compaction does not reach the bucket`;
   if (

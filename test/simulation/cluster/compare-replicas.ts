@@ -6,7 +6,7 @@ import {
 } from '../../../src/log/format/checkpoints.ts';
 import { CHECKPOINT_FILE } from '../../../src/log/format/file-names.ts';
 import { readBatches } from '../../../src/log/recovery/inspect.ts';
-import { isInternalTopic } from '../../../src/metadata/image.ts';
+import { hasReservedPrefix } from '../../../src/metadata/image.ts';
 import { partitionName } from '../../../src/model/ids.ts';
 import { BatchView } from '../../../src/records/batch-view.ts';
 import { RecordCursor } from '../../../src/records/record-cursor.ts';
@@ -96,7 +96,7 @@ const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from
  * @param one of the node that stopped first
  */
 function difference(one: Copy, other: Copy): string | undefined {
-  const mayGrow = isInternalTopic(one.mark.topicPartition.topic);
+  const mayGrow = hasReservedPrefix(one.mark.topicPartition.topic);
   // A leader that stops may keep a write of its own that its successor never got.
   const [a, b] = [mayGrow ? one.mark.highWatermark : one.mark.endOffset, other.mark.endOffset];
   if (a > b || (a < b && !mayGrow)) return `one ends at offset ${a}, the other at ${b}`;

@@ -42,6 +42,14 @@ export interface ShardHostDeps extends ShardTopicDeps {
   partition(index: number): (LedPartition & { readonly isLed: boolean }) | undefined;
 }
 
+/** Lets a client see whether the lists of all brokers together cover the internal topic. */
+export interface Coverage {
+  /** Whether a partition has no leader. */
+  readonly lacksCoordinator: boolean;
+  readonly listedPartitions: readonly number[];
+  readonly partitionCount: number;
+}
+
 /** One partition of the internal topic while this broker leads it. */
 interface Hosted<State, Rec, Service> {
   readonly shard: PartitionShard<State, Rec>;
@@ -104,10 +112,15 @@ export class ShardHost<State, Rec, Service extends ShardService> {
     return Promise.all([...this.#hosted.values()].map(({ loading }) => this.#whenLoaded(loading)));
   }
 
-  /** The partitions whose shards `all` gives in this turn. */
-  ledIndexes(): number[] {
+  /** What `all` covers if it is called in this turn. */
+  coverage(): Coverage {
     this.follow();
-    return [...this.#hosted.keys()];
+    const partitions = this.#deps.topic()?.partitions ?? [];
+    return {
+      lacksCoordinator: partitions.some(({ leader }) => leader === null),
+      listedPartitions: [...this.#hosted.keys()],
+      partitionCount: partitions.length,
+    };
   }
 
   /** The shards that are in service now. */

@@ -35,6 +35,7 @@ export const transactionCalls: UnaryCall[] = unaryCalls(transactionMethods, {
     return { producer: await broker.endTransaction(transactionalId, request) };
   },
   listTransactions: async ({ onlyOpen }, broker) => ({
+    ...broker.transactionCoverage(),
     transactions: await broker.listTransactions(onlyOpen),
   }),
   describeTransaction: async ({ transactionalId }, broker) => ({

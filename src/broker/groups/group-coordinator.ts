@@ -1,6 +1,6 @@
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
 import type { NewTopic } from '../../controller/topics/create-topics.ts';
-import { ShardHost, type ShardKind } from '../../coordinator/shard-host.ts';
+import { type Coverage, ShardHost, type ShardKind } from '../../coordinator/shard-host.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import { randomId } from '../../env/random-id.ts';
 import { afterOrSkip } from '../../env/test-time.ts';
@@ -37,7 +37,6 @@ import { COMPACTION_LEVEL } from '../../model/features.ts';
 import type { NodeId, TopicPartition } from '../../model/ids.ts';
 import type { Refusal } from '../../model/refusal.ts';
 import type { Partition } from '../../replication/partition.ts';
-import type { ListGroupsResponse } from '../../rpc/generated/varve/v1/group.ts';
 import type { Background } from '../../telemetry/background.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { TopicListener } from '../topics/topic-listeners.ts';
@@ -293,13 +292,8 @@ export class GroupCoordinator implements TopicListener {
   }
 
   /** What `list` covers if it is called in this turn. */
-  coverage(): Omit<ListGroupsResponse, 'groups'> {
-    const partitions = topicByName(this.#deps.image(), GROUPS_TOPIC)?.partitions ?? [];
-    return {
-      lacksCoordinator: partitions.some(({ leader }) => leader === null),
-      listedPartitions: this.#host.ledIndexes(),
-      partitionCount: partitions.length,
-    };
+  coverage(): Coverage {
+    return this.#host.coverage();
   }
 
   /**

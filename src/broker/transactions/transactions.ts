@@ -1,6 +1,6 @@
 import { ExpressionError, linearExpression } from '../../codec/linear-expression.ts';
 import type { ControllerApi } from '../../controller/api/controller-api.ts';
-import { ShardHost } from '../../coordinator/shard-host.ts';
+import { type Coverage, ShardHost } from '../../coordinator/shard-host.ts';
 import type { Clock, Random, Timers } from '../../env/ports.ts';
 import { unskippedMs } from '../../env/test-time.ts';
 import {
@@ -239,6 +239,11 @@ export class Transactions implements TopicListener {
       }
     }
     return found;
+  }
+
+  /** What `list` covers if it is called in this turn. */
+  coverage(): Coverage {
+    return this.#host.coverage();
   }
 
   /**

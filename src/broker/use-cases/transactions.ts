@@ -28,6 +28,7 @@ export interface TransactionUseCases {
   readonly commitTransactionOffsets: Transactions['commitOffsets'];
   readonly endTransaction: Transactions['end'];
   readonly listTransactions: Transactions['list'];
+  readonly transactionCoverage: Transactions['coverage'];
   readonly describeTransaction: Transactions['describe'];
   readonly abortTransaction: Transactions['abort'];
   readonly listOpenTransactions: Transactions['listOpen'];
@@ -82,6 +83,11 @@ export const transactionUseCases: UseCaseTable<TransactionUseCases> = {
     needs: () => [],
     shows: ({ transactionalId }) => onTransactionalId('Describe', transactionalId),
     run: ({ transactions }, ...args) => transactions.list(...args),
+  },
+  transactionCoverage: {
+    isSync: true,
+    needs: () => [],
+    run: ({ transactions }) => transactions.coverage(),
   },
   describeTransaction: {
     needs: describe,

@@ -1,10 +1,7 @@
 import { partitionName, type TopicPartition } from '../../model/ids.ts';
 import { groupMethods } from '../../rpc/api/services.ts';
 import type { Error as ErrorMessage } from '../../rpc/generated/varve/v1/error.ts';
-import type {
-  DescribeGroupResponse,
-  ListGroupsResponse,
-} from '../../rpc/generated/varve/v1/group.ts';
+import type { DescribeGroupResponse } from '../../rpc/generated/varve/v1/group.ts';
 import type { Method } from '../../rpc/method.ts';
 import type {
   GroupDescription,
@@ -45,10 +42,10 @@ export class GroupAdmin {
 
   async list(options: CallOptions): Promise<GroupList> {
     const { responses, errors } = await this.#calls.askAll(
+      { topic: '__consumer_offsets', keeps: 'groups' },
       groupMethods.listGroups,
       {},
       options,
-      coverAll,
     );
     const listed = responses.flatMap(({ groups, nodeId }) =>
       groups.map((group): GroupListing => ({ ...group, coordinatorId: nodeId })),
@@ -56,12 +53,7 @@ export class GroupAdmin {
     // A group that moves meanwhile may be listed twice.
     const byId = new Map(listed.map((each) => [each.groupId, each]));
     const groups = [...byId.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1));
-    const hasGap = errors.length === 0 && !coverAll(responses);
-    if (!hasGap && !responses.some(({ lacksCoordinator }) => lacksCoordinator))
-      return { groups, errors };
-    const detail = 'a partition of __consumer_offsets has no leader, so its groups are not listed';
-    const missing = new VarveError('COORDINATOR_NOT_AVAILABLE', detail, { retriable: true });
-    return { groups, errors: [...errors, missing] };
+    return { groups, errors };
   }
 
   async describe(groupId: string, options: CallOptions): Promise<GroupDescription> {
@@ -239,10 +231,3 @@ const allPartitions = ({ partitions }: { readonly partitions: readonly Item[] })
 
 const errorOf = ({ error, ...place }: Item): VarveError | undefined =>
   error && errorOfMessage(error, partitionName(place));
-
-/** A new coordinator that has not heard of its election lists nothing. Older brokers cannot tell. */
-function coverAll(responses: readonly ListGroupsResponse[]): boolean {
-  if (responses.some(({ partitionCount }) => partitionCount === undefined)) return true;
-  const { size } = new Set(responses.flatMap(({ listedPartitions }) => listedPartitions));
-  return responses.every(({ partitionCount }) => size >= partitionCount!);
-}

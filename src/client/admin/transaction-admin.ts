@@ -1,6 +1,5 @@
 import type { TopicPartition } from '../../model/ids.ts';
 import { transactionMethods } from '../../rpc/api/services.ts';
-import type { Method } from '../../rpc/method.ts';
 import type {
   OpenTransaction,
   OpenTransactionList,
@@ -10,6 +9,7 @@ import type {
 } from '../api/admin-transactions.ts';
 import type { CallOptions } from '../api/calls.ts';
 import {
+  type AllResponses,
   type Coordinator,
   type CoordinatorCalls,
   transactionCoordinator,
@@ -37,7 +37,9 @@ export class TransactionAdmin {
 
   async list(onlyOpen: boolean, options: CallOptions): Promise<TransactionList> {
     const method = transactionMethods.listTransactions;
-    const { responses, errors } = await this.#askAll(method, { onlyOpen }, options);
+    const kind = { topic: '__transaction_state', keeps: 'transactional ids' };
+    const asked = this.#calls.askAll(kind, method, { onlyOpen }, options);
+    const { responses, errors } = await explainOldBrokers(asked);
     const all = responses.flatMap(({ transactions, nodeId: coordinatorId }) =>
       transactions.map(({ partitions: _, ...each }) => ({ ...each, coordinatorId })),
     );
@@ -62,7 +64,8 @@ export class TransactionAdmin {
 
   async listOpen(options: CallOptions): Promise<OpenTransactionList> {
     const method = transactionMethods.listOpenTransactions;
-    const { responses, errors } = await this.#askAll(method, {}, options);
+    const asked = this.#calls.askEachBroker(method, {}, options);
+    const { responses, errors } = await explainOldBrokers(asked);
     const all = responses.flatMap(({ transactions, nodeId: leaderId }) =>
       transactions.map((each) => ({ ...each, leaderId })),
     );
@@ -124,17 +127,13 @@ export class TransactionAdmin {
     };
     return { role: 'leads the partition', find };
   }
+}
 
-  async #askAll<Request, Response>(
-    method: Method<Request, Response>,
-    request: Request,
-    options: CallOptions,
-  ): Promise<{ responses: (Response & { readonly nodeId: number })[]; errors: VarveError[] }> {
-    try {
-      const { responses, errors } = await this.#calls.askAll(method, request, options);
-      return { responses, errors: errors.map(withoutTransactions) };
-    } catch (error) {
-      throw withoutTransactions(error);
-    }
+async function explainOldBrokers<T>(asked: Promise<AllResponses<T>>): Promise<AllResponses<T>> {
+  try {
+    const { responses, errors } = await asked;
+    return { responses, errors: errors.map(withoutTransactions) };
+  } catch (error) {
+    throw withoutTransactions(error);
   }
 }

@@ -188,7 +188,7 @@ async function confirm(
 
 /**
  * A list lacks the ids of a partition of the coordinators that has no leader, or changes it, and
- * does not say so.
+ * brokers before 0.4.0 do not say so.
  */
 async function askAllCoordinators(
   admin: Surveyor,

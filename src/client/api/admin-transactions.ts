@@ -59,7 +59,7 @@ export interface TransactionDescription extends TransactionListing {
 export interface TransactionList {
   /** Sorted by id. */
   readonly transactions: readonly TransactionListing[];
-  /** One for each broker that did not respond: the ids that it coordinates are missing. */
+  /** Why ids may be missing: a broker did not respond, or some ids have no coordinator. */
   readonly errors: readonly VarveError[];
 }
 

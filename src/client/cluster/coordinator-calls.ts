@@ -68,7 +68,14 @@ export const moving: ReadonlySet<string> = new Set([
 
 const HANDOVER_MS = 500;
 
-interface AllResponses<Response> {
+/** The partitions of the coordinators' topic that one broker's list covers. */
+interface Coverage {
+  readonly lacksCoordinator: boolean;
+  readonly listedPartitions: readonly number[];
+  readonly partitionCount?: number | undefined;
+}
+
+export interface AllResponses<Response> {
   readonly responses: (Response & { readonly nodeId: number })[];
   readonly errors: VarveError[];
 }
@@ -115,26 +122,33 @@ export class CoordinatorCalls {
   }
 
   /**
-   * Asks every broker in service. One that does not answer gives an error in its place. Fails if
-   * none does.
-   *
-   * @param areComplete while it is false, as during a handover, all are asked again for a moment
+   * Collects a list from all coordinators of one kind. While the responses miss a partition, as
+   * during a handover, all are asked again for a moment. A gap that stays gives an error.
    */
-  async askAll<Request, Response>(
+  async askAll<Request, Response extends Coverage>(
+    { topic, keeps }: { readonly topic: string; readonly keeps: string },
     method: Method<Request, Response>,
     request: Request,
     options: WaitLimits,
-    areComplete: (responses: readonly Response[]) => boolean = () => true,
   ): Promise<AllResponses<Response>> {
     const retry = new Retry(this.#env, { signal: options.signal }, { firstMs: 20, maxMs: 200 });
     for (; ; await retry.pause()) {
-      const all = await this.#askEach(method, request, options);
-      if (all.errors.length > 0 || retry.waitedMs >= HANDOVER_MS || areComplete(all.responses))
-        return all;
+      const { responses, errors } = await this.askEachBroker(method, request, options);
+      const hasGap = errors.length === 0 && !coverAll(responses);
+      if (hasGap && retry.waitedMs < HANDOVER_MS) continue;
+      if (hasGap || responses.some(({ lacksCoordinator }) => lacksCoordinator)) {
+        const detail = `a partition of ${topic} has no leader, so its ${keeps} are not listed`;
+        errors.push(new VarveError('COORDINATOR_NOT_AVAILABLE', detail, { retriable: true }));
+      }
+      return { responses, errors };
     }
   }
 
-  async #askEach<Request, Response>(
+  /**
+   * Asks every broker in service. One that does not answer gives an error in its place. Fails if
+   * none does.
+   */
+  async askEachBroker<Request, Response>(
     method: Method<Request, Response>,
     request: Request,
     options: WaitLimits,
@@ -204,6 +218,13 @@ export class CoordinatorCalls {
       }
     }
   }
+}
+
+/** A new coordinator that has not heard of its election lists nothing. Older brokers cannot tell. */
+function coverAll(responses: readonly Coverage[]): boolean {
+  if (responses.some(({ partitionCount }) => partitionCount === undefined)) return true;
+  const { size } = new Set(responses.flatMap(({ listedPartitions }) => listedPartitions));
+  return responses.every(({ partitionCount }) => size >= partitionCount!);
 }
 
 /** Even NOT_COORDINATOR may come after a write, which the next coordinator then finds. */

@@ -136,6 +136,7 @@ test('few use cases begin without a right', () => {
     'allocateProducerId',
     'groupCoverage',
     'listRetentionHolds',
+    'transactionCoverage',
     'describeCaller',
     'explainAccess',
     'allowedOperations',

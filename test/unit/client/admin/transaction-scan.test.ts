@@ -37,7 +37,7 @@ test('a transaction whose coordinator is down is not called hanging, and is not 
   const found = await survey();
   expect(found).toMatchObject({
     stray: [{ isHanging: false, isOverdue: false }],
-    doubt: '__transaction_state-0 has no leader',
+    doubt: expect.stringContaining('a partition of __transaction_state has no leader'),
   });
   expect(() => hangingIn(found, found.stray[0])).toThrow('could tear it');
   await pass(15 * 60_000);

@@ -66,6 +66,9 @@ export interface ListTransactionsRequest {
 
 export interface ListTransactionsResponse {
   readonly transactions: readonly TransactionDescription[];
+  readonly lacksCoordinator: boolean;
+  readonly listedPartitions: readonly number[];
+  readonly partitionCount?: number | undefined;
 }
 
 export interface DescribeTransactionRequest {

@@ -34,6 +34,9 @@ type AttemptOptions = Pick<BrokerCallOptions, 'timeoutMs' | 'attemptTimeoutMs' |
 /** After this, the first call also tries the next broker, and others ask if theirs is fenced. */
 const SLOW_MS = 500;
 const WITNESS_TIMEOUT_MS = 1_000;
+/** A broker whose last response is older is probed before a call that could not leave it. */
+const IDLE_MS = 1_000;
+const PROBE_TIMEOUT_MS = 5_000;
 /** With less time left, an attempt would only blame a broker that had no chance to answer. */
 const MIN_ATTEMPT_MS = 5;
 /** How long a call keeps trying while a node of a different cluster answers. */
@@ -52,6 +55,7 @@ export class BrokerChannels {
   readonly #routes: BrokerRoutes;
   /** The node that was last known at each address. */
   readonly #nodeAt = new Map<string, number>();
+  readonly #respondedAtMs = new Map<string, number>();
   /** Empty until a response has named it. */
   #clusterId = '';
   #closed = false;
@@ -121,8 +125,13 @@ export class BrokerChannels {
       const address = order.find((each) => !tried.has(each)) ?? order[0]!;
       const channel = this.#routes.at(address);
       try {
-        const limits = { ...options, timeoutMs: retry.leftMs };
         const nodeId = this.#nodeAt.get(address);
+        if (options.attemptTimeoutMs === undefined && this.#needsProbe(address)) {
+          await this.#probe(nodeId, channel, { timeoutMs: retry.leftMs, signal });
+          if (this.#closed) throw closedError('client');
+          this.#respondedAtMs.set(address, this.#env.clock.monotonicMs());
+        }
+        const limits = { ...options, timeoutMs: retry.leftMs };
         const response = await this.#attempt(nodeId, channel, method, request, limits);
         const clusterId = clusterIdOf(response) || this.#clusterId;
         if (this.#clusterId !== '' && clusterId !== this.#clusterId) {
@@ -269,7 +278,30 @@ export class BrokerChannels {
     }
   }
 
+  #needsProbe(address: string): boolean {
+    const lastMs = this.#respondedAtMs.get(address) ?? Number.NEGATIVE_INFINITY;
+    return this.#env.clock.monotonicMs() - lastMs > IDLE_MS && this.health.addresses.length > 1;
+  }
+
+  /**
+   * A change cannot leave a broker that hangs, which may still apply it when it wakes. So a read
+   * goes first. If that fails, the change was never sent, and another broker may get it.
+   */
+  async #probe(
+    nodeId: number | undefined,
+    channel: Pick<Channel, 'unary'>,
+    options: AttemptOptions,
+  ): Promise<void> {
+    const limits = { ...options, attemptTimeoutMs: PROBE_TIMEOUT_MS };
+    try {
+      await this.#attempt(nodeId, channel, adminMethods.getCapabilities, {}, limits);
+    } catch (error) {
+      throw error instanceof RpcError ? new RpcError({ ...error.status, neverSent: true }) : error;
+    }
+  }
+
   #hasResponded(address: string): void {
+    this.#respondedAtMs.set(address, this.#env.clock.monotonicMs());
     this.#routes.hasResponded(address);
     this.health.responded(address);
   }

@@ -162,6 +162,9 @@ test('a call that runs out of time names the last refusal of a broker', async ()
   await expect(run(asked)).rejects.toThrow('repeated after "no majority": no answer');
 });
 
+/** The limits of a call that is safe to repeat, and so needs no probe. */
+const READ = { timeoutMs: 1000, attemptTimeoutMs: 1000 };
+
 /** Brokers `a:1`, `b:1` and `c:1`, of which the first answers nothing. */
 async function withSilentBroker(earlyMs = 0) {
   const { env, wire, run, pass } = await brokerWorld();
@@ -202,18 +205,23 @@ test('a program that calls seldom leaves a silent broker', async () => {
   await expect(run(ask({ timeoutMs: 1000 }))).rejects.toThrow('no answer');
   for (let n = 0; n < 2; n++) {
     await pass(60_000);
-    await run(ask({ timeoutMs: 1000 }));
+    await run(ask(READ));
   }
   expect(asked).toEqual(['a:1', 'b:1', 'b:1']);
+});
+
+test('a failed probe leaves no doubt whether the change was made', async () => {
+  const { ask, run } = await withSilentBroker();
+  await run(ask({ timeoutMs: 10_000, onUnsure: () => expect.unreachable() }));
 });
 
 test('a known broker is asked before an address that may be the suspected node', async () => {
   const { asked, ask, channels, run } = await withSilentBroker();
   channels.learn(['d', 'e'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
-  await run(ask({ timeoutMs: 1000 }));
-  await run(ask({ timeoutMs: 1000, rotate: true }));
+  await run(ask(READ));
+  await run(ask({ ...READ, rotate: true }));
   channels.health.suspect(2);
-  await run(ask({ timeoutMs: 1000 }));
+  await run(ask(READ));
   expect(asked).toEqual(['d:1', 'e:1', 'd:1']);
 });
 
@@ -273,10 +281,10 @@ test('a call that all brokers refuse sends no other call to a suspected node', a
     }),
   });
   channels.learn(['a', 'b'].map((host, at) => ({ nodeId: at + 1, host, port: 1, rack: '' })));
-  const refused = channels.callAny(adminMethods.describeCluster, {}, { timeoutMs: 1000 });
+  const refused = channels.callAny(adminMethods.describeCluster, {}, READ);
   await pass(5);
   channels.health.suspect(1);
-  await run(channels.callAny(adminMethods.getCapabilities, {}, { timeoutMs: 1000 }));
+  await run(channels.callAny(adminMethods.getCapabilities, {}, READ));
   await expect(run(refused)).rejects.toThrow('not yet');
   expect(asked).toEqual(['b:1']);
 });

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { openClient } from '../../../../src/client/client.ts';
 import { clientWorld } from '../../../support/client-world.ts';
+import { FaultyTransport } from '../../../support/faulty-transport.ts';
 import { hostOf, ServerCluster } from '../../../support/server-cluster.ts';
 
 const faults = {
@@ -131,6 +132,34 @@ test('a change is not repeated when its broker is fenced', async () => {
   faults.hangs(cluster, 1);
   const created = client.admin().createTopic({ name: 'u' }, { timeoutMs: 10_000 });
   await expect(cluster.run(created)).rejects.toMatchObject({ code: 'REQUEST_TIMED_OUT' });
+});
+
+test.each([1, 2, 3].flatMap((id) => ['given', 'learned'].map((how) => [id, how])))(
+  'an idle client sends no change to hung broker %i, but to an address that was %s',
+  async (id, how) => {
+    const cluster = await ServerCluster.started(7);
+    const wire = new FaultyTransport(cluster.transport, cluster.clients.env.timers);
+    const ids = how === 'given' ? [id, (id % 3) + 1] : [id];
+    const brokers = ids.map((each) => `${hostOf(each)}:9095`);
+    const deps = { env: cluster.clients.env, transport: wire };
+    const admin = (await cluster.run(openClient({ brokers }, deps))).admin();
+    if (how === 'learned') await cluster.run(admin.listGroups());
+    await cluster.pass(2000);
+    faults.hangs(cluster, id);
+    const sentTo = [];
+    wire.onCall = (method, nodeId) => method === 'CreateTopics' && sentTo.push(nodeId);
+    await cluster.run(admin.createTopic({ name: 'u' }));
+    expect(sentTo).toHaveLength(1);
+    expect(sentTo).not.toContain(id);
+  },
+);
+
+test('only the first of several changes in a row needs a probe', async () => {
+  const { client, wire, run, pass } = await clientWorld({ nodes: 2 });
+  await pass(2000);
+  wire.calls.length = 0;
+  for (const name of ['a', 'b']) await run(client.admin().createTopic({ name }));
+  expect(wire.calls).toEqual(['GetCapabilities', 'CreateTopics', 'CreateTopics']);
 });
 
 test('a health check sends no later change to an address that the program was not given', async () => {

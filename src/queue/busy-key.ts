@@ -6,9 +6,6 @@ import { OffsetQueue } from './offset-queue.ts';
 /** 53 bits that stand for a key. Two keys with the same hash only wait for each other. */
 export const keyHashOf = (key: Uint8Array): number => crc32c(key) * 2 ** 21 + (murmur2(key) >>> 11);
 
-/** Under `perKey`, the records without a key take turns as one key with this hash. */
-export const KEYLESS = 0;
-
 /** A key whose records must wait for a job, or for the save of its end, with their known offsets. */
 export class BusyKey extends OffsetQueue {
   readonly hash: number;

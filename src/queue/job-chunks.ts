@@ -1,6 +1,9 @@
 import { ByteReader, CorruptError } from '../codec/reader.ts';
 import { ByteWriter } from '../codec/writer.ts';
 
+/** Under `perKey`, the records without a key take turns as one key with this hash. */
+export const KEYLESS = 0;
+
 /** A record that the queue has reached, and that is not finished. */
 export interface Job {
   readonly offset: number;
@@ -90,10 +93,12 @@ const NO_JOBS = new Uint8Array(0);
 const writer = new ByteWriter();
 
 /**
- * Format 2 needs `details`, and metadata.version 6.
+ * Format 2 needs `details`, and metadata.version 6. Format 3 has the same layout, and marks a
+ * chunk with the cursor of records without a key. Releases before 0.4.0 would skip those records,
+ * so they must refuse the chunk if a backup brings it to them.
  *
- *     format int8 = 1 or 2
- *     in format 2: number of drops uvarint, and for each: offset within the chunk uvarint | leader epoch varint
+ *     format int8 = 1, 2 or 3
+ *     from format 2: number of drops uvarint, and for each: offset within the chunk uvarint | leader epoch varint
  *     for each job:
  *       offset within the chunk uvarint | failures varint | due time varlong | length of the fatal error varint (-1: none) | its UTF-8 |
  *       flags int8, of which format 1 has only the first two | what they announce, in their order:
@@ -106,8 +111,10 @@ const writer = new ByteWriter();
  */
 export function encodeJobs(jobs: readonly (Job | undefined)[], details?: Details): Uint8Array {
   writer.clear();
-  writer.int8(details === undefined ? 1 : 2);
-  if (details !== undefined) writer.uvarint(details.drops.length);
+  const hasKeylessCursor = jobs.some((job) => job?.blocksOthers && job.keyHash === KEYLESS);
+  const format = hasKeylessCursor ? 3 : details === undefined ? 1 : 2;
+  writer.int8(format);
+  if (format > 1) writer.uvarint(details?.drops.length ?? 0);
   const emptyLength = writer.length;
   for (const { offset, leaderEpoch } of details?.drops ?? []) {
     writer.uvarint(offset % CHUNK_OFFSETS);
@@ -158,7 +165,7 @@ export function decodeChunk({ index, jobs: bytes }: Chunk): { jobs: Job[]; drops
   if (bytes.length === 0) return { jobs, drops };
   const reader = new ByteReader(bytes);
   const format = reader.int8();
-  if (format !== 1 && format !== 2)
+  if (format < 1 || format > 3)
     throw new CorruptError(
       `the jobs of a queue have format ${format}, which a newer version has written`,
     );

@@ -71,3 +71,41 @@ test.each(['ef47f196', 'd656a34e'] as const)(
     expect(await valuesOf(client, 'copy')).toEqual(['first', ...values]);
   },
 );
+
+test('0.3.0 refuses to restore the waiting jobs without a key that it would skip', async () => {
+  await using source = ClusterProcesses.alone(...FEW_SHARDS);
+  await using target = ClusterProcesses.alone(...FEW_SHARDS);
+  const place = `${source.folder.path}/backups`;
+  const released = releasedProgram(source.folder.path, 'd656a34e');
+  const backup = (verb: string, at: ClusterProcesses) =>
+    finished(varveWith({}, ['backup', verb, place, '--brokers', at.node(1).address], released));
+  const done: string[] = [];
+  const workUntil = async (at: ClusterProcesses, values: string[]) => {
+    await using client = await at.connect();
+    await using worker = client.queue('q', { value: 'string' });
+    void worker.run(({ value }) => void done.push(value));
+    await expect.poll(() => done.toSorted(), { timeout: 15_000 }).toEqual(values);
+  };
+  target.node(1).program = released;
+  await Promise.all([source.start(1), target.start(1)]);
+  await using client = await source.connect();
+  await client.admin().createTopic({ name: 't', partitionCount: 1 });
+  const rate = { jobs: 1, perMs: 3_600_000 };
+  await client.admin().createQueue('q', { topics: ['t'], rate, perKey: {} });
+  const values = ['a', 'b', 'c', 'd'];
+  await client.producer().sendBatch(values.map((value) => ({ topic: 't', value })));
+  await workUntil(source, ['a']);
+
+  expect(await backup('create', source)).toMatchObject({ code: 0 });
+  expect(await backup('restore', target)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('format 3, which a newer version has written'),
+  });
+
+  await target.node(1).stop();
+  target.node(1).program = undefined;
+  await target.start(1);
+  await target.ask(1, 'backup', 'restore', place);
+  await target.ask(1, 'queue', 'alter', 'q', '--unset', 'rate');
+  await workUntil(target, values);
+});

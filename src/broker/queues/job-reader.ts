@@ -1,8 +1,8 @@
 import { controlsOf } from '../../metadata/queues.ts';
 import { ApiError } from '../../model/errors.ts';
 import type { QueueFilter } from '../../model/queue-filter.ts';
-import { KEYLESS, keyHashOf } from '../../queue/busy-key.ts';
-import { isSuspect, type Job } from '../../queue/job-chunks.ts';
+import { keyHashOf } from '../../queue/busy-key.ts';
+import { isSuspect, type Job, KEYLESS } from '../../queue/job-chunks.ts';
 import { type Matcher, matcherOf } from '../../queue/job-filter.ts';
 import { MAX_UNFINISHED, type PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { RecordCursor } from '../../records/record-cursor.ts';

@@ -1,8 +1,8 @@
 import type { Timer } from '../../env/ports.ts';
 import type { KeyLimits } from '../../metadata/metadata-records.ts';
 import { controlsOf } from '../../metadata/queues.ts';
-import { KEYLESS, keyHashOf } from '../../queue/busy-key.ts';
-import type { Job } from '../../queue/job-chunks.ts';
+import { keyHashOf } from '../../queue/busy-key.ts';
+import { type Job, KEYLESS } from '../../queue/job-chunks.ts';
 import { MAX_UNFINISHED, type PartitionJobs } from '../../queue/partition-jobs.ts';
 import type { Offer } from './job-records.ts';
 import type { PartitionOwner, QueueDeps } from './queue-deps.ts';

@@ -20,7 +20,7 @@ const job = fc
     waitMs: orZero(2 ** 35),
     lastError: text,
     fatalError: maybe(text),
-    keyHash: maybe(fc.maxSafeNat()),
+    keyHash: maybe(fc.oneof(fc.nat(3), fc.maxSafeNat())),
     blocksOthers: fc.boolean(),
     lockId: orZero(2 ** 49),
     startedKeyHash: maybe(fc.maxSafeNat()),
@@ -35,12 +35,16 @@ const details = fc.record({
   drops: byOffset(fc.record({ offset, leaderEpoch: fc.integer({ min: -1 }) })),
 });
 
+/** The cursor of records without a key makes it 3. */
+const formatOf = (jobs, usual: number) =>
+  jobs.some(({ keyHash, blocksOthers }) => blocksOthers && keyHash === 0) ? 3 : usual;
+
 test('format 2 keeps jobs and drops, and errors only if it may', () => {
   fc.assert(
     fc.property(byOffset(job), details, (jobs, { hasErrors, drops }) => {
       const withHoles = jobs.flatMap((each) => [undefined, each]);
       const bytes = encodeJobs(withHoles, { hasErrors, drops });
-      expect(bytes[0]).toBe(jobs.length + drops.length === 0 ? undefined : 2);
+      expect(bytes[0]).toBe(jobs.length + drops.length === 0 ? undefined : formatOf(jobs, 2));
       expect(decodeChunk({ index: INDEX, jobs: bytes })).toEqual({
         drops,
         jobs: jobs.map((each) => ({
@@ -57,7 +61,7 @@ test('format 1 has none of the details', () => {
   fc.assert(
     fc.property(byOffset(job), (jobs) => {
       const bytes = encodeJobs(jobs);
-      expect(bytes[0]).toBe(jobs.length === 0 ? undefined : 1);
+      expect(bytes[0]).toBe(jobs.length === 0 ? undefined : formatOf(jobs, 1));
       expect(decodeChunk({ index: INDEX, jobs: bytes })).toEqual({
         drops: [],
         jobs: jobs.map((each) => ({ ...each, ...none })),

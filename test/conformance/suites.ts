@@ -30,6 +30,7 @@ import { recordErrorSuite } from './kafka/record-errors.ts';
 import { schemaSuite } from './kafka/schemas.ts';
 import { shareClusterSuite, shareSuite } from './kafka/share/suite.ts';
 import { runKafkaClients } from './kafka/suite.ts';
+import { compressedTopicSuite } from './kafka/transactions/compressed-topics.ts';
 import { flinkSuite } from './kafka/transactions/flink/suite.ts';
 import { franzGoSuite } from './kafka/transactions/franz-go.ts';
 import {
@@ -133,6 +134,7 @@ export const SUITES: readonly Readonly<Record<string, Run>>[] = [
     'share-cluster': of(shareClusterSuite),
     transactions: of(transactionSuite),
     'transactions-cluster': of(transactionClusterSuite),
+    'compressed-topics': of(compressedTopicSuite),
     'frameworks-alone': of(frameworkSuite),
     flink: of(flinkSuite([1])),
     'flink-cluster': of(flinkSuite([1, 2, 3])),
@@ -165,6 +167,7 @@ export const LONG: readonly string[] = [
   'event-store',
   'share-cluster',
   'transactions-cluster',
+  'compressed-topics',
   'lost-site',
   'tiers-large',
   'frameworks-alone',

@@ -272,6 +272,8 @@ const all: readonly Suite[] = [
   property('group-cluster', 5, 4),
   property('kafka-connection', 1),
   property('kafka-log', 1),
+  vitest('kafka-apis', ['test/unit/kafka/apis', 'test/unit/broker/produce']),
+  vitest('admin-handlers', ['test/unit/grpc/admin-handlers']),
   vitest('fetch-sessions', [
     'test/property/kafka-fetch-sessions',
     'test/unit/kafka/apis/fetch-sessions',

@@ -26,6 +26,7 @@ import type {
   TransactionTerms,
 } from '../transactions/transaction-gate.ts';
 import type { CompressionQueue } from './compression-queue.ts';
+import { FirstBatches } from './first-batches.ts';
 
 /**
  * The batches for one partition. The log takes `records` over, which is a view of the request, and
@@ -65,6 +66,8 @@ export interface ProduceOptions {
   readonly transaction?: TransactionTerms | undefined;
   /** The producer numbers its batches for each topic id. Clients do so for each name. */
   readonly numbersById?: boolean;
+  /** The producer sends more batches before its first is answered, as Kafka's do. */
+  readonly pipelinesFirst?: boolean;
 }
 
 /** Decides about the erase markers in the batches for an event store, and hears how they end. */
@@ -100,6 +103,7 @@ interface Waiting {
   readonly acks: RequiredAcks;
   readonly deadlineMs: number;
   readonly numbersById: boolean;
+  readonly pipelinesFirst: boolean;
   readonly guard: EraseGuard;
   readonly transaction: TransactionTerms | undefined;
   /** Called once for each item. */
@@ -114,6 +118,7 @@ interface Waiting {
  */
 export class Produce {
   readonly #deps: ProduceDeps;
+  readonly #firstBatches = new FirstBatches();
 
   constructor(deps: ProduceDeps) {
     this.#deps = deps;
@@ -161,11 +166,12 @@ export class Produce {
       if (pending === 0) response.resolve(results);
     };
     const deadlineMs = this.#deps.clock.monotonicMs() + options.timeoutMs;
-    const { acks, numbersById = false, transaction } = options;
+    const { acks, numbersById = false, pipelinesFirst = false, transaction } = options;
     const waiting = {
       acks,
       deadlineMs,
       numbersById,
+      pipelinesFirst,
       guard,
       transaction,
       settled: settle,
@@ -310,10 +316,12 @@ export class Produce {
     partition: Partition,
     records: Uint8Array,
     origin: 'client' | 'transaction',
-    { acks, deadlineMs, numbersById, settled }: Waiting,
+    { acks, deadlineMs, numbersById, pipelinesFirst, settled }: Waiting,
     result: ProduceResult,
   ): void {
-    let outcome = partition.append(records, origin, acks);
+    const first = pipelinesFirst ? firstOfProducer(records) : undefined;
+    const mayOvertake = first !== undefined && !this.#firstBatches.admit(partition, first);
+    let outcome = mayOvertake ? MAY_OVERTAKE : partition.append(records, origin, acks);
     if (
       outcome.ok &&
       outcome.duplicate &&
@@ -398,6 +406,13 @@ const OF_FORMER_NAME: Refused = {
   ok: false,
   error: Errors.OUT_OF_ORDER_SEQUENCE_NUMBER,
   detail: 'the producer has used this sequence while the topic had another name',
+};
+
+/** Every producer retries after this error. One about sequences would be fatal for some. */
+const MAY_OVERTAKE: Refused = {
+  ok: false,
+  error: Errors.NOT_ENOUGH_REPLICAS,
+  detail: 'the producer is unknown here, and an earlier batch may be missing; retry in order',
 };
 
 const REPLACED: Refusal = {

@@ -141,6 +141,7 @@ async function append(given: Request, context: RequestContext): Promise<ProduceR
   const done = await context.broker.produce(items, {
     acks: given.acks === -1 ? 'all' : 'leader',
     timeoutMs: given.timeoutMs,
+    pipelinesFirst: true,
     transaction: transactionalId === null ? undefined : { transactionalId, adds },
   });
   let next = 0;

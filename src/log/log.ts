@@ -370,9 +370,11 @@ export class Log {
    * they are. The log takes over `records`, which the caller must not change any more. It writes
    * offsets, epoch and append time into these bytes, stores them and serves them. `epoch` is that
    * of the current leader. Batches from a leader may carry older epochs.
+   *
+   * @param content the decompressed payload of the first batch, if the caller has it
    */
   // Hot path: nothing is awaited.
-  append(records: Uint8Array, epoch: LeaderEpoch, origin: AppendOrigin): AppendOutcome {
+  append(records: Uint8Array, epoch: LeaderEpoch, origin: AppendOrigin, content?: Uint8Array): AppendOutcome {
     const unavailable = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (unavailable !== null) return unavailable;
     assert(!this.#state.isTruncating, 'nothing is appended while a log is truncated');
@@ -389,7 +391,7 @@ export class Log {
       if (!this.#shared.space.takeFromReserve(records.length, this.diskUseOf(records), isFollower))
         return { ok: false, error: Errors.DISK_FULL, detail: shortage };
     }
-    const outcome = this.#appender.append(records, epoch, origin, this.#state.config);
+    const outcome = this.#appender.append(records, epoch, origin, this.#state.config, content);
     if (outcome.ok && !outcome.duplicate) this.#shared.flusher.schedule(this.writer);
     return outcome;
   }

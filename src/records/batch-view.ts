@@ -107,6 +107,8 @@ export class BatchView {
    * The bytes of this batch, not copied. Always a plain `Uint8Array`, even if a `Buffer` was given.
    */
   readonly bytes: Uint8Array;
+  /** The decompressed payload, if the maker of the view has it. Readers then use that. */
+  content: Uint8Array | undefined;
   readonly #view: DataView;
 
   /** Throws `CorruptError` without a whole batch, `UnsupportedMagicError` for old formats. */

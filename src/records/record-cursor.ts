@@ -232,7 +232,7 @@ export function recordsOf(batch: BatchView, maxDecompressedBytes: number): Uint8
   // Uncompressed records are in memory already, and a batch without records has nothing to
   // decompress.
   if (recordCount === 0 || batch.compression === Compression.none) return payload;
-  return decompress(batch.compression, payload, maxDecompressedBytes);
+  return batch.content ?? decompress(batch.compression, payload, maxDecompressedBytes);
 }
 
 export const zigZag = (raw: number): number => (raw >>> 1) ^ -(raw & 1);

@@ -105,9 +105,9 @@ export class LeaderRole {
     );
   }
 
-  append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks): AppendOutcome {
+  append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks, content?: Uint8Array): AppendOutcome {
     if (acks === 'all' && !this.inSync.hasMinInSync) return this.#tooFewInSync();
-    const outcome = this.#log.append(records, this.leaderEpoch, origin);
+    const outcome = this.#log.append(records, this.leaderEpoch, origin, content);
     if (outcome.ok && !outcome.duplicate) {
       for (const subscription of this.subscriptions) subscription.appended();
     }

@@ -15,6 +15,12 @@ const MAX_CONTENT_BYTES = 16 * 1024 * 1024;
 
 type Deps = Pick<Env, 'clock' | 'timers' | 'compressor'> & { readonly logger: Logger };
 
+export interface Converted {
+  readonly records: Uint8Array;
+  /** The decompressed payload of the first batch, which saves the log's check that work. */
+  readonly content?: Uint8Array | undefined;
+}
+
 /**
  * Converts produced batches to the `compression.type` of their topic, in order for each partition.
  * It refuses nothing: a batch that cannot be converted passes as it is, and the log judges it.
@@ -52,7 +58,7 @@ export class CompressionQueue {
     partition: Partition,
     records: Uint8Array,
     beginByMs: number,
-    append: (converted: Uint8Array) => void,
+    append: (converted: Converted) => void,
   ): Promise<void> {
     const previous = this.#tails.get(partition);
     const done = Promise.withResolvers<void>();
@@ -62,11 +68,11 @@ export class CompressionQueue {
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
       const { clock, logger } = this.#deps;
-      let converted = records;
+      let converted: Converted = { records };
       if (clock.monotonicMs() <= beginByMs)
         converted = await this.#convertAll(records, partition.log.config).catch((err: unknown) => {
           logger.warn({ err, ...partition.topicPartition }, 'could not compress a batch');
-          return records;
+          return { records };
         });
       await this.#slices.run(() => append(converted));
     } finally {
@@ -78,34 +84,36 @@ export class CompressionQueue {
     }
   }
 
-  async #convertAll(records: Uint8Array, config: TopicLogConfig): Promise<Uint8Array> {
+  async #convertAll(records: Uint8Array, config: TopicLogConfig): Promise<Converted> {
     const codec = codecOfTopic(config.compressionType);
     const batches = unlessCorrupt(() => splitBatches(records));
-    if (codec === undefined || !batches?.some(isNot(codec))) return records;
+    if (codec === undefined || !batches?.some(isNot(codec))) return { records };
     // As in Kafka, the limit also counts for a batch as it was sent.
-    if (batches.some(({ sizeInBytes }) => sizeInBytes > config.maxMessageBytes)) return records;
+    if (batches.some(({ sizeInBytes }) => sizeInBytes > config.maxMessageBytes)) return { records };
     // Growth must not cause a refusal: the batch may be the retry of one that is stored.
     let spareBytes = Math.min(config.maxMessageBytes, config.segmentBytes) - records.length;
     const parts: Uint8Array[] = [];
+    let firstContent: Uint8Array | undefined;
     for (const batch of batches) {
-      const converted = await this.#slices.run(() => this.#convert(batch, codec));
+      const { records: converted, content } = await this.#slices.run(() => this.#convert(batch, codec));
+      if (batch === batches[0]) firstContent = content;
       const growth = Math.max(0, converted.length - batch.sizeInBytes);
       // Every reader understands a plain batch, so that changes only if it saves space.
       const fits = growth === 0 || (batch.compression !== Compression.none && growth <= spareBytes);
       if (fits) spareBytes -= growth;
       parts.push(fits ? converted : batch.bytes);
     }
-    return parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+    return { records: parts.length === 1 ? parts[0]! : Buffer.concat(parts), content: firstContent };
   }
 
-  async #convert(batch: BatchView, codec: Compression): Promise<Uint8Array> {
+  async #convert(batch: BatchView, codec: Compression): Promise<Converted> {
     // A new checksum would hide the damage.
-    if (batch.compression === codec || !batch.isCrcValid()) return batch.bytes;
+    if (batch.compression === codec || !batch.isCrcValid()) return { records: batch.bytes };
     const content = unlessCorrupt(() =>
       decompress(batch.compression, batch.payload, MAX_CONTENT_BYTES),
     );
-    if (content === undefined) return batch.bytes;
-    return withPayload(batch, codec, await this.#compress(codec, content));
+    if (content === undefined) return { records: batch.bytes };
+    return { records: withPayload(batch, codec, await this.#compress(codec, content)), content };
   }
 
   /** lz4 and snappy take about as long as the log's check of a batch, so they need no thread. */

@@ -25,7 +25,7 @@ import type {
   TransactionGate,
   TransactionTerms,
 } from '../transactions/transaction-gate.ts';
-import type { CompressionQueue } from './compression-queue.ts';
+import type { CompressionQueue, Converted } from './compression-queue.ts';
 import { FirstBatches } from './first-batches.ts';
 
 /**
@@ -105,6 +105,8 @@ interface Waiting {
   readonly numbersById: boolean;
   readonly pipelinesFirst: boolean;
   readonly guard: EraseGuard;
+  /** As in `Converted`. */
+  readonly content?: Uint8Array | undefined;
   readonly transaction: TransactionTerms | undefined;
   /** Called once for each item. */
   settled(): void;
@@ -217,7 +219,7 @@ export class Produce {
     result: ProduceResult,
   ): void {
     const { budget, clock, compression } = this.#deps;
-    const append = (converted: Uint8Array): void => {
+    const append = ({ records: converted, content }: Converted): void => {
       const current = this.#find(item, result);
       if (current !== partition) {
         if (current !== undefined) Object.assign(result, REPLACED);
@@ -231,7 +233,10 @@ export class Produce {
         budget.give(takenBytes);
         waiting.settled();
       };
-      this.#append(partition, { ...item, records }, { ...waiting, settled }, result);
+      const own = { ...waiting, settled, content };
+      this.#append(partition, { ...item, records }, own, result);
+      // No budget counts it, so a batch that waits for its transaction's coordinator lets it go.
+      own.content = undefined;
     };
     // Half of the timeout is left for replication.
     const beginByMs = (clock.monotonicMs() + waiting.deadlineMs) / 2;
@@ -316,12 +321,12 @@ export class Produce {
     partition: Partition,
     records: Uint8Array,
     origin: 'client' | 'transaction',
-    { acks, deadlineMs, numbersById, pipelinesFirst, settled }: Waiting,
+    { acks, deadlineMs, numbersById, pipelinesFirst, content, settled }: Waiting,
     result: ProduceResult,
   ): void {
     const first = pipelinesFirst ? firstOfProducer(records) : undefined;
     const mayOvertake = first !== undefined && !this.#firstBatches.admit(partition, first);
-    let outcome = mayOvertake ? MAY_OVERTAKE : partition.append(records, origin, acks);
+    let outcome = mayOvertake ? MAY_OVERTAKE : partition.append(records, origin, acks, content);
     if (
       outcome.ok &&
       outcome.duplicate &&

@@ -69,6 +69,7 @@ export class LogAppender {
     epoch: LeaderEpoch,
     origin: AppendOrigin,
     config: TopicLogConfig,
+    content?: Uint8Array,
   ): AppendOutcome {
     let batches: BatchView[];
     try {
@@ -81,6 +82,7 @@ export class LogAppender {
       const detail = 'the append has no batch, give at least one';
       return { ok: false, error: Errors.INVALID_RECORD, detail };
     }
+    batches[0]!.content = content;
     const appending = { records, batches, config, hasClaimedTimes: origin === 'leader-of-old' };
     return origin === 'leader' || origin === 'leader-of-old'
       ? this.#follow(appending)

@@ -3,6 +3,7 @@ import { Compression, codecOfTopic } from '../../../../src/codec/compression.ts'
 import { BatchView } from '../../../../src/records/batch-view.ts';
 import { recordsOf } from '../../../../src/records/record-cursor.ts';
 import { splitBatches } from '../../../../src/records/validate-batch.ts';
+import { batchOf } from '../../../support/kafka-caller.ts';
 import { keyedBatch, makeBatch } from '../../log/log-world.ts';
 import { BrokerWorld, item, told } from '../broker-world.ts';
 
@@ -164,4 +165,11 @@ test("a node's default has no effect", async () => {
   );
   await send(batch());
   expect(await codecs()).toEqual([none]);
+});
+
+test('the log checks a converted batch without decompressing it again', async () => {
+  const { send, spy } = await open('gzip', { 'cleanup.policy': 'compact' });
+  spy.mockResolvedValue(Buffer.from('not gzip'));
+  const keyless = batchOf('x'.repeat(2000), 1000);
+  expect(await send(batch(), batch(lz4), keyless)).toEqual(['0 NONE', '1 NONE', '-1 INVALID_RECORD']);
 });

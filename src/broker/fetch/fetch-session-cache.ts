@@ -57,6 +57,8 @@ type Usage = Record<(typeof RESOURCES)[number], number>;
 export const NO_SESSION_EPOCH: number = -1;
 const INT32_MAX = 0x7fff_ffff;
 const IDLE_MS = 120_000;
+/** Some clients ask for a new session in every fetch, and use none. */
+const ABANDONED_MS = 1_000;
 /** No topic has a longer name. Without this limit, a count of partitions would bound no memory. */
 const NAME_LENGTH_MAX = 255;
 
@@ -169,6 +171,7 @@ export class FetchSessionCache {
     if (epoch !== session.nextEpoch) return Errors.INVALID_FETCH_SESSION_EPOCH;
     if (usesIds !== partitions.usesIds) return Errors.FETCH_SESSION_TOPIC_ID_ERROR;
     session.nextEpoch = successor(epoch);
+    session.usedMs = this.#deps.clock.monotonicMs();
     session.pending?.cancel();
     session.pending = null;
     const sizeBefore = partitions.size;
@@ -186,12 +189,13 @@ export class FetchSessionCache {
   }
 
   /**
-   * Evicts sessions of the largest users until `wanted` fits. False if `owner` would be the
-   * largest: its clients would only evict each other in turn.
+   * Evicts abandoned sessions, then those of the largest users, until `wanted` fits. False if
+   * `owner` would be the largest: its clients would only evict each other in turn.
    */
   #freeCapacity(owner: string, wanted: Usage): boolean {
     for (const resource of RESOURCES) {
       while (this.#total[resource] + wanted[resource] > this.#limits[resource]) {
+        if (this.#evictAbandoned()) continue;
         let largest = owner;
         let most = (this.#byOwner.get(owner)?.[resource] ?? 0) + wanted[resource];
         for (const [user, usage] of this.#byOwner)
@@ -203,6 +207,15 @@ export class FetchSessionCache {
       }
     }
     return true;
+  }
+
+  #evictAbandoned(): boolean {
+    const oldestMs = this.#deps.clock.monotonicMs() - ABANDONED_MS;
+    const sizeBefore = this.#sessions.size;
+    for (const session of this.#sessions.values())
+      if (session.nextEpoch === 1 && session.pending === null && session.usedMs <= oldestMs)
+        this.#evict(session, 'idle');
+    return this.#sessions.size < sizeBefore;
   }
 
   #scheduleExpiry(): void {

@@ -225,3 +225,13 @@ test('a zstd topic needs version 10, with or without a session', async () => {
   ann.version = 9;
   expect(await codes(ann)).toEqual([code]);
 });
+
+test('sessions that were never used give way, also to the same user', async () => {
+  const { world, session } = await open({ [`${CACHE}.slots`]: '2' });
+  const used = await session();
+  await used.fetch();
+  const abandoned = await session();
+  await world.pass(1_000);
+  expect((await session()).sessionId).not.toBe(0);
+  expect([await errorOf(used), await errorOf(abandoned)]).toEqual([0, NOT_FOUND]);
+});

@@ -17,6 +17,8 @@ import { xxhash32 } from './xxhash32.ts';
  */
 const MAGIC = 0x184d2204;
 const VERSION = 1;
+const FLAGS_AT = 4;
+const INDEPENDENT_BLOCKS = 0x20;
 const STORED = 0x8000_0000;
 /** The shortest match. The encoded length does not include these bytes. */
 const MIN_MATCH = 4;
@@ -58,6 +60,10 @@ export function decodeLz4Frame(input: Uint8Array, maxBytes: number): Uint8Array 
   return content;
 }
 
+/** Whether the frame at `start` has linked blocks. That is liblz4's default, but Java refuses it. */
+export const hasLinkedBlocks = (bytes: Uint8Array, start: number): boolean =>
+  ((bytes[start + FLAGS_AT] ?? INDEPENDENT_BLOCKS) & INDEPENDENT_BLOCKS) === 0;
+
 function readDescriptor(reader: ByteReader): FrameDescriptor {
   if (reader.uint32le() !== MAGIC) throw new CorruptError('an lz4 frame begins with 04 22 4d 18');
   const start = reader.position;
@@ -74,7 +80,7 @@ function readDescriptor(reader: ByteReader): FrameDescriptor {
     throw new CorruptError(`an lz4 frame has the unknown options ${flags}, ${blockDescriptor}`);
   }
   return {
-    independentBlocks: (flags & 0x20) !== 0,
+    independentBlocks: (flags & INDEPENDENT_BLOCKS) !== 0,
     blockChecksums: (flags & 0x10) !== 0,
     contentChecksum: (flags & 0x04) !== 0,
     contentBytes,

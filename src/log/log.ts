@@ -374,7 +374,12 @@ export class Log {
    * @param content the decompressed payload of the first batch, if the caller has it
    */
   // Hot path: nothing is awaited.
-  append(records: Uint8Array, epoch: LeaderEpoch, origin: AppendOrigin, content?: Uint8Array): AppendOutcome {
+  append(
+    records: Uint8Array,
+    epoch: LeaderEpoch,
+    origin: AppendOrigin,
+    content?: Uint8Array,
+  ): AppendOutcome {
     const unavailable = this.#refusal(Errors.KAFKA_STORAGE_ERROR);
     if (unavailable !== null) return unavailable;
     assert(!this.#state.isTruncating, 'nothing is appended while a log is truncated');

@@ -105,7 +105,12 @@ export class LeaderRole {
     );
   }
 
-  append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks, content?: Uint8Array): AppendOutcome {
+  append(
+    records: Uint8Array,
+    origin: AppendOrigin,
+    acks: RequiredAcks,
+    content?: Uint8Array,
+  ): AppendOutcome {
     if (acks === 'all' && !this.inSync.hasMinInSync) return this.#tooFewInSync();
     const outcome = this.#log.append(records, this.leaderEpoch, origin, content);
     if (outcome.ok && !outcome.duplicate) {

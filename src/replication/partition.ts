@@ -264,7 +264,12 @@ export class Partition {
    * Appends batches under the current leader epoch. They are not safe before `whenSafe` says so.
    * The log takes over `records` and writes the base offset and epoch into them.
    */
-  append(records: Uint8Array, origin: AppendOrigin, acks: RequiredAcks = 'all', content?: Uint8Array): AppendOutcome {
+  append(
+    records: Uint8Array,
+    origin: AppendOrigin,
+    acks: RequiredAcks = 'all',
+    content?: Uint8Array,
+  ): AppendOutcome {
     this.onBusy();
     return this.#leader?.append(records, origin, acks, content) ?? this.refused();
   }

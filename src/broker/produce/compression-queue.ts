@@ -1,9 +1,15 @@
 import { Compression, codecOfTopic, compress, decompress } from '../../codec/compression.ts';
+import { hasLinkedBlocks } from '../../codec/lz4-frame.ts';
 import { CorruptError } from '../../codec/reader.ts';
 import type { Env } from '../../env/ports.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import type { TopicLogConfig } from '../../log/topic-config.ts';
-import type { BatchView } from '../../records/batch-view.ts';
+import {
+  BATCH_HEADER_BYTES,
+  BatchAttribute,
+  BatchField,
+  type BatchView,
+} from '../../records/batch-view.ts';
 import { withPayload } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
 import type { Partition } from '../../replication/partition.ts';
@@ -40,12 +46,11 @@ export class CompressionQueue {
   }
 
   /** Whether the batches need converting, or would overtake some that do. */
-  // Hot path: other topics pay two comparisons.
+  // Hot path: other topics pay three comparisons.
   mustQueue(partition: Partition, records: Uint8Array): boolean {
     if (this.#tails.size > 0 && this.#tails.has(partition)) return true;
-    const { compressionType } = partition.log.config;
-    if (compressionType === 'producer') return false;
-    const codec = codecOfTopic(compressionType);
+    const codec = targetCodec(partition.log.config, records);
+    if (codec === undefined) return false;
     return unlessCorrupt(() => splitBatches(records))?.some(isNot(codec)) ?? false;
   }
 
@@ -85,7 +90,7 @@ export class CompressionQueue {
   }
 
   async #convertAll(records: Uint8Array, config: TopicLogConfig): Promise<Converted> {
-    const codec = codecOfTopic(config.compressionType);
+    const codec = targetCodec(config, records);
     const batches = unlessCorrupt(() => splitBatches(records));
     if (codec === undefined || !batches?.some(isNot(codec))) return { records };
     // As in Kafka, the limit also counts for a batch as it was sent.
@@ -95,7 +100,9 @@ export class CompressionQueue {
     const parts: Uint8Array[] = [];
     let firstContent: Uint8Array | undefined;
     for (const batch of batches) {
-      const { records: converted, content } = await this.#slices.run(() => this.#convert(batch, codec));
+      const { records: converted, content } = await this.#slices.run(() =>
+        this.#convert(batch, codec),
+      );
       if (batch === batches[0]) firstContent = content;
       const growth = Math.max(0, converted.length - batch.sizeInBytes);
       // Every reader understands a plain batch, so that changes only if it saves space.
@@ -103,12 +110,15 @@ export class CompressionQueue {
       if (fits) spareBytes -= growth;
       parts.push(fits ? converted : batch.bytes);
     }
-    return { records: parts.length === 1 ? parts[0]! : Buffer.concat(parts), content: firstContent };
+    return {
+      records: parts.length === 1 ? parts[0]! : Buffer.concat(parts),
+      content: firstContent,
+    };
   }
 
   async #convert(batch: BatchView, codec: Compression): Promise<Converted> {
     // A new checksum would hide the damage.
-    if (batch.compression === codec || !batch.isCrcValid()) return { records: batch.bytes };
+    if (!isNot(codec)(batch) || !batch.isCrcValid()) return { records: batch.bytes };
     const content = unlessCorrupt(() =>
       decompress(batch.compression, batch.payload, MAX_CONTENT_BYTES),
     );
@@ -124,7 +134,22 @@ export class CompressionQueue {
   }
 }
 
-const isNot = (codec: Compression | undefined) => (batch: BatchView) => batch.compression !== codec;
+/** Undefined if the batches stay as they were sent. */
+function targetCodec(
+  { compressionType }: TopicLogConfig,
+  records: Uint8Array,
+): Compression | undefined {
+  if (compressionType !== 'producer') return codecOfTopic(compressionType);
+  return isLinkedLz4(records) ? Compression.lz4 : undefined;
+}
+
+/** Such a batch would stop every Java consumer. This reads the first, as Kafka's clients send one. */
+const isLinkedLz4 = (records: Uint8Array): boolean =>
+  (records[BatchField.attributes + 1]! & BatchAttribute.codecMask) === Compression.lz4 &&
+  hasLinkedBlocks(records, BATCH_HEADER_BYTES);
+
+const isNot = (codec: Compression) => (batch: BatchView) =>
+  batch.compression !== codec || isLinkedLz4(batch.bytes);
 
 function unlessCorrupt<T>(read: () => T): T | undefined {
   try {

@@ -1,6 +1,8 @@
 import { expect, test, vi } from 'vitest';
 import { Compression, codecOfTopic } from '../../../../src/codec/compression.ts';
+import { xxhash32 } from '../../../../src/codec/xxhash32.ts';
 import { BatchView } from '../../../../src/records/batch-view.ts';
+import { withPayload } from '../../../../src/records/rebuild-batch.ts';
 import { recordsOf } from '../../../../src/records/record-cursor.ts';
 import { splitBatches } from '../../../../src/records/validate-batch.ts';
 import { batchOf } from '../../../support/kafka-caller.ts';
@@ -171,5 +173,22 @@ test('the log checks a converted batch without decompressing it again', async ()
   const { send, spy } = await open('gzip', { 'cleanup.policy': 'compact' });
   spy.mockResolvedValue(Buffer.from('not gzip'));
   const keyless = batchOf('x'.repeat(2000), 1000);
-  expect(await send(batch(), batch(lz4), keyless)).toEqual(['0 NONE', '1 NONE', '-1 INVALID_RECORD']);
+  expect(await send(batch(), batch(lz4), keyless)).toEqual([
+    '0 NONE',
+    '1 NONE',
+    '-1 INVALID_RECORD',
+  ]);
 });
+
+test.for(['producer', 'lz4'])(
+  'linked lz4 blocks become independent on a %s topic',
+  async (type) => {
+    const { send, stored } = await open(type);
+    const sound = new BatchView(batch(lz4), 0);
+    const linked = sound.payload.slice();
+    linked[4] &= ~0x20;
+    linked[6] = xxhash32(linked.subarray(4, 6)) >>> 8;
+    expect(await send(withPayload(sound, lz4, linked))).toEqual(['0 NONE']);
+    expect((await stored())[0].payload).toEqual(sound.payload);
+  },
+);

@@ -277,7 +277,8 @@ export const outcomeUnknown = (cause: VarveError, appendId: string): VarveError 
   new VarveError(
     'OUTCOME_UNKNOWN',
     `${cause.message}; it may be stored: repeat the call with { id: ${JSON.stringify(appendId)} }, which stores it at most once`,
-    { cause, appendId, retriable: cause.retriable },
+    // A record that cannot be read back is stored, so a retry without the id would double it.
+    { cause, appendId, retriable: cause.retriable && cause.record === undefined },
   );
 
 export function checkedExpected(expected: unknown): Expected {

@@ -529,3 +529,16 @@ test('the read of a key is retriable in an outage, but not if the record is refu
   for (const value of [schema, down(60_000, { retriable: false })])
     expect(await failureOf({ value })).toMatchObject({ code, retriable: false });
 });
+
+test('a command is not retriable if the outage begins after its events are stored', async () => {
+  const { client, admin, run, read } = await open();
+  await run(admin.createEventStore('events'));
+  let calls = 0;
+  const deserialize = async () => (calls++ === 0 ? 1 : Promise.reject(new Error('down')));
+  const entity = client
+    .eventStore('events', { value: { serialize: (text) => Buffer.from(text), deserialize } })
+    .entity({ initial: 0, apply: (count) => count + 1, copyState: false });
+  const failure = await run(entity.handle('k', () => ['1'])).catch((error) => error);
+  expect(await read({ topics: ['events'] })).toEqual([1]);
+  expect(failure).toMatchObject({ code: 'OUTCOME_UNKNOWN', retriable: false });
+});

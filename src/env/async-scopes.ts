@@ -23,7 +23,7 @@ export const runInScope = <T>(scope: AsyncScope, work: () => T): T =>
   storage.run(withScope(scope), work);
 
 /** Runs `work` as one call whose return is committed even after `close`. */
-export async function runCommitting<T>(work: () => Promise<T>): Promise<T> {
+export async function runCommitting<T>(work: () => T | Promise<T>): Promise<T> {
   const scope = {
     isOver: false,
     committingCall: (): unknown => (scope.isOver ? undefined : scope),

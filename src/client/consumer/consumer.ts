@@ -92,8 +92,15 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
+    return this.guardedLoop(loopGuard(this.#deps.logger));
+  }
+
+  /** For a replay, whose loop starts before that of its consumer. */
+  guardedLoop(
+    cutShort: () => void,
+  ): AsyncIterator<ConsumerRecord<OutputOf<K>, OutputOf<V>>, undefined> {
     this.#begin();
-    const puller = new RecordPuller(this.#source(), this.#decoder);
+    const puller = new RecordPuller(this.#source(cutShort), this.#decoder);
     return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
   }
 
@@ -101,7 +108,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     return {
       [Symbol.asyncIterator]: () => {
         this.#begin();
-        const puller = new BatchPuller(this.#source(), this.#decoder);
+        const puller = new BatchPuller(this.#source(loopGuard(this.#deps.logger)), this.#decoder);
         return new PullIterator(this.#env.tracing?.puller(puller) ?? puller, this.#deps.yielder);
       },
     };
@@ -176,7 +183,8 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#isCutShort = this.#isIterating && this.#deps.isClientClosed?.() === true;
+    const isUnfinished = this.#isIterating && !this.#fetcher?.isFinished;
+    this.#isCutShort = isUnfinished && this.#deps.isClientClosed?.() === true;
     for (const stop of this.#stops) stop();
     this.#end();
     this.#done.resolve();
@@ -194,7 +202,7 @@ export class Consumer<K extends Serialization = 'bytes', V extends Serialization
     this.#isIterating = true;
   }
 
-  #source(cutShort: () => void = loopGuard(this.#deps.logger)): BatchSource {
+  #source(cutShort: () => void): BatchSource {
     return {
       take: () => {
         this.#signal?.throwIfAborted();

@@ -1,4 +1,3 @@
-import { runCommitting } from '../../env/async-scopes.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import type { AnyRecord } from '../client-env.ts';
 import type { RecordWaits } from './record-waits.ts';
@@ -83,7 +82,7 @@ export class DatabaseFeed {
     const batch = { records: this.#records, isDivisible: this.#isDivisible };
     this.#isDivisible = false;
     this.#records = [];
-    this.#writing = runCommitting(() => this.#write(batch, this.replay));
+    this.#writing = this.#write(batch, this.replay);
     return this.#writing;
   }
 }

@@ -1,4 +1,5 @@
 import { delay, orAbort } from '../../env/abortable.ts';
+import { runCommitting } from '../../env/async-scopes.ts';
 import { orNothing } from '../admin/briefly.ts';
 import type { NamedProjectionOptions } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';
@@ -358,7 +359,7 @@ export class ElectedWriter implements DatabaseWriter {
       void this.#watchCall(watch.signal);
     });
     try {
-      return await transaction();
+      return await runCommitting(transaction);
     } catch (error) {
       const tookMs = clock.monotonicMs() - startMs;
       const isTransient = isPassing(error) || this.#store.isTransient(error);

@@ -15,6 +15,7 @@ import type { AtomicWrite, BeforeAppend } from '../consumer/append-puller.ts';
 import type { Consumer, ConsumerDeps } from '../consumer/consumer.ts';
 import { ReaderTable } from '../consumer/partition-reader.ts';
 import { argumentError, closedError, VarveError } from '../errors.ts';
+import { loopGuard } from '../loop-guard.ts';
 import { oneOf, topicName } from '../options.ts';
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { TombstoneWatch } from './tombstone-watch.ts';
@@ -54,10 +55,10 @@ interface Track {
 }
 
 /** The part of a consumer that a replay uses. */
-type Reading<K, V> = AsyncIterable<ConsumerRecord<K, V>> &
-  Pick<Consumer, 'position' | 'seek' | 'stop' | 'close' | 'done'> & {
-    atomicWrites(before?: BeforeAppend): AsyncIterator<AtomicWrite<K, V>, undefined>;
-  };
+type Reading<K, V> = Pick<Consumer, 'position' | 'seek' | 'stop' | 'close' | 'done'> & {
+  guardedLoop(cutShort: () => void): AsyncIterator<ConsumerRecord<K, V>, undefined>;
+  atomicWrites(before?: BeforeAppend): AsyncIterator<AtomicWrite<K, V>, undefined>;
+};
 
 export interface ReplayDeps<K, V> {
   readonly admin: Admin;
@@ -199,7 +200,8 @@ export class Replay<K, V> implements api.Replay<K, V> {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord<K, V>, undefined> {
-    return this.#loop(() => this.#consumer[Symbol.asyncIterator]());
+    const cutShort = loopGuard(this.#deps.logger);
+    return this.#loop(() => this.#consumer.guardedLoop(cutShort));
   }
 
   /** The loop of a projection, whose checkpoints never stand within an append. */

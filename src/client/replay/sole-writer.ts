@@ -1,4 +1,5 @@
 import { delay } from '../../env/abortable.ts';
+import { runCommitting } from '../../env/async-scopes.ts';
 import type { DatabaseProjectionOptions } from '../api/projection.ts';
 import type { Checkpoint } from '../api/replay.ts';
 import type { Serialization } from '../api/serialization.ts';
@@ -55,7 +56,7 @@ export class SoleWriter implements DatabaseWriter {
    */
   async #attempt<T>(call: () => T | Promise<T>, batch = NO_RECORDS): Promise<T> {
     try {
-      return await call();
+      return await runCommitting(call);
     } catch (error) {
       const { retry = false } = this.#options;
       const isTransient =

@@ -66,6 +66,35 @@ describe.each([
     expect(await run(outcome)).toBe('CLOSED');
   });
 
+  test('without an error if the next handler began right after its own', async () => {
+    const world = await open();
+    const { client, run, send, sleep, loop } = world;
+    await send([2]);
+    const outcomes = [];
+    const apply = () =>
+      outcomes.length === 0 ? void outcomes.push(outcomeOf(loop())) : sleep(5_000);
+    (await anotherClient(world)).projection('t', { initial: [], apply });
+    await run(sleep(2_000));
+    await run(client.close());
+    expect(await run(outcomes[0])).toBe('ok');
+  });
+
+  test.each(['load', 'clear'])('in `%s`, and its projection writes nothing', async (name) => {
+    const world = await open();
+    const { client, run, sleep, loop } = world;
+    const written = [];
+    const { done } = (await anotherClient(world)).databaseProjection('t', {
+      load: async () => ({ offsets: [], version: 'old' }),
+      clear() {},
+      write: (records) => void written.push(records),
+      [name]: () => loop().then(load),
+    });
+    const outcome = outcomeOf(done);
+    await run(sleep(2_000));
+    await run(client.close());
+    expect([await run(Promise.race([outcome, sleep(5_000)])), written]).toEqual(['CLOSED', []]);
+  });
+
   test.each(['memory', 'database'])(
     'and its %s projection warns, and saves nothing',
     async (kind) => {
@@ -86,4 +115,21 @@ describe.each([
       expect(saved).toEqual([]);
     },
   );
+});
+
+test.each([
+  [[1], 'ok'],
+  [[1, 2], 'CLOSED'],
+])('`close` during the first record of %j ends a transaction with %s', async (values, expected) => {
+  const { client, run, send, sleep } = await groupWorld();
+  await send(values);
+  const outcome = outcomeOf(
+    client.producer({ transactionalId: 'x' }).transaction(async () => {
+      for await (const _ of client.consumer({ topics: ['t'], from: 'earliest', until: 'end' }))
+        await sleep(5_000);
+    }),
+  );
+  await run(sleep(2_000));
+  await run(client.close());
+  expect(await run(outcome)).toBe(expected);
 });

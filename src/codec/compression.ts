@@ -41,7 +41,7 @@ export function canCompress(type: Compression): boolean {
 
 /**
  * Compresses in the format of Kafka's Java client: gzip, xerial snappy, an LZ4 frame of independent
- * 64 KiB blocks, or a zstd frame. `none` returns `bytes` itself.
+ * blocks of up to 4 MiB, or a zstd frame. `none` returns `bytes` itself.
  */
 export function compress(type: Compression, bytes: Uint8Array): Uint8Array {
   switch (type) {

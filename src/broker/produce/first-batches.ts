@@ -1,42 +1,47 @@
-import type { ProducerId } from '../../model/ids.ts';
+import type { Clock } from '../../env/ports.ts';
+import type { TopicPartition } from '../../model/ids.ts';
+import { RecentMap } from '../../model/recent-map.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import type { Partition } from '../../replication/partition.ts';
 
-/** For each partition. Producers leave as soon as they retry. */
-const MAX_PRODUCERS = 1_000;
-
-type Start = Pick<BatchView, 'producerEpoch' | 'baseSequence'>;
+/** A producer that has not repeated its first batch after this time has given it up. */
+const RETRY_MS = 30_000;
+/** These two bound the memory. No topic has a longer name. */
+const MAX_BATCHES = 20_000;
+const MAX_NAME_LENGTH = 255;
 
 /**
- * A log takes any first sequence from an unknown producer, as it may have forgotten that one. But
- * the batch may also have overtaken one that was refused or lost, which could then never be stored.
- * Producers retry from their oldest batch on, so one refusal tells the two cases apart.
+ * A log takes any first sequence from an unknown producer, as it may have forgotten that one. So a
+ * later batch could overtake a refused first one, which could then never be stored.
+ *
+ * A producer that was only forgotten must get no refusal: kafkajs would reuse the sequences of the
+ * request's other partitions, and lose records there as duplicates.
  */
 export class FirstBatches {
-  /** By leadership: the earliest batch of each producer that was told to retry. */
-  readonly #refused = new WeakMap<object, Map<ProducerId, Start>>();
+  readonly #clock: Clock;
+  /** Until when each batch with sequence 0 holds back later ones. */
+  readonly #untilMs = new RecentMap<string, number>(MAX_BATCHES);
 
-  /** False if the producer must send the batch again. */
-  admit({ leader, log }: Partition, batch: BatchView): boolean {
-    const { producerId, producerEpoch, baseSequence } = batch;
-    if (leader === null || log.producer(producerId) !== undefined) return true;
-    const refused = this.#refused.get(leader) ?? new Map<ProducerId, Start>();
-    const noted = refused.get(producerId);
-    const earliest = noted?.producerEpoch === producerEpoch ? noted.baseSequence : undefined;
-    if (baseSequence <= 0 || baseSequence === earliest) {
-      refused.delete(producerId);
-      return true;
-    }
-    if (noted === undefined && refused.size >= MAX_PRODUCERS) {
-      // With a refusal, too many producers would displace each other for ever.
-      refused.delete(refused.keys().next().value!);
-      return true;
-    }
-    if (earliest === undefined || precedes(baseSequence, earliest))
-      this.#refused.set(leader, refused.set(producerId, { producerEpoch, baseSequence }));
-    return false;
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Call it before anything can refuse the batch. The partition need not exist yet. */
+  arrived(place: TopicPartition, batch: BatchView | undefined): void {
+    if (batch?.baseSequence === 0 && place.topic.length <= MAX_NAME_LENGTH)
+      this.#untilMs.set(keyOf(place, batch), this.#clock.monotonicMs() + RETRY_MS);
+  }
+
+  stored(place: TopicPartition, batch: BatchView | undefined): void {
+    if (batch?.baseSequence === 0) this.#untilMs.set(keyOf(place, batch), 0);
+  }
+
+  wouldOvertake({ topicPartition, log }: Partition, batch: BatchView | undefined): boolean {
+    if (batch === undefined || batch.baseSequence <= 0) return false;
+    if (log.producer(batch.producerId) !== undefined) return false;
+    return this.#clock.monotonicMs() < (this.#untilMs.get(keyOf(topicPartition, batch)) ?? 0);
   }
 }
 
-/** Sequences wrap around at 2^31. */
-const precedes = (a: number, b: number): boolean => ((b - a) & 0x7fff_ffff) < 2 ** 30;
+const keyOf = ({ topic, partition }: TopicPartition, batch: BatchView): string =>
+  `${batch.producerId}/${batch.producerEpoch}/${partition}/${topic}`;

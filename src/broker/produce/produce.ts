@@ -120,10 +120,11 @@ interface Waiting {
  */
 export class Produce {
   readonly #deps: ProduceDeps;
-  readonly #firstBatches = new FirstBatches();
+  readonly #firstBatches: FirstBatches;
 
   constructor(deps: ProduceDeps) {
     this.#deps = deps;
+    this.#firstBatches = new FirstBatches(deps.clock);
   }
 
   // Hot path: per item one lookup, one append and one waiter.
@@ -132,6 +133,8 @@ export class Produce {
     options: ProduceOptions,
     guard: EraseGuard = NO_ERASING,
   ): Promise<ProduceResult[]> {
+    if (options.pipelinesFirst)
+      for (const item of items) this.#firstBatches.arrived(item, firstOfProducer(item.records));
     let bytes = 0;
     for (const item of items) bytes += item.records.length + ITEM_OVERHEAD_BYTES;
     const { budget } = this.#deps;
@@ -325,8 +328,8 @@ export class Produce {
     result: ProduceResult,
   ): void {
     const first = pipelinesFirst ? firstOfProducer(records) : undefined;
-    const mayOvertake = first !== undefined && !this.#firstBatches.admit(partition, first);
-    let outcome = mayOvertake ? MAY_OVERTAKE : partition.append(records, origin, acks, content);
+    const overtakes = this.#firstBatches.wouldOvertake(partition, first);
+    let outcome = overtakes ? OVERTAKES : partition.append(records, origin, acks, content);
     if (
       outcome.ok &&
       outcome.duplicate &&
@@ -342,6 +345,7 @@ export class Produce {
       settled();
       return;
     }
+    this.#firstBatches.stored(partition.topicPartition, first);
     if (!outcome.duplicate) {
       const { producedRecords, producedBytes } = this.#deps.meters.of(partition.topicPartition);
       producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);
@@ -414,10 +418,10 @@ const OF_FORMER_NAME: Refused = {
 };
 
 /** Every producer retries after this error. One about sequences would be fatal for some. */
-const MAY_OVERTAKE: Refused = {
+const OVERTAKES: Refused = {
   ok: false,
   error: Errors.NOT_ENOUGH_REPLICAS,
-  detail: 'the producer is unknown here, and an earlier batch may be missing; retry in order',
+  detail: 'the first batch of the producer was refused; retry in order',
 };
 
 const REPLACED: Refusal = {

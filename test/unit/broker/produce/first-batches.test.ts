@@ -5,43 +5,49 @@ import { keyedBatch } from '../../log/log-world.ts';
 
 const RETRY = 'error 19';
 
-async function open(configs = {}) {
-  const world = await ConnectionWorld.open({}, (world) => world.createTopic('t', 1, configs));
-  return async (sequences: number[], { id = 7, epoch = 0 } = {}) => {
+/** Producer 7 has sent its first batch before the broker knew the topic. */
+async function afterRefusal(configs = {}, settings = {}) {
+  const connection = await ConnectionWorld.open(settings);
+  const send = async (sequences: number[], { id = 7, epoch = 0 } = {}) => {
     const outcomes = [];
     for (const baseSequence of sequences) {
       const batch = keyedBatch([['k', 'x'.repeat(200)]], { producer: { id, epoch, baseSequence } });
-      const { responses } = await world.ask('Produce', 9, produceRequest('t', 0, batch));
+      const { responses } = await connection.ask('Produce', 9, produceRequest('t', 0, batch));
       const { errorCode, baseOffset } = responses[0].partitionResponses[0];
       outcomes.push(errorCode === 0 ? baseOffset : `error ${errorCode}`);
     }
     return outcomes;
   };
+  expect(await send([0])).toEqual(['error 3']);
+  await connection.world.createTopic('t', 1, configs);
+  return { send, world: connection.world };
 }
 
-test.for(['producer', 'gzip'])('no batch overtakes a missing first one: %s', async (type) => {
-  const send = await open({ 'compression.type': type });
+test.for(['producer', 'gzip'])('no batch overtakes a refused first one: %s', async (type) => {
+  const { send } = await afterRefusal({ 'compression.type': type });
   expect(await send([0], { id: 8 })).toEqual([0]);
-  expect(await send([1, 2, 0, 1, 2])).toEqual([RETRY, RETRY, 1, 2, 3]);
+  expect(await send([1, 2, 1, 0, 1, 2])).toEqual([RETRY, RETRY, RETRY, 1, 2, 3]);
 });
 
-test.for([
-  [5, 6],
-  [2 ** 31 - 1, 1],
-])('a forgotten producer goes on with its oldest batch, %i', async ([older, newer]) => {
-  const send = await open();
-  expect(await send([newer, older, newer, older])).toEqual([RETRY, RETRY, RETRY, 0]);
+test('a forgotten producer gets no refusal', async () => {
+  const { send, world } = await afterRefusal(
+    {},
+    { 'producer.id.expiration.ms': '1000', 'log.retention.check.interval.ms': '1000' },
+  );
+  await send([0]);
+  await world.pass(5_000);
+  expect(await send([5])).toEqual([1]);
 });
 
-test('a new epoch does not wait for a batch of the old one', async () => {
-  const send = await open();
-  await send([1]);
-  expect(await send([4, 4], { epoch: 1 })).toEqual([RETRY, 0]);
+test('other producers and epochs do not wait', async () => {
+  const { send } = await afterRefusal();
+  expect(await send([4], { id: 8 })).toEqual([0]);
+  expect(await send([4], { epoch: 1 })).toEqual([1]);
 });
 
-test('beyond 1,000 waiting producers, one passes unchecked', async () => {
-  const send = await open();
-  for (let id = 0; id < 1000; id++) await send([1], { id });
-  expect(await send([1], { id: 1000 })).toEqual([0]);
-  expect(await send([1], { id: 1001 })).toEqual([RETRY]);
+test('a producer that gives up its first batch can go on', async () => {
+  const { send, world } = await afterRefusal();
+  expect(await send([1])).toEqual([RETRY]);
+  await world.pass(30_000);
+  expect(await send([2])).toEqual([0]);
 });

@@ -40,10 +40,11 @@ export function addTransaction(program: Command, context: CommandContext): void 
       const { errors: told, signal, env } = context;
       const admin = client.admin();
       const survey = await scanTransactions(admin, env.clock.wallMs(), { signal });
-      const { coordinated, stray, doubt, errors } = survey;
+      const { coordinated, stray, doubt } = survey;
       const shown = new Set(coordinated.map(({ transactionalId }) => transactionalId));
-      const all = options.all ? (await admin.listTransactions({ signal })).transactions : [];
-      const idle = all
+      const all = options.all ? await admin.listTransactions({ signal }) : undefined;
+      const errors = survey.errors.length > 0 ? survey.errors : (all?.errors ?? []);
+      const idle = (all?.transactions ?? [])
         .filter(({ transactionalId }) => !shown.has(transactionalId))
         .map((each) => ({ ...each, ageMs: null, partitions: [], isOverdue: false }));
       const transactions = [...coordinated, ...idle];

@@ -210,10 +210,11 @@ export class Requester<
     try {
       return reply.value === null ? null : await this.#decode(reply.value);
     } catch (cause) {
-      throw serializationError(
-        cause,
-        `the job is done, but its result from queue ${queue} cannot be read`,
-      );
+      const subject = `the job is done, but its result from queue ${queue} cannot be read`;
+      const error = serializationError(cause, subject);
+      if (!error.retriable) throw error;
+      // A call of the deserializer has failed, and a retry of the request would repeat the job.
+      throw new VarveError(error.code, `${subject}: ${error.message}`, { cause, retriable: false });
     }
   }
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { VarveError } from '../../../src/client/errors.ts';
 import { SerializerQueue } from '../../../src/client/producer/serializer-queue.ts';
 import { groupWorld, numbers, ways } from './group/group-world.ts';
 
@@ -541,4 +542,13 @@ test('a command is not retriable if the outage begins after its events are store
   const failure = await run(entity.handle('k', () => ['1'])).catch((error) => error);
   expect(await read({ topics: ['events'] })).toEqual([1]);
   expect(failure).toMatchObject({ code: 'OUTCOME_UNKNOWN', retriable: false });
+});
+
+test('a request whose job is done is not retriable, whatever its deserializer throws', async () => {
+  const { client, admin, run, down } = await open();
+  await run(admin.createQueue('q', { topics: ['t'] }));
+  void client.queue('q').run(() => 'done');
+  const cause = new VarveError('REQUEST_TIMED_OUT', 'no schema', { retriable: true });
+  const request = client.requester('q', { result: down(60_000, cause) }).request({ value: 'v' });
+  await expect(run(request)).rejects.toMatchObject({ cause, retriable: false });
 });

@@ -14,6 +14,7 @@ import {
   promisedBytes,
   retriableDecoderOf,
   serializationError,
+  TransientFailure,
 } from '../serializer.ts';
 
 /** A key of one call. */
@@ -155,11 +156,12 @@ export class KeyCodec {
   unreadable(failure: unknown, partition: number, offset: number): VarveError {
     const topic = this.#topic;
     const subject = `the record at offset ${offset} of ${topic}-${partition} cannot be read`;
-    const { code, message, retriable } = serializationError(failure, subject);
+    const { code, message } = serializationError(failure, subject);
     const cause = causeOf(failure);
     return new VarveError(code, message, {
       cause,
-      retriable,
+      // Not the flag of the cause: a view keeps its error until the key is written again.
+      retriable: failure instanceof TransientFailure,
       record: { topic, partition, offset },
     });
   }

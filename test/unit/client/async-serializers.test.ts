@@ -552,3 +552,14 @@ test('a request whose job is done is not retriable, whatever its deserializer th
   const request = client.requester('q', { result: down(60_000, cause) }).request({ value: 'v' });
   await expect(run(request)).rejects.toMatchObject({ cause, retriable: false });
 });
+
+test('the error that a view keeps for a key is not retriable', async () => {
+  const { client, admin, run, down } = await open();
+  await run(admin.createTable('rows'));
+  await run(client.table('rows').put('k', '1'));
+  const cause = new VarveError('REQUEST_TIMED_OUT', 'no schema', { retriable: true });
+  const table = client.table('rows', { value: down(60_000, cause) });
+  await expect(run(table.get('k'))).rejects.toMatchObject({ cause, retriable: true });
+  const view = await run(table.view());
+  expect(() => view.get('k')).toThrow(expect.objectContaining({ cause, retriable: false }));
+});

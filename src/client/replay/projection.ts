@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { nextTurn } from '../../env/abortable.ts';
-import { currentScopes, runInScope } from '../../env/async-scopes.ts';
+import { currentScopes, runCommitting, runInScope } from '../../env/async-scopes.ts';
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import type { Logger } from '../../telemetry/logger.ts';
 import type { Admin } from '../api/admin.ts';
@@ -90,10 +90,7 @@ export class Projection<State> implements api.Projection<State> {
   readonly #whole: WholeState<State>;
   readonly #running: Promise<void>;
   /** All that `#run` calls runs within it. */
-  readonly #scope = {
-    isOver: false,
-    committingCall: (): unknown => (this.#isApplying ? this.#applyCount : undefined),
-  };
+  readonly #scope = { isOver: false, committingCall: (): unknown => this.#inHand };
   readonly #closing = new Closing();
   #replay: AnyReplay | undefined;
   #state: State;
@@ -105,7 +102,8 @@ export class Projection<State> implements api.Projection<State> {
   #hasChanged = false;
   /** A record or an append is being applied: the checkpoint includes it, and the state does not. */
   #isApplying = false;
-  #applyCount = 0;
+  /** The record of the `apply` that is running. */
+  #inHand: AnyRecord | undefined;
   /** `close` has stopped waiting for `apply`. */
   #isAbandoned = false;
   /** A caller that asks for a save while a record is applied waits until that is done. */
@@ -253,7 +251,7 @@ export class Projection<State> implements api.Projection<State> {
 
   async #run(): Promise<void> {
     const { initial, store, version } = this.#options;
-    const loaded = await store?.load();
+    const loaded = await runCommitting(() => store?.load());
     const saved = loaded?.checkpoint?.version === version ? loaded : undefined;
     if (saved !== undefined) this.#state = saved.state as State;
     if (store !== undefined && !this.#closing.hasBegun) this.#saveLater();
@@ -289,12 +287,12 @@ export class Projection<State> implements api.Projection<State> {
     try {
       for await (const write of records.atomicWrites()) {
         this.#isApplying = true;
-        this.#applyCount++;
         if (this.#saving !== undefined) await this.#saving.catch(() => {});
         if ('records' in write) {
           if (!(await this.#applyAppend(write.records)))
             return this.#due?.reject(closedError('projection'));
         } else {
+          this.#inHand = write;
           const result = apply(this.#state, write as never);
           if (isPromise(result)) this.#adopt(await result, true);
           else this.#adopt(result, false);
@@ -308,6 +306,7 @@ export class Projection<State> implements api.Projection<State> {
       // The record that has failed comes again after a restart, with those since the last save.
       this.#hasChanged = false;
       this.#isApplying = false;
+      this.#inHand = undefined;
       // Its position may include a record that the state lacks.
       this.#replay = undefined;
       await records.close();
@@ -325,6 +324,7 @@ export class Projection<State> implements api.Projection<State> {
     this.#whole.begin(this.#state);
     for (const record of records) {
       if (this.#isAbandoned) return false;
+      this.#inHand = record;
       const result = apply(this.#state, record as never);
       const isAsync = isPromise(result);
       if (isAsync) this.#whole.pause();
@@ -335,6 +335,7 @@ export class Projection<State> implements api.Projection<State> {
   }
 
   #adopt(next: unknown, wasAsync: boolean): void {
+    this.#inHand = undefined;
     const before = this.#state;
     // Only an object can have been changed in place.
     const isInPlace =
@@ -378,9 +379,9 @@ export class Projection<State> implements api.Projection<State> {
 
   async #saveTo(store: Pick<CheckpointStore<State>, 'save'>): Promise<void> {
     const checkpoint = withVersion(this.#replay!.checkpoint(), this.#options);
-    await store.save({ checkpoint, state: this.#state }, (err) =>
-      this.#deps.logger.warn({ err }, 'a part of the state is saved as plain JSON'),
-    );
+    const warn = (err: unknown): void =>
+      this.#deps.logger.warn({ err }, 'a part of the state is saved as plain JSON');
+    await runCommitting(() => store.save({ checkpoint, state: this.#state }, warn));
     this.#hasChanged = false;
   }
 

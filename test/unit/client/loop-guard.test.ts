@@ -79,6 +79,60 @@ describe.each([
     expect(await run(outcomes[0])).toBe('ok');
   });
 
+  async function applyAppend(firstMs) {
+    const world = await open();
+    const { client, run, sleep, loop } = world;
+    await run(client.eventStore('events').append('k', ['1', '2'], { expected: 'any' }));
+    const outcomes = [];
+    const apply = () => {
+      if (outcomes.length > 0) return sleep(5_000);
+      outcomes.push(outcomeOf(loop()));
+      return sleep(firstMs);
+    };
+    const projection = (await anotherClient(world)).projection('events', { initial: [], apply });
+    await run(sleep(2_000));
+    return { ...world, projection, cutShort: () => run(client.close().then(() => outcomes[0])) };
+  }
+
+  test.each([
+    [0, 'ok'],
+    [5_000, 'CLOSED'],
+  ])('within an append whose first `apply` takes %d ms: %s', async (ms, expected) => {
+    const { cutShort } = await applyAppend(ms);
+    expect(await cutShort()).toBe(expected);
+  });
+
+  test('without an error if its projection has given up within an append', async () => {
+    const { projection, run, sleep, cutShort } = await applyAppend(5_000);
+    await run(projection.close({ signal: AbortSignal.abort() }));
+    await run(sleep(10_000));
+    expect(await cutShort()).toBe('ok');
+  });
+
+  test('in the `load` of a store, and its projection saves nothing', async () => {
+    const world = await open();
+    const { client, run, sleep, loop } = world;
+    const saved = [];
+    const store = { load: () => loop().then(load), save: async (one) => void saved.push(one) };
+    const other = await anotherClient(world);
+    const outcome = outcomeOf(other.projection('t', { initial: [], apply() {}, store }).done);
+    await run(sleep(2_000));
+    await run(client.close());
+    expect([await run(Promise.race([outcome, sleep(15_000)])), saved]).toEqual(['CLOSED', []]);
+  });
+
+  test('in the `save` of a store, which fails', async () => {
+    const world = await open();
+    const { client, run, sleep, loop } = world;
+    const options = { initial: [], apply() {}, store: { load, save: loop } };
+    const projection = (await anotherClient(world)).projection('t', options);
+    await run(projection.caughtUp);
+    const outcome = outcomeOf(projection.close());
+    await run(sleep(2_000));
+    await run(client.close());
+    expect(await run(outcome)).toBe('CLOSED');
+  });
+
   test.each(['load', 'clear'])('in `%s`, and its projection writes nothing', async (name) => {
     const world = await open();
     const { client, run, sleep, loop } = world;

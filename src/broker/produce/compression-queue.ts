@@ -1,6 +1,7 @@
 import { Compression, codecOfTopic, compress, decompress } from '../../codec/compression.ts';
 import { hasLinkedBlocks } from '../../codec/lz4-frame.ts';
 import { CorruptError } from '../../codec/reader.ts';
+import { isOneZstdFrame } from '../../codec/zstd-frame.ts';
 import type { Env } from '../../env/ports.ts';
 import { TimeSlices } from '../../env/time-slices.ts';
 import type { TopicLogConfig } from '../../log/topic-config.ts';
@@ -9,6 +10,7 @@ import {
   BatchAttribute,
   BatchField,
   type BatchView,
+  batchSizeAt,
 } from '../../records/batch-view.ts';
 import { withPayload } from '../../records/rebuild-batch.ts';
 import { splitBatches } from '../../records/validate-batch.ts';
@@ -46,7 +48,7 @@ export class CompressionQueue {
   }
 
   /** Whether the batches need converting, or would overtake some that do. */
-  // Hot path: other topics pay three comparisons.
+  // Hot path: other topics pay a look at the first batch's headers.
   mustQueue(partition: Partition, records: Uint8Array): boolean {
     if (this.#tails.size > 0 && this.#tails.has(partition)) return true;
     const codec = targetCodec(partition.log.config, records);
@@ -140,16 +142,25 @@ function targetCodec(
   records: Uint8Array,
 ): Compression | undefined {
   if (compressionType !== 'producer') return codecOfTopic(compressionType);
-  return isLinkedLz4(records) ? Compression.lz4 : undefined;
+  return stopsReaders(records) ? codecOfFirst(records) : undefined;
 }
 
-/** Such a batch would stop every Java consumer. This reads the first, as Kafka's clients send one. */
-const isLinkedLz4 = (records: Uint8Array): boolean =>
-  (records[BatchField.attributes + 1]! & BatchAttribute.codecMask) === Compression.lz4 &&
-  hasLinkedBlocks(records, BATCH_HEADER_BYTES);
+const codecOfFirst = (records: Uint8Array) =>
+  (records[BatchField.attributes + 1]! & BatchAttribute.codecMask) as Compression;
+
+/**
+ * Our decoders read more than some consumers do: Java stops at linked lz4 blocks, and librdkafka at
+ * bytes after a zstd frame. This reads the first batch, as Kafka's clients send one.
+ */
+function stopsReaders(records: Uint8Array): boolean {
+  const codec = codecOfFirst(records);
+  if (codec === Compression.lz4) return hasLinkedBlocks(records, BATCH_HEADER_BYTES);
+  if (codec !== Compression.zstd) return false;
+  return !isOneZstdFrame(records.subarray(BATCH_HEADER_BYTES, batchSizeAt(records, 0)));
+}
 
 const isNot = (codec: Compression) => (batch: BatchView) =>
-  batch.compression !== codec || isLinkedLz4(batch.bytes);
+  batch.compression !== codec || stopsReaders(batch.bytes);
 
 function unlessCorrupt<T>(read: () => T): T | undefined {
   try {

@@ -192,3 +192,11 @@ test.for(['producer', 'lz4'])(
     expect((await stored())[0].payload).toEqual(sound.payload);
   },
 );
+
+test.for(['producer', 'zstd'])('bytes after a zstd frame are dropped: %s', async (type) => {
+  const { send, stored } = await open(type);
+  const sound = new BatchView(batch(Compression.zstd), 0);
+  const padded = Buffer.concat([sound.payload, Buffer.alloc(16)]);
+  expect(await send(withPayload(sound, Compression.zstd, padded))).toEqual(['0 NONE']);
+  expect((await stored())[0].payload).toEqual(sound.payload);
+});

@@ -37,7 +37,8 @@ export const READERS: Record<string, () => Promise<Program>> = {
   librdkafka: async () => ({ ...(await confluentKafka.prepare()), args: [join(here, 'tail.py')] }),
 };
 
-async function prepare() {
+/** One for each reader, as a killed reader leaves its sessions in the cache. */
+async function startCluster() {
   await using stack = new AsyncDisposableStack();
   const limit = `max.incremental.fetch.session.cache.partitions=${PARTITIONS.length}`;
   const cluster = stack.use(
@@ -61,8 +62,6 @@ async function prepare() {
   return { cluster, client, sasl, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
-type Prepared = Awaited<ReturnType<typeof prepare>>;
-
 /** A smaller user opens a session in the full cache, and closes it. */
 async function evict(server: string, topic: string): Promise<void> {
   const caller = new KafkaCaller(server);
@@ -77,8 +76,10 @@ async function evict(server: string, topic: string): Promise<void> {
   }
 }
 
-async function readThrough(topic: string, { cluster, client, sasl }: Prepared): Promise<void> {
+async function readThrough(topic: string): Promise<void> {
   const { file, args, env } = await READERS[topic]!();
+  await using started = await startCluster();
+  const { cluster, client, sasl } = started;
   const admin = client.admin();
   const producer = client.producer({ value: 'string' });
   const sent: string[] = [];
@@ -100,8 +101,6 @@ async function readThrough(topic: string, { cluster, client, sasl }: Prepared): 
   };
   await admin.createTopic({ name: topic, partitionCount: PARTITIONS.length, replicationFactor: 1 });
   await moveTo(1);
-  // The session of the reader before this one.
-  await evict(sasl.get(1)!, topic);
   const child = spawn(file, [...args, cluster.node(1).kafkaAddress, topic], {
     env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'ignore'],
@@ -145,20 +144,19 @@ async function readThrough(topic: string, { cluster, client, sasl }: Prepared): 
   await admin.revoke(denial);
   await readsAll('with the right again');
 
-  await evict(sasl.get(2)!, topic);
   for (const id of [2, 1]) {
     await moveTo(id);
     await readsAll(`from node ${id}`);
   }
 }
 
-export const fetchSessionSuite: Suite<Prepared> = {
+export const fetchSessionSuite: Suite<AsyncDisposable> = {
   name: 'fetch sessions',
-  prepare,
+  prepare: async () => new AsyncDisposableStack(),
   checks: Object.fromEntries(
     Object.keys(READERS).map((reader) => [
       `${reader} reads exactly through evictions, moved leaders and a revoked right`,
-      (prepared: Prepared) => readThrough(reader, prepared),
+      () => readThrough(reader),
     ]),
   ),
 };

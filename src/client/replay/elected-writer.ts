@@ -325,6 +325,8 @@ export class ElectedWriter implements DatabaseWriter {
       return await commit((records, tx) => options.write(records, tx));
     } catch (err) {
       if (err instanceof Retry || isMistake(err) || this.#term!.aborted) throw err;
+      // A closed client, producer or view would fail all later records too.
+      if (VarveError.is(err) && err.code === 'CLOSED') throw err;
       if (options.onRefused === undefined || blamed.records.length === 0) return fail(err);
       const stored = await commit((records, tx) => options.onRefused!(records, err, tx)).catch(
         fail,

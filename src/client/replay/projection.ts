@@ -15,7 +15,7 @@ import { Closing } from '../closing.ts';
 import { consumerOptionNames } from '../consumer/consumer-options.ts';
 import { argumentError, closedError } from '../errors.ts';
 import type { Election, ElectionSettings } from '../group/election.ts';
-import { isPromise } from '../is-promise.ts';
+import { handled, isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, type UnknownOptions } from '../options.ts';
 import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
@@ -174,8 +174,8 @@ export class Projection<State> implements api.Projection<State> {
     if (replay !== undefined) this.#waits.settle(replay, (partition) => replay.position(partition));
   }
 
-  async save(): Promise<void> {
-    if (!this.#isApplying || !currentScopes().includes(this.#scope)) return await this.#saveSoon();
+  save(): Promise<void> {
+    if (!this.#isApplying || !currentScopes().includes(this.#scope)) return this.#saveSoon();
     const timer = this.#deps.timers.after(DEADLOCK_MS, () => {
       if (this.#due !== undefined)
         this.#deps.logger.warn(
@@ -183,7 +183,12 @@ export class Projection<State> implements api.Projection<State> {
           '`save` waits for the `apply` that has called it; do not await `save` there',
         );
     });
-    await this.#saveSoon().finally(() => timer.cancel());
+    const saving: Promise<void> = this.#saveSoon().finally(() => {
+      timer.cancel();
+      // `apply` cannot await it, and its failure during `close` must not end the process.
+      if (this.#closing.hasBegun) void handled(saving);
+    });
+    return saving;
   }
 
   async #saveSoon(): Promise<void> {
@@ -260,8 +265,8 @@ export class Projection<State> implements api.Projection<State> {
       try {
         return await this.#follow(from ?? 'earliest');
       } catch (err) {
-        // The projection was closed before the replay had begun.
-        if (this.#closing.hasBegun && Object(err).code === 'CLOSED') return;
+        // The projection was closed before the replay had begun, or its client during `apply`.
+        if (this.#closing.hasBegun && Object(err).code === 'CLOSED') return this.#due?.reject(err);
         const start = err instanceof MissedTombstones ? fresh() : undefined;
         if (start === undefined) throw err;
         this.#deps.logger.warn({ err }, 'the projection rebuilds its state');

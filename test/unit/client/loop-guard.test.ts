@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { anotherClient } from '../../support/client-world.ts';
+import { MemoryDatabase } from '../../support/memory-database.ts';
 import { groupWorld } from './group/group-world.ts';
 
 const outcomeOf = (call) =>
@@ -133,6 +134,33 @@ describe.each([
     expect(await run(outcome)).toBe('CLOSED');
   });
 
+  test('in `apply`, and a `save` that waits for it fails', async () => {
+    const { client, run, sleep, loop } = await open();
+    const store = { load, save: load };
+    const projection = client.projection('t', { initial: [], apply: loop, store });
+    await run(sleep(2_000));
+    const outcome = outcomeOf(projection.save());
+    await run(client.close({ signal: AbortSignal.abort() }));
+    expect(await run(Promise.race([outcome, sleep(60_000)]))).toBe('CLOSED');
+  });
+
+  test('in `write`, and `onRefused` skips nothing', async () => {
+    const world = await open();
+    const { client, env, run, sleep, loop } = world;
+    const db = new MemoryDatabase(env.timers);
+    const { done } = (await anotherClient(world)).databaseProjection('t', {
+      name: 'p',
+      store: db.store,
+      clear() {},
+      write: loop,
+      onRefused: (_records, _error, tx) => tx.rows.push('skipped'),
+    });
+    const outcome = outcomeOf(done);
+    await run(sleep(4_000));
+    await run(client.close());
+    expect([await run(Promise.race([outcome, sleep(15_000)])), db.rows]).toEqual(['CLOSED', []]);
+  });
+
   test.each(['load', 'clear'])('in `%s`, and its projection writes nothing', async (name) => {
     const world = await open();
     const { client, run, sleep, loop } = world;
@@ -186,4 +214,18 @@ test.each([
   await run(sleep(2_000));
   await run(client.close());
   expect(await run(outcome)).toBe(expected);
+});
+
+test('a `save` that `apply` does not await is no unhandled rejection after `close`', async () => {
+  const { client, run, send, sleep } = await groupWorld();
+  await send([1]);
+  const apply = () => {
+    void projection.save();
+    return Array.fromAsync(client.replay('t'));
+  };
+  const projection = client.projection('t', { initial: [], apply, store: { load, save: load } });
+  await run(sleep(2_000));
+  await run(client.close({ signal: AbortSignal.abort() }));
+  await run(sleep(2_000));
+  expect(await run(outcomeOf(projection.done))).toBe('ok');
 });

@@ -93,6 +93,16 @@ test('nothing is skipped if `onRefused` throws, or for a failure of `clear`', as
   expect(() => start(() => {}, { onRefused: 'skip' })).toThrow('must be a function');
 });
 
+test('nothing is skipped if `write` uses a producer that was closed', async () => {
+  const { client, db, start, run, failure } = await backlog(2);
+  const producer = client.producer();
+  await run(producer.close());
+  const write = () => producer.send({ topic: 't', value: 'v' });
+  expect((await failure(start(write, { onRefused() {} }).caughtUp)).code).toBe('CLOSED');
+  await run(start(() => {}).caughtUp);
+  expect(db.rows).toEqual(upTo(4));
+});
+
 test('a slow handler works through a backlog after one failed transaction', async () => {
   const { db, env, start, run, warnings } = await backlog(40);
   const projection = start(() => delay(300, env.timers));

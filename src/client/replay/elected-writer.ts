@@ -18,6 +18,7 @@ import { LagReport, reportUnread } from './lag-report.ts';
 import { type ProjectionDeps, withVersion } from './projection.ts';
 import { checkpointsOf, MissedTombstones } from './replay.ts';
 import { StoredProgress } from './stored-progress.ts';
+import { withCauses } from './transient-errors.ts';
 import {
   type Batch,
   describeBatch,
@@ -326,7 +327,7 @@ export class ElectedWriter implements DatabaseWriter {
     } catch (err) {
       if (err instanceof Retry || isMistake(err) || this.#term!.aborted) throw err;
       // A closed client, producer or view would fail all later records too.
-      if (VarveError.is(err) && err.code === 'CLOSED') throw err;
+      if (withCauses(err).some(isClosed)) throw err;
       if (options.onRefused === undefined || blamed.records.length === 0) return fail(err);
       const stored = await commit((records, tx) => options.onRefused!(records, err, tx)).catch(
         fail,
@@ -377,6 +378,8 @@ export class ElectedWriter implements DatabaseWriter {
     }
   }
 }
+
+const isClosed = (error: unknown): boolean => VarveError.is(error) && error.code === 'CLOSED';
 
 /** An outage of brokers or of the database must not end one instance after the other as they take over. */
 const isPassing = (error: unknown): boolean =>

@@ -17,6 +17,7 @@ import { argumentError, closedError } from '../errors.ts';
 import type { Election, ElectionSettings } from '../group/election.ts';
 import { handled, isPromise } from '../is-promise.ts';
 import { milliseconds, onlyKnown, type UnknownOptions } from '../options.ts';
+import { quietResolvers } from '../quiet-resolvers.ts';
 import { Milestones } from './milestones.ts';
 import { RecordWaits } from './record-waits.ts';
 import { MissedTombstones, type Replay } from './replay.ts';
@@ -133,6 +134,9 @@ export class Projection<State> implements api.Projection<State> {
     this.#running = runInScope(this.#scope, () => this.#run());
     this.#running.then(
       () => {
+        // No `apply` will complete the state, for a save that waits or for a later one.
+        this.#due ??= quietResolvers();
+        this.#due.reject(closedError('projection'));
         if (!this.#closing.hasBegun) this.#milestones.done.resolve();
       },
       (error: unknown) => this.#failed(error),
@@ -266,7 +270,7 @@ export class Projection<State> implements api.Projection<State> {
         return await this.#follow(from ?? 'earliest');
       } catch (err) {
         // The projection was closed before the replay had begun, or its client during `apply`.
-        if (this.#closing.hasBegun && Object(err).code === 'CLOSED') return this.#due?.reject(err);
+        if (this.#isShutdown(err)) return;
         const start = err instanceof MissedTombstones ? fresh() : undefined;
         if (start === undefined) throw err;
         this.#deps.logger.warn({ err }, 'the projection rebuilds its state');
@@ -276,6 +280,10 @@ export class Projection<State> implements api.Projection<State> {
         this.#whole.dropCopy();
       }
     }
+  }
+
+  #isShutdown(error: unknown): boolean {
+    return this.#closing.hasBegun && Object(error).code === 'CLOSED';
   }
 
   async #follow(from: Checkpoint | 'earliest'): Promise<void> {
@@ -294,8 +302,7 @@ export class Projection<State> implements api.Projection<State> {
         this.#isApplying = true;
         if (this.#saving !== undefined) await this.#saving.catch(() => {});
         if ('records' in write) {
-          if (!(await this.#applyAppend(write.records)))
-            return this.#due?.reject(closedError('projection'));
+          if (!(await this.#applyAppend(write.records))) return;
         } else {
           this.#inHand = write;
           const result = apply(this.#state, write as never);
@@ -397,6 +404,7 @@ export class Projection<State> implements api.Projection<State> {
       try {
         await this.#saveSoon();
       } catch (err) {
+        if (this.#isShutdown(err)) return;
         reason = `${err}`;
         const isNews = reason !== told && this.#failure === undefined;
         if (isNews)

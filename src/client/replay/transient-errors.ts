@@ -32,7 +32,7 @@ const NETWORK = /^E(CONNREFUSED|CONNRESET|PIPE|TIMEDOUT|HOSTUNREACH|NETUNREACH|A
 const MAX_CAUSES = 8;
 
 /** Query builders wrap the driver's error. */
-function withCauses(error: unknown): Record<string, unknown>[] {
+export function withCauses(error: unknown): Record<string, unknown>[] {
   const chain: Record<string, unknown>[] = [];
   for (let link = error; link && chain.length < MAX_CAUSES; link = Object(link).cause)
     chain.push(Object(link));

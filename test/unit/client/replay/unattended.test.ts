@@ -93,14 +93,49 @@ test('nothing is skipped if `onRefused` throws, or for a failure of `clear`', as
   expect(() => start(() => {}, { onRefused: 'skip' })).toThrow('must be a function');
 });
 
-test('nothing is skipped if `write` uses a producer that was closed', async () => {
+test.each([
+  ['as it is', (error) => error],
+  ['as a cause', (cause) => new Error('not sent', { cause })],
+])('nothing is skipped if `write` throws the error of a closed producer %s', async (_, wrap) => {
   const { client, db, start, run, failure } = await backlog(2);
   const producer = client.producer();
   await run(producer.close());
-  const write = () => producer.send({ topic: 't', value: 'v' });
-  expect((await failure(start(write, { onRefused() {} }).caughtUp)).code).toBe('CLOSED');
+  const write = () =>
+    producer.send({ topic: 't', value: 'v' }).catch((error) => Promise.reject(wrap(error)));
+  const error = await failure(start(write, { onRefused() {} }).caughtUp);
+  expect((error.cause ?? error).code).toBe('CLOSED');
   await run(start(() => {}).caughtUp);
   expect(db.rows).toEqual(upTo(4));
+});
+
+test('`save` fails after `close` has given up within an append', async () => {
+  const { client, env, run, pass } = await backlog(1);
+  const saved: unknown[] = [];
+  const projection = client.projection('e', {
+    initial: {},
+    apply: () => delay(3_000, env.timers),
+    store: { load: async () => undefined, save: async (one) => void saved.push(one) },
+  });
+  await pass(1_000);
+  await run(projection.close({ signal: AbortSignal.abort() }));
+  await pass(5_000);
+  const code = projection.save().catch((error) => error.code);
+  expect(await run(Promise.race([code, delay(60_000, env.timers)]))).toBe('CLOSED');
+  expect(saved).toEqual([]);
+});
+
+test('a periodic save that `close` cuts short announces no retry', async () => {
+  const { client, run, pass, warnings } = await backlog(1);
+  client.projection('e', {
+    initial: {},
+    apply: () => Array.fromAsync(client.replay('e')),
+    store: { load: async () => undefined, async save() {} },
+    saveIntervalMs: 500,
+  });
+  await pass(2_000);
+  await run(client.close({ signal: AbortSignal.abort() }));
+  await pass(1_000);
+  expect(warnings().join()).not.toContain('tries again');
 });
 
 test('a slow handler works through a backlog after one failed transaction', async () => {

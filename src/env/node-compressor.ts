@@ -12,8 +12,9 @@ export const nodeCompressor: Compressor = {
       return codec === 'gzip' ? zlib.gzipSync(bytes) : zlib.zstdCompressSync(bytes);
     // Each chunk of output costs a turn.
     const options = { chunkSize: bytes.length >>> 1 };
-    return codec === 'gzip'
-      ? await promisify(zlib.gzip)(bytes, options)
-      : await promisify(zlib.zstdCompress)(bytes, options);
+    if (codec === 'gzip') return await promisify(zlib.gzip)(bytes, options);
+    // Old kafka-python reads at most 1 MiB from a frame that does not state its size.
+    const sized = { ...options, pledgedSrcSize: bytes.length };
+    return await promisify(zlib.zstdCompress)(bytes, sized);
   },
 };

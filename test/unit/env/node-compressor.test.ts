@@ -9,3 +9,11 @@ test.for(['gzip', 'zstd'] as const)('%s round-trips small and large inputs', asy
     expect(bytes.equals(decompress(Compression[codec], packed, size))).toBe(true);
   }
 });
+
+test('a large zstd frame states the size of its content', async () => {
+  const frame = Buffer.from(
+    await nodeCompressor.compress('zstd', Buffer.alloc(1_500_000, 'varve')),
+  );
+  // These flags mean a size of four bytes, and no window before it.
+  expect([frame[4], frame.readUInt32LE(5)]).toEqual([0xa0, 1_500_000]);
+});

@@ -250,6 +250,7 @@ export class Produce {
     const { settled, transaction } = waiting;
     const wrong = this.#checkRecords(partition, item);
     if (wrong !== null) {
+      this.#firstBatches.refused(item, firstOfProducer(item.records), wrong.error);
       Object.assign(result, wrong);
       settled();
       return;
@@ -338,6 +339,7 @@ export class Produce {
     )
       outcome = OF_FORMER_NAME;
     if (!outcome.ok) {
+      this.#firstBatches.refused(partition.topicPartition, first, outcome.error);
       result.error = outcome.error;
       result.detail = outcome.detail;
       result.invalidRecords = outcome.invalidRecords;
@@ -345,7 +347,7 @@ export class Produce {
       settled();
       return;
     }
-    this.#firstBatches.stored(partition.topicPartition, first);
+    this.#firstBatches.ended(partition.topicPartition, first);
     if (!outcome.duplicate) {
       const { producedRecords, producedBytes } = this.#deps.meters.of(partition.topicPartition);
       producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);

@@ -4,14 +4,19 @@ import { ConnectionWorld } from '../../kafka/connection-world.ts';
 import { keyedBatch } from '../../log/log-world.ts';
 
 const RETRY = 'error 19';
+const SMALL = ['k', 'x'.repeat(200)];
+const LARGE = ['k', 'x'.repeat(2000)];
 
 /** Producer 7 has sent its first batch before the broker knew the topic. */
 async function afterRefusal(configs = {}, settings = {}) {
   const connection = await ConnectionWorld.open(settings);
-  const send = async (sequences: number[], { id = 7, epoch = 0 } = {}) => {
+  const send = async (
+    sequences: number[],
+    { id = 7, epoch = 0, records = [SMALL], ...rest } = {},
+  ) => {
     const outcomes = [];
     for (const baseSequence of sequences) {
-      const batch = keyedBatch([['k', 'x'.repeat(200)]], { producer: { id, epoch, baseSequence } });
+      const batch = keyedBatch(records, { ...rest, producer: { id, epoch, baseSequence } });
       const { responses } = await connection.ask('Produce', 9, produceRequest('t', 0, batch));
       const { errorCode, baseOffset } = responses[0].partitionResponses[0];
       outcomes.push(errorCode === 0 ? baseOffset : `error ${errorCode}`);
@@ -50,4 +55,14 @@ test('a producer that gives up its first batch can go on', async () => {
   expect(await send([1])).toEqual([RETRY]);
   await world.pass(30_000);
   expect(await send([2])).toEqual([0]);
+});
+
+test.for([
+  ['an invalid timestamp', { records: [SMALL], timestampMs: 2 ** 50 }, 'error 32', 0],
+  ['a record that is too large', { records: [LARGE] }, 'error 10', 0],
+  ['a batch that Java would split', { records: [LARGE, LARGE] }, 'error 10', RETRY],
+])('batches wait only for a first one that may return: %s', async ([, first, error, next]) => {
+  const { send } = await afterRefusal({ 'max.message.bytes': '1024' });
+  expect(await send([0], first)).toEqual([error]);
+  expect(await send([first.records.length])).toEqual([next]);
 });

@@ -1,5 +1,5 @@
 import type { Clock } from '../../env/ports.ts';
-import { Errors, type ProtocolError } from '../../model/errors.ts';
+import type { ProtocolError } from '../../model/errors.ts';
 import type { TopicPartition } from '../../model/ids.ts';
 import { RecentMap } from '../../model/recent-map.ts';
 import type { BatchView } from '../../records/batch-view.ts';
@@ -40,12 +40,7 @@ export class FirstBatches {
 
   /** After a final refusal, aiokafka goes on with the next sequence. */
   refused(place: TopicPartition, batch: BatchView | undefined, error: ProtocolError): void {
-    const isFinal =
-      error === Errors.INVALID_RECORD ||
-      error === Errors.INVALID_TIMESTAMP ||
-      // Java splits a batch of several records, and sends it again.
-      (error === Errors.MESSAGE_TOO_LARGE && batch?.recordCount === 1);
-    if (isFinal) this.ended(place, batch);
+    if (!error.retriable) this.ended(place, batch);
   }
 
   wouldOvertake({ topicPartition, log }: Partition, batch: BatchView | undefined): boolean {

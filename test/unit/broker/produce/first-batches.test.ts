@@ -58,11 +58,11 @@ test('a producer that gives up its first batch can go on', async () => {
 });
 
 test.for([
-  ['an invalid timestamp', { records: [SMALL], timestampMs: 2 ** 50 }, 'error 32', 0],
-  ['a record that is too large', { records: [LARGE] }, 'error 10', 0],
-  ['a batch that Java would split', { records: [LARGE, LARGE] }, 'error 10', RETRY],
-])('batches wait only for a first one that may return: %s', async ([, first, error, next]) => {
+  ['an invalid timestamp', { records: [SMALL], timestampMs: 2 ** 50 }, 'error 32'],
+  ['a record that is too large', { records: [LARGE] }, 'error 10'],
+  ['a batch that is too large', { records: [LARGE, LARGE] }, 'error 10'],
+])('no batch waits after a final refusal: %s', async ([, first, error]) => {
   const { send } = await afterRefusal({ 'max.message.bytes': '1024' });
   expect(await send([0], first)).toEqual([error]);
-  expect(await send([first.records.length])).toEqual([next]);
+  expect(await send([first.records.length])).toEqual([0]);
 });

@@ -277,6 +277,7 @@ export class Produce {
           { ...waiting, acks: 'all' },
           result,
         );
+      this.#firstBatches.refused(item, first, why.error);
       Object.assign(result, why);
       settled();
     };
@@ -316,6 +317,7 @@ export class Produce {
       this.#store(partition, records, 'client', { ...waiting, settled }, result);
       return;
     }
+    this.#firstBatches.refused(place, firstOfProducer(records), refusal.error);
     Object.assign(result, refusal);
     settled();
   }

@@ -1,8 +1,7 @@
-/**
- * Keeps the batch of a partition well below Kafka's limit of 1 MiB, and lets sender and readers
- * work side by side.
- */
+/** Lets sender and readers work side by side. */
 export const MAX_GATHERED = 5_000;
+/** Keeps a batch below Kafka's limit of 1 MiB. */
+const MAX_PER_PARTITION = 2_500;
 
 /**
  * Batching for a client that has none: what comes while a call is unanswered shares the next call.
@@ -10,11 +9,13 @@ export const MAX_GATHERED = 5_000;
  */
 export function gathering<T>(
   send: (items: readonly T[]) => Promise<unknown>,
+  kafkaPartitions: number = Number.POSITIVE_INFINITY,
 ): (items: readonly T[]) => Promise<unknown> {
+  const limit = Math.min(MAX_GATHERED, kafkaPartitions * MAX_PER_PARTITION);
   let open: T[] | undefined;
   let last: Promise<unknown> = Promise.resolve();
   return (items) => {
-    if (open === undefined || open.length + items.length > MAX_GATHERED) {
+    if (open === undefined || open.length + items.length > limit) {
       const batch: T[] = [];
       open = batch;
       last = last.then(() => {

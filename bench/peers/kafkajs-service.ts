@@ -42,8 +42,9 @@ export const client: ServiceClient = {
       headers: HEADERS,
     });
     return {
-      send: gathering((events) =>
-        producer.send({ topic, acks: -1, messages: events.map(messageOf) }),
+      send: gathering(
+        (events) => producer.send({ topic, acks: -1, messages: events.map(messageOf) }),
+        numPartitions,
       ),
       async uncommitted() {
         const [{ partitions }] = await admin.fetchOffsets({ groupId: GROUP, topics: [topic] });

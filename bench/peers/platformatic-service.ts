@@ -37,8 +37,9 @@ export const client: ServiceClient = {
     const observer = new kafka.Consumer({ ...optionsOf(server, ca), groupId: GROUP });
     const topics = [{ topic, partitions: Array.from({ length: partitions }, (_, at) => at) }];
     return {
-      send: gathering((events) =>
-        producer.send({ acks: kafka.ProduceAcks.ALL, messages: events.map(messageOf) }),
+      send: gathering(
+        (events) => producer.send({ acks: kafka.ProduceAcks.ALL, messages: events.map(messageOf) }),
+        partitions,
       ),
       uncommitted: async () =>
         sumOf(await observer.listOffsets({ topics: [topic] })) -

@@ -77,8 +77,7 @@ export class Operator {
       kind === 'continuous'
         ? backUpContinuously(deps, 100, onBackup)
         : createBackup(deps, kind === 'full').then(onBackup);
-    const run = () => this.#command(world.scene, create, stop.signal);
-    await run().catch((error) => (error instanceof Outage ? run() : Promise.reject(error)));
+    await this.#command(world.scene, create, stop.signal);
     this.#failsAt = NEVER;
   }
 
@@ -268,7 +267,8 @@ export class Operator {
         });
         return [];
       } catch (error) {
-        if (!isPassing(error)) passing('INVALID_REPLICATION_FACTOR')(error);
+        if (!(error instanceof Outage || isPassing(error)))
+          passing('INVALID_REPLICATION_FACTOR')(error);
         warn(`${error}`);
         return [{ checker: 'commands succeed', problem: `${error}` }];
       } finally {

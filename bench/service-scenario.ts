@@ -41,7 +41,7 @@ const CURVE_RATES = [100, 300, 1_000, 3_000, 10_000, 30_000, 60_000];
 export const CURVE_FIGURES = {
   p50: 'p50, ms',
   p99: 'p99, ms',
-  cpu: 'CPU for an event, µs',
+  cpu: 'CPU, µs/event',
 } as const;
 export const curveMetric = (figure: string, rate: number): string => `${figure}_at_${rate}`;
 

@@ -15,7 +15,7 @@ export interface Plot {
 
 const COLUMNS = 3;
 const CELL = { width: WIDTH / COLUMNS, height: 240 };
-const MARGIN = { left: 48, right: 22, top: 34, bottom: 46 };
+const MARGIN = { left: 48, right: 30, top: 34, bottom: 46 };
 const LEGEND_PX = 28;
 
 /** Figures over the rate of events, on logarithmic axes. */

@@ -35,7 +35,7 @@ import type {
 import {
   curveMeasurement,
   NO_LIMIT,
-  SERVICE_WARMUP_SECONDS,
+  SERVICE_WARMUP_FACTOR,
   serviceMeasurement,
   withCpuPerEvent,
 } from './service-scenario.ts';
@@ -200,7 +200,7 @@ class BrokerBench {
 
   async service({ curveRates }: ServiceScenario): Promise<Measurement> {
     const ratePerSecond = this.#run.mostPerSecond ?? NO_LIMIT;
-    const how = { ratePerSecond, warmupSeconds: SERVICE_WARMUP_SECONDS };
+    const how = { ratePerSecond, warmupSeconds: SERVICE_WARMUP_FACTOR * this.#job.warmupSeconds };
     return await this.#withServer(async ({ server, pids }) => {
       const load = this.#startLoad('service', server, how);
       if (curveRates) return await this.#curve(load, pids);

@@ -37,7 +37,7 @@ export const SERVICE_IN_ZONES: ServiceScenario = {
   roundTripMs: 2,
 };
 
-const CURVE_RATES = [100, 300, 1_000, 3_000, 10_000, 30_000, 60_000];
+const CURVE_RATES = [100, 300, 1_000, 3_000, 10_000, 20_000, 30_000, 60_000];
 export const CURVE_FIGURES = {
   p50: 'p50, ms',
   p99: 'p99, ms',
@@ -62,8 +62,8 @@ export const CURVES: readonly ServiceScenario[] = [1, 12].map((partitions) => ({
   curveRates: CURVE_RATES,
 }));
 
-/** The same for all systems. On two cores, three JVMs reach their rate after about 10 s. */
-export const SERVICE_WARMUP_SECONDS = 12;
+/** Three servers and their clients share the cores, so they warm up for longer than one does. */
+export const SERVICE_WARMUP_FACTOR = 4;
 
 /** What the load answers. `records` and `seconds` are those of its part at full speed. */
 export interface ServiceResult extends SteadyRun {

@@ -59,8 +59,14 @@ async function farReplicas(client: Client): Promise<Figures> {
   await steady.during(sleep(1_000));
   const copying = move(client, 'old', [1, 2]);
   const { p50 } = await steady.during(copying);
+  const replicate = async (): Promise<number> =>
+    rateOf(await loadOf(client, 'live').runFor(1.5, 2.5));
+  const alone = await replicate();
+  // One producer has only five requests in flight, which can limit it before replication does.
+  const [first, second] = await Promise.all([replicate(), replicate()]);
   return {
-    'replicate, MB/s': rateOf(await loadOf(client, 'live').runFor(1.5, 2.5)),
+    'replicate, MB/s': alone,
+    'replicate with two producers, MB/s': first + second,
     'copy, MB/s': rateOf({ records: COPY_RECORDS, seconds: await copying }),
     "a producer's p50 during the copy, ms": p50!,
   };

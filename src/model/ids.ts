@@ -64,6 +64,9 @@ export const NO_LEADER_EPOCH: LeaderEpoch = leaderEpoch(-1);
 /** A broker that has never registered. */
 export const NO_BROKER_EPOCH: BrokerEpoch = brokerEpoch(-1);
 
+/** The folder name `<topic>-<partition>` must fit into 255 bytes. */
+export const MAX_TOPIC_NAME_LENGTH = 249;
+
 /** A partition by the name of its topic. */
 export interface TopicPartition {
   /** The name of the topic. */

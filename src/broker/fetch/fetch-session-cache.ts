@@ -1,5 +1,6 @@
 import type { Clock, Random, Timer, Timers } from '../../env/ports.ts';
 import { Errors, type ProtocolError } from '../../model/errors.ts';
+import { MAX_TOPIC_NAME_LENGTH } from '../../model/ids.ts';
 import { type Counter, type Family, type Metrics, readGauge } from '../../telemetry/metrics.ts';
 import type { BrokerConfig } from '../broker-config.ts';
 import type { FetchOnce } from './fetch-once.ts';
@@ -59,8 +60,6 @@ const INT32_MAX = 0x7fff_ffff;
 const IDLE_MS = 120_000;
 /** Some clients ask for a new session in every fetch, and use none. */
 const ABANDONED_MS = 1_000;
-/** No topic has a longer name. Without this limit, a count of partitions would bound no memory. */
-const NAME_LENGTH_MAX = 255;
 
 /**
  * The fetch sessions of Kafka's clients at this broker. A session only saves work: a client that
@@ -70,6 +69,8 @@ export class FetchSessionCache {
   readonly #deps: FetchSessionCacheDeps;
   readonly #limits: Usage;
   readonly #sessions = new Map<number, Session>();
+  /** The sessions that have had no request since their first response, oldest first. */
+  readonly #unused = new Set<Session>();
   readonly #total: Usage = { sessions: 0, partitions: 0 };
   readonly #byOwner = new Map<string, Usage>();
   readonly #evictions: Family<Counter>;
@@ -139,6 +140,8 @@ export class FetchSessionCache {
     } finally {
       if (session.pending === fetch) session.pending = null;
       session.usedMs = this.#deps.clock.monotonicMs();
+      if (session.nextEpoch === 1 && this.#sessions.get(session.id) === session)
+        this.#unused.add(session);
     }
   }
 
@@ -170,6 +173,7 @@ export class FetchSessionCache {
     const { owner, partitions } = session;
     if (epoch !== session.nextEpoch) return Errors.INVALID_FETCH_SESSION_EPOCH;
     if (usesIds !== partitions.usesIds) return Errors.FETCH_SESSION_TOPIC_ID_ERROR;
+    this.#unused.delete(session);
     session.nextEpoch = successor(epoch);
     session.usedMs = this.#deps.clock.monotonicMs();
     session.pending?.cancel();
@@ -211,11 +215,10 @@ export class FetchSessionCache {
 
   #evictAbandoned(): boolean {
     const oldestMs = this.#deps.clock.monotonicMs() - ABANDONED_MS;
-    const sizeBefore = this.#sessions.size;
-    for (const session of this.#sessions.values())
-      if (session.nextEpoch === 1 && session.pending === null && session.usedMs <= oldestMs)
-        this.#evict(session, 'idle');
-    return this.#sessions.size < sizeBefore;
+    const [session] = this.#unused;
+    if (session === undefined || session.usedMs > oldestMs) return false;
+    this.#evict(session, 'idle');
+    return true;
   }
 
   #scheduleExpiry(): void {
@@ -235,7 +238,9 @@ export class FetchSessionCache {
     this.#close(session);
   }
 
-  #close({ id, owner, partitions, pending }: Session): void {
+  #close(session: Session): void {
+    const { id, owner, partitions, pending } = session;
+    this.#unused.delete(session);
     this.#sessions.delete(id);
     this.#count(owner, -1, -partitions.size);
     partitions.close();
@@ -259,5 +264,6 @@ const successor = (number: number): number => (number % INT32_MAX) + 1;
 
 const withoutSession = (error: ProtocolError): SessionResponse => ({ error, id: 0, results: [] });
 
+/** Without this limit, a count of partitions would bound no memory. */
 const hasLongName = (positions: readonly SessionPosition[]): boolean =>
-  positions.some(({ topic }) => topic.length > NAME_LENGTH_MAX);
+  positions.some(({ topic }) => topic.length > MAX_TOPIC_NAME_LENGTH);

@@ -1,15 +1,18 @@
 import type { Clock } from '../../env/ports.ts';
 import type { ProtocolError } from '../../model/errors.ts';
-import type { TopicPartition } from '../../model/ids.ts';
+import { MAX_TOPIC_NAME_LENGTH, type TopicPartition } from '../../model/ids.ts';
 import { RecentMap } from '../../model/recent-map.ts';
 import type { BatchView } from '../../records/batch-view.ts';
 import type { Partition } from '../../replication/partition.ts';
 
 /** A producer that has not repeated its first batch after this time has given it up. */
 const RETRY_MS = 30_000;
-/** These two bound the memory. No topic has a longer name. */
+/** With the longest topic name, it bounds the memory. */
 const MAX_BATCHES = 20_000;
-const MAX_NAME_LENGTH = 255;
+
+/** Identifies a producer's batch without keeping its request in memory. */
+export type BatchId = TopicPartition &
+  Pick<BatchView, 'producerId' | 'producerEpoch' | 'baseSequence'>;
 
 /**
  * A log takes any first sequence from an unknown producer, as it may have forgotten that one. So a
@@ -28,27 +31,25 @@ export class FirstBatches {
   }
 
   /** Call it before anything can refuse the batch. The partition need not exist yet. */
-  arrived(place: TopicPartition, batch: BatchView | undefined): void {
-    if (batch?.baseSequence === 0 && place.topic.length <= MAX_NAME_LENGTH)
-      this.#untilMs.set(keyOf(place, batch), this.#clock.monotonicMs() + RETRY_MS);
+  arrived({ topic, partition }: TopicPartition, batch: BatchView | undefined): BatchId | undefined {
+    if (batch === undefined || topic.length > MAX_TOPIC_NAME_LENGTH) return undefined;
+    const { producerId, producerEpoch, baseSequence } = batch;
+    const id = { topic, partition, producerId, producerEpoch, baseSequence };
+    if (baseSequence === 0) this.#untilMs.set(keyOf(id), this.#clock.monotonicMs() + RETRY_MS);
+    return id;
   }
 
-  /** The batch is stored, or will never be. */
-  ended(place: TopicPartition, batch: BatchView | undefined): void {
-    if (batch?.baseSequence === 0) this.#untilMs.set(keyOf(place, batch), 0);
+  /** A final refusal ends the wait as success does: aiokafka goes on with the next sequence. */
+  settled(id: BatchId, error: ProtocolError): void {
+    if (id.baseSequence === 0 && !error.retriable) this.#untilMs.set(keyOf(id), 0);
   }
 
-  /** After a final refusal, aiokafka goes on with the next sequence. */
-  refused(place: TopicPartition, batch: BatchView | undefined, error: ProtocolError): void {
-    if (!error.retriable) this.ended(place, batch);
-  }
-
-  wouldOvertake({ topicPartition, log }: Partition, batch: BatchView | undefined): boolean {
-    if (batch === undefined || batch.baseSequence <= 0) return false;
-    if (log.producer(batch.producerId) !== undefined) return false;
-    return this.#clock.monotonicMs() < (this.#untilMs.get(keyOf(topicPartition, batch)) ?? 0);
+  wouldOvertake({ log }: Partition, id: BatchId | undefined): boolean {
+    if (id === undefined || id.baseSequence <= 0) return false;
+    if (log.producer(id.producerId) !== undefined) return false;
+    return this.#clock.monotonicMs() < (this.#untilMs.get(keyOf(id)) ?? 0);
   }
 }
 
-const keyOf = ({ topic, partition }: TopicPartition, batch: BatchView): string =>
-  `${batch.producerId}/${batch.producerEpoch}/${partition}/${topic}`;
+const keyOf = ({ producerId, producerEpoch, partition, topic }: BatchId): string =>
+  `${producerId}/${producerEpoch}/${partition}/${topic}`;

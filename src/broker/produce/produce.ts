@@ -26,7 +26,7 @@ import type {
   TransactionTerms,
 } from '../transactions/transaction-gate.ts';
 import type { CompressionQueue, Converted } from './compression-queue.ts';
-import { FirstBatches } from './first-batches.ts';
+import { type BatchId, FirstBatches } from './first-batches.ts';
 
 /**
  * The batches for one partition. The log takes `records` over, which is a view of the request, and
@@ -103,7 +103,8 @@ interface Waiting {
   readonly acks: RequiredAcks;
   readonly deadlineMs: number;
   readonly numbersById: boolean;
-  readonly pipelinesFirst: boolean;
+  /** Only with `pipelinesFirst`. */
+  readonly batchId?: BatchId;
   readonly guard: EraseGuard;
   /** As in `Converted`. */
   readonly content?: Uint8Array | undefined;
@@ -133,8 +134,9 @@ export class Produce {
     options: ProduceOptions,
     guard: EraseGuard = NO_ERASING,
   ): Promise<ProduceResult[]> {
-    if (options.pipelinesFirst)
-      for (const item of items) this.#firstBatches.arrived(item, firstOfProducer(item.records));
+    const batchIds = options.pipelinesFirst
+      ? items.map((item) => this.#firstBatches.arrived(item, firstOfProducer(item.records)))
+      : [];
     let bytes = 0;
     for (const item of items) bytes += item.records.length + ITEM_OVERHEAD_BYTES;
     const { budget } = this.#deps;
@@ -142,7 +144,7 @@ export class Produce {
       const detail = `requests of ${budget.usedBytes} bytes are being worked on, ${budget.limitBytes} are allowed`;
       return Promise.resolve(items.map(() => failedProduce(Errors.BROKER_OVERLOADED, detail)));
     }
-    return this.#appendAll(items, options, guard).finally(() => budget.give(bytes));
+    return this.#appendAll(items, batchIds, options, guard).finally(() => budget.give(bytes));
   }
 
   /** Appends a batch that a broker has made itself. Rejects with `ApiError`. */
@@ -158,6 +160,7 @@ export class Produce {
   /** The waiters must not refer to an item, or its whole request would stay in memory. */
   async #appendAll(
     items: readonly ProduceItem[],
+    batchIds: readonly (BatchId | undefined)[],
     options: ProduceOptions,
     guard: EraseGuard,
   ): Promise<ProduceResult[]> {
@@ -171,28 +174,38 @@ export class Produce {
       if (pending === 0) response.resolve(results);
     };
     const deadlineMs = this.#deps.clock.monotonicMs() + options.timeoutMs;
-    const { acks, numbersById = false, pipelinesFirst = false, transaction } = options;
-    const waiting = {
+    const { acks, numbersById = false, transaction } = options;
+    const shared = {
       acks,
       deadlineMs,
       numbersById,
-      pipelinesFirst,
       guard,
       transaction,
       settled: settle,
       failed: response.reject,
     };
-    for (const item of items) {
+    for (const [at, item] of items.entries()) {
       const result = failedProduce(Errors.NONE, '');
       results.push(result);
+      const waiting = this.#withBatchId(shared, batchIds[at], result);
       const partition = this.#find(item, result);
-      if (partition === undefined) settle();
+      if (partition === undefined) waiting.settled();
       else if (this.#deps.compression.mustQueue(partition, item.records))
         this.#appendConverted(partition, item, waiting, result);
       else this.#append(partition, item, waiting, result);
     }
     settle();
     return response.promise;
+  }
+
+  /** Every outcome of an item passes `settled`, so `FirstBatches` learns of it there. */
+  #withBatchId(waiting: Waiting, batchId: BatchId | undefined, result: ProduceResult): Waiting {
+    if (batchId === undefined) return waiting;
+    const settled = (): void => {
+      this.#firstBatches.settled(batchId, result.error);
+      waiting.settled();
+    };
+    return { ...waiting, batchId, settled };
   }
 
   /** Returns the item's partition, or writes into the result why it takes no batches here. */
@@ -250,7 +263,6 @@ export class Produce {
     const { settled, transaction } = waiting;
     const wrong = this.#checkRecords(partition, item);
     if (wrong !== null) {
-      this.#firstBatches.refused(item, firstOfProducer(item.records), wrong.error);
       Object.assign(result, wrong);
       settled();
       return;
@@ -277,7 +289,6 @@ export class Produce {
           { ...waiting, acks: 'all' },
           result,
         );
-      this.#firstBatches.refused(item, first, why.error);
       Object.assign(result, why);
       settled();
     };
@@ -317,7 +328,6 @@ export class Produce {
       this.#store(partition, records, 'client', { ...waiting, settled }, result);
       return;
     }
-    this.#firstBatches.refused(place, firstOfProducer(records), refusal.error);
     Object.assign(result, refusal);
     settled();
   }
@@ -327,11 +337,10 @@ export class Produce {
     partition: Partition,
     records: Uint8Array,
     origin: 'client' | 'transaction',
-    { acks, deadlineMs, numbersById, pipelinesFirst, content, settled }: Waiting,
+    { acks, deadlineMs, numbersById, batchId, content, settled }: Waiting,
     result: ProduceResult,
   ): void {
-    const first = pipelinesFirst ? firstOfProducer(records) : undefined;
-    const overtakes = this.#firstBatches.wouldOvertake(partition, first);
+    const overtakes = this.#firstBatches.wouldOvertake(partition, batchId);
     let outcome = overtakes ? OVERTAKES : partition.append(records, origin, acks, content);
     if (
       outcome.ok &&
@@ -341,7 +350,6 @@ export class Produce {
     )
       outcome = OF_FORMER_NAME;
     if (!outcome.ok) {
-      this.#firstBatches.refused(partition.topicPartition, first, outcome.error);
       result.error = outcome.error;
       result.detail = outcome.detail;
       result.invalidRecords = outcome.invalidRecords;
@@ -349,7 +357,6 @@ export class Produce {
       settled();
       return;
     }
-    this.#firstBatches.ended(partition.topicPartition, first);
     if (!outcome.duplicate) {
       const { producedRecords, producedBytes } = this.#deps.meters.of(partition.topicPartition);
       producedRecords.add(outcome.lastOffset - outcome.baseOffset + 1);

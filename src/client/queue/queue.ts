@@ -11,6 +11,7 @@ import { milliseconds, onlyKnown, text, type UnknownOptions, wholeNumber } from 
 import { quietResolvers } from '../quiet-resolvers.ts';
 import { type Reply, Responder, type ResponderDeps } from '../request/responder.ts';
 import {
+  causeOf,
   type Decoder,
   retriableDecoderOf,
   serializationError,
@@ -236,7 +237,7 @@ export class Queue<
     const reject = async (failure: unknown): Promise<undefined> => {
       const mayRetry = failure instanceof TransientFailure;
       const type = mayRetry ? AcknowledgeType.retry : AcknowledgeType.reject;
-      const cause = mayRetry ? failure.cause : failure;
+      const cause = causeOf(failure);
       const { message } = serializationError(cause, 'the record cannot be read');
       // The message already quotes the decoder's error, so only its stack trace is added.
       const reason = Object.assign(new Error(message), { name: '', stack: stackTraceOf(cause) });

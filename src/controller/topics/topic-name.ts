@@ -1,13 +1,13 @@
+import { MAX_TOPIC_NAME_LENGTH } from '../../model/ids.ts';
 import { type Refusal, refuse } from '../../model/refusal.ts';
-
-/** The folder name `<topic>-<partition>` must fit into 255 bytes. */
-const MAX_LENGTH = 249;
 
 /** Checks a topic name with Kafka's rules (`Topic.validate`). Null if it is valid. */
 export function checkTopicName(name: string): Refusal | null {
   if (name === '') return invalid('a topic name cannot be empty');
-  if (name.length > MAX_LENGTH) {
-    return invalid(`a topic name has ${name.length} characters, at most ${MAX_LENGTH} are allowed`);
+  if (name.length > MAX_TOPIC_NAME_LENGTH) {
+    return invalid(
+      `a topic name has ${name.length} characters, at most ${MAX_TOPIC_NAME_LENGTH} are allowed`,
+    );
   }
   if (name === '.' || name === '..') return invalid(`a topic cannot be named "${name}"`);
   if (!/^[a-zA-Z0-9._-]+$/.test(name)) {
